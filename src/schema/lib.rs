@@ -9,10 +9,14 @@ pub mod protobuf;
 
 mod difference;
 mod error;
+mod framing;
 mod varint;
+
+use std::borrow::Cow;
 
 pub use difference::Difference;
 pub use error::SchemaError;
+pub use framing::{Framed, RecordPart, SchemaIdentifier};
 
 /// The formats of schemas, with Confluent's names.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -132,6 +136,28 @@ impl Schema {
             Schema::Avro(schema) => schema.decode(data),
             Schema::Json(_) => json::compact(data),
             Schema::Protobuf(schema) => schema.decode(data),
+        }
+    }
+
+    /// Checks that the data, as for [`Schema::decode`], is a value of this schema.
+    pub fn validate(&self, data: &[u8]) -> Result<(), SchemaError> {
+        match self {
+            Schema::Avro(schema) => schema.validate(data),
+            Schema::Json(schema) => schema.validate(data),
+            Schema::Protobuf(schema) => schema.validate(data),
+        }
+    }
+
+    /// The name from which serialisers can derive the subject: the full name of the Avro type or of the data's Protobuf
+    /// message, or the title of the JSON schema.
+    pub fn record_name(&self, data: &[u8]) -> Option<Cow<'_, str>> {
+        match self {
+            Schema::Avro(schema) => schema.name().map(Cow::from),
+            Schema::Json(schema) => schema.title().map(Cow::from),
+            Schema::Protobuf(schema) => {
+                let (path, _) = protobuf::decode_message_path(data)?;
+                schema.message_name(&path).map(Cow::from)
+            }
         }
     }
 

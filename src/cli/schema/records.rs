@@ -1,7 +1,4 @@
 //! Reads and writes records whose schemas are in a registry.
-//!
-//! Serialisers begin a key or value with a zero byte and the schema's id, in 4 bytes. Newer ones may leave it as it is and
-//! name the schema in a header.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -11,16 +8,12 @@ use serde_json::value::RawValue;
 use tokio::task::spawn_blocking;
 
 use klamm_record::RecordView;
-use klamm_schema::{Reference, Schema, SchemaType};
+use klamm_schema::{Framed, RecordPart, Reference, Schema, SchemaIdentifier, SchemaType};
 
 use super::http::Registry;
 use super::{Registered, SchemaFile};
 use crate::error::CliError;
 
-/// The first byte before an id, also in headers.
-const ID: u8 = 0;
-/// The first byte before a GUID, in headers.
-const GUID: u8 = 1;
 /// References of references.
 const DEPTH_MAX: usize = 100;
 
@@ -41,40 +34,13 @@ struct StoredReference {
     version: u32,
 }
 
-/// How a record names its schema: as a path of the registry.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum SchemaName {
-    Id(u32),
-    Guid(String),
-}
-
-impl SchemaName {
-    /// From the header, or from the beginning of the data. Also returns the rest of the data.
-    fn of<'d>(header: Option<&[u8]>, data: &'d [u8]) -> Option<(SchemaName, &'d [u8])> {
-        let id = |bytes: &[u8]| Some(SchemaName::Id(u32::from_be_bytes(bytes.try_into().ok()?)));
-        match header {
-            Some([ID, bytes @ ..]) => Some((id(bytes)?, data)),
-            Some([GUID, bytes @ ..]) => {
-                let guid = uuid::Uuid::from_slice(bytes).ok()?;
-                Some((SchemaName::Guid(guid.to_string()), data))
-            }
-            _ => match data {
-                [ID, rest @ ..] => {
-                    let (bytes, data) = rest.split_at_checked(4)?;
-                    Some((id(bytes)?, data))
-                }
-                _ => None,
-            },
-        }
-    }
-
-    fn find(&self, registry: &Registry) -> Result<Option<Schema>, CliError> {
-        let stored = match self {
-            SchemaName::Id(id) => registry.find(&["schemas", "ids", &id.to_string()], "")?,
-            SchemaName::Guid(guid) => registry.find(&["schemas", "guids", guid], "")?,
-        };
-        stored.map(|stored| parse(registry, stored)).transpose()
-    }
+fn find(registry: &Registry, schema: SchemaIdentifier) -> Result<Option<Schema>, CliError> {
+    let kind = match schema {
+        SchemaIdentifier::Id(_) => "ids",
+        SchemaIdentifier::Guid(_) => "guids",
+    };
+    let stored = registry.find(&["schemas", kind, &schema.to_string()], "")?;
+    stored.map(|stored| parse(registry, stored)).transpose()
 }
 
 fn parse(registry: &Registry, stored: Stored) -> Result<Schema, CliError> {
@@ -120,7 +86,7 @@ pub struct RecordReader {
     /// The subjects that were looked for, and whether they exist.
     subjects: HashMap<String, bool>,
     /// Without those that the registry doesn't have.
-    known: HashMap<SchemaName, Option<Schema>>,
+    known: HashMap<SchemaIdentifier, Option<Schema>>,
 }
 
 impl RecordReader {
@@ -138,33 +104,30 @@ impl RecordReader {
         topic: &str,
         record: &RecordView<'_>,
     ) -> [Option<Box<RawValue>>; 2] {
-        let header = |name: &str| {
-            let mut headers = record.headers.raw();
-            headers.find_map(|(key, value)| (key == name.as_bytes()).then_some(value)?)
-        };
-        let key = (header("__key_schema_id"), record.key);
-        let value = (header("__value_schema_id"), record.value);
+        let unframe = |part: RecordPart, bytes| part.unframe(bytes, record.headers.raw());
+        let key = record.key.and_then(|key| unframe(RecordPart::Key, key));
+        let value = (record.value).and_then(|value| unframe(RecordPart::Value, value));
         [
-            self.json((topic, "key"), key).await,
-            self.json((topic, "value"), value).await,
+            self.json(topic, RecordPart::Key, key).await,
+            self.json(topic, RecordPart::Value, value).await,
         ]
     }
 
     async fn json(
         &mut self,
-        (topic, part): (&str, &str),
-        (header, data): (Option<&[u8]>, Option<&[u8]>),
+        topic: &str,
+        part: RecordPart,
+        framed: Option<Framed<'_>>,
     ) -> Option<Box<RawValue>> {
-        let (name, data) = SchemaName::of(header, data?)?;
+        let (id, data) = framed.map(|framed| (framed.schema, framed.data()))?;
         if !self.has_subject(format!("{topic}-{part}")).await {
             return None;
         }
-        if !self.known.contains_key(&name) {
-            let wanted = name.clone();
-            let schema = self.ask(move |registry| wanted.find(registry)).await;
-            self.known.insert(name.clone(), schema.flatten());
+        if !self.known.contains_key(&id) {
+            let schema = self.ask(move |registry| find(registry, id)).await;
+            self.known.insert(id, schema.flatten());
         }
-        let json = self.known.get(&name)?.as_ref()?.decode(data).ok()?;
+        let json = self.known.get(&id)?.as_ref()?.decode(&data).ok()?;
         RawValue::from_string(json).ok()
     }
 
@@ -221,7 +184,7 @@ impl RecordWriter {
             }
             false => SchemaFile::new(subject, Path::new(which)).register(registry)?,
         };
-        let schema = SchemaName::Id(id).find(registry)?;
+        let schema = find(registry, SchemaIdentifier::Id(id))?;
         let schema = schema
             .ok_or_else(|| CliError::failed(format!("the registry has no schema with id {id}")))?;
         Ok(RecordWriter { id, schema })
@@ -234,6 +197,6 @@ impl RecordWriter {
             .schema
             .encode(json)
             .map_err(|error| error.to_string())?;
-        Ok([&[ID], &self.id.to_be_bytes()[..], &data].concat())
+        Ok(SchemaIdentifier::Id(self.id).frame(&data))
     }
 }

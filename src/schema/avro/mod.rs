@@ -1,6 +1,7 @@
 //! Avro schemas, with the rules of Java's Avro library and the texts of Confluent's registry.
 
 mod attributes;
+mod binary;
 mod branches;
 mod compare;
 mod decode;
@@ -15,6 +16,7 @@ mod parse;
 mod place;
 mod read;
 mod types;
+mod validate;
 mod write;
 
 #[cfg(test)]
@@ -23,7 +25,7 @@ mod tests;
 use crate::{Difference, Reference, SchemaError};
 use parse::{Checks, Parser};
 use std::collections::HashSet;
-use types::{TypeId, Types};
+use types::{Kind, Primitive, TypeId, Types};
 use write::{write, Form};
 
 /// A valid schema with its references.
@@ -96,6 +98,21 @@ impl AvroSchema {
     /// See [`Schema::decode`](crate::Schema::decode).
     pub fn decode(&self, data: &[u8]) -> Result<String, SchemaError> {
         decode::decode(&self.types, self.root, data)
+    }
+
+    /// See [`Schema::validate`](crate::Schema::validate).
+    pub fn validate(&self, data: &[u8]) -> Result<(), SchemaError> {
+        match self.types.get(self.root).kind {
+            // Confluent's serialisers write the value of this schema without its length.
+            Kind::Primitive(Primitive::Bytes) => Ok(()),
+            _ => validate::validate(&self.types, self.root, data),
+        }
+    }
+
+    /// The full name of the outermost type, if it has one.
+    pub fn name(&self) -> Option<&str> {
+        let root = self.types.get(self.root);
+        root.named.is_some().then(|| root.full_name())
     }
 
     /// See [`Schema::encode`](crate::Schema::encode).

@@ -31,7 +31,7 @@ mod tests;
 use std::sync::Arc;
 
 use crate::{Difference, Reference, SchemaError};
-use document::{escape_step, shorten, Form, ROOT};
+use document::{escape_step, shorten, Document, Form, Value, ROOT};
 use graph::{Graph, Kind};
 use library::{Library, Place};
 use load::Checks;
@@ -42,6 +42,7 @@ pub(crate) use data::compact;
 #[derive(Clone, Debug)]
 pub struct JsonSchema {
     text: Arc<str>,
+    title: Option<Box<str>>,
     graph: Arc<Graph>,
 }
 
@@ -64,6 +65,7 @@ impl JsonSchema {
         };
         Ok(JsonSchema {
             text: parse::parse(text)?.write(ROOT, Form::Stored).into(),
+            title: None,
             graph: anything.into(),
         })
     }
@@ -79,12 +81,10 @@ impl JsonSchema {
             text: 0,
             node: ROOT,
         };
+        let document = &library.text(whole).document;
         Ok(JsonSchema {
-            text: library
-                .text(whole)
-                .document
-                .write(ROOT, Form::Stored)
-                .into(),
+            text: document.write(ROOT, Form::Stored).into(),
+            title: title(document).map(Box::from),
             graph: graph.into(),
         })
     }
@@ -110,6 +110,16 @@ impl JsonSchema {
         &self.text
     }
 
+    /// The `title` of the outermost schema.
+    pub fn title(&self) -> Option<&str> {
+        self.title.as_deref()
+    }
+
+    /// See [`Schema::validate`](crate::Schema::validate).
+    pub fn validate(&self, data: &[u8]) -> Result<(), SchemaError> {
+        compact(data).map(drop)
+    }
+
     /// See [`Schema::normalized_text`](crate::Schema::normalized_text).
     pub fn normalized_text(&self) -> String {
         match parse::parse(&self.text) {
@@ -122,5 +132,15 @@ impl JsonSchema {
     /// See [`Schema::differences_from`](crate::Schema::differences_from).
     pub fn differences_from(&self, writer: &JsonSchema) -> Vec<Difference> {
         compare::differences(&writer.graph, &self.graph)
+    }
+}
+
+fn title(document: &Document) -> Option<&str> {
+    let Value::Object(keywords) = document.value(ROOT) else {
+        return None;
+    };
+    match document.value(keywords.get("title")?) {
+        Value::String(title) => Some(title),
+        _ => None,
     }
 }

@@ -116,9 +116,21 @@ impl ProtobufSchema {
 
     /// See [`Schema::decode`](crate::Schema::decode).
     pub fn decode(&self, data: &[u8]) -> Result<String, SchemaError> {
+        let (message, data) = self.split(data)?;
+        data::decode(&message, data)
+    }
+
+    /// See [`Schema::validate`](crate::Schema::validate).
+    pub fn validate(&self, data: &[u8]) -> Result<(), SchemaError> {
+        let (message, data) = self.split(data)?;
+        data::validate(&message, data)
+    }
+
+    /// The message that the data begins by naming, and the rest of the data.
+    fn split<'d>(&self, data: &'d [u8]) -> Result<(MessageDescriptor, &'d [u8]), SchemaError> {
         let (path, data) = decode_message_path(data)
             .ok_or_else(|| SchemaError::new("the data doesn't tell its message", "/"))?;
-        data::decode(&self.message(&path)?, data)
+        Ok((self.message(&path)?, data))
     }
 
     /// See [`Schema::encode`](crate::Schema::encode).
