@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
 
-use super::codec::decode_body;
+use super::deserializer::decode_body;
 use super::kafka::{DecodeError, Decoder, Encoder, Field};
 
 /// An API: its key, its request and its response.

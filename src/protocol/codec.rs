@@ -7,16 +7,15 @@
 //! Input is untrusted: [`super::scan`] checks it before it is decoded.
 
 use bytes::Bytes;
-use rmp_serde::decode::Deserializer;
-use serde::de::DeserializeOwned;
 use serde::Serialize;
 use thiserror::Error;
 
+use super::deserializer::decode_body;
 use super::frame::Segments;
 use super::records::with_frame;
-use super::scan::{scan, Payload, ScanError, DEPTH_MAX, REQUEST_VALUES_MAX, RESPONSE_VALUES_MAX};
+use super::scan::{scan, Payload, ScanError, REQUEST_VALUES_MAX, RESPONSE_VALUES_MAX};
 use super::sink::Sink;
-use super::{api_versions, path, Api, ApiKey, Request, Response};
+use super::{api_versions, Api, ApiKey, Request, Response};
 use klamm_model::{cut_message, ErrorCode};
 
 /// Longest client ID. A longer one is refused.
@@ -212,13 +211,6 @@ pub fn decode_response<A: Api>(frame: &Bytes) -> Result<(i32, Answer<A::Response
         message,
     })?;
     Ok((correlation_id, Ok(response)))
-}
-
-/// Decodes a struct. The error names the field.
-pub(super) fn decode_body<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
-    let mut deserializer = Deserializer::from_read_ref(body);
-    deserializer.set_max_depth(DEPTH_MAX);
-    T::deserialize(&mut deserializer).map_err(|_| path::explain::<T>(body))
 }
 
 /// Reads a request's header, and returns the rest as the body. The correlation ID is returned even if

@@ -7,11 +7,11 @@
 
 pub mod api;
 pub mod codec;
+mod deserializer;
 pub mod encoding;
 pub mod frame;
 pub mod kafka;
 mod opaque;
-mod path;
 pub mod peer;
 mod pieces;
 mod records;

@@ -103,17 +103,18 @@ pub fn scan(bytes: &[u8], values_max: usize, payload: Payload) -> Result<(), Sca
 }
 
 /// The marker and length of a value.
-struct Value {
+pub(super) struct Value {
     /// Position of the content.
-    from: usize,
+    pub from: usize,
     /// Size of the content; 0 for an array.
-    skip: usize,
+    pub skip: usize,
     /// Number of elements that follow, if it is an array.
-    elements: usize,
-    is_bin: bool,
+    pub elements: usize,
+    pub is_bin: bool,
 }
 
-fn read_value(bytes: &[u8], at: usize) -> Result<Value, ScanError> {
+#[inline]
+pub(super) fn read_value(bytes: &[u8], at: usize) -> Result<Value, ScanError> {
     let marker = *bytes.get(at).ok_or(ScanError::Cut)?;
     let length = |width: usize| -> Result<usize, ScanError> {
         let field = bytes.get(at + 1..at + 1 + width).ok_or(ScanError::Cut)?;

@@ -6,7 +6,8 @@ use serde::de::DeserializeOwned;
 use serde::Serialize;
 use thiserror::Error;
 
-use crate::codec::{self, EncodeError};
+use crate::codec::EncodeError;
+use crate::deserializer;
 use crate::frame::Segments;
 use crate::records::with_frame;
 use crate::scan::{scan, Payload, ScanError, REQUEST_VALUES_MAX};
@@ -34,5 +35,5 @@ pub fn encode_body<T: Serialize>(body: &T) -> Result<Segments, EncodeError> {
 /// Decodes a body. The limits are those of a client's request.
 pub fn decode_body<T: DeserializeOwned>(body: &Bytes) -> Result<T, BodyError> {
     scan(body, REQUEST_VALUES_MAX, Payload::Bytes)?;
-    with_frame(body, || codec::decode_body(body)).map_err(BodyError::Field)
+    with_frame(body, || deserializer::decode_body(body)).map_err(BodyError::Field)
 }
