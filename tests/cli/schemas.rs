@@ -5,6 +5,7 @@ use std::net::TcpListener;
 use std::path::Path;
 
 use klamm_harness::http::http_address;
+use klamm_harness::node::free_address;
 use serde_json::{json, Value};
 
 use super::{data_dir, stderr, Broker};
@@ -147,4 +148,38 @@ fn bytes_are_shown_when_no_registry_answers() {
     assert_eq!(records.len(), 2);
     assert_eq!(message.lines().count(), 1, "{message}");
     assert!(message.contains("bytes are shown instead"), "{message}");
+}
+
+#[test]
+fn the_next_registry_is_asked_if_one_is_down() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    let urls = format!("{}, {}", free_address(), Registry::of(&broker).url);
+    let schema = schema_file(dir.path(), "order.avsc", ORDER);
+    broker.stdout(&["schema", "register", "orders", &schema, "--registry", &urls]);
+    let listed = broker.stdout(&["schema", "list", "--registry", &urls]);
+    assert!(listed.contains("orders"), "{listed}");
+}
+
+#[test]
+fn records_are_decoded_if_their_subject_is_their_name() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    let registry = Registry::of(&broker);
+    broker.stdout(&["topic", "create", "events"]);
+    let schema = schema_file(dir.path(), "order.avsc", ORDER);
+    broker.stdout(&[
+        "schema",
+        "register",
+        "Order",
+        &schema,
+        "--registry",
+        &registry.url,
+    ]);
+    let produced = registry.produce("events", "\0\0\0\0\x01\x0e\0", &[]);
+    assert!(produced.status.success(), "{}", stderr(&produced));
+    assert_eq!(
+        registry.consume("events").0[0][1],
+        json!({"id": 7, "note": null})
+    );
 }

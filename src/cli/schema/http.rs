@@ -17,7 +17,8 @@ const ANSWER_BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// `--registry`, for every command that talks to a schema registry.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Registry {
-    /// Address of a schema registry, which every broker has
+    /// Address of a schema registry, which every broker has. Of several, separated by commas, the first that can be
+    /// reached is used
     #[arg(
         long,
         env = "KLAMM_REGISTRY",
@@ -43,7 +44,7 @@ impl Registry {
         path: &[&str],
         query: &str,
     ) -> Result<Option<T>, CliError> {
-        let answered = agent().get(self.url(path, query)).call();
+        let answered = self.send(path, query, |url| agent().get(url).call());
         match &answered {
             Ok(answer) if answer.status() == StatusCode::NOT_FOUND => Ok(None),
             _ => self.read(answered).map(Some),
@@ -51,11 +52,11 @@ impl Registry {
     }
 
     pub fn get<T: DeserializeOwned>(&self, path: &[&str], query: &str) -> Result<T, CliError> {
-        self.read(agent().get(self.url(path, query)).call())
+        self.read(self.send(path, query, |url| agent().get(url).call()))
     }
 
     pub fn delete<T: DeserializeOwned>(&self, path: &[&str], query: &str) -> Result<T, CliError> {
-        self.read(agent().delete(self.url(path, query)).call())
+        self.read(self.send(path, query, |url| agent().delete(url).call()))
     }
 
     pub fn post<T: DeserializeOwned>(
@@ -72,30 +73,20 @@ impl Registry {
         query: &str,
         body: &serde_json::Value,
     ) -> Result<T, CliError> {
-        let request = agent().post(self.url(path, query));
-        self.read(
-            request
-                .content_type("application/json")
-                .send(body.to_string()),
-        )
+        self.read(self.send(path, query, |url| {
+            let request = agent().post(url).content_type("application/json");
+            request.send(body.to_string())
+        }))
     }
 
-    /// Subjects may have any characters.
-    fn url(&self, path: &[&str], query: &str) -> String {
-        let mut url = String::new();
-        if !self.registry.contains("://") {
-            url.push_str("http://");
+    /// Tries the addresses in order, until one answers.
+    fn send(&self, path: &[&str], query: &str, request: impl Fn(String) -> Answered) -> Answered {
+        let addresses = self.registry.split(',').map(str::trim);
+        let mut answered = Err(ureq::Error::BadUri("--registry is empty".into()));
+        for address in addresses.filter(|address| !address.is_empty()) {
+            answered = answered.or_else(|_| request(url(address, path, query)));
         }
-        url.push_str(self.registry.trim_end_matches('/'));
-        for part in path {
-            url.push('/');
-            url.extend(utf8_percent_encode(part, NON_ALPHANUMERIC));
-        }
-        if !query.is_empty() {
-            url.push('?');
-            url.push_str(query);
-        }
-        url
+        answered
     }
 
     fn read<T: DeserializeOwned>(&self, answered: Answered) -> Result<T, CliError> {
@@ -115,6 +106,24 @@ impl Registry {
             Err(_) => failed(format!("{status}: {text}")),
         })
     }
+}
+
+/// Subjects may have any characters.
+fn url(address: &str, path: &[&str], query: &str) -> String {
+    let mut url = String::new();
+    if !address.contains("://") {
+        url.push_str("http://");
+    }
+    url.push_str(address.trim_end_matches('/'));
+    for part in path {
+        url.push('/');
+        url.extend(utf8_percent_encode(part, NON_ALPHANUMERIC));
+    }
+    if !query.is_empty() {
+        url.push('?');
+        url.push_str(query);
+    }
+    url
 }
 
 /// Answers with an error status have a body that says why.

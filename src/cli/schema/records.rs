@@ -16,6 +16,8 @@ use crate::error::CliError;
 
 /// References of references.
 const DEPTH_MAX: usize = 100;
+/// After this many, a topic without a subject of its own is taken to hold other data, and the registry is left alone.
+const UNKNOWN_IDS_MAX: usize = 20;
 
 /// A schema as the registry stores it.
 #[derive(Deserialize)]
@@ -78,8 +80,8 @@ fn references(
 
 /// Turns keys and values into JSON, if their topic has schemas.
 ///
-/// Other data may begin with a zero byte too, such as most numbers. So only topics with the subject `TOPIC-key` or
-/// `TOPIC-value` count.
+/// Other data may begin with a zero byte too, such as most numbers. So there must be a subject for it by one of the
+/// strategies: `TOPIC-key` or `TOPIC-value`, the record's name, or `TOPIC-` and that name.
 pub struct RecordReader {
     /// `None` after it hasn't answered.
     registry: Option<Registry>,
@@ -87,6 +89,7 @@ pub struct RecordReader {
     subjects: HashMap<String, bool>,
     /// Without those that the registry doesn't have.
     known: HashMap<SchemaIdentifier, Option<Schema>>,
+    unknown_ids: usize,
 }
 
 impl RecordReader {
@@ -95,6 +98,7 @@ impl RecordReader {
             registry: Some(registry.clone()),
             subjects: HashMap::new(),
             known: HashMap::new(),
+            unknown_ids: 0,
         }
     }
 
@@ -120,14 +124,21 @@ impl RecordReader {
         framed: Option<Framed<'_>>,
     ) -> Option<Box<RawValue>> {
         let (id, data) = framed.map(|framed| (framed.schema, framed.data()))?;
-        if !self.has_subject(format!("{topic}-{part}")).await {
-            return None;
+        let has_topic_subject = self.has_subject(format!("{topic}-{part}")).await;
+        let may_ask = has_topic_subject || self.unknown_ids < UNKNOWN_IDS_MAX;
+        if may_ask && !self.known.contains_key(&id) {
+            let schema = self.ask(move |registry| find(registry, id)).await.flatten();
+            self.unknown_ids += usize::from(schema.is_none());
+            self.known.insert(id, schema);
         }
-        if !self.known.contains_key(&id) {
-            let schema = self.ask(move |registry| find(registry, id)).await;
-            self.known.insert(id, schema.flatten());
+        let schema = self.known.get(&id)?.as_ref()?;
+        let json = schema.decode(&data).ok()?;
+        if !has_topic_subject {
+            let name = schema.record_name(&data)?.into_owned();
+            if !self.has_subject(format!("{topic}-{name}")).await && !self.has_subject(name).await {
+                return None;
+            }
         }
-        let json = self.known.get(&id)?.as_ref()?.decode(&data).ok()?;
         RawValue::from_string(json).ok()
     }
 
