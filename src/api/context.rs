@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::produce::SchemaValidator;
 use super::{Checkers, FetchSessions, OffsetsTopic, ProducerIds};
 use klamm_actors::controller::ControllerHandle;
 use klamm_actors::group_coordinator::GroupCoordinators;
@@ -47,6 +48,8 @@ pub struct ApiContext {
     pub log_dir: LogDir,
     /// The threads that check compressed batches.
     pub checkers: Checkers,
+    /// For topics that validate their records.
+    pub schemas: Arc<dyn SchemaValidator>,
     /// The broker's actors, for DescribeActors.
     pub registry: Registry,
     /// Cancelled when the broker stops. Then requests stop waiting, and no new ones are accepted.

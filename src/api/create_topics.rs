@@ -7,6 +7,7 @@ use super::{change_valid, wait_time, ApiContext, Session};
 use klamm_actors::group_coordinator::OFFSETS_TOPIC;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::create_topics::NewTopic;
+use klamm_engine::metadata::SCHEMAS_TOPIC;
 use klamm_engine::metadata::{MetadataCommand, TopicConfig};
 use klamm_model::{ErrorCode, Refusal, TopicId};
 use klamm_protocol::create_topics::{
@@ -34,27 +35,34 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
     }
 }
 
-/// The topic of the schema registry, as Confluent names it.
-pub const SCHEMAS_TOPIC: &str = "_schemas";
-
 /// Creates topics for a Metadata request: `auto.create.topics.enable`.
 pub async fn auto_create(context: &ApiContext, names: &[&str]) {
     let topics = names.iter().map(|name| match *name {
         OFFSETS_TOPIC => context.offsets_topic.new_topic(),
-        name => NewTopic {
-            name: name.to_owned(),
-            id: TopicId::random(),
-            partitions: -1,
-            replication_factor: -1,
-            assignments: Vec::new(),
-            configs: Vec::new(),
-        },
+        name => with_defaults(name),
     });
     let decided = create(context, topics.collect(), Intent::Apply).await;
     for refusal in decided.iter().filter_map(|decided| decided.as_ref().err()) {
         log::debug!("can't create a topic automatically: {refusal}");
     }
     await_leaders(context, &decided, AUTO_CREATION_TIMEOUT_MS).await;
+}
+
+/// Asks the active controller whether a topic exists. This node may not have heard of it yet.
+pub async fn is_topic_created(context: &ApiContext, name: &str) -> bool {
+    let decided = create(context, vec![with_defaults(name)], Intent::ValidateOnly).await;
+    matches!(&decided[..], [Err(refusal)] if refusal.code == ErrorCode::TopicAlreadyExists)
+}
+
+fn with_defaults(name: &str) -> NewTopic {
+    NewTopic {
+        name: name.to_owned(),
+        id: TopicId::random(),
+        partitions: -1,
+        replication_factor: -1,
+        assignments: Vec::new(),
+        configs: Vec::new(),
+    }
 }
 
 async fn create(context: &ApiContext, topics: Vec<NewTopic>, intent: Intent) -> Vec<Decided> {

@@ -79,7 +79,7 @@ mod update_features;
 
 pub use checkers::Checkers;
 pub use context::{ApiContext, ApiSettings};
-pub use create_topics::SCHEMAS_TOPIC;
+pub use create_topics::is_topic_created;
 pub use dispatch::{answer, Answer};
 pub use fetch_sessions::FetchSessions;
 pub use init_producer_id::ProducerIds;

@@ -1,11 +1,13 @@
 //! Produce: checks the batches, sends them to their partitions, and collects the results.
 //!
 //! Compressed batches may become very large, so only a few are checked at once. The others are checked by the threads
-//! of [`Checkers`](crate::Checkers), which also recompress batches for topics with another `compression.type`. All
-//! batches of the same read of the connection wait for them, so that each partition gets a connection's batches in
-//! order.
+//! of [`Checkers`](crate::Checkers), which also decode records for schema validation, and recompress batches for topics
+//! with another `compression.type`. All batches of the same read of the connection wait for them, so that each partition
+//! gets a connection's batches in order.
 
 mod appends;
+mod rules;
+mod schemas;
 
 use std::sync::Arc;
 
@@ -16,23 +18,19 @@ use klamm_actors::partition::{
     AppendKey, AppendRefusal, AppendReplies, AppendResult, AppendTicket, Directory, LocalTopic,
     PartitionHandle,
 };
-use klamm_engine::metadata::{self, TimestampType, TopicConfig};
 use klamm_engine::replica::Acks;
 use klamm_model::{ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName};
 use klamm_protocol::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, Request, Response,
     TopicProduceData, TopicProduceResponse,
 };
-use klamm_record::{
-    self as record, Checked, Codec, Compression, KeyRule, Limits, RefusedRecord, TimestampRule,
-};
+use klamm_record::{self as record, RefusedRecord};
 
 pub use appends::Appends;
-use appends::{refusal, BatchRules, Item};
+pub use schemas::SchemaValidator;
 
-/// The maximum size of a batch's decompressed records, as a multiple of its topic's limit for batches. It limits the
-/// cost of decompression bombs.
-const DECOMPRESSION_FACTOR_MAX: usize = 128;
+use appends::Item;
+use rules::{refusal, BatchRules, Stage};
 
 fn record_error(record: &RefusedRecord) -> BatchIndexAndErrorMessage {
     BatchIndexAndErrorMessage {
@@ -108,7 +106,7 @@ pub fn begin(
                 Ok(prepared) => appends.push(
                     prepared.partition,
                     Item {
-                        batch: Ok(prepared.batch),
+                        stage: prepared.stage,
                         rules: prepared.rules,
                         expected_offset,
                         acks: prepared.acks,
@@ -145,7 +143,8 @@ impl Target<'_> {
         }
         let topic_name = name.as_ref().map_or(&*topic.name, TopicName::as_str);
         let local = directory.topic_of(&context.image(), topic_name);
-        let local = local.map(|local| (local, batch_rules(context, &local.config, now)));
+        let rules = |config| BatchRules::new(context, topic_name, config, now);
+        let local = local.map(|local| (local, rules(&local.config)));
         Ok(Target { name, local })
     }
 }
@@ -153,7 +152,7 @@ impl Target<'_> {
 /// A batch without errors so far.
 struct Prepared<'a> {
     partition: &'a PartitionHandle,
-    batch: Checked,
+    stage: Stage,
     rules: BatchRules,
     acks: Acks,
 }
@@ -176,55 +175,13 @@ fn prepare<'a>(
     let (local, rules) = local.as_ref().ok_or_else(no_replica)?;
     let partition = local.partitions.get(&data.index).ok_or_else(no_replica)?;
     let batch = record::validate_within(data.records.0, &rules.limits, inline_bytes_left);
+    let batch = batch.map_err(|error| refusal(&error))?;
     Ok(Prepared {
         partition,
-        batch: batch.map_err(|error| refusal(&error))?,
-        rules: *rules,
+        stage: rules.check_at_once(batch, &*context.schemas),
+        rules: rules.clone(),
         acks,
     })
-}
-
-fn batch_rules(context: &ApiContext, topic: &TopicConfig, now: Timestamp) -> BatchRules {
-    BatchRules {
-        limits: limits(context, topic, now),
-        compression: compression(topic.compression),
-    }
-}
-
-fn compression(of_topic: metadata::Compression) -> Option<Compression> {
-    let (codec, level) = match of_topic {
-        metadata::Compression::Producer => return None,
-        metadata::Compression::Uncompressed => (Codec::None, None),
-        metadata::Compression::Gzip { level } => (Codec::Gzip, Some(level)),
-        metadata::Compression::Snappy => (Codec::Snappy, None),
-        metadata::Compression::Lz4 { level } => (Codec::Lz4, Some(level)),
-        metadata::Compression::Zstd { level } => (Codec::Zstd, Some(level)),
-    };
-    Some(Compression { codec, level })
-}
-
-fn limits(context: &ApiContext, topic: &TopicConfig, now: Timestamp) -> Limits {
-    let settings = &context.settings;
-    let batch_bytes_max = (topic.max_message_bytes.max(0) as usize).min(settings.batch_bytes_max);
-    let held_bytes_max = DECOMPRESSION_FACTOR_MAX * settings.message_max_bytes;
-    let of_topic = (DECOMPRESSION_FACTOR_MAX * batch_bytes_max).min(i32::MAX as usize);
-    Limits {
-        batch_bytes_max,
-        records_bytes_max: of_topic.max(held_bytes_max),
-        held_bytes_max,
-        timestamps: match topic.message_timestamp_type {
-            TimestampType::LogAppendTime => TimestampRule::Any,
-            TimestampType::CreateTime => TimestampRule::around(
-                now,
-                topic.message_timestamp_before_max_ms,
-                topic.message_timestamp_after_max_ms,
-            ),
-        },
-        keys: match topic.cleanup_policy.compacts() {
-            true => KeyRule::Required,
-            false => KeyRule::Optional,
-        },
-    }
 }
 
 impl PendingProduce {

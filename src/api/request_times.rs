@@ -3,14 +3,9 @@
 use std::sync::{LazyLock, OnceLock};
 use std::time::Instant;
 
+use klamm_actors::latency::BUCKETS;
 use klamm_protocol::ApiKey;
 use prometheus::{register_histogram_vec, Histogram, HistogramVec};
-
-/// In seconds, from an answer without a disk to the longest wait of a fetch.
-const BUCKETS: [f64; 15] = [
-    0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0,
-    30.0,
-];
 
 static SECONDS: LazyLock<Option<HistogramVec>> = LazyLock::new(|| {
     register_histogram_vec!(

@@ -94,6 +94,8 @@ section! {
         connections_max: usize = 1_000,
         /// For a request, its headers, and the time between two requests of a connection.
         timeout_ms: u64 = 30_000,
+        /// Whether `/metrics` has values for each partition.
+        partition_metrics: bool = true,
     }
 }
 

@@ -7,6 +7,7 @@ mod error_code;
 mod ids;
 mod offset;
 mod refusal;
+mod schema_rule;
 
 pub use error_code::ErrorCode;
 pub use ids::{
@@ -15,3 +16,4 @@ pub use ids::{
 };
 pub use offset::{Offset, Timestamp};
 pub use refusal::{cut_message, Refusal, ERROR_MESSAGE_BYTES_MAX};
+pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};

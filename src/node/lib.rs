@@ -28,7 +28,7 @@ use tokio::time::timeout;
 use klamm_actors::supervisor::{NodeResources, SupervisorHandle};
 use klamm_api::ApiContext;
 use klamm_model::Incarnation;
-use klamm_web::Http;
+use klamm_web::Web;
 
 pub use error::NodeError;
 pub use process::run;
@@ -44,7 +44,7 @@ pub struct Node {
     links: Option<Links>,
     listeners: Vec<BoundListener>,
     /// Open until the node is dropped.
-    _http: Option<Http>,
+    _web: Web,
     context: Arc<ApiContext>,
     incarnation: Incarnation,
     drain_timeout: Duration,

@@ -41,7 +41,7 @@ use klamm_storage::cleaner::Cleaner;
 use klamm_storage::data_dir::DataDir;
 use klamm_storage::fs::{BlockDevice, RealFs};
 use klamm_storage::syncer::{AbortProcess, SyncPool};
-use klamm_web::Http;
+use klamm_web::Web;
 
 impl Node {
     /// Returns when all partitions on this broker are ready or known to be offline. The log contains the reasons.
@@ -60,15 +60,14 @@ impl Node {
         remove_stray_logs(&image, &data_dir, node, member.incarnation)?;
         let resources = member.start_replicas(data_dir, &control, defaults)?;
         let context = Arc::new(member.api_context(&resources)?);
-        if let Some(http) = &member.http {
-            http.started(&context, BoundListener::native_address(&listeners));
-        }
+        let native = BoundListener::native_address(&listeners);
+        member.web.started(&context, native);
         let node = Node {
             resources,
             supervisor: control.supervisor,
             links: member.links,
             listeners,
-            _http: member.http,
+            _web: member.web,
             context,
             incarnation: member.incarnation,
             drain_timeout: Duration::from_millis(member.config.shutdown.drain_timeout_ms),
@@ -87,7 +86,7 @@ struct Member {
     incarnation: Incarnation,
     registry: Registry,
     arbiters: Vec<Arbiter>,
-    http: Option<Http>,
+    web: Web,
     links: Option<Links>,
     /// The state that the previous run has left, and the missing logs.
     previous_run: (PreviousRun, BTreeSet<PartitionId>),
@@ -112,8 +111,7 @@ impl Member {
         let incarnation = Incarnation::random();
         let registry = Registry::default();
         let arbiters = start_arbiters(config.actors.arbiters);
-        let http = config.listeners.http();
-        let http = http.map(|http| Http::start(http, handles(&arbiters), &registry));
+        let web = Web::start(config.listeners.http(), handles(&arbiters), &registry);
         let links = Links::start(
             &config,
             &versions,
@@ -132,7 +130,7 @@ impl Member {
             incarnation,
             registry,
             arbiters,
-            http,
+            web,
             links,
             previous_run,
             raft,
@@ -271,6 +269,7 @@ impl Member {
             fetch_sessions: Arc::default(),
             log_dir: LogDir::new(resources.file_system.clone(), &config.node.data_dir),
             checkers: Checkers::start(cores())?,
+            schemas: self.web.schema_validator(),
             registry: self.registry.clone(),
             stopping,
         })

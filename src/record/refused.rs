@@ -10,7 +10,7 @@ const REPORTED_MAX: usize = 100;
 const IN_MESSAGE_MAX: usize = 3;
 
 /// The reason why a topic refuses a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordFault {
     /// The record has no key, but the topic is compacted.
     NoKey,
@@ -25,10 +25,12 @@ pub enum RecordFault {
     },
     /// The producer has set the timestamp type to `LogAppendTime`.
     AppendTime,
+    /// The key or value fails the topic's schema validation, for this reason.
+    Schema(String),
 }
 
 /// A refused record, as a Produce response reports it (KIP-467).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RefusedRecord {
     /// The record's position in the batch, from 0.
     pub index: i32,
@@ -45,15 +47,20 @@ pub struct RefusedRecords {
 }
 
 impl RefusedRecords {
-    pub(super) fn add(&mut self, index: i32, fault: RecordFault) {
+    /// Refuses the record at this position of the batch.
+    pub fn add(&mut self, index: i32, fault: RecordFault) {
         self.count += 1;
-        self.has_timestamp_fault |= fault != RecordFault::NoKey;
+        self.has_timestamp_fault |= matches!(
+            fault,
+            RecordFault::Timestamp { .. } | RecordFault::AppendTime
+        );
         if self.first.len() < REPORTED_MAX {
             self.first.push(RefusedRecord { index, fault });
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    /// Whether the batch can be appended.
+    pub fn is_empty(&self) -> bool {
         self.count == 0
     }
 
@@ -86,6 +93,7 @@ impl fmt::Display for RecordFault {
                     "its timestamp {timestamp} isn't between {earliest} and {latest}"
                 )
             }
+            RecordFault::Schema(reason) => f.write_str(reason),
             RecordFault::AppendTime => {
                 write!(
                     f,

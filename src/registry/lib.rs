@@ -13,6 +13,7 @@
 //! | `state/` | the state and its changes by records |
 //! | `records` | keys and values, with the same bytes as Confluent's |
 //! | `decide/` | what each request does, by subject |
+//! | `validator` | whether a topic accepts a key or value |
 //! | `answer`, `error` | the JSON of answers |
 //!
 //! Differences from Confluent's registry 8:
@@ -39,6 +40,7 @@ mod records;
 mod request;
 mod rules;
 mod state;
+mod validator;
 
 use parsed::ParsedSchemas;
 use state::{Effect, State};
@@ -54,6 +56,7 @@ pub use request::{
     Deleted, Filter, Page, Request, SchemaBody, SchemaId, SubjectVersion, VersionId,
 };
 pub use rules::{Rule, RuleSet};
+pub use validator::{Validator, Violation};
 
 /// What a registry is told at its start.
 #[derive(Clone, Debug, PartialEq, Eq)]

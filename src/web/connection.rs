@@ -28,6 +28,8 @@ const HEADERS_BYTES_MAX: usize = 32 * 1024;
 pub struct HttpConnection {
     routes: TowerToHyperService<Router>,
     timeout: Duration,
+    /// Closes the connection of a client that doesn't read its answer.
+    deadline: Option<SpawnHandle>,
     status: Arc<ActorStatus>,
     _registration: Registration,
     _place: OwnedSemaphorePermit,
@@ -58,6 +60,7 @@ impl HttpConnection {
             HttpConnection {
                 routes: TowerToHyperService::new(routes),
                 timeout,
+                deadline: None,
                 status,
                 _registration: registration,
                 _place: place,
@@ -75,7 +78,7 @@ async fn serve(
 ) -> hyper::Result<()> {
     let answer = service_fn(|request: hyper::Request<Incoming>| {
         status.message_sent();
-        let answer = actor.send(Asked(request.map(Body::new)));
+        let answer = actor.send(HttpRequest(request.map(Body::new)));
         async {
             let unavailable = StatusCode::SERVICE_UNAVAILABLE;
             Ok::<_, Infallible>(answer.await.unwrap_or_else(|_| unavailable.into_response()))
@@ -96,13 +99,22 @@ impl Actor for HttpConnection {
 /// A request whose body is still to be read.
 #[derive(Message)]
 #[rtype(result = "Response")]
-struct Asked(Request);
+struct HttpRequest(Request);
 
-impl Handler<Asked> for HttpConnection {
+impl Handler<HttpRequest> for HttpConnection {
     type Result = ResponseFuture<Response>;
 
-    fn handle(&mut self, Asked(request): Asked, _: &mut Self::Context) -> Self::Result {
+    fn handle(
+        &mut self,
+        HttpRequest(request): HttpRequest,
+        context: &mut Self::Context,
+    ) -> Self::Result {
         self.status.message_handled();
+        // The timeout applies once each to the request, to sending the answer, and to the wait for the next request.
+        let deadline = context.run_later(3 * self.timeout, |_, context| context.stop());
+        if let Some(earlier) = self.deadline.replace(deadline) {
+            context.cancel_future(earlier);
+        }
         let answer = tokio::time::timeout(self.timeout, self.routes.call(request));
         Box::pin(async {
             let late = (

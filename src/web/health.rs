@@ -7,7 +7,7 @@ use serde_json::{json, Value};
 
 use std::sync::Arc;
 
-use crate::listener::Broker;
+use crate::broker::Services;
 
 /// The process answers. Restarting it helps if this fails.
 pub async fn live() -> Json<Value> {
@@ -15,8 +15,8 @@ pub async fn live() -> Json<Value> {
 }
 
 /// Clients can use this broker.
-pub async fn ready(State(broker): State<Arc<Broker>>) -> (StatusCode, Json<Value>) {
-    let obstacle = match broker.context.get() {
+pub async fn ready(State(services): State<Arc<Services>>) -> (StatusCode, Json<Value>) {
+    let obstacle = match services.broker.get().map(|broker| &broker.context) {
         None => Some("the broker is starting"),
         Some(context) if context.stopping.is_cancelled() => Some("the broker is stopping"),
         Some(context) if !context.images.borrow().is_active(context.node) => {

@@ -1,6 +1,7 @@
 //! Health and metrics over HTTP.
 
 use std::collections::BTreeSet;
+use std::io::Write;
 use std::net::{TcpListener, TcpStream};
 
 use klamm::model::Offset;
@@ -143,6 +144,36 @@ fn a_broker_serves_clients_while_its_http_address_is_in_use() {
     drop(other);
     eventually("the broker takes the address", || {
         TcpStream::connect(address).is_ok()
+    });
+}
+
+#[test]
+fn values_for_each_partition_can_be_turned_off() {
+    let broker = Setup::new()
+        .with("listeners.http.partition_metrics", false)
+        .start();
+    let mut wire = broker.connect();
+    wire.create_topic("orders", 1, &[]);
+    wire.append("orders", &["a", "b", "c"]);
+    commit(&mut wire, "readers", "orders", 1);
+    let (_, metrics) = get(http_address(&broker), "/metrics");
+    assert!(!metrics.contains("partition=\""), "{metrics}");
+    let lag = r#"kafka_consumergroup_lag_sum{consumergroup="readers",topic="orders"}"#;
+    assert_eq!(value(&metrics, lag), Some(2.0));
+}
+
+#[test]
+fn a_client_that_reads_no_answers_is_disconnected() {
+    let broker = Setup::new().with("listeners.http.timeout_ms", 500).start();
+    let mut wire = broker.connect();
+    wire.create_topic(&"t".repeat(200), 50, &[]);
+    let mut client = TcpStream::connect(http_address(&broker)).unwrap();
+    // The answers are more than the sockets' buffers hold.
+    let requests = "GET /metrics HTTP/1.1\r\n\r\n".repeat(500);
+    client.write_all(requests.as_bytes()).unwrap();
+    assert_eq!(client.peek(&mut [0]).unwrap(), 1);
+    eventually("the connection is closed", || {
+        wire.actors(Some("http_connection")).is_empty()
     });
 }
 

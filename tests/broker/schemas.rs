@@ -2,6 +2,9 @@
 
 use std::net::SocketAddr;
 
+use klamm::client::{Client, Resource};
+use klamm::model::ErrorCode;
+use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_harness::http::{http_address, request};
 use klamm_harness::{eventually, Broker, Setup};
 use serde_json::{json, Value};
@@ -137,4 +140,29 @@ fn a_subject_with_many_versions_can_be_deleted_for_good() {
     }
     let left = registry.call("GET", "/subjects?deleted=true", None);
     assert_eq!(left, (200, json!([])));
+}
+
+#[tokio::test]
+async fn the_topic_of_schemas_stays_compacted() {
+    let registry = Registry::start(&Setup::new());
+    registry.register("orders", &json!("long"));
+    let address = registry.broker.address.to_string();
+    let admin = Client::connect(address.as_str()).await.unwrap().admin();
+    let topic = Resource::Topic("_schemas".into());
+    let reset = [("cleanup.policy".into(), AlterConfigOp::Delete, None)];
+    let refused = admin.alter_configs(&topic, &reset).await.unwrap_err();
+    assert_eq!(refused.code(), Some(ErrorCode::InvalidConfig));
+}
+
+#[test]
+fn the_registry_starts_again_when_its_topic_is_deleted() {
+    let registry = Registry::start(&Setup::new());
+    registry.register("old", &json!("long"));
+    assert!(registry.broker.connect().delete_topic("_schemas").is_ok());
+    eventually("the schemas are forgotten", || {
+        registry.call("GET", "/subjects", None).1 == json!([])
+    });
+    let (status, answer) = registry.register("new", &json!("string"));
+    assert_eq!(status, 200, "{answer}");
+    assert_eq!(registry.call("GET", "/subjects", None).1, json!(["new"]));
 }

@@ -9,6 +9,7 @@ mod full_disk;
 mod groups;
 mod hanging_disk;
 mod large_batches;
+mod metrics;
 mod nearest;
 mod no_log;
 mod observers;

@@ -5,9 +5,12 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use klamm::model::BrokerId;
-use klamm_harness::http::request;
-use klamm_harness::node::free_address;
+use klamm::client::NewTopic;
+use klamm::model::{BrokerId, ErrorCode};
+use klamm_harness::batches::batch;
+use klamm_harness::http::{get, register_schema, request};
+use klamm_harness::requests::ACKS_ALL;
+use klamm_harness::wire::Wire;
 use klamm_harness::{eventually, Cluster, NODES};
 use serde_json::{json, Value};
 
@@ -49,23 +52,10 @@ fn register(writer: usize, nodes: &[SocketAddr], registered: &Registered, stop: 
     }
 }
 
-/// The addresses of the registries, one for each node.
-fn serve_registries(cluster: &mut Cluster) -> Vec<SocketAddr> {
-    let addresses: Vec<String> = NODES.iter().map(|_| free_address()).collect();
-    for (id, address) in NODES.iter().zip(&addresses) {
-        cluster.node(*id).stop();
-        cluster
-            .node(*id)
-            .configure(&[("KLAMM__LISTENERS__HTTP__BIND", address)]);
-    }
-    cluster.restart(&NODES);
-    addresses.iter().map(|it| it.parse().unwrap()).collect()
-}
-
 #[test]
 fn no_acknowledged_schema_is_lost_and_no_id_is_given_twice_when_nodes_are_killed() {
     let mut cluster = Cluster::start();
-    let nodes = serve_registries(&mut cluster);
+    let nodes = cluster.serve_http();
     let (registered, stop) = (Registered::default(), Arc::new(AtomicBool::new(false)));
     let writers = (0..3).map(|writer| {
         let (nodes, registered, stop) = (nodes.clone(), registered.clone(), stop.clone());
@@ -104,11 +94,54 @@ fn no_acknowledged_schema_is_lost_and_no_id_is_given_twice_when_nodes_are_killed
 async fn schemas_have_three_replicas_though_other_topics_have_one() {
     let default = [("KLAMM__TOPICS__DEFAULT_REPLICATION_FACTOR", "1")];
     let mut cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), &default);
-    let nodes = serve_registries(&mut cluster);
+    let nodes = cluster.serve_http();
     let body = json!({ "schema": text(0, 0) }).to_string();
     eventually("a schema is registered", || {
         let answer = request(nodes[0], "POST", "/subjects/orders/versions", &body);
         matches!(answer, Ok((200, _)))
     });
     cluster.await_in_sync("_schemas").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_schema_counts_on_all_nodes_at_once_and_also_while_its_topic_is_offline() {
+    let mut cluster = Cluster::start();
+    let nodes = cluster.serve_http();
+    let client = cluster.client().await;
+    cluster.create_on(&client, "_schemas", &[1]).await;
+    let config = |name, value: &str| (format!("confluent.value.{name}"), value.to_owned());
+    let orders = NewTopic {
+        name: "orders".into(),
+        assignments: vec![vec![BrokerId(2)]],
+        configs: vec![
+            config("schema.validation", "true"),
+            config("subject.name.strategy", "RecordNameStrategy"),
+        ],
+        ..NewTopic::default()
+    };
+    client.admin().create_topic(&orders).await.unwrap();
+    let mut wire = Wire::connect(cluster.node(BrokerId(2)).address.parse().unwrap()).unwrap();
+    let mut produce = |value: &[u8]| {
+        wire.produce("orders", 0, ACKS_ALL, batch(&[value]))
+            .error_code
+    };
+    let unknown = b"\0\0\0\x01\0";
+    let mut known = register_schema(nodes[0], "E0_0", &text(0, 0));
+    eventually("the partition has its leader", || produce(&known).is_ok());
+    assert_eq!(produce(unknown), ErrorCode::InvalidRecord);
+
+    for number in 1..20 {
+        let subject = format!("E0_{number}");
+        known = register_schema(nodes[0], &subject, &text(0, number));
+        assert_eq!(produce(&known), ErrorCode::None);
+        assert!(get(nodes[2], "/subjects").1.contains(&subject));
+    }
+
+    cluster.node(BrokerId(1)).stop();
+    assert_eq!(produce(&known), ErrorCode::None);
+    assert_eq!(produce(unknown), ErrorCode::NotEnoughReplicas);
+    assert_eq!(
+        get(nodes[1], "/subjects/E0_1/versions"),
+        (200, "[1]".into())
+    );
 }

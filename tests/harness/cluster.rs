@@ -3,6 +3,7 @@
 mod metadata;
 mod records;
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -68,6 +69,18 @@ impl Cluster {
         let mut nodes: Vec<Node> = ids.clone().zip(&addresses).map(launch).collect();
         nodes.iter_mut().for_each(Node::await_listening);
         Cluster { nodes }
+    }
+
+    /// Restarts the nodes with HTTP listeners on fixed ports, and returns their addresses.
+    pub fn serve_http(&mut self) -> Vec<SocketAddr> {
+        let addresses: Vec<String> = NODES.iter().map(|_| free_address()).collect();
+        for (id, address) in NODES.iter().zip(&addresses) {
+            self.node(*id).stop();
+            self.node(*id)
+                .configure(&[("KLAMM__LISTENERS__HTTP__BIND", address)]);
+        }
+        self.restart(&NODES);
+        addresses.iter().map(|it| it.parse().unwrap()).collect()
     }
 
     pub fn node(&mut self, id: BrokerId) -> &mut Node {

@@ -3,6 +3,8 @@
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
+use serde_json::{json, Value};
+
 use crate::{Broker, WAIT_MAX};
 
 /// The address that the broker's log names.
@@ -45,4 +47,14 @@ pub fn request(
         .nth(1)
         .and_then(|status| status.parse().ok());
     Ok((status.ok_or_else(cut)?, body.to_owned()))
+}
+
+/// Registers an Avro schema, and returns the bytes with which its records begin.
+pub fn register_schema(address: SocketAddr, subject: &str, schema: &str) -> Vec<u8> {
+    let path = format!("/subjects/{subject}/versions");
+    let body = json!({ "schema": schema }).to_string();
+    let (_, answer) = request(address, "POST", &path, &body).expect("the registry answers");
+    let parsed: Value = serde_json::from_str(&answer).expect(&answer);
+    let id = parsed["id"].as_u64().expect(&answer);
+    [&[0], &(id as u32).to_be_bytes()[..]].concat()
 }

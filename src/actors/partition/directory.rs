@@ -8,7 +8,7 @@ use arc_swap::{ArcSwap, Guard};
 use tokio::sync::watch;
 
 use super::handle::PartitionHandle;
-use super::traffic::Traffic;
+use super::traffic::NodeTraffic;
 use crate::status::State;
 use klamm_engine::metadata::{MetadataImage, TopicConfig};
 use klamm_model::{PartitionId, TopicId, TopicName};
@@ -83,7 +83,7 @@ impl FromIterator<(TopicName, LocalTopic)> for Directory {
 pub struct Partitions {
     directory: Arc<ArcSwap<Directory>>,
     changed: Arc<watch::Sender<()>>,
-    traffic: Arc<Traffic>,
+    traffic: Arc<NodeTraffic>,
 }
 
 impl Default for Partitions {
@@ -102,8 +102,8 @@ impl Partitions {
         self.directory.load()
     }
 
-    /// Of all partitions that this node has had since its start.
-    pub fn traffic(&self) -> &Arc<Traffic> {
+    /// Counts what clients write and read.
+    pub fn traffic(&self) -> &NodeTraffic {
         &self.traffic
     }
 

@@ -1,6 +1,7 @@
 //! [`PartitionHandle`]: how the rest of the node reaches its replica of a partition, in whichever role.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use actix::prelude::*;
 use tokio::sync::OwnedMutexGuard;
@@ -13,7 +14,7 @@ use super::messages::{
     ReadReply, Update,
 };
 use super::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
-use super::traffic::Traffic;
+use super::traffic::NodeTraffic;
 use crate::exit_guard::ExitGuard;
 use crate::handle::{Handle, Unavailable};
 use crate::peer::{PeerIdentity, Received, Session};
@@ -47,9 +48,9 @@ impl PartitionHandle {
         mailbox_capacity: usize,
         registry: &Registry,
         leases: &LogLeases,
-        node_traffic: &Arc<Traffic>,
+        traffic: &NodeTraffic,
     ) -> Self {
-        let gauges = Arc::new(PartitionGauges::new(node_traffic));
+        let gauges = Arc::new(PartitionGauges::new(traffic, id.topic_id));
         let name = format!("{topic}-{}", id.partition);
         let status = ActorStatus::new(Kind::PartitionFollower, name, gauges.clone());
         PartitionHandle {
@@ -85,7 +86,8 @@ impl PartitionHandle {
 
     /// Appends batches. Each ticket gets its answer, from here if the leader can't take them.
     pub fn append(&self, items: Vec<AppendItem>) {
-        if let Err((append, why)) = self.leader.post(Append { items }) {
+        let sent = Instant::now();
+        if let Err((append, why)) = self.leader.post(Append { items, sent }) {
             let refusal = self.refusal(why, RETRY_APPEND);
             let tickets = append.items.into_iter().map(|item| item.ticket);
             AppendTicket::answer_all(tickets.map(|ticket| (ticket, Err(refusal.clone().into()))));

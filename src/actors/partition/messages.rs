@@ -1,6 +1,7 @@
 //! The messages that a replica handles, and their answers.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use actix::prelude::*;
 use tokio::sync::Notify;
@@ -39,6 +40,7 @@ pub enum Closing {
 #[rtype(result = "()")]
 pub struct Append {
     pub items: Vec<AppendItem>,
+    pub sent: Instant,
 }
 
 /// One batch to append.

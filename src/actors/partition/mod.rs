@@ -40,7 +40,7 @@ pub use messages::{
 pub use planned_read::{FirstBatch, PlannedRead, ReadableBytes};
 pub use receiver::{follow_links, ReplicationReceiver};
 pub use replica::PartitionGauges;
-pub use traffic::{Traffic, TrafficCounts};
+pub use traffic::{NodeTraffic, TrafficCounts};
 
 pub(crate) use follower::PartitionFollower;
 pub(crate) use leader::{IsrProposer, PartitionLeader};

@@ -3,10 +3,10 @@
 use std::sync::atomic::{AtomicI32, AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::Arc;
 
-use super::traffic::{Appended, Traffic, TrafficCounts};
+use super::traffic::{Appended, NodeTraffic, Traffic, TrafficCounts};
 use crate::exit_guard::ExitGuard;
 use crate::status::{gauge, ActorStatus, Gauges};
-use klamm_model::{BrokerId, LeaderEpoch, Offset, PartitionId};
+use klamm_model::{BrokerId, LeaderEpoch, Offset, PartitionId, TopicId};
 use klamm_storage::log::{Log, LogError};
 
 /// A replica's identity, and where it reports to.
@@ -46,21 +46,21 @@ pub struct PartitionGauges {
     synced: AtomicI64,
     high_watermark: AtomicI64,
     size_bytes: AtomicU64,
-    /// Of this replica, and of all replicas of the node.
+    /// Of the topic, and of all replicas of the node.
     traffic: [Arc<Traffic>; 2],
 }
 
 impl PartitionGauges {
-    /// `node` counts the traffic of all partitions.
-    pub fn new(node: &Arc<Traffic>) -> PartitionGauges {
+    /// For a replica of this topic.
+    pub fn new(traffic: &NodeTraffic, topic: TopicId) -> PartitionGauges {
         PartitionGauges {
-            traffic: [Arc::default(), node.clone()],
+            traffic: traffic.counters_of(topic),
             ..PartitionGauges::default()
         }
     }
 
-    /// What clients have written and read here.
-    pub fn traffic(&self) -> TrafficCounts {
+    /// Of all partitions of the topic on this node.
+    pub fn topic_traffic(&self) -> TrafficCounts {
         self.traffic[0].counts()
     }
 

@@ -1,6 +1,10 @@
-//! [`Traffic`]: counts what clients write and read, for each partition and for the node.
+//! [`Traffic`]: counts what clients write and read, for each topic and for the node.
 
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use klamm_model::TopicId;
 
 /// Counters that only grow, with the meaning of Kafka's `BrokerTopicMetrics`.
 #[derive(Default)]
@@ -78,14 +82,45 @@ impl Traffic {
     }
 }
 
-impl std::ops::AddAssign for TrafficCounts {
-    fn add_assign(&mut self, other: TrafficCounts) {
-        self.records_in += other.records_in;
-        self.bytes_in += other.bytes_in;
-        self.bytes_out += other.bytes_out;
-        self.produce_requests += other.produce_requests;
-        self.produce_requests_failed += other.produce_requests_failed;
-        self.fetch_requests += other.fetch_requests;
-        self.fetch_requests_failed += other.fetch_requests_failed;
+/// The counters of a node.
+#[derive(Default)]
+pub struct NodeTraffic {
+    total: Arc<Traffic>,
+    /// A topic's replicas share its counters, so these don't fall when one replica moves away.
+    topics: Mutex<HashMap<TopicId, Weak<Traffic>>>,
+}
+
+impl NodeTraffic {
+    /// Of all partitions that this node has had since its start.
+    pub fn counts(&self) -> TrafficCounts {
+        self.total.counts()
+    }
+
+    /// The counters that a replica adds to: its topic's and the node's.
+    pub(crate) fn counters_of(&self, topic: TopicId) -> [Arc<Traffic>; 2] {
+        let mut topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner);
+        if topics.len() == topics.capacity() {
+            topics.retain(|_, traffic| traffic.strong_count() > 0);
+        }
+        let entry = topics.entry(topic).or_default();
+        let of_topic = entry.upgrade().unwrap_or_default();
+        *entry = Arc::downgrade(&of_topic);
+        [of_topic, self.total.clone()]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_keeps_the_counts_of_a_replica_that_has_moved_away() {
+        let (node, topic) = (NodeTraffic::default(), TopicId::random());
+        let ([moves, _], [stays, _]) = (node.counters_of(topic), node.counters_of(topic));
+        moves.sent(7);
+        drop(moves);
+        assert_eq!(stays.counts().bytes_out, 7);
+        let [other, _] = node.counters_of(TopicId::random());
+        assert_eq!(other.counts().bytes_out, 0);
     }
 }

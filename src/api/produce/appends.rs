@@ -3,12 +3,13 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use crate::Checkers;
-use klamm_actors::partition::PartitionHandle;
-use klamm_actors::partition::{AppendItem, AppendRefusal, AppendTicket};
+use super::rules::{refusal, BatchRules, Stage};
+use super::SchemaValidator;
+use crate::ApiContext;
+use klamm_actors::partition::{AppendItem, AppendTicket, PartitionHandle};
 use klamm_engine::replica::Acks;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Timestamp};
-use klamm_record::{self as record, Batch, Checked, Compression, Limits, RecordError};
+use klamm_record::Checked;
 
 /// The maximum number of bytes that are decompressed on the arbiter for a read, which takes much less than a
 /// millisecond. For larger batches the switch to another thread costs less than the decompression.
@@ -27,20 +28,12 @@ pub struct Appends {
 
 /// A batch, and the other fields of its [`AppendItem`].
 pub(super) struct Item {
-    pub batch: Result<Checked, RecordError>,
+    pub stage: Stage,
     pub rules: BatchRules,
     pub expected_offset: Offset,
     pub acks: Acks,
     pub deadline: Timestamp,
     pub ticket: AppendTicket,
-}
-
-/// A topic's rules for batches.
-#[derive(Clone, Copy)]
-pub(super) struct BatchRules {
-    pub limits: Limits,
-    /// `None` if the topic stores batches as the producer compressed them.
-    pub compression: Option<Compression>,
 }
 
 impl Default for Appends {
@@ -59,7 +52,7 @@ impl Appends {
             .partitions
             .entry(partition.id())
             .or_insert_with(|| (partition.clone(), Vec::new()));
-        if !item.rules.are_met_by(&item.batch) {
+        if let Stage::Pending(_) = item.stage {
             self.unready.push_back((partition.id(), items.len()));
         }
         items.push(item);
@@ -71,12 +64,12 @@ impl Appends {
     }
 
     /// Checks batches for this time, but at least one.
-    fn check_for(&mut self, time: Duration) {
+    fn check_for(&mut self, time: Duration, validator: &dyn SchemaValidator) {
         let end = Instant::now() + time;
         while let Some((partition, place)) = self.unready.pop_front() {
             let items = self.partitions.get_mut(&partition);
             if let Some(item) = items.and_then(|(_, items)| items.get_mut(place)) {
-                item.check();
+                item.check(validator);
             }
             if Instant::now() >= end {
                 return;
@@ -84,7 +77,7 @@ impl Appends {
         }
     }
 
-    /// Sends each partition its batches in one message.
+    /// Sends each partition its batches in one message. They must be checked.
     pub fn send(self) {
         for (partition, items) in self.partitions.into_values() {
             partition.append(items.into_iter().filter_map(Item::checked).collect());
@@ -92,34 +85,73 @@ impl Appends {
     }
 
     /// Checks the remaining batches on other threads, and sends all of them.
-    pub async fn check_and_send(mut self, checkers: &Checkers) {
-        while !self.are_checked() {
-            let checked = checkers.run(move || {
-                self.check_for(CHECK_TIME);
-                self
-            });
-            match checked.await {
-                Some(checked) => self = checked,
-                // The check has panicked, and the dropped tickets have sent errors.
-                None => return,
+    pub async fn check_and_send(self, context: &ApiContext) {
+        // If a check has panicked, the dropped tickets have sent errors.
+        if let Some(checked) = self.check(context).await {
+            checked.send();
+        }
+    }
+
+    async fn check(mut self, context: &ApiContext) -> Option<Appends> {
+        self = self.check_pending(context).await?;
+        let mut items = self.partitions.values().flat_map(|(_, items)| items);
+        if items.any(Item::is_refused_by_schema) {
+            match context.schemas.catch_up().await {
+                Ok(()) => self.repeat_schema_checks(),
+                Err(refusal) => self.refuse_undecided(&refusal),
             }
         }
-        self.send();
+        self.check_pending(context).await
+    }
+
+    async fn check_pending(mut self, context: &ApiContext) -> Option<Appends> {
+        while !self.are_checked() {
+            let validator = context.schemas.clone();
+            let checked = context.checkers.run(move || {
+                self.check_for(CHECK_TIME, &*validator);
+                self
+            });
+            self = checked.await?;
+        }
+        Some(self)
+    }
+
+    fn repeat_schema_checks(&mut self) {
+        for (partition, (_, items)) in &mut self.partitions {
+            for (place, item) in items.iter_mut().enumerate() {
+                if let Stage::SchemaRefused(batch, _) = &item.stage {
+                    item.stage = Stage::Pending(Checked::Valid(batch.clone()));
+                    self.unready.push_back((*partition, place));
+                }
+            }
+        }
+    }
+
+    /// The producer will send these batches again, so later ones of their partitions must not overtake them.
+    fn refuse_undecided(&mut self, refusal: &Refusal) {
+        for (_, items) in self.partitions.values_mut() {
+            let from_first = (items.iter_mut()).skip_while(|item| !item.is_refused_by_schema());
+            from_first.for_each(|item| item.stage = Stage::Refused(refusal.clone().into()));
+        }
     }
 }
 
 impl Item {
-    fn check(&mut self) {
-        if let Ok(checked) = &self.batch {
-            self.batch = self.rules.finish(checked.clone()).map(Checked::Valid);
+    fn check(&mut self, validator: &dyn SchemaValidator) {
+        if let Stage::Pending(batch) = &self.stage {
+            let checked = self.rules.check(batch.clone(), validator);
+            self.stage = checked.unwrap_or_else(|error| Stage::Refused(refusal(&error)));
         }
     }
 
-    /// The message for the partition. `None` for an invalid batch, whose error is sent here.
+    fn is_refused_by_schema(&self) -> bool {
+        matches!(self.stage, Stage::SchemaRefused(..))
+    }
+
+    /// The message for the partition. `None` for a refused batch, whose error is sent here.
     fn checked(self) -> Option<AppendItem> {
-        let rules = self.rules;
-        match self.batch.and_then(|checked| rules.finish(checked)) {
-            Ok(batch) => Some(AppendItem {
+        match self.stage {
+            Stage::Accepted(batch) => Some(AppendItem {
                 batch,
                 acks: self.acks,
                 leader_epoch: LeaderEpoch::NONE,
@@ -127,42 +159,12 @@ impl Item {
                 deadline: self.deadline,
                 ticket: self.ticket,
             }),
-            Err(error) => {
-                AppendTicket::answer_all([(self.ticket, Err(refusal(&error)))]);
+            Stage::Refused(refusal) | Stage::SchemaRefused(_, refusal) => {
+                AppendTicket::answer_all([(self.ticket, Err(refusal))]);
                 None
             }
+            // The dropped ticket sends an error.
+            Stage::Pending(_) => None,
         }
-    }
-}
-
-impl BatchRules {
-    /// Whether the batch needs no further check and no recompression.
-    fn are_met_by(&self, batch: &Result<Checked, RecordError>) -> bool {
-        let Ok(Checked::Valid(batch)) = batch else {
-            return batch.is_err();
-        };
-        let codec = batch.header().attributes.codec();
-        self.compression.is_none_or(|to| codec == Ok(to.codec))
-    }
-
-    fn finish(&self, batch: Checked) -> Result<Batch, RecordError> {
-        let batch = match batch {
-            Checked::Valid(batch) => batch,
-            Checked::Unread(unread) => unread.check()?,
-        };
-        match self.compression {
-            Some(to) => record::compress_as(batch, to, &self.limits),
-            None => Ok(batch),
-        }
-    }
-}
-
-pub(super) fn refusal(error: &RecordError) -> AppendRefusal {
-    AppendRefusal {
-        refusal: Refusal::new(error.code(), error.to_string()),
-        records: match error {
-            RecordError::Refused(records) => records.first().to_vec(),
-            _ => Vec::new(),
-        },
     }
 }

@@ -24,12 +24,14 @@
 //! | 4 | `UnregisterBroker` |
 //! | 5 | `SetBrokerConfigs` |
 //! | 6 | topic configs that earlier builds refuse |
+//! | 7 | topic configs for schema validation |
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::config_catalogue::is_new_to_earlier_builds;
+use super::schema_configs::is_schema_config;
 use super::{BrokerEpoch, BrokerState, Endpoint};
 use klamm_model::{
     BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
@@ -37,13 +39,14 @@ use klamm_model::{
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 6;
+pub const METADATA_VERSION: u16 = 7;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
 const VERSION_OF_UNREGISTRATION: u16 = 4;
 const VERSION_OF_BROKER_CONFIGS: u16 = 5;
 const VERSION_OF_ALL_TOPIC_CONFIGS: u16 = 6;
+const VERSION_OF_SCHEMA_VALIDATION: u16 = 7;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -183,13 +186,10 @@ impl MetadataCommand {
             } => *metadata_version,
             MetadataCommand::CreateTopic { configs: set, .. }
             | MetadataCommand::SetTopicConfigs { set, .. } => {
-                match set
+                let needed = set
                     .iter()
-                    .any(|(name, value)| is_new_to_earlier_builds(name, value))
-                {
-                    true => VERSION_OF_ALL_TOPIC_CONFIGS,
-                    false => 1,
-                }
+                    .map(|(name, value)| version_of_config(name, value));
+                needed.max().unwrap_or(1)
             }
             MetadataCommand::RegisterBroker { .. }
             | MetadataCommand::DeleteTopic { .. }
@@ -203,6 +203,17 @@ impl MetadataCommand {
             MetadataCommand::SetBrokerConfigs { .. } => VERSION_OF_BROKER_CONFIGS,
             MetadataCommand::SetMetadataVersion { version } => *version,
         }
+    }
+}
+
+/// The metadata version that a node must support to apply this topic config.
+fn version_of_config(name: &str, value: &str) -> u16 {
+    if is_schema_config(name) {
+        VERSION_OF_SCHEMA_VALIDATION
+    } else if is_new_to_earlier_builds(name, value) {
+        VERSION_OF_ALL_TOPIC_CONFIGS
+    } else {
+        1
     }
 }
 

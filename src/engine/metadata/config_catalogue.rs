@@ -4,7 +4,7 @@
 //! effect in Klamm are stored and described like the others. [`ConfigKey::has_effect`] tells them apart.
 
 use super::valid_value::{list_items, ConfigKind, Valid};
-use super::Refusal;
+use super::{schema_configs, Refusal};
 use klamm_model::ErrorCode;
 
 /// One config of a topic or broker.
@@ -78,6 +78,38 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         broker_synonym: "compression.zstd.level",
         doc: "The compression level if compression.type is 'zstd'.",
         valid: Valid::Between(-131_072, 22),
+    },
+    ConfigKey {
+        name: schema_configs::KEY_VALIDATION,
+        kind: ConfigKind::String,
+        default: "false",
+        broker_synonym: "",
+        doc: "'true' refuses keys that don't name a schema of their subject. 'payload' also refuses those that don't fit that schema.",
+        valid: Valid::SchemaValidation,
+    },
+    ConfigKey {
+        name: schema_configs::KEY_STRATEGY,
+        kind: ConfigKind::String,
+        default: schema_configs::DEFAULT_STRATEGY,
+        broker_synonym: "",
+        doc: "How the subject of a key is named: TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy.",
+        valid: Valid::SubjectNameStrategy,
+    },
+    ConfigKey {
+        name: schema_configs::VALUE_VALIDATION,
+        kind: ConfigKind::String,
+        default: "false",
+        broker_synonym: "",
+        doc: "'true' refuses values that don't name a schema of their subject. 'payload' also refuses those that don't fit that schema.",
+        valid: Valid::SchemaValidation,
+    },
+    ConfigKey {
+        name: schema_configs::VALUE_STRATEGY,
+        kind: ConfigKind::String,
+        default: schema_configs::DEFAULT_STRATEGY,
+        broker_synonym: "",
+        doc: "How the subject of a value is named: TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy.",
+        valid: Valid::SubjectNameStrategy,
     },
     ConfigKey {
         name: "delete.retention.ms",

@@ -38,6 +38,7 @@ pub mod readmit_voter;
 pub mod reassign;
 pub mod register_broker;
 mod replay;
+mod schema_configs;
 mod sweep;
 pub mod throttles;
 mod topic_config;
@@ -52,6 +53,7 @@ pub use config_catalogue::{ConfigKey, BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS};
 pub use image::{Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, Partition, Topic};
 pub use limits::MetadataLimits;
 pub use proposal::{Proposal, ProposalId, Replayed, SessionId};
+pub use schema_configs::SCHEMAS_TOPIC;
 pub use sweep::CHANGES_PER_PROPOSAL_MAX;
 pub use topic_config::{
     BrokerDefaults, CleanupPolicy, Compression, ConfigEntry, ConfigOrigin, ConfigSynonym,

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::config_catalogue::{
     CLEANUP_POLICY, FOLLOWER_THROTTLED_REPLICAS, LEADER_THROTTLED_REPLICAS, MAX_MESSAGE_BYTES,
 };
+use super::schema_configs::{is_schema_config, schema_rules};
 use super::throttles::ThrottledReplicas;
 use super::valid_value::{invalid, list_items};
 use super::{ConfigKey, MetadataLimits, Refusal, TOPIC_CONFIG_KEYS};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, SchemaRules};
 
 /// The source of a record's timestamp: `message.timestamp.type`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,6 +108,8 @@ pub struct TopicConfig {
     pub retention_bytes: Option<i64>,
     /// `retention.ms`. `None` means no limit.
     pub retention_ms: Option<i64>,
+    /// `confluent.key.*` and `confluent.value.*`.
+    pub schema_rules: SchemaRules,
     /// `segment.bytes`: the size at which a new segment starts.
     pub segment_bytes: i32,
     /// `segment.ms`: the age at which a new segment starts, regardless of the size of the current one.
@@ -235,6 +238,7 @@ impl TopicConfig {
             min_insync_replicas: usize::try_from(int("min.insync.replicas")).unwrap_or(1),
             retention_bytes: limit("retention.bytes"),
             retention_ms: limit("retention.ms"),
+            schema_rules: schema_rules(effective),
             segment_bytes: int("segment.bytes"),
             segment_ms: long("segment.ms"),
         }
@@ -255,12 +259,15 @@ impl TopicConfig {
         value.trim().eq_ignore_ascii_case("true")
     }
 
-    /// Every config with its value and source, by name.
+    /// Every config with its value and source, by name. Those that Apache Kafka doesn't have are listed only if they are
+    /// set, so that tools can copy the list to such a cluster.
     pub fn describe<'a>(
         set: &'a BTreeMap<String, String>,
         defaults: &'a BrokerDefaults,
     ) -> impl Iterator<Item = ConfigEntry> + 'a {
-        TOPIC_CONFIG_KEYS.iter().map(move |key| {
+        let is_listed =
+            |key: &&ConfigKey| !is_schema_config(key.name) || set.contains_key(key.name);
+        TOPIC_CONFIG_KEYS.iter().filter(is_listed).map(move |key| {
             let synonyms = synonyms(key, set, defaults);
             let counts = synonyms.first();
             ConfigEntry {

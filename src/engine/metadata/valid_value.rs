@@ -1,5 +1,6 @@
 //! Validation of config values, with Kafka's rules and error messages.
 
+use super::schema_configs::{parse_strategy, parse_validation};
 use super::throttles::ThrottledReplicas;
 
 /// The type of a config value.
@@ -38,6 +39,8 @@ pub(super) enum Valid {
     OnlyFalse(&'static str),
     /// `*`, or a comma-separated list of `partition:broker`.
     Replicas,
+    SchemaValidation,
+    SubjectNameStrategy,
 }
 
 impl ConfigKind {
@@ -91,6 +94,8 @@ impl Valid {
             }
             Valid::OnlyFalse(_) => boolean_error(trimmed),
             Valid::Replicas => replicas_error(name, value),
+            Valid::SchemaValidation => parse_validation(value).err().map(str::to_owned),
+            Valid::SubjectNameStrategy => parse_strategy(value).err().map(str::to_owned),
         };
         why.map(|why| invalid(name, value, &why))
     }

@@ -95,7 +95,7 @@ impl Registry {
     }
 
     /// The subject that a name means: its alias, if it has one.
-    pub(super) fn actual(&self, subject: &str) -> String {
+    pub(crate) fn actual(&self, subject: &str) -> String {
         let config = self
             .state
             .config(subject)

@@ -55,7 +55,7 @@ impl Registry {
     }
 
     /// A stored schema, parsed.
-    pub(super) fn parsed_version(
+    pub(crate) fn parsed_version(
         &self,
         subject: &str,
         version: &Version,

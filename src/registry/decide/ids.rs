@@ -115,7 +115,7 @@ impl Registry {
     }
 
     /// Rather one that isn't deleted.
-    pub(super) fn any_use(&self, context: &str, id: u32) -> Option<(&Arc<str>, &Version)> {
+    pub(crate) fn any_use(&self, context: &str, id: u32) -> Option<(&Arc<str>, &Version)> {
         let mut uses = self.uses(context, id);
         let first = uses.next()?;
         if first.1.deleted {

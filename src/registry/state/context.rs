@@ -55,6 +55,12 @@ impl Context {
             .map(|(_, subject, version)| (subject, *version))
     }
 
+    /// The versions of one subject that have an id.
+    pub fn versions_of(&self, subject: &Arc<str>, id: u32) -> impl Iterator<Item = u32> + '_ {
+        let versions = (id, subject.clone(), 0)..=(id, subject.clone(), u32::MAX);
+        self.ids.range(versions).map(|(_, _, version)| *version)
+    }
+
     /// The ids of a content, the lowest first.
     pub fn ids(&self, guid: Guid) -> impl Iterator<Item = u32> + '_ {
         self.guids

@@ -116,6 +116,22 @@ impl State {
         context.flat_map(move |context| context.versions(id))
     }
 
+    /// The versions of one subject that have an id, with the deleted ones.
+    pub fn versions_of_subject_with_id(
+        &self,
+        subject: &str,
+        id: u32,
+    ) -> impl Iterator<Item = &Version> {
+        let context = self.contexts.get(names::context(subject));
+        let found = context.zip(self.subjects.get_key_value(subject));
+        found
+            .into_iter()
+            .flat_map(move |(context, (subject, versions))| {
+                let numbers = context.versions_of(subject, id);
+                numbers.filter_map(|number| versions.get(place(versions, number).ok()?))
+            })
+    }
+
     /// The ids of a content in a context, the lowest first.
     pub fn ids_with_guid(&self, context: &str, guid: Guid) -> impl Iterator<Item = u32> + '_ {
         let context = self.contexts.get(context).into_iter();

@@ -2,23 +2,94 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use prometheus::proto::MetricFamily;
+use futures_util::future::join_all;
+use tokio::time::timeout;
 
-use super::series::Series;
+use super::series::{Labels, Series};
+use super::Detail;
+use crate::broker::Broker;
 use klamm_api::ApiContext;
 use klamm_engine::group::{Answer, FetchAnswer, FetchRequest, GroupProtocol, Request};
+use klamm_model::{BrokerId, Offset, Timestamp};
+use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
+
+/// How long a scrape waits for the offsets of other nodes.
+const LEADER_WAIT: Duration = Duration::from_secs(1);
 
 /// A group that this node coordinates.
-pub struct GroupOffsets {
+struct GroupOffsets {
     group: Arc<str>,
     members: usize,
     /// What it has committed.
     offsets: FetchAnswer,
 }
 
-/// Asks the coordinators of this node.
-pub async fn collect(context: &ApiContext) -> Vec<GroupOffsets> {
+/// The groups of this node.
+pub struct Groups {
+    all: Vec<GroupOffsets>,
+    /// The high watermarks of their partitions, as far as they are known.
+    ends: BTreeMap<TopicPartition, Offset>,
+}
+
+type TopicPartition = (Arc<str>, i32);
+
+/// Asks the coordinators of this node, and the leaders of partitions that have no in-sync replica here.
+pub async fn collect(broker: &Broker) -> Groups {
+    let all = committed_offsets(&broker.context).await;
+    let (mut ends, elsewhere) = local_ends(&broker.context, &all);
+    // One leader that doesn't answer must not hide the others.
+    let asked = elsewhere.into_values().map(|partitions| async {
+        let found = async {
+            Some(
+                broker
+                    .client()
+                    .await?
+                    .admin()
+                    .find_offsets(partitions)
+                    .await,
+            )
+        };
+        timeout(LEADER_WAIT, found).await.ok().flatten()
+    });
+    let found = join_all(asked).await.into_iter().flatten().flatten();
+    ends.extend(found.filter_map(|(partition, end)| Some((partition, end.ok()?))));
+    Groups { all, ends }
+}
+
+/// The partitions to ask each leader for.
+type ByLeader = BTreeMap<BrokerId, BTreeMap<TopicPartition, Timestamp>>;
+
+fn local_ends(
+    context: &ApiContext,
+    groups: &[GroupOffsets],
+) -> (BTreeMap<TopicPartition, Offset>, ByLeader) {
+    let (image, directory) = (
+        context.images.borrow().clone(),
+        context.partitions.current(),
+    );
+    let (mut ends, mut elsewhere) = (BTreeMap::new(), ByLeader::new());
+    for (name, offsets) in groups.iter().flat_map(|group| &group.offsets.0) {
+        let (topic, local) = (image.topic_by_name(name), directory.topic_of(&image, name));
+        let name: Arc<str> = Arc::from(&**name);
+        for index in offsets.iter().map(|offset| offset.partition) {
+            let Some(partition) = topic.and_then(|topic| topic.partition(index)) else {
+                continue;
+            };
+            let replica = local.and_then(|local| local.partitions.get(&index));
+            if let Some(replica) = replica.filter(|_| partition.isr.contains(&context.node)) {
+                ends.insert((name.clone(), index), replica.gauges().high_watermark());
+            } else if partition.leader != BrokerId::NONE {
+                let of_leader = elsewhere.entry(partition.leader).or_default();
+                of_leader.insert((name.clone(), index), LATEST_TIMESTAMP);
+            }
+        }
+    }
+    (ends, elsewhere)
+}
+
+async fn committed_offsets(context: &ApiContext) -> Vec<GroupOffsets> {
     let mut groups = Vec::new();
     for answer in context.groups.ask_all(Request::List).await {
         let Ok(Answer::Listed(listed)) = answer else {
@@ -58,38 +129,36 @@ pub async fn collect(context: &ApiContext) -> Vec<GroupOffsets> {
     groups
 }
 
-/// The lag of a partition without a replica on this node is missing.
-pub fn families(context: &ApiContext, groups: &[GroupOffsets]) -> Vec<MetricFamily> {
-    let of_group =
-        |name: &str, help: &str| Series::gauge(&format!("kafka_consumergroup_{name}"), help);
+/// The lag of a partition is missing if its leader didn't answer.
+pub fn series(groups: &Groups, detail: Detail) -> Vec<Series> {
+    let of_group = |name: &str, help| Series::gauge(&format!("kafka_consumergroup_{name}"), help);
     let mut members = of_group("members", "Members of the group");
     let mut current = of_group("current_offset", "The offset that the group has committed");
     let mut lag = of_group("lag", "Records behind the committed offset");
     let mut current_sum = of_group("current_offset_sum", "The sum over the topic's partitions");
     let mut lag_sum = of_group("lag_sum", "The sum over the topic's partitions");
 
-    let directory = context.partitions.current();
-    for group in groups {
-        members.add(&[("consumergroup", &group.group)], group.members);
+    for group in &groups.all {
+        members.add(
+            &Labels::new(&[("consumergroup", &group.group)]),
+            group.members,
+        );
         // The lag is `None` if that of a partition isn't known here.
         let mut sums = BTreeMap::<&str, (i64, Option<i64>)>::new();
         for (topic, offsets) in &group.offsets.0 {
-            let local = directory.topic(topic);
+            let name: Arc<str> = Arc::from(&**topic);
             for offset in offsets.iter().filter(|offset| offset.offset.0 >= 0) {
                 let number = offset.partition.to_string();
-                let labels = [
+                let labels = Labels::new(&[
                     ("consumergroup", &*group.group),
                     ("partition", &*number),
                     ("topic", topic),
-                ];
+                ]);
                 let sums = sums.entry(topic).or_insert((0, Some(0)));
                 current.add(&labels, offset.offset.0);
-                sums.0 += offset.offset.0;
-                let replica = local.and_then(|local| local.partitions.get(&offset.partition));
-                let behind = replica.map(|replica| {
-                    let end = replica.gauges().high_watermark().0;
-                    (end - offset.offset.0).max(0)
-                });
+                sums.0 = sums.0.saturating_add(offset.offset.0);
+                let end = groups.ends.get(&(name.clone(), offset.partition));
+                let behind = end.map(|end| (end.0 - offset.offset.0).max(0));
                 if let Some(behind) = behind {
                     lag.add(&labels, behind);
                 }
@@ -97,13 +166,15 @@ pub fn families(context: &ApiContext, groups: &[GroupOffsets]) -> Vec<MetricFami
             }
         }
         for (topic, (offset, behind)) in sums {
-            let labels = [("consumergroup", &*group.group), ("topic", topic)];
+            let labels = Labels::new(&[("consumergroup", &*group.group), ("topic", topic)]);
             current_sum.add(&labels, offset);
             if let Some(behind) = behind {
                 lag_sum.add(&labels, behind);
             }
         }
     }
-    let all = [members, current, lag, current_sum, lag_sum];
-    all.map(Series::into_family).into()
+    match detail {
+        Detail::Partitions => vec![members, current, lag, current_sum, lag_sum],
+        Detail::Topics => vec![members, current_sum, lag_sum],
+    }
 }

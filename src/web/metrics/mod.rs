@@ -5,7 +5,8 @@
 //! | `topics` | `kafka_topic_*`, `kafka_brokers` | danielqsj/kafka_exporter |
 //! | `groups` | `kafka_consumergroup_*` | danielqsj/kafka_exporter |
 //! | `broker` | `kafka_server_*`, `kafka_controller_*`, `kafka_cluster_*`, `kafka_log_*` | Kafka's JMX metrics, as Strimzi exports them |
-//! | `node` | `klamm_*`, `process_*` | Klamm |
+//! | `threads` | `kafka_network_*` | the same |
+//! | `node` | `klamm_*` | Klamm |
 //!
 //! Exporters describe the whole cluster from outside. Here each node reports the partitions that it leads and the groups
 //! that it coordinates, and the active controller those that have no leader. So a sum over all nodes counts each once.
@@ -14,37 +15,94 @@ mod broker;
 mod groups;
 mod node;
 mod series;
+mod threads;
 mod topics;
 
 use std::sync::Arc;
 
+use actix::ArbiterHandle;
+use axum::extract::State;
+use axum::http::{header::CONTENT_TYPE, StatusCode};
+use axum::response::{IntoResponse, Response};
 use klamm_api::ApiContext;
-use prometheus::TextEncoder;
+use klamm_config::HttpListener;
+use prometheus::{TextEncoder, TEXT_FORMAT};
+use tokio::sync::Mutex;
 
-pub use prometheus::TEXT_FORMAT;
+use crate::blocking::BlockingJobs;
+use crate::broker::Services;
+use groups::Groups;
+use threads::ThreadLoad;
 
-/// All metrics of this node as of now.
-pub async fn text(context: &Arc<ApiContext>) -> String {
-    let groups = groups::collect(context).await;
-    let context = context.clone();
-    // With thousands of partitions it takes milliseconds, which other connections of this thread needn't wait for.
-    let encoded = actix_rt::task::spawn_blocking(move || {
-        let mut families = topics::families(&context);
-        families.extend(groups::families(&context, &groups));
-        families.extend(broker::families(&context));
-        families.extend(node::families(&context));
-        families.retain(|family| !family.get_metric().is_empty());
-        TextEncoder::new().encode_to_string(&families)
-    });
-    match encoded.await {
-        Ok(Ok(text)) => text,
-        Ok(Err(error)) => {
-            log::error!("can't write the metrics: {error}");
-            String::new()
-        }
-        Err(panic) => {
-            log::error!("can't write the metrics: {panic}");
-            String::new()
+/// Shared by all scrapes.
+pub struct Metrics {
+    services: Arc<Services>,
+    detail: Detail,
+    threads: ThreadLoad,
+    /// One scrape at a time, so that scrapes can't fill the coordinators' mailboxes.
+    turn: Mutex<()>,
+    writer: BlockingJobs,
+}
+
+/// The smallest things that have values of their own.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Detail {
+    Topics,
+    Partitions,
+}
+
+impl Metrics {
+    pub fn new(services: Arc<Services>, config: &HttpListener, arbiters: &[ArbiterHandle]) -> Self {
+        Metrics {
+            services,
+            detail: match config.partition_metrics {
+                true => Detail::Partitions,
+                false => Detail::Topics,
+            },
+            threads: ThreadLoad::new(arbiters),
+            turn: Mutex::default(),
+            writer: BlockingJobs::new(1),
         }
     }
+
+    fn text(&self, context: &ApiContext, groups: &Groups) -> prometheus::Result<String> {
+        let mut all = topics::of_cluster(context);
+        if self.detail == Detail::Partitions {
+            all.extend(topics::of_partitions(context));
+            all.extend(broker::of_partitions(context));
+        }
+        all.extend(groups::series(groups, self.detail));
+        all.extend(broker::traffic(context));
+        all.extend(broker::totals(context));
+        all.push(self.threads.series());
+        all.extend(node::series(context));
+        let mut text = String::new();
+        for series in all {
+            series.write_to(&mut text);
+        }
+        // The process, and the histograms that other parts of the broker have registered.
+        TextEncoder::new().encode_utf8(&prometheus::gather(), &mut text)?;
+        Ok(text)
+    }
+}
+
+/// All metrics of this node as of now.
+pub async fn answer(State(metrics): State<Arc<Metrics>>) -> Response {
+    let Some(broker) = metrics.services.broker.get() else {
+        return (StatusCode::SERVICE_UNAVAILABLE, "the broker is starting\n").into_response();
+    };
+    let _turn = metrics.turn.lock().await;
+    let groups = groups::collect(broker).await;
+    let (shared, context) = (metrics.clone(), broker.context.clone());
+    let error = match metrics
+        .writer
+        .run(move || shared.text(&context, &groups))
+        .await
+    {
+        Ok(Ok(text)) => return ([(CONTENT_TYPE, TEXT_FORMAT)], text).into_response(),
+        Ok(Err(error)) => error.to_string(),
+        Err(panic) => panic.to_string(),
+    };
+    log::error!("can't write the metrics: {error}");
+    (StatusCode::INTERNAL_SERVER_ERROR, error).into_response()
 }

@@ -1,13 +1,11 @@
-//! The actors and the process.
+//! The actors.
 
 use std::collections::BTreeMap;
 
-use prometheus::proto::MetricFamily;
-
-use super::series::Series;
+use super::series::{Labels, Series};
 use klamm_api::ApiContext;
 
-pub fn families(context: &ApiContext) -> Vec<MetricFamily> {
+pub fn series(context: &ApiContext) -> Vec<Series> {
     #[derive(Default)]
     struct Sums {
         actors: usize,
@@ -34,16 +32,11 @@ pub fn families(context: &ApiContext) -> Vec<MetricFamily> {
         "Restarts of the actors that run now",
     );
     for (kind, sums) in kinds {
-        let labels = [("kind", kind)];
+        let labels = Labels::new(&[("kind", kind)]);
         actors.add(&labels, sums.actors);
         waiting.add(&labels, sums.waiting);
         handled.add(&labels, sums.handled);
         restarts.add(&labels, sums.restarts);
     }
-    let mut all: Vec<_> = [actors, waiting, handled, restarts]
-        .map(Series::into_family)
-        .into();
-    // The process, and histograms that other parts of the broker have registered.
-    all.extend(prometheus::gather());
-    all
+    vec![actors, waiting, handled, restarts]
 }

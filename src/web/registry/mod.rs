@@ -3,79 +3,77 @@
 //! | File | Purpose |
 //! |---|---|
 //! | `routes` | from HTTP to a request of the core ([`klamm_registry`]), and back |
-//! | `store` | the state of this node: replays `_schemas` |
+//! | `body` | reads requests within a memory budget |
+//! | `handle` | starts the registry when it is needed |
+//! | `state` | the schemas that this node knows, shared between threads |
+//! | `store` | reads `_schemas` into the state |
+//! | `validator` | checks the records of producers |
 //! | `writer` | the actor that appends to `_schemas` |
 //!
 //! There is no leader among the registries. Each node decides on its own state and appends the result at the offset that
 //! follows that state. If somebody else has written in between, the broker refuses the append, and the node reads on and
 //! decides anew.
 
+mod body;
+mod handle;
 mod routes;
+mod state;
 mod store;
+mod validator;
 mod writer;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Addr;
-use klamm_api::{ApiContext, SCHEMAS_TOPIC as TOPIC};
+use klamm_api::ApiContext;
 use klamm_client::Client;
-use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::SCHEMAS_TOPIC as TOPIC;
 use klamm_registry::{Answer, ApiError, Request};
-use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
+use tokio::time::timeout;
 
+use state::SharedState;
 use store::Store;
 use writer::{Change, Writer};
 
-pub(crate) use routes::answer;
+pub use handle::RegistryHandle;
+pub use routes::{answer, RestApi};
 
-const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(100);
+/// How long a request waits for the latest changes before it is tried on the schemas that this node knows.
+const FRESHNESS_WAIT: Duration = Duration::from_millis(500);
 
-/// Returns when there are schemas, or when the broker stops.
-pub(crate) async fn topic_exists(images: &watch::Receiver<Arc<MetadataImage>>) {
-    let mut images = images.clone();
-    let found = images.wait_for(|image| image.topic_by_name(TOPIC).is_some());
-    drop(found.await);
-}
-
-/// The registry of this node.
-pub(crate) struct SchemaRegistry {
+/// The running registry of this node.
+struct SchemaRegistry {
     store: Store,
     writer: Addr<Writer>,
     replaying: JoinHandle<()>,
 }
 
 impl SchemaRegistry {
-    /// Connects to this broker at its native listener, which may not accept connections yet.
-    pub async fn start(address: String, broker: &ApiContext) -> SchemaRegistry {
-        let client = loop {
-            match Client::connect(address.as_str()).await {
-                Ok(client) => break client,
-                Err(error) => log::debug!("the schema registry can't connect yet: {error}"),
-            }
-            sleep(CONNECT_RETRY_DELAY).await;
-        };
-        let (store, replaying) = Store::start(client, broker);
+    fn start(client: Client, state: Arc<SharedState>, broker: &Arc<ApiContext>) -> SchemaRegistry {
+        let store = Store::new(client, state, broker);
         SchemaRegistry {
             writer: Writer::start(store.clone(), &broker.registry),
+            replaying: actix_rt::spawn(store.clone().replay()),
             store,
-            replaying,
         }
     }
 
-    /// Answers from the present state if that is enough. An error is checked against everything that is committed, since
-    /// another node may have registered what is missing here.
+    /// A request sees all changes that any node has acknowledged. While `_schemas` can't be read, the known schemas are
+    /// still served, but nothing is reported as missing.
     async fn answer(&self, request: Request) -> Result<Answer, ApiError> {
+        let state = &self.store.state;
+        if let Some(answer) = state.look_up_id(&request) {
+            return Ok(answer);
+        }
         let request = Arc::new(request);
-        let decided = match self.store.decide(&request).await {
-            Err(_) => {
-                self.store.catch_up().await?;
-                self.store.decide(&request).await
-            }
-            decided => decided,
-        };
+        let caught_up = timeout(FRESHNESS_WAIT, self.store.catch_up()).await;
+        let mut decided = state.decide(&request).await;
+        if decided.is_err() && !matches!(caught_up, Ok(Ok(()))) {
+            self.store.catch_up().await?;
+            decided = state.decide(&request).await;
+        }
         let (decision, _) = decided?;
         if decision.records.is_empty() {
             return Ok(decision.answer);
@@ -89,4 +87,8 @@ impl Drop for SchemaRegistry {
     fn drop(&mut self) {
         self.replaying.abort();
     }
+}
+
+fn panicked(panic: actix_rt::task::JoinError) -> ApiError {
+    ApiError::store(format!("the registry has failed: {panic}"))
 }

@@ -1,32 +1,60 @@
 //! Between HTTP and the registry's core, which knows the paths.
 
-use axum::body::Bytes;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::State;
 use axum::http::{header::CONTENT_TYPE, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 
-use super::SchemaRegistry;
-use klamm_registry::{Answer, Request};
+use super::body::{BodyBudget, SMALL_BODY_BYTES};
+use super::{panicked, RegistryHandle};
+use crate::blocking::BlockingJobs;
+use klamm_registry::{Answer, ApiError, Request};
 
 /// The first of the types that Confluent's registry offers.
 const JSON: &str = "application/vnd.schemaregistry.v1+json";
 
+/// Shared by all requests to the registry.
+pub struct RestApi {
+    registry: Arc<RegistryHandle>,
+    budget: BodyBudget,
+    /// Parses large bodies.
+    parser: BlockingJobs,
+}
+
+impl RestApi {
+    pub fn new(registry: Arc<RegistryHandle>) -> RestApi {
+        RestApi {
+            registry,
+            budget: BodyBudget::default(),
+            parser: BlockingJobs::new(1),
+        }
+    }
+
+    async fn answer(&self, method: Method, uri: Uri, body: Body) -> Result<Answer, ApiError> {
+        let (body, _charged) = self.budget.read(body).await?;
+        let is_small = body.len() <= SMALL_BODY_BYTES;
+        let parse = move || {
+            let query = uri.query().unwrap_or("");
+            Request::from_http(method.as_str(), uri.path(), query, &body)
+        };
+        let request = match is_small {
+            true => parse()?,
+            false => self.parser.run(parse).await.map_err(panicked)??,
+        };
+        self.registry.running().await?.answer(request).await
+    }
+}
+
 /// Answers any path of the registry, and 404 to all others.
-pub(crate) async fn answer(
-    registry: &SchemaRegistry,
+pub async fn answer(
+    State(api): State<Arc<RestApi>>,
     method: Method,
     uri: Uri,
-    body: Bytes,
+    body: Body,
 ) -> Response {
-    let request = Request::from_http(
-        method.as_str(),
-        uri.path(),
-        uri.query().unwrap_or(""),
-        &body,
-    );
-    let answered = match request {
-        Ok(request) => registry.answer(request).await,
-        Err(error) => Err(error),
-    };
+    let answered = api.answer(method, uri, body).await;
     let answer = answered.unwrap_or_else(|error| Answer::from(&error));
     let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     (status, [(CONTENT_TYPE, JSON)], answer.body).into_response()

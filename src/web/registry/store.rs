@@ -1,23 +1,23 @@
-//! [`Store`]: this node's state of the registry, replayed from the topic `_schemas`.
+//! [`Store`]: reads the topic `_schemas` into this node's state.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::convert::Infallible;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use actix_rt::task::spawn_blocking;
-use klamm_api::ApiContext;
+use klamm_api::{is_topic_created, ApiContext};
 use klamm_client::{Batches, Client, ClientError, Consumer, ConsumerConfig, StartAt};
 use klamm_engine::metadata::{BrokerDefaults, CleanupPolicy, MetadataImage, TopicConfig};
-use klamm_model::{ErrorCode, Offset};
+use klamm_model::{Offset, TopicId};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
-use klamm_registry::{ApiError, Decision, Registry, Request, Settings};
+use klamm_registry::{ApiError, Registry, Settings};
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, Instant};
 
-use super::{topic_exists, TOPIC};
+use super::{panicked, SharedState, TOPIC};
 
-/// How long a request waits for the state to be up to date.
-const CATCH_UP_MAX: Duration = Duration::from_secs(10);
+/// Between two warnings that the topic can't be read, and before the first, since a new topic has no leader yet.
+const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 /// How long one poll waits for records.
 const POLL: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -27,23 +27,24 @@ const REPLICAS_MAX: i16 = 3;
 /// Clones share the state.
 #[derive(Clone)]
 pub(crate) struct Store {
+    pub state: Arc<SharedState>,
     client: Client,
+    /// The broker holds the registry, to validate records.
+    broker: Weak<ApiContext>,
     images: watch::Receiver<Arc<MetadataImage>>,
     settings: Settings,
     /// Of topics that say nothing else.
     defaults: BrokerDefaults,
     /// With which the topic is created.
     pub replication_factor: i16,
-    registry: Arc<RwLock<Registry>>,
-    /// The offset of the first record that isn't replayed yet. `None` while the topic is read from its beginning.
-    replayed: Arc<watch::Sender<Option<Offset>>>,
 }
 
 impl Store {
-    /// Replays the topic until the task is aborted.
-    pub fn start(client: Client, broker: &ApiContext) -> (Store, JoinHandle<()>) {
-        let store = Store {
+    pub fn new(client: Client, state: Arc<SharedState>, broker: &Arc<ApiContext>) -> Store {
+        Store {
+            state,
             client,
+            broker: Arc::downgrade(broker),
             images: broker.images.clone(),
             settings: Settings {
                 cluster_id: broker.cluster_id.0.clone(),
@@ -52,64 +53,35 @@ impl Store {
             },
             defaults: broker.settings.defaults.clone(),
             replication_factor: replication_factor(broker),
-            registry: Arc::default(),
-            replayed: Arc::new(watch::Sender::new(None)),
-        };
-        (store.clone(), actix_rt::spawn(replay(store)))
+        }
     }
 
     pub fn client(&self) -> &Client {
         &self.client
     }
 
-    /// Decides on the present state. Returns the offset that follows it too. Large schemas take long to compare, so that
-    /// happens on a blocking thread.
-    pub async fn decide(&self, request: &Arc<Request>) -> Result<(Decision, Offset), ApiError> {
-        self.replayed_to(Offset(0)).await?;
-        let (store, request) = (self.clone(), request.clone());
-        let decided = spawn_blocking(move || {
-            let registry = store.registry.read();
-            let registry = registry.unwrap_or_else(PoisonError::into_inner);
-            // It changes only while the state is locked for writing.
-            let next = store.replayed.borrow().unwrap_or(Offset(0));
-            Ok((registry.decide(&request)?, next))
-        });
-        let panicked = |panic| Err(ApiError::store(format!("the request failed: {panic}")));
-        decided.await.unwrap_or_else(panicked)
-    }
-
     /// Returns when everything that is committed now is replayed.
     pub async fn catch_up(&self) -> Result<(), ApiError> {
-        match self.end().await {
-            Ok(end) => self.replayed_to(end).await,
-            Err(error) => Err(ApiError::store(format!("can't read {TOPIC}: {error}"))),
+        let end = match self.topic_exists().await {
+            true => self.end().await?,
+            false => Offset(0),
+        };
+        self.state.replayed_to(end).await
+    }
+
+    /// Another node may have created it a moment ago.
+    async fn topic_exists(&self) -> bool {
+        let is_known = topic_id(&self.images.borrow()).is_some();
+        match self.broker.upgrade() {
+            Some(broker) if !is_known => is_topic_created(&broker, TOPIC).await,
+            _ => is_known,
         }
     }
 
-    /// Returns when all records before this offset are replayed.
-    pub async fn replayed_to(&self, offset: Offset) -> Result<(), ApiError> {
-        let mut replayed = self.replayed.subscribe();
-        let reached = replayed.wait_for(|next| next.is_some_and(|next| next >= offset));
-        let is_reached = matches!(timeout(CATCH_UP_MAX, reached).await, Ok(Ok(_)));
-        is_reached.then_some(()).ok_or_else(|| {
-            let seconds = CATCH_UP_MAX.as_secs();
-            ApiError::timeout(format!(
-                "{TOPIC} wasn't read up to offset {offset} within {seconds} s"
-            ))
-        })
-    }
-
-    /// 0 if the topic doesn't exist.
-    async fn end(&self) -> Result<Offset, ClientError> {
-        if self.images.borrow().topic_by_name(TOPIC).is_none() {
-            // The client would ask again for a while.
-            return Ok(Offset(0));
-        }
+    async fn end(&self) -> Result<Offset, ApiError> {
         let admin = self.client.admin();
-        match admin.list_offset(TOPIC, 0, LATEST_TIMESTAMP).await {
-            Err(error) if is_missing(&error) => Ok(Offset(0)),
-            end => end,
-        }
+        let end = admin.list_offset(TOPIC, 0, LATEST_TIMESTAMP).await;
+        end.map_err(unreadable)
     }
 
     fn empty(&self) -> Registry {
@@ -130,43 +102,83 @@ impl Store {
         }
     }
 
-    fn replace(&self, registry: Registry, next: Offset) {
-        let mut current = self
-            .registry
-            .write()
-            .unwrap_or_else(PoisonError::into_inner);
-        *current = registry;
-        self.replayed.send_replace(Some(next));
+    /// Keeps the state up to date until the broker stops, also if the topic is deleted and created again.
+    pub async fn replay(self) {
+        let mut images = self.images.clone();
+        loop {
+            let topic = topic_id(&images.borrow());
+            let other_topic = async {
+                images
+                    .wait_for(|image| topic_id(image) != topic)
+                    .await
+                    .is_ok()
+            };
+            let has_changed = tokio::select! {
+                has_changed = other_topic => has_changed,
+                never = self.follow_with_retries(topic) => match never {},
+            };
+            if !has_changed {
+                return;
+            }
+        }
+    }
+
+    async fn follow_with_retries(&self, topic: Option<TopicId>) -> Infallible {
+        let mut warned = Instant::now();
+        loop {
+            let Err(error) = self.follow(topic).await;
+            if warned.elapsed() > WARNING_INTERVAL {
+                log::warn!("{}. Retrying", error.message);
+                warned = Instant::now();
+            }
+            sleep(RETRY_DELAY).await;
+        }
     }
 
     /// Reads the topic from its beginning, and follows it until that fails.
-    async fn follow(&self) -> Result<(), ClientError> {
-        let end = self.end().await?;
-        let mut consumer = self.client.consumer(ConsumerConfig::default());
-        if end == Offset(0) {
-            self.replace(self.empty(), end);
-            topic_exists(&self.images).await;
+    async fn follow(&self, topic: Option<TopicId>) -> Result<Infallible, ApiError> {
+        if topic.is_none() {
+            self.replace(self.empty(), Offset(0)).await?;
+            return std::future::pending().await;
         }
-        consumer.assign(TOPIC, 0, StartAt::Beginning).await?;
-        let mut loaded = self.empty();
-        while next(&consumer) < end {
-            replay_batches(&mut loaded, &consumer.poll(POLL).await?);
-        }
-        self.replace(loaded, next(&consumer));
+        let mut consumer = self.load().await?;
         loop {
-            let batches = consumer.poll(POLL).await?;
-            let (store, next) = (self.clone(), next(&consumer));
-            // It waits for decisions, which may take long.
-            let replayed = spawn_blocking(move || {
-                let registry = store.registry.write();
-                let mut registry = registry.unwrap_or_else(PoisonError::into_inner);
-                replay_batches(&mut registry, &batches);
-                store.replayed.send_replace(Some(next));
-            });
-            let panicked = |panic| ClientError::Invalid(format!("the schemas: {panic}"));
-            replayed.await.map_err(panicked)?;
+            let batches = consumer.poll(POLL).await.map_err(unreadable)?;
+            let replay = move |registry: &mut Registry| replay_batches(registry, &batches);
+            self.state.update(next(&consumer), replay).await?;
         }
     }
+
+    /// Replaces the state once everything that is committed is read. Returns the consumer, which continues there.
+    async fn load(&self) -> Result<Consumer, ApiError> {
+        let end = self.end().await?;
+        let mut consumer = self.client.consumer(ConsumerConfig::default());
+        let assigned = consumer.assign(TOPIC, 0, StartAt::Beginning).await;
+        assigned.map_err(unreadable)?;
+        let mut loaded = self.empty();
+        while next(&consumer) < end {
+            let batches = consumer.poll(POLL).await.map_err(unreadable)?;
+            let replayed = spawn_blocking(move || {
+                replay_batches(&mut loaded, &batches);
+                loaded
+            });
+            loaded = replayed.await.map_err(panicked)?;
+        }
+        self.replace(loaded, next(&consumer)).await?;
+        Ok(consumer)
+    }
+
+    async fn replace(&self, new: Registry, next: Offset) -> Result<(), ApiError> {
+        self.state.update(next, |registry| *registry = new).await
+    }
+}
+
+fn topic_id(image: &MetadataImage) -> Option<TopicId> {
+    image.topic_by_name(TOPIC).map(|topic| topic.id)
+}
+
+fn unreadable(error: ClientError) -> ApiError {
+    ApiError::store(format!("can't read {TOPIC}: {error}"))
 }
 
 /// Schemas are needed to read records, so they have more replicas than other topics by default.
@@ -190,25 +202,5 @@ fn replay_batches(registry: &mut Registry, batches: &Batches) {
                 );
             }
         }
-    }
-}
-
-/// Whether the topic doesn't exist.
-fn is_missing(error: &ClientError) -> bool {
-    error.code() == Some(ErrorCode::UnknownTopicOrPartition)
-}
-
-/// Never returns.
-async fn replay(store: Store) {
-    let mut is_reported = false;
-    loop {
-        let Err(error) = store.follow().await else {
-            continue;
-        };
-        if !is_missing(&error) && !is_reported {
-            log::warn!("can't read {TOPIC}, retrying: {error}");
-        }
-        is_reported = !is_missing(&error);
-        sleep(RETRY_DELAY).await;
     }
 }

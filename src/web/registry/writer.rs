@@ -8,7 +8,7 @@ use tokio::sync::Mutex;
 use tokio::time::{timeout, Instant};
 
 use super::store::Store;
-use super::TOPIC;
+use super::{panicked, TOPIC};
 use klamm_actors::status::{ActorStatus, Kind, NoGauges, Registration, Registry as Actors};
 use klamm_client::{Appender, ClientError, NewTopic, ProducerRecord};
 use klamm_model::{ErrorCode, Offset};
@@ -60,6 +60,8 @@ impl Handler<Change> for Writer {
         self.status.message_handled();
         let (store, appender) = (self.store.clone(), self.appender.clone());
         let changed = async move { change(&store, &mut *appender.lock().await, &request).await };
+        // As a task of its own, so that a panic fails this request and not the actor.
+        let changed = async { actix_rt::spawn(changed).await.map_err(panicked)? };
         AtomicResponse::new(Box::pin(changed.into_actor(self)))
     }
 }
@@ -73,7 +75,7 @@ async fn change(
     let mut deadline = Instant::now() + TIME_MAX;
     let mut first_answer = None;
     while Instant::now() < deadline {
-        let (decision, next) = store.decide(request).await?;
+        let (decision, next) = store.state.decide(request).await?;
         let answer = first_answer.clone().unwrap_or(decision.answer);
         if decision.records.is_empty() {
             return Ok(answer);
@@ -83,7 +85,7 @@ async fn change(
         }
         match append(appender, next, &decision.records).await {
             Ok(next) => {
-                store.replayed_to(next).await?;
+                store.state.replayed_to(next).await?;
                 if !decision.has_more {
                     return Ok(answer);
                 }
@@ -92,7 +94,7 @@ async fn change(
             }
             Err(error) if error.code() == Some(ErrorCode::UnexpectedOffset) => {
                 // Another node has written there. Its record can be read once it is committed.
-                let _ = timeout(WAIT_MAX, store.replayed_to(Offset(next.0 + 1))).await;
+                let _ = timeout(WAIT_MAX, store.state.replayed_to(Offset(next.0 + 1))).await;
             }
             Err(error) => return Err(ApiError::store(format!("can't write to {TOPIC}: {error}"))),
         }

@@ -6,6 +6,7 @@
 //! When the actor panics, its in-memory state of the log isn't used again: the supervisor opens the log from disk, and
 //! starts another leader in the next leader epoch.
 
+mod append;
 mod append_errors;
 mod beyond_end;
 mod delete_records;
@@ -16,44 +17,31 @@ mod replicate;
 pub(crate) mod tests;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use actix::prelude::*;
 
 use super::log_keeper::{close, refusal, Cleaning, LogActor, LogKeeper, Synced};
-use super::messages::{
-    Append, AppendItem, AppendReceipt, AppendResult, AppendTicket, Close, Read, ReadFrom,
-    ReadReply, Reader, Update,
-};
+use super::messages::{AppendTicket, Close, Read, ReadFrom, ReadReply, Reader, Update};
 use super::planned_read::PlannedRead;
 use super::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
-use super::traffic::Appended;
 use crate::exit_guard::ExitGuard;
 use crate::replication::Replicator;
 use crate::status::ActorStatus;
 use klamm_engine::replica::{
-    nearest, reachable_rack, Acks, Commit, LeaderReplica, LeaderStart, Membership, ReadsBeyondEnd,
-    Released, ReplicaSelector,
+    nearest, reachable_rack, LeaderReplica, LeaderStart, Membership, ReadsBeyondEnd, Released,
+    ReplicaSelector,
 };
 use klamm_engine::supervision::Assignment;
 use klamm_model::{BrokerId, ErrorCode, Refusal, Timestamp};
-use klamm_storage::log::{AppendError, AppendedBatch, LogError};
+use klamm_storage::log::LogError;
 
+use append::{Expiry, Waiting};
 use delete_records::Deletion;
 use replicate::Pushing;
 
 pub use delete_records::{DeleteRecords, Deleted};
 pub use isr::IsrProposer;
 pub use replicate::FollowerReplied;
-
-/// How often waiting appends are checked for their deadlines.
-const EXPIRY_INTERVAL: Duration = Duration::from_millis(500);
-
-/// A batch that is in the log, and isn't committed yet.
-struct Waiting {
-    ticket: AppendTicket,
-    receipt: AppendReceipt,
-}
 
 /// The actor.
 pub struct PartitionLeader {
@@ -72,12 +60,6 @@ pub struct PartitionLeader {
     corruption: CorruptionReporter,
     /// Since when all appends have failed because of the disk.
     appends_fail_since: Option<Timestamp>,
-}
-
-#[derive(PartialEq)]
-enum Expiry {
-    Off,
-    Scheduled,
 }
 
 impl PartitionLeader {
@@ -119,107 +101,11 @@ impl PartitionLeader {
         leader
     }
 
-    /// Writes the batches, and answers those that needn't wait for the commit.
-    fn append(&mut self, items: Vec<AppendItem>, context: &mut Context<Self>) {
-        let mut answers = Vec::new();
-        let mut failed = 0;
-        let mut batches = Vec::with_capacity(items.len());
-        let mut offsets = Vec::with_capacity(items.len());
-        let mut tickets = Vec::with_capacity(items.len());
-        for item in items {
-            let epoch_fits = self.replica.check_epoch(item.leader_epoch);
-            match epoch_fits.and_then(|()| self.replica.admit(item.acks)) {
-                Ok(()) => {
-                    batches.push(item.batch);
-                    offsets.push(item.expected_offset);
-                    tickets.push((item.acks, item.deadline, item.ticket));
-                }
-                Err(code) => {
-                    failed += u64::from(is_failure(code));
-                    answers.push((item.ticket, Err(Refusal::from(code).into())));
-                }
-            }
-        }
-        let now = Timestamp::now();
-        let epoch = self.replica.epoch();
-        let end = self.keeper.log.end_offset();
-        let mut appended = Appended {
-            requests: (answers.len() + batches.len()) as u64,
-            failed,
-            ..Appended::default()
-        };
-        let results = match self.keeper.log.append_at(&batches, &offsets, epoch, now) {
-            Ok(results) => results,
-            Err(error) => {
-                let refusal = self.append_failed(&error, context);
-                let refused = tickets.into_iter().map(|(_, _, ticket)| ticket);
-                answers.extend(refused.map(|ticket| (ticket, Err(refusal.clone().into()))));
-                self.gauges.appended(appended);
-                AppendTicket::answer_all(answers);
-                return;
-            }
-        };
-        if self.keeper.log.end_offset() > end {
-            self.appends_fail_since = None;
-        }
-        appended.records = (self.keeper.log.end_offset() - end) as u64;
-        let released = self.replica.appended(self.keeper.log.end_offset(), now);
-        for (((acks, deadline, ticket), result), batch) in
-            tickets.into_iter().zip(results).zip(&batches)
-        {
-            match result {
-                Ok(at) => {
-                    appended.bytes += batch.bytes().len() as u64;
-                    answers.extend(self.settle(acks, deadline, ticket, at));
-                }
-                Err(error) => {
-                    // A refused offset is an answer, not a failure.
-                    let is_answer = matches!(error, AppendError::UnexpectedOffset { .. });
-                    appended.failed += u64::from(!is_answer);
-                    let refusal = Refusal::new(error.code(), error.to_string());
-                    answers.push((ticket, Err(refusal.into())));
-                }
-            }
-        }
-        self.gauges.appended(appended);
-        AppendTicket::answer_all(answers);
-        self.release(released);
-        self.keeper.appended(context);
-        self.push_all(context);
-        self.schedule_expiry(context);
-    }
-
-    /// Returns the answer for a batch that is in the log, unless it has to wait for the commit.
-    fn settle(
-        &mut self,
-        acks: Acks,
-        deadline: Timestamp,
-        ticket: AppendTicket,
-        appended: AppendedBatch,
-    ) -> Option<(AppendTicket, AppendResult)> {
-        let receipt = AppendReceipt {
-            base_offset: appended.base_offset,
-            log_append_time: appended.log_append_time,
-            log_start_offset: self.keeper.log.start_offset(),
-        };
-        if acks != Acks::All {
-            return Some((ticket, Ok(receipt)));
-        }
-        let waiting = Waiting { ticket, receipt };
-        match self
-            .replica
-            .wait_for_commit(appended.next_offset, deadline, waiting)
-        {
-            Commit::Done(done) => Some((done.ticket, Ok(done.receipt))),
-            Commit::Waits => None,
-        }
-    }
-
     /// Answers those whom the high watermark has reached.
     fn release(&mut self, released: Released<Waiting, Reader>) {
         self.update_high_watermark();
         let committed = released.committed.into_iter();
-        AppendTicket::answer_all(committed.map(|w| (w.ticket, Ok(w.receipt))));
+        AppendTicket::answer_all(committed.map(Waiting::committed));
         released.woken.into_iter().for_each(Reader::wake);
     }
 
@@ -244,27 +130,6 @@ impl PartitionLeader {
         let high_watermark = self.replica.high_watermark();
         self.keeper.log.set_high_watermark(high_watermark);
         self.update_gauges();
-    }
-
-    fn schedule_expiry(&mut self, context: &mut Context<Self>) {
-        if self.expiry == Expiry::Off && self.replica.waiting_producers() > 0 {
-            self.expiry = Expiry::Scheduled;
-            context.run_later(EXPIRY_INTERVAL, |leader, context| {
-                leader.expiry = Expiry::Off;
-                leader.expire();
-                leader.schedule_expiry(context);
-            });
-        }
-    }
-
-    fn expire(&mut self) {
-        let expired = self.replica.expire(Timestamp::now());
-        let late = Refusal::new(
-            ErrorCode::RequestTimedOut,
-            "the leader has written the records, but they were not committed in time",
-        );
-        let expired = expired.into_iter();
-        AppendTicket::answer_all(expired.map(|w| (w.ticket, Err(late.clone().into()))));
     }
 
     fn find_read(&mut self, read: &Read, context: &mut Context<Self>) -> Result<ReadFrom, Refusal> {
@@ -349,15 +214,6 @@ impl Actor for PartitionLeader {
         self.status.faults.connect(context.address().recipient());
         self.keeper.started(context);
         self.push_all(context);
-    }
-}
-
-impl Handler<Append> for PartitionLeader {
-    type Result = ();
-
-    fn handle(&mut self, message: Append, context: &mut Self::Context) {
-        self.status.message_handled();
-        self.append(message.items, context);
     }
 }
 

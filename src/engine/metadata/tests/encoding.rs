@@ -105,6 +105,14 @@ fn every_command() -> Vec<(&'static str, MetadataCommand)> {
                 removed: BTreeSet::new(),
             },
         ),
+        (
+            "SetTopicConfigsWithSchemaValidation",
+            C::SetTopicConfigs {
+                id: topic_id(3),
+                set: BTreeMap::from([("confluent.value.schema.validation".into(), "true".into())]),
+                removed: BTreeSet::new(),
+            },
+        ),
     ]
 }
 

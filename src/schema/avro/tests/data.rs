@@ -9,6 +9,7 @@ fn there_and_back(schema: &AvroSchema, json: &str, written: &str) -> Vec<u8> {
         .encode(json)
         .unwrap_or_else(|error| panic!("{error}: {json}"));
     assert_eq!(schema.decode(&bytes).as_deref(), Ok(written));
+    assert_eq!(schema.validate(&bytes), Ok(()));
     bytes
 }
 

@@ -147,7 +147,10 @@ fn a_topics_own_setting_counts_before_the_brokers_and_that_before_the_default() 
     let described: BTreeMap<_, _> = TopicConfig::describe(&settings, &defaults)
         .map(|entry| (entry.key.name, entry))
         .collect();
-    assert_eq!(described.len(), TOPIC_CONFIG_KEYS.len());
+    let of_kafka = TOPIC_CONFIG_KEYS
+        .iter()
+        .filter(|key| !key.name.starts_with("confluent."));
+    assert_eq!(described.len(), of_kafka.count());
     let retention = &described["retention.ms"];
     assert_eq!(
         (retention.value.as_str(), retention.origin),

@@ -1,0 +1,170 @@
+//! Appends producers' batches, and keeps those with acks=all waiting until they are committed or late.
+
+use std::time::{Duration, Instant};
+
+use actix::prelude::*;
+
+use super::{is_failure, PartitionLeader};
+use crate::latency::{MAILBOX_WAIT, REPLICATION};
+use crate::partition::messages::{Append, AppendItem, AppendReceipt, AppendResult, AppendTicket};
+use crate::partition::traffic::Appended;
+use klamm_engine::replica::{Acks, Commit};
+use klamm_model::{ErrorCode, Refusal, Timestamp};
+use klamm_storage::log::{AppendError, AppendedBatch};
+
+/// How often waiting appends are checked for their deadlines.
+const EXPIRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A batch that is in the log, and isn't committed yet.
+pub(super) struct Waiting {
+    pub ticket: AppendTicket,
+    receipt: AppendReceipt,
+    since: Instant,
+}
+
+impl Waiting {
+    /// The answer for the producer.
+    pub fn committed(self) -> (AppendTicket, AppendResult) {
+        REPLICATION.observe(self.since.elapsed());
+        (self.ticket, Ok(self.receipt))
+    }
+}
+
+#[derive(PartialEq)]
+pub(super) enum Expiry {
+    Off,
+    Scheduled,
+}
+
+impl Handler<Append> for PartitionLeader {
+    type Result = ();
+
+    fn handle(&mut self, message: Append, context: &mut Self::Context) {
+        self.status.message_handled();
+        MAILBOX_WAIT.observe(message.sent.elapsed());
+        self.append(message.items, context);
+    }
+}
+
+impl PartitionLeader {
+    /// Writes the batches, and answers those that needn't wait for the commit.
+    fn append(&mut self, items: Vec<AppendItem>, context: &mut Context<Self>) {
+        let mut answers = Vec::new();
+        let mut failed = 0;
+        let mut batches = Vec::with_capacity(items.len());
+        let mut offsets = Vec::with_capacity(items.len());
+        let mut tickets = Vec::with_capacity(items.len());
+        for item in items {
+            let epoch_fits = self.replica.check_epoch(item.leader_epoch);
+            match epoch_fits.and_then(|()| self.replica.admit(item.acks)) {
+                Ok(()) => {
+                    batches.push(item.batch);
+                    offsets.push(item.expected_offset);
+                    tickets.push((item.acks, item.deadline, item.ticket));
+                }
+                Err(code) => {
+                    failed += u64::from(is_failure(code));
+                    answers.push((item.ticket, Err(Refusal::from(code).into())));
+                }
+            }
+        }
+        let now = Timestamp::now();
+        let epoch = self.replica.epoch();
+        let end = self.keeper.log.end_offset();
+        let mut appended = Appended {
+            requests: (answers.len() + batches.len()) as u64,
+            failed,
+            ..Appended::default()
+        };
+        let results = match self.keeper.log.append_at(&batches, &offsets, epoch, now) {
+            Ok(results) => results,
+            Err(error) => {
+                let refusal = self.append_failed(&error, context);
+                let refused = tickets.into_iter().map(|(_, _, ticket)| ticket);
+                answers.extend(refused.map(|ticket| (ticket, Err(refusal.clone().into()))));
+                self.gauges.appended(appended);
+                AppendTicket::answer_all(answers);
+                return;
+            }
+        };
+        if self.keeper.log.end_offset() > end {
+            self.appends_fail_since = None;
+        }
+        appended.records = (self.keeper.log.end_offset() - end) as u64;
+        let released = self.replica.appended(self.keeper.log.end_offset(), now);
+        for (((acks, deadline, ticket), result), batch) in
+            tickets.into_iter().zip(results).zip(&batches)
+        {
+            match result {
+                Ok(at) => {
+                    appended.bytes += batch.bytes().len() as u64;
+                    answers.extend(self.settle(acks, deadline, ticket, at));
+                }
+                Err(error) => {
+                    // A refused offset is an answer, not a failure.
+                    let is_answer = matches!(error, AppendError::UnexpectedOffset { .. });
+                    appended.failed += u64::from(!is_answer);
+                    let refusal = Refusal::new(error.code(), error.to_string());
+                    answers.push((ticket, Err(refusal.into())));
+                }
+            }
+        }
+        self.gauges.appended(appended);
+        AppendTicket::answer_all(answers);
+        self.release(released);
+        self.keeper.appended(context);
+        self.push_all(context);
+        self.schedule_expiry(context);
+    }
+
+    /// Returns the answer for a batch that is in the log, unless it has to wait for the commit.
+    fn settle(
+        &mut self,
+        acks: Acks,
+        deadline: Timestamp,
+        ticket: AppendTicket,
+        appended: AppendedBatch,
+    ) -> Option<(AppendTicket, AppendResult)> {
+        let receipt = AppendReceipt {
+            base_offset: appended.base_offset,
+            log_append_time: appended.log_append_time,
+            log_start_offset: self.keeper.log.start_offset(),
+        };
+        if acks != Acks::All {
+            return Some((ticket, Ok(receipt)));
+        }
+        let waiting = Waiting {
+            ticket,
+            receipt,
+            since: Instant::now(),
+        };
+        match self
+            .replica
+            .wait_for_commit(appended.next_offset, deadline, waiting)
+        {
+            Commit::Done(done) => Some(done.committed()),
+            Commit::Waits => None,
+        }
+    }
+
+    fn schedule_expiry(&mut self, context: &mut Context<Self>) {
+        if self.expiry == Expiry::Off && self.replica.waiting_producers() > 0 {
+            self.expiry = Expiry::Scheduled;
+            context.run_later(EXPIRY_INTERVAL, |leader, context| {
+                leader.expiry = Expiry::Off;
+                leader.expire();
+                leader.schedule_expiry(context);
+            });
+        }
+    }
+
+    fn expire(&mut self) {
+        let expired = self.replica.expire(Timestamp::now());
+        let late = Refusal::new(
+            ErrorCode::RequestTimedOut,
+            "the leader has written the records, but they were not committed in time",
+        );
+        let expired = expired.into_iter();
+        AppendTicket::answer_all(expired.map(|w| (w.ticket, Err(late.clone().into()))));
+    }
+}

@@ -1,0 +1,133 @@
+//! A topic's rules for batches, and the stages in which a batch is checked.
+
+use std::sync::Arc;
+
+use super::SchemaValidator;
+use crate::ApiContext;
+use klamm_actors::partition::AppendRefusal;
+use klamm_engine::metadata::{self, TimestampType, TopicConfig};
+use klamm_model::{Refusal, SchemaRules, Timestamp};
+use klamm_record::{
+    self as record, Batch, Checked, Codec, Compression, KeyRule, Limits, RecordError, TimestampRule,
+};
+
+/// The maximum size of a batch's decompressed records, as a multiple of its topic's limit for batches. It limits the
+/// cost of decompression bombs.
+const DECOMPRESSION_FACTOR_MAX: usize = 128;
+
+/// A topic's rules for batches.
+#[derive(Clone)]
+pub(super) struct BatchRules {
+    pub limits: Limits,
+    /// `None` if the topic stores batches as the producer compressed them.
+    compression: Option<Compression>,
+    /// With the topic's name. `None` if the topic accepts any record.
+    schemas: Option<(Arc<str>, SchemaRules)>,
+}
+
+/// How far a batch is checked.
+pub(super) enum Stage {
+    /// A checker thread has to continue.
+    Pending(Checked),
+    /// Refused by the schemas that this node knows. Another node may have registered its schema a moment ago.
+    SchemaRefused(Batch, AppendRefusal),
+    Refused(AppendRefusal),
+    Accepted(Batch),
+}
+
+impl BatchRules {
+    pub fn new(context: &ApiContext, name: &str, topic: &TopicConfig, now: Timestamp) -> Self {
+        let schemas = topic.schema_rules;
+        BatchRules {
+            limits: limits(context, topic, now),
+            compression: compression(topic.compression),
+            schemas: (!schemas.is_empty()).then(|| (name.into(), schemas)),
+        }
+    }
+
+    /// Accepts the batch if that takes neither decompression nor waiting.
+    pub fn check_at_once(&self, batch: Checked, validator: &dyn SchemaValidator) -> Stage {
+        let is_accepted = |batch: &Batch| {
+            let codec = batch.header().attributes.codec();
+            let has_schemas = |(topic, rules): &(Arc<str>, SchemaRules)| {
+                let accepts = |records| validator.accepts_at_once(topic, *rules, &records);
+                codec == Ok(Codec::None)
+                    && batch.records(self.limits.held_bytes_max).is_ok_and(accepts)
+            };
+            self.compression.is_none_or(|to| codec == Ok(to.codec))
+                && self.schemas.as_ref().is_none_or(has_schemas)
+        };
+        match batch {
+            Checked::Valid(batch) if is_accepted(&batch) => Stage::Accepted(batch),
+            batch => Stage::Pending(batch),
+        }
+    }
+
+    /// Does all remaining checks, and compresses the batch as the topic stores it. This may take long.
+    pub fn check(
+        &self,
+        batch: Checked,
+        validator: &dyn SchemaValidator,
+    ) -> Result<Stage, RecordError> {
+        let batch = match batch {
+            Checked::Valid(batch) => batch,
+            Checked::Unread(unread) => unread.check()?,
+        };
+        if let Some((topic, rules)) = &self.schemas {
+            let records = batch.records(self.limits.held_bytes_max)?;
+            if let Err(error) = validator.validate(topic, *rules, &records) {
+                return Ok(Stage::SchemaRefused(batch, refusal(&error)));
+            }
+        }
+        Ok(Stage::Accepted(match self.compression {
+            Some(to) => record::compress_as(batch, to, &self.limits)?,
+            None => batch,
+        }))
+    }
+}
+
+pub(super) fn refusal(error: &RecordError) -> AppendRefusal {
+    AppendRefusal {
+        refusal: Refusal::new(error.code(), error.to_string()),
+        records: match error {
+            RecordError::Refused(records) => records.first().to_vec(),
+            _ => Vec::new(),
+        },
+    }
+}
+
+fn compression(of_topic: metadata::Compression) -> Option<Compression> {
+    let (codec, level) = match of_topic {
+        metadata::Compression::Producer => return None,
+        metadata::Compression::Uncompressed => (Codec::None, None),
+        metadata::Compression::Gzip { level } => (Codec::Gzip, Some(level)),
+        metadata::Compression::Snappy => (Codec::Snappy, None),
+        metadata::Compression::Lz4 { level } => (Codec::Lz4, Some(level)),
+        metadata::Compression::Zstd { level } => (Codec::Zstd, Some(level)),
+    };
+    Some(Compression { codec, level })
+}
+
+fn limits(context: &ApiContext, topic: &TopicConfig, now: Timestamp) -> Limits {
+    let settings = &context.settings;
+    let batch_bytes_max = (topic.max_message_bytes.max(0) as usize).min(settings.batch_bytes_max);
+    let held_bytes_max = DECOMPRESSION_FACTOR_MAX * settings.message_max_bytes;
+    let of_topic = (DECOMPRESSION_FACTOR_MAX * batch_bytes_max).min(i32::MAX as usize);
+    Limits {
+        batch_bytes_max,
+        records_bytes_max: of_topic.max(held_bytes_max),
+        held_bytes_max,
+        timestamps: match topic.message_timestamp_type {
+            TimestampType::LogAppendTime => TimestampRule::Any,
+            TimestampType::CreateTime => TimestampRule::around(
+                now,
+                topic.message_timestamp_before_max_ms,
+                topic.message_timestamp_after_max_ms,
+            ),
+        },
+        keys: match topic.cleanup_policy.compacts() {
+            true => KeyRule::Required,
+            false => KeyRule::Optional,
+        },
+    }
+}

@@ -1,0 +1,56 @@
+//! The parts of the node that HTTP requests use.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tokio::sync::OnceCell;
+use tokio::time::sleep;
+
+use crate::registry::RegistryHandle;
+use klamm_api::ApiContext;
+use klamm_client::Client;
+
+const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Shared by all connections.
+#[derive(Default)]
+pub struct Services {
+    /// Set once the broker has started.
+    pub broker: OnceLock<Arc<Broker>>,
+    pub registry: Arc<RegistryHandle>,
+}
+
+/// The broker of this process.
+pub struct Broker {
+    pub context: Arc<ApiContext>,
+    native: Option<SocketAddr>,
+    client: OnceCell<Client>,
+}
+
+impl Broker {
+    pub fn new(context: Arc<ApiContext>, native: Option<SocketAddr>) -> Broker {
+        Broker {
+            context,
+            native,
+            client: OnceCell::new(),
+        }
+    }
+
+    /// A client of the cluster, which connects at its first use. `None` without a native listener.
+    pub async fn client(&self) -> Option<&Client> {
+        let address = self.native?;
+        Some(self.client.get_or_init(|| connect(address)).await)
+    }
+}
+
+/// The listener may not accept connections yet.
+async fn connect(address: SocketAddr) -> Client {
+    loop {
+        match Client::connect(address.to_string().as_str()).await {
+            Ok(client) => return client,
+            Err(error) => log::debug!("can't connect to this broker yet: {error}"),
+        }
+        sleep(CONNECT_RETRY_DELAY).await;
+    }
+}

@@ -1,0 +1,75 @@
+//! Reads the bodies of requests, within a limit for each and a memory budget for all.
+
+use axum::body::{Body, HttpBody};
+use futures_util::StreamExt;
+use klamm_registry::ApiError;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+/// More than the largest schema that the registry accepts.
+const BODY_BYTES_MAX: usize = 16 << 20;
+/// For all requests that are being read or answered.
+const BUDGET_BYTES: usize = 4 * BODY_BYTES_MAX;
+/// This much of each body isn't charged, so that large requests can't lock out the usual ones.
+pub const SMALL_BODY_BYTES: usize = 32 << 10;
+
+/// The memory for large bodies.
+pub struct BodyBudget(Semaphore);
+
+impl Default for BodyBudget {
+    fn default() -> BodyBudget {
+        BodyBudget(Semaphore::new(BUDGET_BYTES))
+    }
+}
+
+impl BodyBudget {
+    /// The bytes are charged as they arrive, until the permit is dropped.
+    pub async fn read(&self, body: Body) -> Result<(Vec<u8>, SemaphorePermit<'_>), ApiError> {
+        check_size(usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX))?;
+        let (mut bytes, mut charged) = (Vec::new(), self.charge(0)?);
+        let mut chunks = body.into_data_stream();
+        while let Some(chunk) = chunks.next().await {
+            let unreadable = |error| ApiError::new(400, format!("Can't read the body: {error}"));
+            let chunk = chunk.map_err(unreadable)?;
+            let size = bytes.len() + chunk.len();
+            check_size(size)?;
+            let due = size.saturating_sub(SMALL_BODY_BYTES) - charged.num_permits();
+            charged.merge(self.charge(due)?);
+            bytes.extend_from_slice(&chunk);
+        }
+        Ok((bytes, charged))
+    }
+
+    fn charge(&self, bytes: usize) -> Result<SemaphorePermit<'_>, ApiError> {
+        let charged = self.0.try_acquire_many(bytes as u32);
+        charged.map_err(|_| ApiError::new(503, "Too many large requests at once. Try again"))
+    }
+}
+
+fn check_size(bytes: usize) -> Result<(), ApiError> {
+    if bytes > BODY_BYTES_MAX {
+        let message = format!("The body has more than {BODY_BYTES_MAX} bytes");
+        return Err(ApiError::new(413, message));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn large_bodies_share_a_budget_that_small_ones_do_not_need() {
+        let budget = BodyBudget::default();
+        let read = |bytes| budget.read(Body::from(vec![b' '; bytes]));
+        assert_eq!(read(BODY_BYTES_MAX + 1).await.err().unwrap().code, 413);
+        let mut held = Vec::new();
+        for _ in 0..4 {
+            held.push(read(BODY_BYTES_MAX).await.unwrap());
+        }
+        held.push(read(5 * SMALL_BODY_BYTES).await.unwrap());
+        assert_eq!(read(SMALL_BODY_BYTES + 1).await.err().unwrap().code, 503);
+        assert!(read(SMALL_BODY_BYTES).await.is_ok());
+        drop(held);
+        assert!(read(BODY_BYTES_MAX).await.is_ok());
+    }
+}
