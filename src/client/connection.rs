@@ -5,36 +5,29 @@
 //! connection. A request that isn't answered in time fails its whole connection, even if its caller has gone, since
 //! a broker that hangs answers no other request either.
 
+mod task;
+
 use std::collections::HashMap;
 use std::io;
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use tokio::io::AsyncReadExt;
-use tokio::net::tcp::{ReadHalf, WriteHalf};
+use bytes::Bytes;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot, Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout, timeout_at, Instant};
 
 use super::{ClientConfig, ClientError};
 use klamm_protocol::{
-    api_versions, decode_response, encode_request, response_correlation_id, split_frame, Api,
-    ApiKey, Pieces, RequestHeader, Segments, ANSWER_BYTES_MAX,
+    api_versions, decode_response, encode_request, Api, ApiKey, RequestHeader, Segments,
 };
 
-/// How many requests are written at once.
-const REQUESTS_AT_ONCE_MAX: usize = 64;
 /// How often the connection looks for overdue requests without a caller. Also how much later than a caller it gives
 /// up.
 const OVERDUE_CHECK: Duration = Duration::from_secs(1);
-/// The buffer space for each read.
-const READ_BYTES_MIN: usize = 64 * 1024;
-/// A large response gets its buffer space at once, up to this size.
-const READ_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// What a connection is used for. Produce requests and long polls don't wait for each other, nor for anything else.
+/// The use of a connection. Produce requests and long polls don't wait for each other, nor for anything else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Purpose {
     Control,
@@ -127,7 +120,12 @@ impl Connection {
 
         let (outgoing, requests) = mpsc::unbounded_channel();
         let shared = Arc::new(Shared::default());
-        tokio::spawn(run(stream, requests, shared.clone(), address.to_string()));
+        tokio::spawn(task::run(
+            stream,
+            requests,
+            shared.clone(),
+            address.to_string(),
+        ));
         let in_flight_max = config.in_flight_max.clamp(1, Semaphore::MAX_PERMITS);
         let mut connection = Connection {
             address: address.into(),
@@ -385,72 +383,6 @@ impl Shared {
                 let reason = format!("the broker did not answer {} in time", overdue.api.name());
                 return io::Error::new(io::ErrorKind::TimedOut, reason);
             }
-        }
-    }
-}
-
-/// The connection's task: reads and writes until either ends or the connection fails.
-async fn run(
-    mut stream: TcpStream,
-    requests: mpsc::UnboundedReceiver<Outgoing>,
-    shared: Arc<Shared>,
-    address: String,
-) {
-    let (reading, writing) = stream.split();
-    let ended = tokio::select! {
-        read = read_responses(reading, &shared) => read,
-        written = write_requests(writing, requests) => written,
-        overdue = shared.overdue() => Err(overdue),
-        () = shared.failed.notified() => Ok(()),
-    };
-    let reason = match ended {
-        Ok(()) => "it was closed".to_string(),
-        Err(error) => error.to_string(),
-    };
-    log::debug!("connection to {address} ended: {reason}");
-    shared.fail(&address, &reason);
-}
-
-async fn write_requests(
-    mut stream: WriteHalf<'_>,
-    mut requests: mpsc::UnboundedReceiver<Outgoing>,
-) -> io::Result<()> {
-    let mut taken = Vec::new();
-    let mut pieces = Pieces::default();
-    let mut written = Vec::new();
-    while requests.recv_many(&mut taken, REQUESTS_AT_ONCE_MAX).await > 0 {
-        for request in taken.drain(..) {
-            pieces.push(request.segments);
-            written.extend(request.written);
-        }
-        pieces.write_all(&mut stream).await?;
-        for sender in written.drain(..) {
-            let _ = sender.send(());
-        }
-    }
-    Ok(())
-}
-
-async fn read_responses(mut stream: ReadHalf<'_>, shared: &Shared) -> io::Result<()> {
-    let invalid = |error: String| io::Error::new(io::ErrorKind::InvalidData, error);
-    let mut buffer = BytesMut::new();
-    loop {
-        while let Some(frame) = split_frame(&mut buffer, ANSWER_BYTES_MAX)
-            .map_err(|error| invalid(error.to_string()))?
-        {
-            let id = response_correlation_id(&frame).map_err(|error| invalid(error.to_string()))?;
-            let call = shared.pending().calls.remove(&id);
-            let call = call
-                .ok_or_else(|| invalid(format!("response {id} belongs to no pending request")))?;
-            let _ = call.reply.send(Ok(frame));
-        }
-        let missing = match buffer.first_chunk() {
-            Some(length) => 4 + u32::from_be_bytes(*length) as usize - buffer.len(),
-            None => READ_BYTES_MIN,
-        };
-        buffer.reserve(missing.clamp(READ_BYTES_MIN, READ_BYTES_MAX));
-        if stream.read_buf(&mut buffer).await? == 0 {
-            return Ok(());
         }
     }
 }

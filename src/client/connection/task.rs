@@ -1,0 +1,86 @@
+//! The task of a connection, which writes requests and reads responses.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use tokio::io::AsyncReadExt;
+use tokio::net::tcp::{ReadHalf, WriteHalf};
+use tokio::net::TcpStream;
+use tokio::sync::mpsc;
+
+use super::{Outgoing, Shared};
+use klamm_protocol::{response_correlation_id, split_frame, Pieces, ANSWER_BYTES_MAX};
+
+/// How many requests are written at once.
+const REQUESTS_AT_ONCE_MAX: usize = 64;
+/// The buffer space for each read.
+const READ_BYTES_MIN: usize = 64 * 1024;
+/// A large response gets its buffer space at once, up to this size.
+const READ_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// Reads and writes until either ends or the connection fails.
+pub(super) async fn run(
+    mut stream: TcpStream,
+    requests: mpsc::UnboundedReceiver<Outgoing>,
+    shared: Arc<Shared>,
+    address: String,
+) {
+    let (reading, writing) = stream.split();
+    let ended = tokio::select! {
+        read = read_responses(reading, &shared) => read,
+        written = write_requests(writing, requests) => written,
+        overdue = shared.overdue() => Err(overdue),
+        () = shared.failed.notified() => Ok(()),
+    };
+    let reason = match ended {
+        Ok(()) => "it was closed".to_string(),
+        Err(error) => error.to_string(),
+    };
+    log::debug!("connection to {address} ended: {reason}");
+    shared.fail(&address, &reason);
+}
+
+async fn write_requests(
+    mut stream: WriteHalf<'_>,
+    mut requests: mpsc::UnboundedReceiver<Outgoing>,
+) -> io::Result<()> {
+    let mut taken = Vec::new();
+    let mut pieces = Pieces::default();
+    let mut written = Vec::new();
+    while requests.recv_many(&mut taken, REQUESTS_AT_ONCE_MAX).await > 0 {
+        for request in taken.drain(..) {
+            pieces.push(request.segments);
+            written.extend(request.written);
+        }
+        pieces.write_all(&mut stream).await?;
+        for sender in written.drain(..) {
+            let _ = sender.send(());
+        }
+    }
+    Ok(())
+}
+
+async fn read_responses(mut stream: ReadHalf<'_>, shared: &Shared) -> io::Result<()> {
+    let invalid = |error: String| io::Error::new(io::ErrorKind::InvalidData, error);
+    let mut buffer = BytesMut::new();
+    loop {
+        while let Some(frame) = split_frame(&mut buffer, ANSWER_BYTES_MAX)
+            .map_err(|error| invalid(error.to_string()))?
+        {
+            let id = response_correlation_id(&frame).map_err(|error| invalid(error.to_string()))?;
+            let call = shared.pending().calls.remove(&id);
+            let call = call
+                .ok_or_else(|| invalid(format!("response {id} belongs to no pending request")))?;
+            let _ = call.reply.send(Ok(frame));
+        }
+        let missing = match buffer.first_chunk() {
+            Some(length) => 4 + u32::from_be_bytes(*length) as usize - buffer.len(),
+            None => READ_BYTES_MIN,
+        };
+        buffer.reserve(missing.clamp(READ_BYTES_MIN, READ_BYTES_MAX));
+        if stream.read_buf(&mut buffer).await? == 0 {
+            return Ok(());
+        }
+    }
+}
