@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Klamm and Apache Kafka on this machine, one after the other, under the same load: Kafka's own
 # generators (ProducerPerformance, ConsumerPerformance, EndToEndLatency) and librdkafka
-# (benches/kafka_load.rs). It prints a table in Markdown; what it does meanwhile goes to stderr.
+# (benches/kafka-load). It prints a table in Markdown; what it does meanwhile goes to stderr.
 # It stands here, beside the load that it drives, because it measures: nothing of it can fail a test.
 #
 #   benches/compare-kafka.sh                                                     20 minutes at most
@@ -13,7 +13,8 @@
 #   KLAMM_COMPARE_NODES    1, or 3 for a cluster, whose topics have three replicas, of which two must be in sync
 #   KLAMM_COMPARE_SCALE    a factor for the counts of records
 #   KLAMM_COMPARE_ROUNDS   how often each broker is started and loaded; a cell is the rounds' median
-#   KLAMM_COMPARE_SYSTEMS  which of: klamm kafka klamm-os kafka-flush
+#   KLAMM_COMPARE_SYSTEMS  which of: klamm kafka klamm-os kafka-flush klamm-earlier
+#   KLAMM_EARLIER_BINARY   the binary of klamm-earlier, to compare two builds
 #   KLAMM_COMPARE_DIR      where data goes, by default under the target directory; not a memory file system
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -59,11 +60,11 @@ if reason=$(java_lacks); then
     exit 1
 fi
 bring_kafka
-cargo build --release >&2
+cargo build --release --bin klamm >&2
 klamm=$target/release/klamm
-load=$(cargo bench --bench kafka_load --no-run 2>&1 | sed -n 's/.*Executable.*(\(.*\))$/\1/p')
+load=$(cargo bench -p klamm-kafka-load --no-run 2>&1 | sed -n 's/.*Executable.*(\(.*\))$/\1/p')
 [ -x "$load" ] || {
-    echo 'compare-kafka: kafka_load could not be built: cargo bench --bench kafka_load --no-run says why' >&2
+    echo 'compare-kafka: kafka_load could not be built: cargo bench -p klamm-kafka-load --no-run says why' >&2
     exit 1
 }
 mkdir -p "$dir"
@@ -323,6 +324,7 @@ end_to_end() {
 run_system() {
     local is_variant=0 with_java=1 flush=synced topic_configs=() bytes=$row_bytes seconds=$rate_seconds has_groups=1
     case $system in
+    klamm-earlier) local klamm=$KLAMM_EARLIER_BINARY ;;
     klamm-os) is_variant=1 flush=os ;;
     kafka-flush) is_variant=1 topic_configs=(--config flush.messages=1) ;;
     esac
@@ -367,6 +369,7 @@ table() {
         BEGIN {
             title["klamm"] = "Klamm"; title["kafka"] = "Kafka"
             title["klamm-os"] = "Klamm, log.flush=os"; title["kafka-flush"] = "Kafka, flush.messages=1"
+            title["klamm-earlier"] = "Klamm, earlier build"
         }
         !($1 in seen) { seen[$1]; labels[++count] = $1 }
         $3 != "" { values[$1, $2] = values[$1, $2] " " $3 }

@@ -1,0 +1,104 @@
+//! Reads a topic.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
+
+use rdkafka::client::ClientContext;
+use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
+use rdkafka::statistics::Statistics;
+use rdkafka::{ClientConfig, Offset, TopicPartitionList};
+
+use crate::report::{report, Threads, Waited};
+use crate::{Failure, Target, TIMEOUT};
+
+/// How often librdkafka tells how long its requests took.
+const STATISTICS_MS: &str = "100";
+
+/// For how long a consumer's requests were on their way, as librdkafka tells it.
+#[derive(Default)]
+pub struct Requests(Mutex<RequestTimes>);
+
+#[derive(Default)]
+struct RequestTimes {
+    micros_by_broker: HashMap<String, i64>,
+    /// Since the consumer was made.
+    of_micros: i64,
+}
+
+impl ClientContext for Requests {
+    fn stats(&self, statistics: Statistics) {
+        let mut times = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        times.of_micros = statistics.age;
+        for (broker, reported) in statistics.brokers {
+            let since_last_reported = reported.rtt.map_or(0, |rtt| rtt.sum);
+            *times.micros_by_broker.entry(broker).or_default() += since_last_reported;
+        }
+    }
+}
+
+impl ConsumerContext for Requests {}
+
+impl Requests {
+    /// The part of the time for which there was one, of the broker for which that was most: a consumer has one fetch
+    /// on its way to each. `None` if librdkafka hasn't reported anything yet.
+    fn waiting(&self) -> Option<f64> {
+        let times = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let most = times.micros_by_broker.values().max()?;
+        Some(*most as f64 / times.of_micros as f64)
+    }
+}
+
+/// A consumer of all partitions. There need be no group: its name is librdkafka's wish only.
+pub fn consumer(
+    mut client: ClientConfig,
+    topic: &str,
+    from: Offset,
+) -> Result<BaseConsumer<Requests>, Failure> {
+    client
+        .set("group.id", "kafka_load")
+        .set("enable.auto.commit", "false")
+        .set("enable.auto.offset.store", "false");
+    let consumer: BaseConsumer<Requests> = client.create_with_context(Requests::default())?;
+    let metadata = consumer.fetch_metadata(Some(topic), TIMEOUT)?;
+    let topics = metadata.topics().first().ok_or("no such topic")?;
+    let mut list = TopicPartitionList::new();
+    for partition in topics.partitions() {
+        let (low, high) = consumer.fetch_watermarks(topic, partition.id(), TIMEOUT)?;
+        let from = match from {
+            Offset::End => high,
+            _ => low,
+        };
+        list.add_partition_offset(topic, partition.id(), Offset::Offset(from))?;
+    }
+    consumer.assign(&list)?;
+    Ok(consumer)
+}
+
+/// The next record's size. An error that librdkafka recovers from by itself is passed over: one is
+/// that there is no coordinator, which it looks for although nobody asked.
+pub fn next(consumer: &BaseConsumer<Requests>) -> Result<usize, Failure> {
+    let begin = Instant::now();
+    while begin.elapsed() < TIMEOUT {
+        if let Some(Ok(message)) = consumer.poll(TIMEOUT) {
+            return Ok(message.payload_len());
+        }
+    }
+    Err("no record came".into())
+}
+
+pub fn consume(target: &Target, topic: &str, records: u64) -> Result<(), Failure> {
+    let (begin, threads) = (Instant::now(), Threads::now());
+    let mut client = target.client()?;
+    client.set("statistics.interval.ms", STATISTICS_MS);
+    let consumer = consumer(client, topic, Offset::Beginning)?;
+    let size = next(&consumer)?;
+    for _ in 1..records {
+        next(&consumer)?;
+    }
+    let seconds = begin.elapsed().as_secs_f64();
+    let waiting = consumer.client().context().waiting();
+    let waited = Waited::ForAnswers(waiting);
+    report(records, size, seconds, threads.busiest(), waited);
+    Ok(())
+}

@@ -1,0 +1,71 @@
+//! Measures the generator's own threads, and prints the result of a command.
+
+use std::collections::HashMap;
+use std::fs;
+use std::time::Instant;
+
+use hdrhistogram::Histogram;
+
+use crate::Failure;
+
+/// Latencies are kept up to this, with three digits.
+const MICROS_MAX: u64 = 60_000_000;
+const DIGITS: u8 = 3;
+
+pub fn histogram() -> Result<Histogram<u64>, Failure> {
+    Ok(Histogram::new_with_bounds(1, MICROS_MAX, DIGITS)?)
+}
+
+/// How long each thread of this process had had a core when this was made.
+pub struct Threads {
+    since: Instant,
+    nanos: HashMap<String, u64>,
+}
+
+impl Threads {
+    /// As the kernel counts it; nothing where it doesn't.
+    pub fn now() -> Threads {
+        let nanos = |thread: fs::DirEntry| {
+            let reported = fs::read_to_string(thread.path().join("schedstat")).ok()?;
+            let nanos = reported.split(' ').next()?.parse().ok()?;
+            Some((thread.file_name().into_string().ok()?, nanos))
+        };
+        let threads = fs::read_dir("/proc/self/task").into_iter().flatten();
+        Threads {
+            since: Instant::now(),
+            nanos: threads.flatten().filter_map(nanos).collect(),
+        }
+    }
+
+    /// The part of the time since then for which the busiest one has had a core.
+    pub fn busiest(&self) -> f64 {
+        let now = Threads::now();
+        let before = |thread| self.nanos.get(thread).copied().unwrap_or(0);
+        let had = now.nanos.iter().map(|(id, nanos)| nanos - before(id));
+        had.max().unwrap_or(0) as f64 / self.since.elapsed().as_nanos() as f64
+    }
+}
+
+pub enum Waited<'a> {
+    /// How many microseconds for each.
+    ForRecords(&'a Histogram<u64>),
+    /// Which part of the time, if that is known.
+    ForAnswers(Option<f64>),
+}
+
+pub fn report(records: u64, size: usize, seconds: f64, busiest: f64, waited: Waited<'_>) {
+    let rate = records as f64 / seconds;
+    let megabytes = rate * size as f64 / 1e6;
+    print!("records={records} seconds={seconds:.3} records_s={rate:.0} mb_s={megabytes:.1}");
+    print!(" busiest_thread={busiest:.2}");
+    match waited {
+        Waited::ForAnswers(None) => println!(),
+        Waited::ForAnswers(Some(part)) => println!(" waiting={part:.2}"),
+        Waited::ForRecords(micros) => {
+            let mean = micros.mean() / 1e3;
+            let at = |quantile| micros.value_at_quantile(quantile) as f64 / 1e3;
+            let (p50, p99) = (at(0.5), at(0.99));
+            println!(" mean_ms={mean:.3} p50_ms={p50:.3} p99_ms={p99:.3}");
+        }
+    }
+}
