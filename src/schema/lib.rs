@@ -165,7 +165,7 @@ impl Schema {
     pub fn encode(&self, json: &str) -> Result<Vec<u8>, SchemaError> {
         match self {
             Schema::Avro(schema) => schema.encode(json),
-            Schema::Json(_) => json::compact(json.as_bytes()).map(String::into_bytes),
+            Schema::Json(schema) => schema.encode(json),
             Schema::Protobuf(schema) => schema.encode(json),
         }
     }

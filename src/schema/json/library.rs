@@ -1,6 +1,6 @@
 //! The texts that a `$ref` can lead to: the schema itself and its references.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::document::{Document, NodeId, Value, ROOT};
 use super::keywords::Draft;
@@ -83,18 +83,26 @@ impl Role {
     }
 }
 
+/// Direct and indirect references, depth first. Of those with the same name only the first counts.
+pub(super) fn flatten(references: &[Reference]) -> impl Iterator<Item = &Reference> {
+    let mut known = HashSet::new();
+    let mut waiting: Vec<&Reference> = references.iter().rev().collect();
+    std::iter::from_fn(move || loop {
+        let reference = waiting.pop()?;
+        if known.insert(&reference.name) {
+            waiting.extend(reference.references.iter().rev());
+            return Some(reference);
+        }
+    })
+}
+
 impl Library {
     pub(super) fn new(text: &str, references: &[Reference]) -> Result<Library, SchemaError> {
         let mut library = Library::default();
         library.add("", text, Draft::V7)?;
         let draft = library.texts[0].draft;
-        let mut known = std::collections::HashSet::new();
-        let mut waiting: Vec<&Reference> = references.iter().rev().collect();
-        while let Some(reference) = waiting.pop() {
-            if known.insert(&reference.name) {
-                library.add(&reference.name, &reference.text, draft)?;
-                waiting.extend(reference.references.iter().rev());
-            }
+        for reference in flatten(references) {
+            library.add(&reference.name, &reference.text, draft)?;
         }
         Ok(library)
     }
@@ -247,7 +255,12 @@ impl Library {
         Some(resource)
     }
 
-    fn resource_index(&self, place: Place) -> u32 {
+    /// The subschemas that have an anchor, in no particular order.
+    pub(super) fn anchored(&self) -> impl Iterator<Item = Place> + '_ {
+        self.anchors.values().copied()
+    }
+
+    pub(super) fn resource_index(&self, place: Place) -> u32 {
         self.text(place).resources[place.node as usize]
     }
 

@@ -1,7 +1,7 @@
 //! JSON Schema, drafts 4, 6, 7, 2019-09 and 2020-12. A schema without a known `$schema` is read as draft 7, as in Confluent's
 //! registry.
 //!
-//! A text becomes a flat `document`, then a `graph` of subschemas, which `compare` judges.
+//! A text becomes a flat `document`, then a `graph` of subschemas, which `compare` judges. Records are checked by `validate`.
 //!
 //! The verdicts are those of Confluent's registry with its default policy. So these changes count for nothing here too, although
 //! the reader can refuse some values because of them:
@@ -24,17 +24,19 @@ mod parse;
 mod pattern;
 mod types;
 mod uri;
+mod validate;
 
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::{Difference, Reference, SchemaError};
 use document::{escape_step, shorten, Document, Form, Value, ROOT};
 use graph::{Graph, Kind};
 use library::{Library, Place};
 use load::Checks;
+use validate::Validator;
 
 pub(crate) use data::compact;
 
@@ -44,6 +46,10 @@ pub struct JsonSchema {
     text: Arc<str>,
     title: Option<Box<str>>,
     graph: Arc<Graph>,
+    /// Direct and indirect ones, kept to build the validator.
+    references: Box<[Reference]>,
+    /// Built for the first record.
+    validator: OnceLock<Arc<Validator>>,
 }
 
 impl JsonSchema {
@@ -67,6 +73,8 @@ impl JsonSchema {
             text: parse::parse(text)?.write(ROOT, Form::Stored).into(),
             title: None,
             graph: anything.into(),
+            references: Box::default(),
+            validator: Arc::new(Validator::for_anything()).into(),
         })
     }
 
@@ -82,10 +90,17 @@ impl JsonSchema {
             node: ROOT,
         };
         let document = &library.text(whole).document;
+        let alone = |reference: &Reference| Reference {
+            name: reference.name.clone(),
+            text: reference.text.clone(),
+            references: Vec::new(),
+        };
         Ok(JsonSchema {
             text: document.write(ROOT, Form::Stored).into(),
             title: title(document).map(Box::from),
             graph: graph.into(),
+            references: library::flatten(references).map(alone).collect(),
+            validator: OnceLock::new(),
         })
     }
 
@@ -115,9 +130,17 @@ impl JsonSchema {
         self.title.as_deref()
     }
 
-    /// See [`Schema::validate`](crate::Schema::validate).
+    /// See [`Schema::validate`](crate::Schema::validate). If the value doesn't match, the error's place is a JSON pointer into it.
     pub fn validate(&self, data: &[u8]) -> Result<(), SchemaError> {
-        compact(data).map(drop)
+        let build = || Arc::new(Validator::new(&self.text, &self.references));
+        self.validator.get_or_init(build).validate(data)
+    }
+
+    /// See [`Schema::encode`](crate::Schema::encode).
+    pub fn encode(&self, json: &str) -> Result<Vec<u8>, SchemaError> {
+        let data = compact(json.as_bytes())?.into_bytes();
+        self.validate(&data)?;
+        Ok(data)
     }
 
     /// See [`Schema::normalized_text`](crate::Schema::normalized_text).

@@ -2,8 +2,8 @@
 
 use std::cmp::Ordering;
 
-/// Zeros that a remainder appends before it gives up.
-const LONGEST_SHIFT: i64 = 10_000;
+/// More zeros at the end of a number change nothing: a divisor below 2^120 has fewer factors 2 and 5 than this.
+const LONGEST_SHIFT: i64 = 120;
 
 /// `0.digits` times ten to the power of `exponent`, without zeros at either end of the digits. So equal numbers have equal
 /// fields.
@@ -74,6 +74,10 @@ impl Decimal {
         self.digits.is_empty()
     }
 
+    pub(super) fn is_whole(&self) -> bool {
+        self.exponent >= self.digits.len() as i64
+    }
+
     /// `None` for a fraction, and for a number beyond 64 bits.
     pub(super) fn to_whole(&self) -> Option<i64> {
         if self.is_zero() {
@@ -88,13 +92,13 @@ impl Decimal {
         Some(if self.negative { -size } else { size })
     }
 
-    /// False also when the numbers are too far apart to tell.
+    /// False also when the divisor has too many digits to tell: more than 36.
     pub(super) fn is_multiple_of(&self, divisor: &Decimal) -> bool {
         let last = |number: &Decimal| number.exponent - number.digits.len() as i64;
         let unit = last(self).min(last(divisor));
         let divisor_zeros = last(divisor) - unit;
-        let zeros = last(self) - unit;
-        if divisor_zeros > 36 || zeros > LONGEST_SHIFT {
+        let zeros = (last(self) - unit).min(LONGEST_SHIFT);
+        if divisor_zeros > 36 {
             return false;
         }
         // Below 2^120, ten times a remainder fits.
@@ -156,7 +160,8 @@ pub(super) fn stored_text(text: &str) -> Option<String> {
     } else {
         ""
     };
-    let scale = i64::from(i32::try_from(parts.fraction.len() as i64 - parts.power).ok()?);
+    let scale =
+        i64::from(i32::try_from((parts.fraction.len() as i64).checked_sub(parts.power)?).ok()?);
     let length = digits.len() as i64;
     let exponent = length - 1 - scale;
     if scale == 0 {
