@@ -10,6 +10,8 @@ pub mod protobuf;
 mod difference;
 mod error;
 mod framing;
+#[cfg(test)]
+mod oracle;
 mod varint;
 
 use std::borrow::Cow;

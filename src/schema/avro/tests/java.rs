@@ -2,9 +2,8 @@
 
 use super::{random, record, reference, verdict};
 use crate::avro::AvroSchema;
+use crate::oracle::{judge, seeds};
 use std::collections::BTreeSet;
-use std::io::Write;
-use std::process::{Command, Stdio};
 
 /// Errors that are none here.
 const ONLY_JAVA: [&str; 2] = [
@@ -18,11 +17,8 @@ fn refuses_alone(answer: &str) -> bool {
     ONLY_JAVA.iter().any(|error| answer.contains(error))
 }
 
-/// So many, or as `KLAMM_PAIRS` says.
 fn pairs() -> Vec<[String; 2]> {
-    let count =
-        std::env::var("KLAMM_PAIRS").map_or(20_000, |count| count.parse().expect("a number"));
-    (0..count).map(random::pair).collect()
+    seeds(20_000).map(random::pair).collect()
 }
 
 #[test]
@@ -72,7 +68,7 @@ fn java_knows_the_same_references() {
         input.push_str(&format!("{using}\t{using}\t{text}\n"));
         expected.push(schema.text().to_owned());
     }
-    for (ours, answer) in expected.iter().zip(judge(&input)) {
+    for (ours, answer) in expected.iter().zip(judge("avro", input)) {
         let java = answer.split('\t').next().unwrap_or_default();
         assert!(ours == java || refuses_alone(java), "{ours}\n{java}");
     }
@@ -81,7 +77,7 @@ fn java_knows_the_same_references() {
 /// Compares texts and errors, and gives the verdicts on valid pairs, Java's second.
 fn compare(pairs: &[[String; 2]], mut judge_pair: impl FnMut(&str, &str, &str)) {
     let input: String = pairs.iter().map(|pair| pair.join("\t") + "\n").collect();
-    let answers = judge(&input);
+    let answers = judge("avro", input);
     assert_eq!(answers.len(), pairs.len());
     let mut others = Vec::new();
     for ([reader, writer], answer) in pairs.iter().zip(answers) {
@@ -141,25 +137,4 @@ fn same_verdict(ours: &str, java: &str, context: &str) -> bool {
     let (ours, java) = (sorted(ours), sorted(java));
     assert_eq!(kinds(&ours), kinds(&java), "{context}\n{ours:?}");
     ours == java
-}
-
-/// What `tests/schema/avro/Judge.java` says of each line.
-fn judge(input: &str) -> Vec<String> {
-    let script = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../../tests/schema/avro/judge.sh"
-    );
-    let mut java = Command::new(script)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect(script);
-    let mut stdin = java.stdin.take().expect("a pipe");
-    let input = input.to_owned();
-    let writer = std::thread::spawn(move || stdin.write_all(input.as_bytes()));
-    let output = java.wait_with_output().expect("its output");
-    writer.join().expect("no panic").expect("all input");
-    assert!(output.status.success());
-    let output = String::from_utf8(output.stdout).expect("UTF-8");
-    output.lines().map(str::to_owned).collect()
 }

@@ -1,9 +1,7 @@
 //! The same texts as Jackson's, and the same schemas are valid as for the library that Java's registries read drafts 4 to 7 with.
 
-use std::io::Write;
-use std::process::{Command, Stdio};
-
 use super::{random, JsonSchema};
+use crate::oracle::judge;
 
 const KEYWORDS: &str = "type enum const allOf anyOf oneOf not if then else minLength maxLength pattern format minimum \
     maximum exclusiveMinimum exclusiveMaximum multipleOf properties required minProperties maxProperties \
@@ -46,7 +44,7 @@ fn is_known(ours: &str, java: &str) -> bool {
 #[ignore = "run it with: just json-java"]
 fn java_agrees() {
     let schemas = schemas();
-    let answers = judge(schemas.join("\n"));
+    let answers = judge("json", schemas.join("\n"));
     assert_eq!(answers.len(), schemas.len());
     let mut others = Vec::new();
     for (schema, answer) in schemas.iter().zip(&answers) {
@@ -65,23 +63,4 @@ fn java_agrees() {
     }
     println!("{} schemas", schemas.len());
     assert!(others.is_empty(), "{}\n{}", others.len(), others.join("\n"));
-}
-
-fn judge(input: String) -> Vec<String> {
-    let script = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../../tests/schema/json/judge.sh"
-    );
-    let mut java = Command::new(script)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect(script);
-    let mut stdin = java.stdin.take().expect("a pipe");
-    let writer = std::thread::spawn(move || stdin.write_all(input.as_bytes()));
-    let output = java.wait_with_output().expect("its output");
-    writer.join().expect("no panic").expect("all input");
-    assert!(output.status.success());
-    let output = String::from_utf8(output.stdout).expect("UTF-8");
-    output.lines().map(str::to_owned).collect()
 }
