@@ -78,6 +78,10 @@ avro-java:
 json-java:
     cargo test -p klamm-schema json::tests::java -- --ignored --nocapture
 
+# Random pairs of schemas of each format, judged by Apicurio Registry too; fails on a disagreement that isn't explained
+apicurio-verdicts:
+    cargo test -p klamm-schema tests::apicurio -- --ignored --nocapture --test-threads 1
+
 # kill -9 under load at random moments, so many rounds; a seed repeats a run
 chaos-kill ROUNDS='20' SEED='1':
     KLAMM_ROUNDS={{ROUNDS}} KLAMM_SEED={{SEED}} cargo test --test broker crash -- --nocapture

@@ -1,5 +1,6 @@
 //! Whole schemas: verdicts, texts, references, bad input and random pairs.
 
+mod apicurio;
 mod bad_input;
 mod confluent;
 mod containers;

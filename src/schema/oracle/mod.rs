@@ -1,5 +1,7 @@
 //! Runs the Java programs in `tests/schema`, with whose answers tests compare ours. They need `java` and `mvn`.
 
+pub mod apicurio;
+
 use std::io::Write;
 use std::ops::Range;
 use std::process::{Command, Stdio};

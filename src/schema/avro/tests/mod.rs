@@ -1,5 +1,6 @@
 //! Tests of Avro schemas, by what they test.
 
+mod apicurio;
 mod compatibility;
 mod data;
 mod errors;

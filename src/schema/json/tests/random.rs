@@ -277,6 +277,19 @@ pub(super) fn text(seed: u64) -> String {
     json!({"items": schema(&mut Random(seed), 3)}).to_string()
 }
 
+/// A reader's schema, and the writer's from which a few changes have made it.
+pub(super) fn pair(seed: u64) -> [Value; 2] {
+    let mut random = Random(seed);
+    let old = schema(&mut random, 3);
+    [change(&mut random, &old, 2), old]
+}
+
+/// Endless values, of which the schema accepts many.
+pub(super) fn samples(schema: &Value) -> impl Iterator<Item = Value> + '_ {
+    let mut random = Random(0);
+    std::iter::repeat_with(move || value(&mut random, schema))
+}
+
 /// Whether a required property accepts anything. The rules allow for such a property to be new.
 fn requires_anything(schema: &Value) -> bool {
     let property = |name: &Value| schema.get("properties")?.get(name.as_str()?);

@@ -1,5 +1,6 @@
 //! Tests of whole schemas.
 
+mod apicurio;
 mod bad_input;
 mod compatibility;
 mod confluent;

@@ -60,41 +60,49 @@ fn the_normal_text_is_the_same_for_the_same_meaning() {
 #[test]
 fn compatible_readers_understand_what_was_written() {
     let mut compatible = 0;
-    for seed in SEEDS {
-        let mut maker = Maker::new(seed);
-        let mut file = maker.file();
-        let writer = parse(&print(&file));
-        for _ in 0..1 + maker.random.below(3) {
-            change(&mut maker, &mut file);
-        }
-        let Ok(reader) = ProtobufSchema::parse(&print(&file), &[]) else {
-            continue;
-        };
-        if !reader.differences_from(&writer).is_empty() {
-            continue;
-        }
-        compatible += 1;
-        for written_as in writer.file().messages() {
-            let Some(read_as) = reader
-                .file()
-                .parent_pool()
-                .get_message_by_name(written_as.full_name())
-            else {
-                panic!("{} is gone", written_as.full_name());
-            };
-            let written = random_message(&mut maker.random, &written_as, 0);
-            let read = DynamicMessage::decode(read_as, written.encode_to_vec().as_slice());
-            let read = read
-                .unwrap_or_else(|error| panic!("{error}\n{}\n{}", writer.text(), reader.text()));
-            assert!(
-                keeps(&written, &read),
-                "{written}\n{read}\n{}\n{}",
-                writer.text(),
-                reader.text()
-            );
+    let mut random = Random(0);
+    for texts in SEEDS.filter_map(pair) {
+        let [reader, writer] = texts.map(|text| parse(&text));
+        if reader.differences_from(&writer).is_empty() {
+            compatible += 1;
+            let misread = misread(&mut random, &reader, &writer);
+            assert_eq!(misread, None, "{}\n{}", writer.text(), reader.text());
         }
     }
     assert!(compatible > 20, "only {compatible}");
+}
+
+/// A reader's schema, and the writer's from which a few changes have made it. `None` if they have made it invalid.
+pub(super) fn pair(seed: u64) -> Option<[String; 2]> {
+    let mut maker = Maker::new(seed);
+    let mut file = maker.file();
+    let writer = print(&file);
+    for _ in 0..1 + maker.random.below(3) {
+        change(&mut maker, &mut file);
+    }
+    let reader = print(&file);
+    ProtobufSchema::parse(&reader, &[]).ok()?;
+    Some([reader, writer])
+}
+
+/// Writes a random message of each top-level type, and describes the first that the reader refuses or gets other values from.
+pub(super) fn misread(
+    random: &mut Random,
+    reader: &ProtobufSchema,
+    writer: &ProtobufSchema,
+) -> Option<String> {
+    writer.file().messages().find_map(|written_as| {
+        let name = written_as.full_name();
+        let Some(read_as) = reader.file().parent_pool().get_message_by_name(name) else {
+            return Some(format!("{name} is gone"));
+        };
+        let written = random_message(random, &written_as, 0);
+        match DynamicMessage::decode(read_as, written.encode_to_vec().as_slice()) {
+            Ok(read) if keeps(&written, &read) => None,
+            Ok(read) => Some(format!("{written} is read as {read}")),
+            Err(error) => Some(format!("{written}: {error}")),
+        }
+    })
 }
 
 /// Changes one field somewhere. A repeated field never becomes a single one: Confluent's registry allows that although
