@@ -33,6 +33,10 @@ compare-kafka:
 compare-kafka-cluster:
     KLAMM_COMPARE_NODES=3 benches/compare-kafka.sh
 
+# The Schema Registry beside Apicurio's, /metrics and schema validation, as tables; KLAMM_COMPARE_SCALE=0.1 for a short run
+compare-registry *JOBS:
+    benches/registry/main.py {{JOBS}}
+
 # How long writers wait when a node goes
 failover ROUNDS='20':
     cargo bench --bench failover -- {{ROUNDS}}
