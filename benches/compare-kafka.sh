@@ -7,7 +7,7 @@
 #   benches/compare-kafka.sh                                                     20 minutes at most
 #   KLAMM_COMPARE_SCALE=0.1 KLAMM_COMPARE_ROUNDS=1 benches/compare-kafka.sh      about two minutes
 #
-# It needs Java 17 and Maven, which brings Kafka to the target directory, and what the tests need.
+# It needs Java 17 and Maven, which brings Kafka to the user's cache directory, and what the tests need.
 # Kafka has its scripts' JVM options and the defaults of its config, in KRaft mode.
 #
 #   KLAMM_COMPARE_NODES    1, or 3 for a cluster, whose topics have three replicas, of which two must be in sync

@@ -1,10 +1,11 @@
 # What tests/kafka/tools.sh and benches/compare-kafka.sh share: Apache Kafka's classes, brought by Maven,
 # and a broker of Klamm on free ports. It is sourced, from the repository's directory.
 
-# Where everything that is brought is kept; it stays from run to run.
+. tests/kafka/cache.sh
+
 target=${CARGO_TARGET_DIR:-target}
 kafka_version=$(sed -n 's|.*<kafka.version>\(.*\)</kafka.version>.*|\1|p' tests/kafka/pom.xml)
-kafka_lib=$target/kafka-$kafka_version/lib
+kafka_lib=$(cached "kafka-$kafka_version" tests/kafka/pom.xml)
 # Kafka's tools and broker need it.
 java_version_min=17
 # How long a broker may take until it listens.
@@ -28,12 +29,11 @@ java_lacks() {
 
 # Brings Kafka's classes, once.
 bring_kafka() {
-    [ ! -e "$kafka_lib/.complete" ] || return 0
-    rm -rf "$kafka_lib"
-    mkdir -p "$kafka_lib"
-    mvn -q -B -f tests/kafka/pom.xml dependency:copy-dependencies \
-        -DoutputDirectory="$(cd "$kafka_lib" && pwd)"
-    touch "$kafka_lib/.complete"
+    fill_once "$kafka_lib" copy_kafkas_jars
+}
+
+copy_kafkas_jars() {
+    mvn -q -B -f tests/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory="$1"
 }
 
 # free_port: sets port to one that nobody listens on.

@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- Apache Kafka's own tools and broker, for tests/kafka/tools.sh and benches/compare-kafka.sh, which
-     copy them to a directory under target/. Nothing is built from this file. -->
+     copy them to the user's cache directory. Nothing is built from this file. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>klamm.tests</groupId>

@@ -4,7 +4,7 @@
 # them load halves it. The client's warnings go to stderr.
 java_options=(-Xmx256M -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xlog:disable -Xlog:all=error:stderr
     -Dorg.slf4j.simpleLogger.defaultLogLevel=warn)
-class_archive=$target/kafka-$kafka_version/tools.jsa
+class_archive=$kafka_lib/tools.jsa
 
 tool() {
     timeout "$check_seconds_max" java "${java_options[@]}" -XX:SharedArchiveFile="$class_archive" \
@@ -85,8 +85,10 @@ archive_classes() {
     logging_classes "$classes.3" kafka.admin.ConfigCommand --describe --topic java-archive
     logging_classes "$classes.4" org.apache.kafka.tools.TopicCommand --delete --topic java-archive
     awk '!seen[$0]++' "$classes".* >"$classes"
+    # Another checkout may use the cache at the same time, and must not see half an archive.
     timeout "$check_seconds_max" java -Xshare:dump -XX:+UseSerialGC -XX:SharedClassListFile="$classes" \
-        -XX:SharedArchiveFile="$class_archive" -Xlog:disable -cp "$kafka_lib/*" >"$classes.log" 2>&1 || true
+        -XX:SharedArchiveFile="$class_archive.$$" -Xlog:disable -cp "$kafka_lib/*" >"$classes.log" 2>&1 &&
+        mv -f "$class_archive.$$" "$class_archive" || true
 }
 
 # logging_classes FILE CLASS OPTION…: runs a tool, and lists in the file what it loads.

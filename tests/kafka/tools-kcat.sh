@@ -1,19 +1,5 @@
 # The checks of kcat, and so of the librdkafka in it. It is sourced by tools.sh.
 
-# Says why there is no kcat, after an attempt to install it, and succeeds if there is none.
-kcat_lacks() {
-    ! command -v kcat >/dev/null || return 1
-    if ! command -v apt-get >/dev/null; then
-        echo 'there is no kcat, and no apt-get to install it with'
-    elif [ "$(id -u)" != 0 ]; then
-        echo 'there is no kcat, and only root can install it'
-    elif { apt-get -q update && DEBIAN_FRONTEND=noninteractive apt-get -q install -y kcat; } >"$work/apt.log" 2>&1; then
-        return 1
-    else
-        echo "there is no kcat, and apt-get can't install it: $(tail -1 "$work/apt.log")"
-    fi
-}
-
 kc() {
     timeout "$check_seconds_max" kcat -q -b "$klamm_kafka" "$@"
 }

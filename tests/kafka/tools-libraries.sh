@@ -1,46 +1,25 @@
 # The checks of libraries of other languages, by the small programs in libraries/. It is sourced by tools.sh.
 
-libraries=$target/kafka-libraries
-
-# library_lacks COMMAND INSTALL…: says why the libraries of a language can't be had, and succeeds if they can't.
-library_lacks() {
-    local command=$1
-    shift
-    if ! command -v "$command" >/dev/null; then
-        echo "there is no $command"
-    elif (cd "$libraries" && "$@") >"$work/install.log" 2>&1; then
-        return 1
-    else
-        echo "they can't be installed: $(tail -1 "$work/install.log")"
-    fi
-}
-
-install_python_libraries() {
-    python3 -m venv python && python/bin/pip install -q -r requirements.txt
-}
-
 check_libraries() {
     local reason library
-    mkdir -p "$libraries"
-    cp tests/kafka/libraries/* "$libraries"
-    if reason=$(library_lacks npm npm install --silent); then
+    if reason=$(node_lacks); then
         skip 'libraries of Node.js' "$reason"
     else
         check_library kafkajs "$(library_version kafkajs)" 'none gzip' node "$libraries/kafkajs.js"
     fi
-    if reason=$(library_lacks python3 install_python_libraries); then
+    if reason=$(python_lacks); then
         skip 'libraries of Python' "$reason"
     else
         for library in aiokafka kafka-python; do
             check_library $library "$(library_version $library)" 'none gzip' \
-                "$libraries/python/bin/python" "$libraries/${library//-/_}_client.py"
+                "$python" "$libraries/${library//-/_}_client.py"
         done
     fi
-    if reason=$(library_lacks go go build -o go-libraries .); then
+    if reason=$(go_lacks); then
         skip 'libraries of Go' "$reason"
     else
         for library in franz-go kafka-go sarama; do
-            check_library $library "$(library_version $library)" "$codecs" "$libraries/go-libraries" $library
+            check_library $library "$(library_version $library)" "$codecs" "$go_libraries" $library
         done
     fi
 }

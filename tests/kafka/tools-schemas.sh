@@ -6,7 +6,7 @@ schema_records=3
 
 check_schema_clients() {
     local format
-    if [ ! -d "$libraries/node_modules/@confluentinc" ] || [ ! -x "$libraries/python/bin/python" ]; then
+    if [ ! -d "$NODE_PATH/@confluentinc" ] || [ ! -x "$python" ]; then
         skip 'clients of the schema registry' 'the libraries of Node.js or Python are missing'
         return
     fi
@@ -28,7 +28,7 @@ schema_check() {
 }
 
 confluent_python() {
-    timeout "$check_seconds_max" "$libraries/python/bin/python" "$libraries/confluent_schemas.py" "$@"
+    timeout "$check_seconds_max" "$python" "$libraries/confluent_schemas.py" "$@"
 }
 
 node_client() {

@@ -9,7 +9,7 @@ steady_pids=()
 
 # Says what is missing for all of them, and succeeds if anything is.
 steady_lacks() {
-    if [ ! -x "$libraries/go-libraries" ] || [ ! -x "$libraries/python/bin/python" ]; then
+    if [ ! -x "$go_libraries" ] || [ ! -x "$python" ]; then
         echo 'the libraries of Go or Python are missing'
     elif ! java --list-modules | grep -q '^jdk.compiler'; then
         echo 'java has no compiler'
@@ -36,9 +36,9 @@ check_steady_clients() {
 # steady_client CLIENT COMMAND ARGUMENT…: runs the small program of a client.
 steady_client() {
     case $1 in
-    franz-go | sarama) exec "$libraries/go-libraries" "$@" ;;
-    kafka-python) exec "$libraries/python/bin/python" "$libraries/kafka_python_client.py" "${@:2}" ;;
-    librdkafka) exec "$libraries/python/bin/python" "$libraries/confluent_client.py" "${@:2}" ;;
+    franz-go | sarama) exec "$go_libraries" "$@" ;;
+    kafka-python) exec "$python" "$libraries/kafka_python_client.py" "${@:2}" ;;
+    librdkafka) exec "$python" "$libraries/confluent_client.py" "${@:2}" ;;
     java) exec java "${java_options[@]}" -cp "$kafka_lib/*" "$libraries/Steady.java" "${@:2}" ;;
     esac
 }

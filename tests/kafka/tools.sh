@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# Unmodified tools and libraries of the Kafka world against a broker of Klamm: those of Apache Kafka, which
-# Maven brings to the target directory, kcat, which apt-get installs where it can, and libraries for Node.js,
-# Python and Go, which npm, pip and go bring there. What a tool prints is compared with what is expected, and
-# what it wrote with what Klamm's own clients read.
+# Unmodified tools and libraries of the Kafka world against a broker of Klamm: those of Apache Kafka, kcat, and
+# libraries of several languages, all of which install.sh provides. What a tool prints is compared with what is
+# expected, and what it wrote with what Klamm's own clients read.
 #
 #   tests/kafka/tools.sh                         all of them
 #   KLAMM_UPDATE_DOCS=1 tests/kafka/tools.sh     … and writes their table in docs/CLIENTS.md
@@ -121,6 +120,7 @@ all_batches_are() {
 . tests/kafka/tools-mirror.sh
 . tests/kafka/tools-steady.sh
 
+tests/kafka/install.sh
 klamm=${KLAMM_BINARY:-$target/debug/klamm}
 [ -n "${KLAMM_BINARY:-}" ] || cargo build
 
@@ -155,7 +155,7 @@ beside() {
 tools_and_kcat() {
     local reason
     [ -n "$java_reason" ] || check_kafkas_tools
-    if reason=$(kcat_lacks); then
+    if reason=$(lacks kcat); then
         skip kcat "$reason"
     else
         check_kcat
@@ -174,7 +174,6 @@ if java_reason=$(java_lacks); then
     skip "Kafka's own tools" "$java_reason"
 else
     java_reason=
-    bring_kafka
     [ "$class_archive" -nt "$kafka_lib/.complete" ] || (beside classes archive_classes)
 fi
 (beside tools tools_and_kcat) &

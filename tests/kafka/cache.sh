@@ -1,0 +1,72 @@
+# Where install.sh keeps third-party tools, and what a machine needs for each. It is sourced, from the
+# repository's directory. All checkouts share the cache, and it can be deleted whenever no test runs.
+
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/klamm
+
+# cached NAME FILE…: the directory for what is made from these files. The file - is stdin.
+cached() {
+    echo "$cache/$1-$(cat "${@:2}" | sha256sum | cut -c 1-16)"
+}
+
+# fill_once DIRECTORY COMMAND…: runs the command with the empty directory as its last argument, unless that has
+# succeeded before. It waits for another process that fills the same directory.
+fill_once() {
+    local directory=$1 began=$SECONDS
+    shift
+    [ ! -e "$directory/.complete" ] || return 0
+    mkdir -p "$cache"
+    (
+        flock 9 || exit
+        [ ! -e "$directory/.complete" ] || exit 0
+        rm -rf "$directory" && mkdir "$directory" || exit
+        if ! "$@" "$directory" >"$directory.log" 2>&1 9>&-; then
+            cat "$directory.log"
+            echo "can't install $directory"
+            exit 1
+        fi
+        touch "$directory/.complete"
+        echo "installed $directory ($((SECONDS - began)) s)"
+    ) 9>"$directory.lock" >&2
+}
+
+# lacks COMMAND…: names the first of them that is missing, and succeeds if one is.
+lacks() {
+    local command
+    for command; do
+        if ! command -v "$command" >/dev/null; then
+            echo "there is no $command"
+            return 0
+        fi
+    done
+    return 1
+}
+
+# The sources of the small programs that use the libraries.
+libraries=tests/kafka/libraries
+
+node_dir=$(cached node $libraries/package.json)
+export NODE_PATH=$node_dir/node_modules
+node_lacks() {
+    lacks node npm
+}
+
+# A virtual environment works only with the interpreter that made it.
+python_dir=$({ python3 -VV 2>/dev/null || true; } | cached python - $libraries/requirements.txt)
+python=$python_dir/bin/python
+python_lacks() {
+    lacks python3 && return
+    ! python3 -c 'import ensurepip' 2>/dev/null && echo "python3 can't make virtual environments"
+}
+
+go_dir=$(cached go $libraries/{go.mod,go.sum,*.go})
+go_libraries=$go_dir/libraries
+go_lacks() {
+    lacks go
+}
+
+# Debian's packages, for machines that lack the programs of these names.
+debian_packages='kcat'
+debian_dir=$({ cat /etc/os-release 2>/dev/null || true; } | cached debian -)
+for package in $debian_packages; do
+    PATH=$PATH:$debian_dir-$package/commands
+done

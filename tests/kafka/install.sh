@@ -1,0 +1,77 @@
+#!/usr/bin/env bash
+# Downloads and builds the third-party tools and libraries for tools.sh, into ${XDG_CACHE_HOME:-~/.cache}/klamm.
+# It needs neither Klamm's binary nor its target directory, so it can run while Klamm is built. tools.sh calls it
+# too: a second run waits for the first, and does nothing if the cache is up to date.
+#
+# It leaves out a language whose toolchain is missing, and a Debian package that apt doesn't offer. tools.sh reports
+# their checks as skipped. Any other error, such as a program in libraries/ that doesn't compile, is a failure.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. tests/kafka/apache.sh
+
+# These functions get the directory to fill. They run in a condition, where `set -e` has no effect.
+
+install_node() {
+    cp $libraries/package.json "$1" && (cd "$1" && npm install --no-audit --no-fund)
+}
+
+install_python() {
+    python3 -m venv "$1" &&
+        "$1/bin/pip" install --no-compile --disable-pip-version-check -r $libraries/requirements.txt
+}
+
+# Without optimisation and debug information, since compiling takes far longer than the checks.
+build_go() {
+    go build -C $libraries -buildvcs=false -gcflags=all='-N -l -dwarf=false' -ldflags='-s -w' -o "$1/libraries" .
+}
+
+# unpack_debian PACKAGE DIRECTORY: unpacks the package and the dependencies that the machine lacks, except those of
+# web pages. Nothing is installed, so no service starts. The scripts in commands/ run its programs.
+unpack_debian() (
+    cd "$2" && mkdir commands || exit
+    apt-get --simulate --no-install-recommends install "$1" |
+        awk '$1 == "Inst" && $2 !~ /^(libjs|node|fonts)-/ { print $2 }' | xargs apt-get download || exit
+    for file in *.deb; do
+        dpkg -x "$file" . && rm "$file" || exit
+    done
+    library_path=$(printf ':%s' "$PWD"/{,usr/}lib/*-linux-*)
+    for program in "$PWD"/usr/bin/*; do
+        printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "${library_path#:}" "$program" \
+            >"commands/${program##*/}"
+    done
+    chmod +x commands/*
+)
+
+# debian_lacks PACKAGE: says why apt can't download it, and succeeds if it can't.
+debian_lacks() {
+    lacks apt-get dpkg && return
+    ! apt-get download --print-uris "$1" >/dev/null 2>&1 && echo "apt doesn't offer it"
+}
+
+failed=0
+
+# unless 'LACKS…' WHAT COMMAND…: runs the command, unless the machine lacks something for it.
+unless() {
+    local reason
+    if reason=$($1); then
+        echo "not installed: $2: $reason" >&2
+    else
+        "${@:3}" || failed=1
+    fi
+}
+
+unless java_lacks "Kafka's own tools" bring_kafka
+unless node_lacks 'libraries of Node.js' fill_once "$node_dir" install_node
+unless python_lacks 'libraries of Python' fill_once "$python_dir" install_python
+unless go_lacks 'libraries of Go' fill_once "$go_dir" build_go
+
+# A new machine has no package lists, or old ones. Only root can update them.
+if lacks $debian_packages >/dev/null && command -v apt-get >/dev/null && [ "$(id -u)" = 0 ]; then
+    mkdir -p "$cache"
+    flock "$cache/apt.lock" apt-get -qq update || true
+fi
+for package in $debian_packages; do
+    command -v "$package" >/dev/null ||
+        unless "debian_lacks $package" "$package" fill_once "$debian_dir-$package" unpack_debian "$package"
+done
+exit $failed
