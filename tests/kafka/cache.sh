@@ -60,8 +60,15 @@ python_lacks() {
 
 go_dir=$(cached go $libraries/{go.mod,go.sum,*.go})
 go_libraries=$go_dir/libraries
+# confluent-kafka-go links to the prebuilt librdkafka that comes with it, which takes a C compiler.
 go_lacks() {
-    lacks go
+    lacks go cc
+}
+
+rust_dir=$(cached rust $libraries/converter/{Cargo.toml,Cargo.lock,main.rs})
+converter=$rust_dir/converter
+rust_lacks() {
+    lacks cargo
 }
 
 # Debian's packages, for machines that lack the programs of these names.

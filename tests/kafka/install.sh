@@ -17,12 +17,20 @@ install_node() {
 
 install_python() {
     python3 -m venv "$1" &&
-        "$1/bin/pip" install --no-compile --disable-pip-version-check -r $libraries/requirements.txt
+        "$1/bin/pip" install --disable-pip-version-check -r $libraries/requirements.txt
 }
 
 # Without optimisation and debug information, since compiling takes far longer than the checks.
 build_go() {
-    go build -C $libraries -buildvcs=false -gcflags=all='-N -l -dwarf=false' -ldflags='-s -w' -o "$1/libraries" .
+    CGO_ENABLED=1 CGO_CFLAGS=-O0 \
+        go build -C $libraries -buildvcs=false -gcflags=all='-N -l -dwarf=false' -ldflags='-s -w' -o "$1/libraries" .
+}
+
+# In a target directory of its own, since Cargo locks Klamm's during a build. It is kept, so that a change to the
+# program doesn't compile its dependencies again.
+build_rust() {
+    cargo build --locked --manifest-path $libraries/converter/Cargo.toml --target-dir "$cache/cargo" &&
+        cp "$cache/cargo/debug/converter" "$1"
 }
 
 # unpack_debian PACKAGE DIRECTORY: unpacks the package and the dependencies that the machine lacks, except those of
@@ -64,6 +72,7 @@ unless java_lacks "Kafka's own tools" bring_kafka
 unless node_lacks 'libraries of Node.js' fill_once "$node_dir" install_node
 unless python_lacks 'libraries of Python' fill_once "$python_dir" install_python
 unless go_lacks 'libraries of Go' fill_once "$go_dir" build_go
+unless rust_lacks 'libraries of Rust' fill_once "$rust_dir" build_rust
 
 # A new machine has no package lists, or old ones. Only root can update them.
 if lacks $debian_packages >/dev/null && command -v apt-get >/dev/null && [ "$(id -u)" = 0 ]; then

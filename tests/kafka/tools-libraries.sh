@@ -26,8 +26,8 @@ check_libraries() {
 
 # The version that the files there ask for.
 library_version() {
-    sed -n "s|.*$1[\"[ =:][^0-9]*\([0-9][0-9.]*[0-9]\).*|\1|p" \
-        tests/kafka/libraries/{package.json,requirements.txt,go.mod} | head -1
+    sed -n "s|.*$1\(/v[0-9]\)\?[\"[ =:][^0-9]*\([0-9][0-9.]*[0-9]\).*|\2|p" \
+        tests/kafka/libraries/{package.json,requirements.txt,go.mod,converter/Cargo.toml} | head -1
 }
 
 # check_library NAME VERSION CODECS COMMAND…

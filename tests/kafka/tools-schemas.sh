@@ -5,19 +5,29 @@
 schema_records=3
 
 check_schema_clients() {
-    local format
-    if [ ! -d "$NODE_PATH/@confluentinc" ] || [ ! -x "$python" ]; then
-        skip 'clients of the schema registry' 'the libraries of Node.js or Python are missing'
+    local format reason
+    local all='avro json protobuf' writes_all='writes records with Avro, JSON and Protobuf schemas'
+    local reads='reads the records that all of them wrote with schemas'
+    if reason=$(node_lacks || python_lacks || go_lacks || rust_lacks); then
+        skip 'clients of the schema registry' "$reason"
         return
     fi
-    for format in avro json protobuf; do "$klamm" topic create "schemas-$format"; done
+    for format in $all; do "$klamm" topic create "schemas-$format"; done
+    # This one is first because the JSON schema that it derives allows no other properties. That isn't backward
+    # compatible with the open schemas of the others.
+    schema_check confluent-kafka-go "$writes_all" schemas_write "$all" go_client schemas confluent-kafka-go
+    schema_check confluent-kafka "$writes_all" schemas_write "$all" confluent_python
     # Those of Node.js need generated code for Protobuf, or write it in a way that others don't read.
-    schema_check confluent-kafka 'writes records with Avro, JSON and Protobuf schemas' schemas_write 'avro json protobuf' confluent_python
     schema_check @confluentinc/schemaregistry 'writes records with Avro and JSON schemas' schemas_write 'avro json' node_client confluent
     schema_check @kafkajs/confluent-schema-registry 'writes records with Avro and JSON schemas' schemas_write 'avro json' node_client kafkajs
-    schema_check confluent-kafka 'reads the records that all of them wrote with schemas' schemas_read confluent_python
-    schema_check @confluentinc/schemaregistry 'reads the records that all of them wrote with schemas' schemas_read node_client confluent
-    schema_check @kafkajs/confluent-schema-registry 'reads the records that all of them wrote with schemas' schemas_read node_client kafkajs
+    schema_check franz-go/pkg/sr "$writes_all" schemas_write "$all" go_client schemas franz-go
+    schema_check schema_registry_converter "$writes_all" schemas_write "$all" rust_client
+    schema_check confluent-kafka-go "$reads" schemas_read go_client schemas confluent-kafka-go
+    schema_check confluent-kafka "$reads" schemas_read confluent_python
+    schema_check @confluentinc/schemaregistry "$reads" schemas_read node_client confluent
+    schema_check @kafkajs/confluent-schema-registry "$reads" schemas_read node_client kafkajs
+    schema_check franz-go/pkg/sr "$reads" schemas_read go_client schemas franz-go
+    schema_check schema_registry_converter "$reads" schemas_read rust_client
     schema_check @confluentinc/schemaregistry 'writes what `klamm consume` shows as JSON' schemas_shown
 }
 
@@ -37,11 +47,29 @@ node_client() {
     timeout "$check_seconds_max" node "$libraries/schemas.js" "$library" "$action" "${format^^}" "$@"
 }
 
+go_client() {
+    timeout "$check_seconds_max" "$go_libraries" "$@"
+}
+
+# The crate has no Kafka client, so franz-go carries its bytes.
+rust_client() {
+    local action=$1 format=$2 brokers=$3 registry=$4 topic=$5 count=$6
+    if [ "$action" = write ]; then
+        timeout "$check_seconds_max" "$converter" write "$format" "$registry" "$topic" "$count" |
+            go_client hex write "$brokers" "$topic"
+    else
+        go_client hex read "$brokers" "$topic" "$count" |
+            timeout "$check_seconds_max" "$converter" read "$format" "$registry"
+    fi
+}
+
 schemas_write() {
-    local formats=$1 format
+    local formats=$1 format before
     shift
     for format in $formats; do
+        before=$(end_offset "schemas-$format")
         "$@" write "$format" "$klamm_kafka" "$klamm_http" "schemas-$format" $schema_records
+        equal "$(end_offset "schemas-$format")" $((before + schema_records))
     done
 }
 

@@ -7,6 +7,15 @@
 //
 //	LIBRARY send BOOTSTRAP TOPIC            each line when it comes; prints those that are acknowledged
 //	LIBRARY follow BOOTSTRAP TOPIC GROUP    prints the records that come
+//
+// Or records with a schema, by a registry client at its defaults. Reading prints each as a line of JSON:
+//
+//	schemas LIBRARY write|read avro|json|protobuf BOOTSTRAP REGISTRY TOPIC COUNT
+//
+// Or values as lines of hex, for a program that has no Kafka client:
+//
+//	hex write BOOTSTRAP TOPIC
+//	hex read BOOTSTRAP TOPIC COUNT
 package main
 
 import (
@@ -50,6 +59,14 @@ func main() {
 }
 
 func run(args []string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	switch args[0] {
+	case "schemas":
+		return runSchemas(ctx, args[1:])
+	case "hex":
+		return runHex(ctx, args[1:])
+	}
 	library, bootstrap, topic := libraries[args[0]], args[2], args[3]
 	switch args[1] {
 	case "send":
@@ -57,8 +74,6 @@ func run(args []string) error {
 	case "follow":
 		return library.follow(strings.Split(bootstrap, ","), topic, args[4])
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
 	if args[1] == "produce" {
 		var lines [][]byte
 		for scanner := bufio.NewScanner(os.Stdin); scanner.Scan(); {

@@ -34,7 +34,9 @@ async function confluentCodec(type, url, topic) {
 }
 
 async function kafkajsCodec(type, url, topic) {
-  const registry = new SchemaRegistry({ host: url })
+  // The one setting that isn't a default. The library knows only draft 7 of JSON Schema, and would refuse the
+  // schemas of confluent-kafka-go, which name draft 2020-12. It still validates the records.
+  const registry = new SchemaRegistry({ host: url }, { JSON: { validateSchema: false } })
   return {
     encode: async order => {
       const { id } = await registry.register({ type, schema: schemas[type] }, { subject: `${topic}-value` })
@@ -56,7 +58,8 @@ async function main(library, action, type, brokers, url, topic, count) {
     }
     return producer.disconnect()
   }
-  const consumer = kafka.consumer({ groupId: `${topic}-${library}` })
+  // Disconnecting waits for the last fetch, five seconds by default.
+  const consumer = kafka.consumer({ groupId: `${topic}-${library}`, maxWaitTimeInMs: 100 })
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
   let left = Number(count)
