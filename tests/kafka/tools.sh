@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Unmodified tools and libraries of the Kafka world against a broker of Klamm: those of Apache Kafka, kcat, and
-# libraries of several languages, all of which install.sh provides. What a tool prints is compared with what is
+# Unmodified tools and libraries of the Kafka world against a broker of Klamm: those of Apache Kafka, kcat, Prometheus
+# and libraries of several languages, all of which install.sh provides. What a tool prints is compared with what is
 # expected, and what it wrote with what Klamm's own clients read.
 #
 #   tests/kafka/tools.sh                         all of them
 #   KLAMM_UPDATE_DOCS=1 tests/kafka/tools.sh     … and writes their table in docs/CLIENTS.md
 #   KLAMM_BINARY=FILE tests/kafka/tools.sh       … of this binary, instead of a new build
 #
-# Two groups of checks run side by side, since many of them wait. It fails if a check fails, or if the table is of
+# Three groups of checks run side by side, since many of them wait. It fails if a check fails, or if the table is of
 # other checks than these. What a machine can't run (no Java, no Maven, no kcat, no Go) is skipped, and said.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -117,6 +117,7 @@ all_batches_are() {
 . tests/kafka/tools-kcat.sh
 . tests/kafka/tools-libraries.sh
 . tests/kafka/tools-schemas.sh
+. tests/kafka/tools-metrics.sh
 . tests/kafka/tools-mirror.sh
 . tests/kafka/tools-steady.sh
 
@@ -144,7 +145,7 @@ beside() {
     work=$work/$name
     mkdir "$work"
     cp "$lines_file" "$work/lines"
-    trap 'stop $klamm_pid "${cluster_pids[@]}"' EXIT
+    trap 'stop $prometheus_pid $klamm_pid "${cluster_pids[@]}"' EXIT
     start_klamm "$klamm" "$work"
     data=$work/data
     export KLAMM_BOOTSTRAP=$klamm_native
@@ -180,13 +181,16 @@ fi
 tools=$!
 (beside others libraries_and_cluster) &
 others=$!
+(beside metrics check_metrics) &
+metrics=$!
 ended=0
 wait $tools || ended=1
 wait $others || ended=1
+wait $metrics || ended=1
 
 # collect FILE: from all of them.
 collect() {
-    cat "$work/$1" "$work"/{tools,others}/"$1" 2>/dev/null || true
+    cat "$work/$1" "$work"/{tools,others,metrics}/"$1" 2>/dev/null || true
 }
 collect rows >"$work/all-rows"
 passed=$(grep -c ' works |$' "$work/all-rows" || true)
