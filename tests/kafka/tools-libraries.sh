@@ -26,7 +26,7 @@ check_libraries() {
 
 # The version that the files there ask for.
 library_version() {
-    sed -n "s|.*$1\(/v[0-9]\)\?[\"[ =:][^0-9]*\([0-9][0-9.]*[0-9]\).*|\2|p" \
+    sed -n "s|^\(.*[\"/]\)\?$1\(/v[0-9]\)\?[\"[ =:][^0-9]*\([0-9][0-9.]*[0-9]\).*|\3|p" \
         tests/kafka/libraries/{package.json,requirements.txt,go.mod,converter/Cargo.toml} | head -1
 }
 
