@@ -84,7 +84,7 @@ archive_classes() {
         --partition 0 --offset earliest --max-messages 10
     logging_classes "$classes.3" kafka.admin.ConfigCommand --describe --topic java-archive
     logging_classes "$classes.4" org.apache.kafka.tools.TopicCommand --delete --topic java-archive
-    awk '!seen[$0]++' "$classes".* >"$classes"
+    awk '!seen[$0]++' "$classes".[1-4] >"$classes"
     # Another checkout may use the cache at the same time, and must not see half an archive.
     timeout "$check_seconds_max" java -Xshare:dump -XX:+UseSerialGC -XX:SharedClassListFile="$classes" \
         -XX:SharedArchiveFile="$class_archive.$$" -Xlog:disable -cp "$kafka_lib/*" >"$classes.log" 2>&1 &&
