@@ -1,6 +1,5 @@
-//! What the format and the protocol cost, in nanoseconds: `cargo bench --bench codec
-//! --no-default-features`. Each figure is the smallest, median and largest of several rounds, on
-//! memory that is warm.
+//! The cost of the record format and the protocol, in nanoseconds: `cargo bench --bench codec --no-default-features`.
+//! Each figure is the smallest, median and largest of several rounds, on warm memory.
 
 use std::hint::black_box;
 use std::time::Instant;
@@ -19,7 +18,7 @@ const ROUNDS: usize = 15;
 const RECORDS: usize = 640;
 const NOW: Timestamp = Timestamp(1_700_000_000_000);
 
-/// Runs `run` often, and prints the nanoseconds of one of its `units`.
+/// Calls `run` repeatedly, and prints the nanoseconds per unit.
 fn measure(what: &str, units: usize, mut run: impl FnMut()) {
     let mut each: Vec<f64> = Vec::with_capacity(ROUNDS);
     // Enough repetitions for 20 ms a round.

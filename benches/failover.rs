@@ -1,5 +1,5 @@
-//! How long writers wait when a node goes: `cargo bench --bench failover -- [ROUNDS [HIT…]]`, of the hits
-//! `leader`, `controller`, `hang` and `restart`.
+//! How long writers wait when a node fails: `cargo bench --bench failover -- [ROUNDS [HIT…]]`. The hits are `leader`,
+//! `controller`, `hang` and `restart`.
 //!
 //! Three nodes of this build, and for each of three partitions (three replicas, acks=all, synced) one
 //! writer of Klamm's client library and one of librdkafka, at their defaults but for short back-offs before
@@ -16,16 +16,16 @@ use klamm_harness::mixed_writers::{MixedWriters, PARTITIONS, TOPIC};
 use klamm_harness::{Cluster, NODES};
 use tokio::time::sleep;
 
-/// Rounds of each kind unless told otherwise.
+/// The default number of rounds of each kind.
 const ROUNDS: usize = 20;
 /// How many records each writer gets acknowledged before and after a hit.
 const RECORDS_BETWEEN: usize = 50;
 /// How long a node hangs: longer than its session.
 const HANGS: Duration = Duration::from_secs(3);
-/// How long it may take until a node that is to be hit leads something.
+/// How long to wait for a suitable node to lead a partition.
 const LEADER_MAX: Duration = Duration::from_secs(60);
 
-/// What is done to a node.
+/// The fault to inject into a node.
 #[derive(Clone, Copy, Debug)]
 enum Hit {
     KillLeader,
@@ -42,7 +42,7 @@ impl Hit {
         Hit::Restart,
     ];
 
-    /// Those that the command line names; all, if none.
+    /// The faults named on the command line, or all by default.
     fn asked_for() -> Vec<Hit> {
         let args: Vec<String> = std::env::args().collect();
         let is_asked = |hit: &Hit| args.iter().any(|arg| arg == hit.argument());
@@ -79,7 +79,7 @@ type Gaps = [Vec<Duration>; 2];
 async fn main() {
     let rounds = std::env::args().skip(1).find_map(|arg| arg.parse().ok());
     let rounds: usize = rounds.unwrap_or(ROUNDS);
-    // A node that is hit says so.
+    // Hide the warnings that the faults cause.
     let quiet = [("RUST_LOG", "error")];
     let mut cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), &quiet);
     let client = cluster.client().await;
@@ -132,7 +132,7 @@ async fn strike(
     }
 }
 
-/// A node that the hit can be for, and the partitions that it leads.
+/// Picks a node for the fault, and returns it with the partitions that it leads.
 async fn victim(
     hit: Hit,
     round: usize,
@@ -153,7 +153,7 @@ async fn victim(
                 led[leader.0 as usize - 1].push(partition as usize);
             }
         }
-        // Another one each round, where there are several.
+        // Rotate through the candidates from round to round.
         let mut nodes = NODES.into_iter().cycle().skip(round).take(NODES.len());
         let found = nodes.find(|id| is_meant(id) && !led[id.0 as usize - 1].is_empty());
         if let Some(id) = found {

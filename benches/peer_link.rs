@@ -1,5 +1,4 @@
-//! What a link between two nodes carries, over loopback and in one process: `cargo bench --bench
-//! peer_link`.
+//! Measures a link between two nodes, over loopback and in one process: `cargo bench --bench peer_link`.
 //!
 //! 1. Pushes over the data link, as many as it takes: messages and bytes a second, and what both ends
 //!    together spend of the CPU on a million of them. The receiver only drops them.
@@ -92,7 +91,7 @@ fn main() -> Result<(), Failure> {
     })
 }
 
-/// As many pushes of this size as the link takes.
+/// Sends pushes of this size as fast as the link accepts them.
 async fn throughput(to: &PeerHandle, size: usize, arrived: &AtomicU64) -> Result<(), Failure> {
     let body = Bytes::from(vec![7; size]);
     let (mut messages, mut megabytes, mut cpu) = (Vec::new(), Vec::new(), Vec::new());
@@ -139,7 +138,7 @@ async fn calls(what: &str, to: &PeerHandle) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The median of so many runs, in microseconds.
+/// The median of several runs, in microseconds.
 async fn median(
     runs: usize,
     mut run: impl AsyncFnMut() -> Result<(), Failure>,
@@ -160,7 +159,7 @@ fn report(what: &str, each: &mut [f64]) {
     println!("{what:<44} {min:>10.1} {median:>10.1} {max:>10.1}");
 }
 
-/// Of this process, in seconds.
+/// The CPU time of this process, in seconds.
 fn cpu_time() -> f64 {
     let time = clock_gettime(ClockId::ProcessCPUTime);
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
@@ -198,7 +197,7 @@ fn node(id: BrokerId, services: Services) -> Result<(Peers, String), Failure> {
     Ok((peers, address))
 }
 
-/// Counts what comes, and acknowledges what wants to be.
+/// Counts pushes, and acknowledges those that ask for it.
 struct Follower(Arc<AtomicU64>);
 
 impl PeerReceiver for Follower {
@@ -206,7 +205,7 @@ impl PeerReceiver for Follower {
         self.0.fetch_add(messages.len() as u64, Relaxed);
         for message in messages {
             if message.kind == ASKS {
-                // A link that has ended is seen by the other end.
+                // The other end notices a closed link by itself.
                 let _ = from.push(Kind::ACK, Segments::default());
             }
         }
@@ -220,7 +219,7 @@ impl PeerReceiver for Leader {
     fn receive(&self, _: &Arc<Session>, messages: Vec<Received>) {
         if let Ok(acks) = self.0.lock() {
             for _ in messages {
-                // Nobody waits any more at the end.
+                // The receiver is gone at the end of the benchmark.
                 let _ = acks.send(());
             }
         }

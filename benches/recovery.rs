@@ -1,10 +1,10 @@
-//! How long three nodes take to be whole again: `cargo bench --bench recovery -- [refill] [partitions]`.
+//! How long three nodes take to recover: `cargo bench --bench recovery -- [refill] [partitions]`.
 //!
 //! `refill`: a node has lost its disk, and 1 GiB of records with it. It is readmitted and copies them while a
 //! writer goes on at a fixed rate, whose latency is compared with that before.
 //!
-//! `partitions`: 3,000 partitions are created, and a node that leads a third of them is killed with -9. Counted
-//! is until each of those partitions has acknowledged a record of its new leader.
+//! `partitions`: 3,000 partitions are created, and a node that leads a third of them is killed with -9. The time is
+//! measured until each of those partitions has acknowledged a record under its new leader.
 
 use std::time::{Duration, Instant};
 
@@ -18,12 +18,12 @@ use tokio::time::sleep;
 const NODES: usize = 3;
 const REFILL_BYTES: usize = 1 << 30;
 const RECORD_BYTES: usize = 1024;
-/// So many partitions share what is refilled.
+/// The number of partitions that hold the data to copy.
 const REFILL_PARTITIONS: i32 = 3;
-/// For how long its latency is measured before the node is lost, and after it is back.
+/// How long the writer's latency is measured before the node is lost, and after it is back.
 const CALM: Duration = Duration::from_secs(10);
 const PARTITIONS: i32 = 3_000;
-/// How much worse than promised is still waited for.
+/// The timeout for each wait, far above the expected times.
 const WAIT_MAX: Duration = Duration::from_secs(300);
 
 #[tokio::main(flavor = "multi_thread", worker_threads = 2)]
@@ -86,7 +86,7 @@ async fn fill(client: &Client) {
     for number in 0..REFILL_BYTES / RECORD_BYTES {
         let record = ProducerRecord::to("filled").value(&value);
         let sent = producer.send(record.partition(number as i32 % REFILL_PARTITIONS));
-        // What became of all of them is asked below.
+        // The results of all sends are checked below.
         drop(sent.await.unwrap());
     }
     producer.close().await;
@@ -131,7 +131,7 @@ async fn fail_over(cluster: &mut Cluster, admin: &Admin, victim: BrokerId) {
         "a node"
     };
     let producer = cluster.client().await.producer(ProducerConfig::default());
-    // The connections are there, as those of a client that is at work.
+    // Open the connections first, as a running client would have.
     write_to(&producer, &led).await;
     let begun = Instant::now();
     cluster.node(victim).kill();
@@ -174,7 +174,7 @@ async fn create(admin: &Admin, name: &str, partitions: i32) {
     admin.create_topic(&topic).await.unwrap();
 }
 
-/// Until every partition has a leader and all replicas in sync.
+/// Waits until every partition has a leader and all replicas in sync.
 async fn await_in_sync(admin: &Admin, name: &str) {
     let begun = Instant::now();
     loop {
@@ -190,7 +190,7 @@ async fn await_in_sync(admin: &Admin, name: &str) {
     }
 }
 
-/// Until a node leads as much again as it did.
+/// Waits until a node leads `count` partitions again.
 async fn await_led(admin: &Admin, node: BrokerId, count: usize) {
     let begun = Instant::now();
     loop {

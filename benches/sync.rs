@@ -5,9 +5,8 @@
 //! 2. One log: appending alone, and with one group commit in flight all the time.
 //! 3. One file, one write and one sync in turn: how its size and its blocks are set ahead.
 //!
-//! All ways take turns in each round, so that a disk that becomes slow meanwhile is slow for all.
-//! DIR (a temporary directory without it) says on which file system; a memory file system
-//! measures nothing.
+//! The methods alternate in each round, so a disk that slows down affects all of them. DIR selects the file system,
+//! which must be on a real disk. The default is a temporary directory.
 
 use std::error::Error;
 use std::os::unix::fs::FileExt;
@@ -85,7 +84,7 @@ fn many_logs(dir: &Path) -> Result<(), Box<dyn Error>> {
         // The first round makes the files, and isn't counted.
         for round in 0..=ROUNDS {
             for way in &mut ways {
-                // One after the other takes too long to wait for.
+                // Syncing these one by one takes too long.
                 if count == 1_000 && way.name == "pool of 1" && round > 2 {
                     continue;
                 }
@@ -224,20 +223,20 @@ fn append_much(
     Ok((rate, f64::from(syncs) / seconds))
 }
 
-/// How a file is made ready for what comes.
+/// How a file is preallocated.
 #[derive(Clone, Copy, Debug)]
 enum Ahead {
     /// It grows with each write.
     Nothing,
     /// Blocks are reserved beyond its end, in steps from 64 KiB to 16 MiB.
     Reserved,
-    /// Its size is set ahead by so many bytes, and blocks are reserved.
+    /// Its size is set ahead by this many bytes, and blocks are reserved.
     Sized(u64),
-    /// So many zeros are written ahead.
+    /// This many zeros are written ahead.
     Zeros(u64),
 }
 
-/// What writes in turn with syncs cost, in µs.
+/// The cost of alternating writes and syncs, in µs.
 struct Cost {
     median: f64,
     p99: f64,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use klamm::client::{Client, ConsumerConfig, OffsetReset, RebalanceListener, TopicPartition};
 use klamm::model::Offset;
 
-/// Says what comes and goes.
+/// Prints changes of the assignment.
 struct Says;
 
 impl RebalanceListener for Says {
@@ -48,7 +48,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     loop {
         let polled = tokio::select! {
             polled = consumer.poll(Duration::from_secs(60)) => polled?,
-            // What was printed is committed, and the others go on after it.
+            // Closing commits the printed records, so the other members continue after them.
             _ = tokio::signal::ctrl_c() => return Ok(consumer.close().await?),
         };
         for batch in &polled {

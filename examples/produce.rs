@@ -1,4 +1,4 @@
-//! Sends numbered lines to a topic, and says where the last one is.
+//! Sends numbered lines to a topic, and prints the position of the last one.
 //!
 //! `cargo run --example produce -- [HOST:PORT [TOPIC [RECORDS]]]`
 

@@ -31,7 +31,7 @@ install -D -m 644 /dev/null "$root/etc/klamm/klamm.toml"
 sed 's|^data_dir = "./data"$|data_dir = "/var/lib/klamm"|' config/klamm.toml >"$root/etc/klamm/klamm.toml"
 grep -q '^data_dir = "/var/lib/klamm"$' "$root/etc/klamm/klamm.toml"
 
-# To unpack anywhere: the config has the data beside it.
+# The archive can be unpacked anywhere: its config uses a relative data directory.
 mkdir "$work/$name"
 cp -r "$root/usr/bin/klamm" "$root/usr/lib/systemd/system/klamm.service" LICENSE README.md config docs packaging/grafana.json "$work/$name"
 mkdir "$work/$name/completions"
@@ -45,7 +45,7 @@ if ! command -v dpkg-deb >/dev/null; then
     exit
 fi
 architecture=$(dpkg --print-architecture)
-# The newest symbols of the C library that the binary uses say which one it needs.
+# The newest glibc symbol in the binary determines the required version.
 libc=$(objdump -T "$klamm" | grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -n 1)
 install -d "$root/DEBIAN"
 install -m 755 packaging/postinst packaging/prerm "$root/DEBIAN"

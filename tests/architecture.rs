@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// What the pure core may not know: clocks, randomness, I/O, tasks.
+/// Forbidden in the pure core: clocks, randomness, I/O, tasks.
 const IMPURE: &[&str] = &[
     "SystemTime",
     "Instant",

@@ -67,7 +67,7 @@ fn array(count: u32, element: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// What a small message may cost at most, whatever it says.
+/// The most that decoding a small message may allocate, whatever lengths it declares.
 const SMALL_MAX: i64 = 16 * 1024;
 
 #[test]

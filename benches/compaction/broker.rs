@@ -1,4 +1,4 @@
-//! A broker compacts a topic of 1 GiB while somebody writes to another one at a fixed rate.
+//! A broker compacts a topic of 1 GiB while a producer writes to another one at a fixed rate.
 
 use std::error::Error;
 use std::time::{Duration, Instant};
@@ -15,11 +15,11 @@ use crate::{next_record, BYTES, SEGMENT_BYTES, VALUE_BYTES};
 const COMPACTED: &str = "compacted";
 const LIVE: &str = "live";
 const ROUNDS: usize = 3;
-/// For how long is written while nothing is compacted.
+/// How long to write without compaction, as a baseline.
 const CALM: Duration = Duration::from_secs(10);
-/// Longer than all of this takes: nothing is compacted until the topic says otherwise.
+/// Longer than the benchmark, so nothing is compacted until the topic's config changes.
 const LAG_MS: &str = "3600000";
-/// A compaction leaves less, beside the segment that is written to.
+/// An upper bound on the size after compaction, apart from the active segment.
 const CLEANED_BYTES: u64 = 320 << 20;
 const WAIT_MAX: Duration = Duration::from_secs(120);
 
@@ -91,7 +91,7 @@ async fn fill(client: &Client) -> Result<(), Box<dyn Error>> {
     for _ in 0..BYTES / VALUE_BYTES as u64 {
         let key = next_record(&mut rng, &mut value);
         let record = ProducerRecord::to(COMPACTED).key(&key).value(&value);
-        // What became of all of them is asked below.
+        // The results of all sends are checked below.
         drop(producer.send(record).await?);
     }
     producer.close().await;

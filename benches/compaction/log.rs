@@ -1,6 +1,5 @@
-//! A log of 1 GiB is compacted round after round: MB of old log a second, and what the process takes of memory.
-//! Beside it another log is appended to and synced, one record at a time, once alone and once while compaction
-//! runs.
+//! A log of 1 GiB is compacted round after round: MB of old log a second, and the process's memory use. Beside it
+//! another log is appended to and synced, one record at a time, once alone and once while compaction runs.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -99,7 +98,7 @@ fn fill(log: &mut Log, codec: Codec) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Appends to another log and syncs it until told to end: µs of each time.
+/// Appends to another log and syncs it until `over` is set. Returns each latency in µs.
 fn other_log(
     dir: PathBuf,
     over: Arc<AtomicBool>,
@@ -122,7 +121,7 @@ fn write_until(dir: &Path, over: &AtomicBool) -> Result<Vec<f64>, Box<dyn Error>
         )?;
         sync(&mut log)?;
         took.push(began.elapsed().as_secs_f64() * 1e6);
-        // Producers don't wait for each other only.
+        // Real producers pause between writes.
         std::thread::sleep(Duration::from_micros(500));
     }
     Ok(took)

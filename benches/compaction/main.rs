@@ -1,8 +1,7 @@
 //! Measures compaction: `cargo bench --bench compaction [-- log | broker]`.
 //!
-//! 1 GiB of 1,024-byte values of 100,000 keys is compacted: as a log by itself (`log`), and in a broker to which
-//! somebody writes meanwhile (`broker`). On the file system of the temporary directory (`TMPDIR`); one in memory
-//! measures nothing.
+//! Compacts 1 GiB of 1,024-byte values with 100,000 keys: in a log alone (`log`), and in a broker under write load
+//! (`broker`). The data is in the temporary directory (`TMPDIR`), which must be on a real disk.
 
 mod broker;
 mod log;

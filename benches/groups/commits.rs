@@ -1,4 +1,4 @@
-//! Commits: how fast they are, and how long there are none when their coordinator's node is killed.
+//! Measures the speed of commits, and how long they stall when the coordinator's node is killed.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -18,9 +18,9 @@ use crate::{summary, WAIT_MAX};
 const TOPIC: &str = "committed";
 const GROUP: &str = "committers";
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
-/// So many members commit at the same time.
+/// The number of members that commit concurrently.
 const MEMBERS: usize = 50;
-/// And so many while nodes are killed.
+/// The number of members while nodes are killed.
 const FEW_MEMBERS: usize = 5;
 const WARM_UP: Duration = Duration::from_secs(2);
 const MEASURED: Duration = Duration::from_secs(10);
@@ -61,7 +61,7 @@ impl Committers {
         committers
     }
 
-    /// Until so many more are acknowledged.
+    /// Waits until `count` more commits are acknowledged.
     async fn await_more(&self, count: usize) {
         let (begun, before) = (Instant::now(), self.acknowledged.lock().unwrap().len());
         while self.acknowledged.lock().unwrap().len() < before + count {
@@ -81,7 +81,7 @@ impl Committers {
         gaps.max().unwrap_or_default()
     }
 
-    /// Answers how many commits failed.
+    /// Returns how many commits failed.
     async fn stop(self) -> usize {
         self.stop.store(true, Relaxed);
         let mut failed = 0;
@@ -111,7 +111,7 @@ async fn joined(bootstrap: &str) -> Consumer {
     consumer
 }
 
-/// Until each of the members has one partition.
+/// Waits until each of the members has one partition.
 async fn await_shared(consumers: Vec<Consumer>) -> Vec<Consumer> {
     let (begun, count) = (Instant::now(), consumers.len());
     let sharing = Arc::new(Mutex::new(vec![0; count]));
@@ -190,7 +190,7 @@ pub async fn measure_fail_over(rounds: usize) {
     let client = cluster.client().await;
     let committers = Committers::start(&cluster, FEW_MEMBERS).await;
     let (mut of_others, mut of_controllers) = (Vec::new(), Vec::new());
-    // Until there are enough of both, or it is clear that chance doesn't want it.
+    // Repeat until both cases have enough samples. The case is random, so the attempts are limited.
     for _ in 0..6 * rounds {
         if of_others.len() >= rounds && of_controllers.len() >= rounds {
             break;

@@ -1,6 +1,6 @@
-//! Members of the consumer protocol (KIP-848), by its requests alone: a hundred clients would cost more than the
-//! broker. Each has a connection of its own, is heard from as often as the coordinator wants, and says at once when
-//! it has given up or taken over what it was told to, as Kafka's clients do.
+//! Members of the consumer protocol (KIP-848), simulated with raw requests: a hundred real clients would cost more than
+//! the broker. Each has its own connection, sends heartbeats at the coordinator's interval, and acknowledges a new
+//! assignment at once, as Kafka's clients do.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -23,11 +23,11 @@ const JOIN: i32 = 0;
 const LEAVE: i32 = -1;
 /// How long a member may take to give up partitions.
 const REBALANCE_TIMEOUT_MS: i32 = 60_000;
-/// Until a coordinator that loads is asked again.
+/// The back-off while a coordinator is loading.
 const PAUSE: Duration = Duration::from_millis(20);
-/// What Linux counts CPU time in.
+/// The unit of CPU time in Linux.
 const TICK: Duration = Duration::from_millis(10);
-/// How long members are left alone.
+/// How long the idle group is measured.
 const REST: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
@@ -37,12 +37,12 @@ struct Standing {
     heartbeats: usize,
 }
 
-/// Where each member is, by its number.
+/// The state of each member, by its number.
 #[derive(Clone, Default)]
 struct Roll(Arc<Mutex<BTreeMap<usize, Standing>>>);
 
 impl Roll {
-    /// The epoch that all have reached, if so many share all partitions.
+    /// The epoch that all have reached, if `members` members share all partitions.
     fn epoch_of(&self, members: usize) -> Option<i32> {
         let roll = self.0.lock().unwrap();
         let mut standings = roll.values();
@@ -54,7 +54,7 @@ impl Roll {
         (is_so && each_has_one_owner).then_some(epoch)
     }
 
-    /// Until so many share all partitions, all of them in the same epoch after this one.
+    /// Waits until `members` members share all partitions, all in the same epoch after `before`.
     async fn await_shared(&self, members: usize, before: i32) -> i32 {
         let begun = Instant::now();
         loop {
@@ -97,7 +97,7 @@ impl Member {
         }
     }
 
-    /// It leaves; the answer is when it began to.
+    /// Leaves the group. Returns the time at which it began to leave.
     async fn leave(self) -> Instant {
         self.stop.send(()).unwrap();
         let begun = self.task.await.unwrap();
@@ -105,11 +105,11 @@ impl Member {
         begun
     }
 
-    /// It says nothing more, and its connection is closed.
+    /// Stops the heartbeats and closes the connection, without leaving the group.
     async fn vanish(self) -> Instant {
         self.task.abort();
         let begun = Instant::now();
-        // It has been told to end.
+        // The task was just cancelled.
         let _ = self.task.await;
         self.roll.0.lock().unwrap().remove(&self.number);
         begun
@@ -209,7 +209,7 @@ impl Life {
     }
 }
 
-/// A cluster with the topic, and where Kafka's clients reach the group's coordinator.
+/// Starts a cluster with the topic. Returns it with the Kafka address of the group's coordinator.
 async fn start(settings: &[(&str, &str)]) -> (Cluster, String) {
     let cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), settings);
     let client = cluster.client().await;
@@ -220,7 +220,7 @@ async fn start(settings: &[(&str, &str)]) -> (Cluster, String) {
     (cluster, coordinator)
 }
 
-/// Many members, and the epoch in which they share all partitions.
+/// Starts the members. Returns them with the epoch in which they share all partitions.
 async fn gather(coordinator: &str, roll: &Roll) -> (Vec<Member>, i32) {
     let mut members = Vec::new();
     for number in 0..MEMBERS {
@@ -230,7 +230,7 @@ async fn gather(coordinator: &str, roll: &Roll) -> (Vec<Member>, i32) {
     (members, epoch)
 }
 
-/// What heartbeats cost while nothing happens, of which there are as many as of 10,000 members by default.
+/// Measures the cost of an idle group's heartbeats, at the rate of 10,000 members with the default interval.
 pub async fn measure_rest() {
     let settings = [("KLAMM__GROUPS__CONSUMER_HEARTBEAT_INTERVAL_MS", "10")];
     let (cluster, coordinator) = start(&settings).await;
@@ -289,7 +289,7 @@ pub async fn measure(rounds: usize) {
     }
 }
 
-/// Where Kafka's clients reach the group's coordinator.
+/// The Kafka address of the group's coordinator.
 async fn coordinator(cluster: &Cluster) -> String {
     let nodes = cluster.kafka_bootstrap();
     let mut wire = Wire::connect(nodes.split(',').next().unwrap()).await;
@@ -310,14 +310,14 @@ async fn coordinator(cluster: &Cluster) -> String {
     }
 }
 
-/// What all nodes together use meanwhile.
+/// The CPU time that all nodes use while the group is idle.
 async fn cpu_while_resting(processes: &[u32]) -> Duration {
     let before = cpu(processes);
     sleep(REST).await;
     cpu(processes) - before
 }
 
-/// Each node tells its own.
+/// Asks each node for its process id.
 async fn processes(cluster: &Cluster) -> Vec<u32> {
     let mut processes = Vec::new();
     for node in NODES {
@@ -329,7 +329,7 @@ async fn processes(cluster: &Cluster) -> Vec<u32> {
     processes
 }
 
-/// User's and system's time of `/proc/<pid>/stat`, of threads that have ended too.
+/// User and system time from `/proc/<pid>/stat`, including threads that have ended.
 fn cpu(processes: &[u32]) -> Duration {
     let ticks = processes.iter().map(|process| {
         let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap();

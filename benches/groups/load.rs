@@ -1,4 +1,4 @@
-//! A coordinator that begins with what a compaction has left of many commits.
+//! Measures how long a coordinator takes to load a compacted log of many commits.
 
 use std::time::{Duration, Instant};
 
@@ -14,11 +14,11 @@ use crate::WAIT_MAX;
 const TOPIC: &str = "loaded";
 const GROUPS: usize = 100;
 const PARTITIONS: i32 = 100;
-/// Each of the 10,000 offsets is committed so often.
+/// How often each of the 10,000 offsets is committed.
 const COMMITS: i64 = 100;
-/// So many requests are under way at the same time.
+/// The number of requests in flight.
 const AT_ONCE: usize = 16;
-/// What is left of the log when it is compacted, and the segment that is written to, has less than this.
+/// An upper bound on the size of the compacted log, including the active segment.
 const COMPACTED_BYTES: u64 = 8 << 20;
 
 pub async fn measure() {
@@ -79,7 +79,7 @@ fn group(number: usize) -> String {
     format!("group-{number}")
 }
 
-/// Each of these groups commits all partitions so often.
+/// Each of these groups commits all partitions `times` times.
 async fn commit(admin: &Admin, groups: std::ops::Range<usize>, times: i64) {
     let mut under_way = JoinSet::new();
     for number in groups {

@@ -1,17 +1,17 @@
-//! What groups cost: `cargo bench --bench groups -- [leave] [kill] [consumers] [coordinator] [commits] [load]`, all
-//! without a name; a number sets the rounds of those that have some.
+//! Measures groups: `cargo bench --bench groups -- [leave] [kill] [consumers] [coordinator] [commits] [load]`. Without
+//! a name, all of them run. A number sets the rounds.
 //!
 //! Real processes of this build, three nodes unless it says otherwise, everything synced; members of Klamm's client
 //! in this process, each with connections of its own.
 //!
 //! | name | what |
 //! |---|---|
-//! | `leave` | 100 members share 600 partitions cooperatively, one leaves: until others have what it had |
+//! | `leave` | 100 members share 600 partitions cooperatively, one leaves: until the others have its partitions |
 //! | `kill` | the same with one in a process of its own that is killed with -9; its session is 6 s |
-//! | `consumers` | both in the consumer protocol (KIP-848), with members that do by its requests what it demands, all in this process; and what their heartbeats cost while nothing happens |
+//! | `consumers` | both in the consumer protocol (KIP-848), with members simulated by raw requests, all in this process; and what their heartbeats cost while nothing happens |
 //! | `coordinator` | the node of a group's coordinator is killed with -9: until a commit is acknowledged again |
 //! | `commits` | 50 members commit one offset after the other, each waiting for its answer |
-//! | `load` | one node whose partition of `__consumer_offsets` had 1,000,000 commits of 10,000 keys, compacted: from when it listens after a restart until it tells the offsets |
+//! | `load` | one node whose partition of `__consumer_offsets` had 1,000,000 commits of 10,000 keys, compacted: from when it listens after a restart until it returns the offsets |
 
 mod commits;
 mod consumers;
@@ -22,9 +22,9 @@ mod wire;
 
 use std::time::Duration;
 
-/// Of each kind unless told otherwise.
+/// The default number of rounds of each kind.
 const ROUNDS: usize = 5;
-/// How much worse than promised is still waited for.
+/// The timeout for each wait, far above the expected times.
 const WAIT_MAX: Duration = Duration::from_secs(120);
 
 #[tokio::main(flavor = "multi_thread", worker_threads = 2)]
@@ -70,7 +70,7 @@ async fn main() {
     }
 }
 
-/// Median and most, in milliseconds.
+/// Median and maximum, in milliseconds.
 fn summary(mut times: Vec<Duration>) -> String {
     times.sort_unstable();
     match (times.get(times.len() / 2), times.last()) {

@@ -1,4 +1,4 @@
-//! Members that read a topic, and who of them has what.
+//! Members that read a topic, and their assignments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -18,11 +18,11 @@ pub const TOPIC: &str = "shared";
 pub const GROUP: &str = "sharers";
 /// The argument of a process that is one member.
 pub const ROLE: &str = "member";
-/// The shortest that a broker allows by default.
+/// The shortest session timeout that a broker allows by default.
 pub const SESSION: Duration = Duration::from_secs(6);
 const POLL: Duration = Duration::from_millis(500);
 
-/// Who has which partitions, by the number of the member.
+/// The partitions of each member, by its number.
 #[derive(Clone, Default)]
 pub struct Board(Arc<Mutex<BTreeMap<usize, BTreeSet<i32>>>>);
 
@@ -48,7 +48,7 @@ impl Board {
     }
 }
 
-/// Notes on the board what a member is told.
+/// Records the changes of a member's assignment in the `Board`.
 struct Ear {
     number: usize,
     board: Board,
@@ -125,7 +125,7 @@ impl Member {
         }
     }
 
-    /// It leaves; the answer is when it began to.
+    /// Leaves the group. Returns the time at which it began to leave.
     pub async fn leave(self) -> Instant {
         self.stop.send(()).unwrap();
         let consumer = self.task.await.unwrap();
@@ -136,7 +136,7 @@ impl Member {
     }
 }
 
-/// The whole life of a process that is a member. It says how many partitions it has when that changes.
+/// Runs one member as its own process. Prints its number of partitions whenever that changes.
 pub async fn run_alone(bootstrap: &str) {
     let (mut consumer, board) = (consumer(bootstrap).await, Board::default());
     let ear = Ear { number: 0, board };

@@ -55,13 +55,13 @@ pub async fn measure(leaves: usize, kills: usize) {
         let alone = alone.args([ROLE, &bootstrap]).stdout(Stdio::piped());
         let mut alone = alone.spawn().unwrap();
         let mut said = BufReader::new(alone.stdout.take().unwrap()).lines();
-        // Others have given its share up before it has it.
+        // The others revoke its partitions before it receives them.
         let share = (PARTITIONS / MEMBERS).to_string();
         let listening = spawn_blocking(move || {
             let has_its_share = said.any(|count| count.unwrap() == share);
             (has_its_share, said)
         });
-        // It is listened to until it is killed.
+        // Keep its stdout open until it is killed.
         let (has_its_share, _said) = listening.await.unwrap();
         assert!(has_its_share);
         await_even(&board, members.len()).await;
@@ -83,7 +83,7 @@ pub async fn measure(leaves: usize, kills: usize) {
     }
     let described = client.admin().describe_group(GROUP).await.unwrap();
     assert_eq!(described.members.len(), MEMBERS);
-    // All at once, and nobody waits for the end of a session.
+    // All members leave at once, so that no session has to time out.
     let leaving = members
         .into_iter()
         .map(|member| tokio::spawn(member.leave()));
@@ -95,7 +95,7 @@ pub async fn measure(leaves: usize, kills: usize) {
     }
 }
 
-/// Until so many members here have the same share of the partitions each.
+/// Waits until `members` members of this process have equal shares of the partitions.
 async fn await_even(board: &Board, members: usize) {
     let share = PARTITIONS / MEMBERS;
     board
@@ -105,7 +105,7 @@ async fn await_even(board: &Board, members: usize) {
         .await;
 }
 
-/// Until the members here have all partitions.
+/// Waits until the members of this process have all partitions.
 async fn await_all(board: &Board) {
     board
         .wait_until("they have all", |_, all| all == PARTITIONS)

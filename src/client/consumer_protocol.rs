@@ -21,7 +21,7 @@ const VERSION_OF_GENERATION: i16 = 2;
 pub(super) const NO_GENERATION: i32 = -1;
 const NULL: i32 = -1;
 
-/// What a member tells the group's leader when it joins.
+/// The metadata that a joining member sends to the group's leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Subscription {
     pub topics: BTreeSet<Arc<str>>,

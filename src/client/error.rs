@@ -47,7 +47,7 @@ pub enum ClientError {
     /// The whole request was refused.
     #[error("{address} refused {api}: {code}{}{message}", separator(.message))]
     Refused {
-        /// What refused the request: a broker's address, or a description such as "the coordinator of group g".
+        /// The source of the refusal: a broker's address, or a description such as "the coordinator of group g".
         address: String,
         /// The name of the API.
         api: &'static str,

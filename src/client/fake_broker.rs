@@ -23,7 +23,7 @@ pub use log::FakeLog;
 /// The only topic that it has.
 pub const TOPIC: &str = "t";
 
-/// What a Produce request gets.
+/// The fault to inject into a Produce request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     None,
@@ -70,7 +70,7 @@ pub struct State {
     pub held_requests: usize,
     /// If set, Metadata names broker 2 as the leader of everything, at this port.
     pub led_at: Option<u16>,
-    /// What Metadata says of the cluster. `None`: this broker is the only one.
+    /// The cluster as Metadata reports it. `None`: this broker is the only one.
     pub view: Option<View>,
     /// Changes when the topic is recreated.
     pub topic_id: TopicId,

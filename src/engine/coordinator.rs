@@ -13,7 +13,7 @@ use std::fmt::Debug;
 
 use klamm_model::{ErrorCode, Timestamp};
 
-/// What the runtime has to do, in this order: answer requests, and write records for a purpose.
+/// An action for the runtime: answer a request, or write records. Effects are carried out in order.
 #[derive(Debug, PartialEq)]
 pub enum Effect<T, A, R, P> {
     /// Answer a request. Everything that the answer depends on is committed.
@@ -48,7 +48,7 @@ pub trait Core: Sized {
     type Ticket: Send + 'static;
     /// A change of the state, as stored in the partition.
     type Record: Record + Unpin;
-    /// What a write is for.
+    /// The purpose of a write.
     type Purpose: Send + Unpin + 'static;
 
     /// Applies a committed record. Applying the same record again changes nothing.

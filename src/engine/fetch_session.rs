@@ -52,7 +52,7 @@ impl Hash for FetchKey {
     }
 }
 
-/// What a client wants from a partition.
+/// A client's fetch parameters for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionFetch {
     /// The leader epoch that the client knows (KIP-320); [`LeaderEpoch::NONE`] isn't checked.

@@ -1,4 +1,4 @@
-//! What a topic demands of the schemas of its records.
+//! A topic's rules for the schemas of its records.
 
 /// The rules of a topic. `None` accepts anything.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -20,7 +20,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// process that was paused has made no progress either.
 const CHECKS_MAX: u32 = 10;
 
-/// What waits for the disk: the syncs, and the threads of the replicas.
+/// The threads that can block on the disk: the sync pool and those of the replicas.
 pub struct DiskUsers {
     pub syncs: Arc<SyncPool>,
     pub replicas: Vec<ArbiterHandle>,

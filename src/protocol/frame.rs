@@ -12,7 +12,7 @@ pub const FRAME_BYTES_MAX: usize = 100 * 1024 * 1024;
 /// Largest response that a client accepts. It has room for a batch of the largest request and its
 /// surrounding fields.
 pub const ANSWER_BYTES_MAX: usize = FRAME_BYTES_MAX + 1024 * 1024;
-/// Largest frame until the client has sent ApiVersions, so that a stranger can't occupy much memory.
+/// Largest frame until the client has sent ApiVersions, so that an unknown peer can't occupy much memory.
 pub const FRAME_BYTES_MAX_INITIAL: usize = 512 * 1024;
 /// Size of the length before each frame.
 pub const FRAME_LENGTH_BYTES: usize = 4;

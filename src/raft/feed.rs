@@ -29,7 +29,7 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 const ENTRIES_MAX: u64 = 256;
 const ENTRIES_BYTES_MAX: u64 = 1 << 20;
 
-/// What requests are answered from.
+/// The state that requests are answered from.
 #[derive(Clone)]
 pub(super) struct Source {
     pub id: NodeId,

@@ -1,4 +1,4 @@
-//! What a leader knows of the other voters from their answers in the current term.
+//! A leader's view of the other voters, based on their responses in the current term.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -37,7 +37,7 @@ const NO_VOTE_TO_GIVE: Lead = Lead {
     refuses_for_ms: 0,
 };
 
-/// What follows from the other voters' answers.
+/// The decision based on the other voters' responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Decision {
     /// No voter has entries or knows an earlier copy.

@@ -1,10 +1,9 @@
 //! The metadata quorum: the voters agree on the cluster's metadata through Raft, and every node
 //! keeps a copy of it.
 //!
-//! All use of the crate async-raft is in here, behind the handle [`Raft`]. async-raft has serious
-//! bugs (`docs/adr/0002-async-raft.md`), so only a small part of it is used: a fixed
-//! set of voters, without its snapshots and its reads. What is applied is decided here, from this
-//! node's own log.
+//! All use of the crate async-raft is in here, behind the handle [`Raft`]. async-raft has serious bugs
+//! (`docs/adr/0002-async-raft.md`), so only a small part of it is used: a fixed set of voters, without its snapshots
+//! and its reads. This crate decides which entries to apply, from this node's own log.
 //!
 //! | File | Contents |
 //! |---|---|

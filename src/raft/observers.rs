@@ -1,4 +1,4 @@
-//! What a voter knows of the observers from their requests.
+//! A voter's view of the observers, based on their requests.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -45,8 +45,8 @@ pub struct QuorumReplica {
     pub caught_up_ms_ago: Option<u64>,
 }
 
-/// What the handle needs for the status. Its references are weak, because the store is released
-/// when Raft stops.
+/// The state from which the handle builds the status. Its references are weak, because the store is released when Raft
+/// stops.
 #[derive(Clone, Debug)]
 pub(super) struct QuorumView {
     pub node: BrokerId,

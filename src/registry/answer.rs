@@ -45,7 +45,7 @@ impl From<&ApiError> for Answer {
     }
 }
 
-/// What to do for a request.
+/// The outcome of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
     /// To append to `_schemas` as one batch, at the offset up to which the registry knows the topic. Empty for reads.

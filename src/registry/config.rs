@@ -72,7 +72,7 @@ pub struct Config {
     /// Only kept: the form of rules is always checked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub validate_rules: Option<bool>,
-    /// What new versions are checked for.
+    /// The compatibility level that new versions must meet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub compatibility_level: Option<Level>,
     /// The same under the name that it has in answers to PUT.

@@ -1,4 +1,4 @@
-//! What an id stands for: a schema's text with its references, metadata and rules.
+//! The content behind a schema id: a schema's text with its references, metadata and rules.
 
 use std::borrow::Cow;
 use std::fmt;

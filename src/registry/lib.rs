@@ -58,7 +58,7 @@ pub use request::{
 pub use rules::{Rule, RuleSet};
 pub use validator::{Validator, Violation};
 
-/// What a registry is told at its start.
+/// The settings that a registry starts with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// Of the Kafka cluster.

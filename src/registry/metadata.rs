@@ -1,4 +1,4 @@
-//! What a schema says of itself beside its text: tags, properties and which of them are secret.
+//! A schema's metadata: tags, properties, and which of them are secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -34,7 +34,7 @@ pub(crate) enum Rules {
     Imported,
 }
 
-/// What a parsed schema depends on. The context matters only with references.
+/// The inputs that a parsed schema depends on. The context matters only with references.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Source {
     context: String,

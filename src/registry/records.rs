@@ -60,7 +60,7 @@ pub enum RecordError {
     },
 }
 
-/// What a record is about. The subject `""` stands for all subjects.
+/// A record's key. The subject `""` stands for all subjects.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Key {
     Schema(Arc<str>, u32),

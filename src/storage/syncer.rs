@@ -110,7 +110,7 @@ struct Queue {
     closed: bool,
 }
 
-/// What a thread does next.
+/// A sync thread's next task.
 enum Work {
     One(Box<Job>),
     Many(VecDeque<Job>),

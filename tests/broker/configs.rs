@@ -49,7 +49,7 @@ fn by_name(described: DescribeConfigsResult) -> BTreeMap<String, DescribeConfigs
         .collect()
 }
 
-/// What becomes of one change of one config.
+/// Changes one config, and returns the result.
 fn alter(
     wire: &mut Wire,
     resource: (i8, &str),

@@ -145,7 +145,7 @@ fn the_metadata_is_not_changed_on_a_full_disk_until_there_is_room() {
         broker.log()
     );
     assert_eq!(wire.read_all("orders", 0), [(0, b"a".to_vec())]);
-    // What may free some goes well.
+    // Requests that can free space still succeed.
     assert_eq!(wire.delete_topic("t0"), ErrorCode::None);
     disk.grow();
     wire.create_topic("later", 1, &[]);

@@ -140,7 +140,7 @@ fn min_bytes_are_waited_for_to_the_byte() {
     let (_, answer) = wire.receive::<api::Api>().unwrap();
     let data = only_partition(answer.unwrap());
     assert_eq!(split(&data.records.0).len(), 2);
-    // What is there is enough.
+    // The existing records satisfy the minimum size.
     let data = wire.call::<api::Api>(&long_poll("orders", 1, 2 * size));
     assert_eq!(split(&only_partition(data).records.0).len(), 2);
 }

@@ -10,7 +10,7 @@ use klamm::protocol::{api_versions, describe_cluster, metadata, ApiKey, Request}
 use klamm_harness::wire::{frame, frame_of_version, framed, greeting, Event, Wire};
 use klamm_harness::{Broker, Setup};
 
-/// What a broker may hold after all that these tests send: what it may hold under load too.
+/// The limit on a broker's resident memory after these tests. It is the same as under load.
 pub const RESIDENT_BYTES_MAX: u64 = 150 * 1024 * 1024;
 
 /// How long the broker is watched under an attack that goes on.

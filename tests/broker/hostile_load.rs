@@ -153,7 +153,7 @@ fn no_more_connections_than_allowed_are_served() {
 
 /// How many connections this process and the broker can have, of those that are wanted.
 fn possible(connections: usize) -> usize {
-    // What the broker and the other tests of this process may have open beside them.
+    // File descriptors reserved for the broker and the other tests of this process.
     const OTHERS: u64 = 1_000;
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = limit.maximum;
@@ -244,7 +244,7 @@ fn sixty_halves_of_large_frames_share_one_budget() {
         halves.iter().for_each(|wire| push(wire, part));
     }
     bystander.is_served_after("60 halves of 16 MiB");
-    // Who is slow while others wait is closed, so a large frame gets its turn.
+    // Slow connections are closed while others wait, so a large frame gets through.
     honest.append("orders", &[noise(1_000_000)]);
     bystander.is_served_after("a large frame between them");
     drop(halves);

@@ -22,7 +22,7 @@ fn producer_id(wire: &mut Wire) -> i64 {
     response.producer_id
 }
 
-/// What comes of the batch with this sequence.
+/// Sends a batch with this sequence number, and returns the result.
 fn send(
     wire: &mut Wire,
     producer_id: i64,

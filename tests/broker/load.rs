@@ -22,7 +22,7 @@ use klamm_harness::WAIT_MAX;
 const BATCH_RECORDS: usize = 3;
 const VALUE_BYTES: usize = 200;
 
-/// Who writes, and how.
+/// The writers and their settings.
 #[derive(Clone, Copy)]
 pub struct Plan {
     pub topic: &'static str,
@@ -115,7 +115,7 @@ impl Load {
         self.shared.progress.wait_for(more);
     }
 
-    /// What was sent to a partition so far.
+    /// The records sent to a partition so far.
     pub fn history(&self, partition: i32) -> Vec<Sent> {
         let writers = (0..self.plan.writers).filter(|w| self.plan.partition(*w) == partition);
         writers

@@ -17,7 +17,7 @@ use crate::admin::try_alter;
 const TOPIC: &str = "orders";
 const VALUE_BYTES: usize = 10_000;
 
-/// What was acknowledged, by its offset.
+/// The acknowledged values, by offset.
 #[derive(Default)]
 struct Acknowledged(BTreeMap<i64, Vec<u8>>);
 

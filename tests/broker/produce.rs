@@ -213,7 +213,7 @@ fn batches_are_compressed_as_their_topic_is_configured() {
                     base_sequence: sequence,
                 };
                 let batch = builder.build(sent_as, stamp).unwrap();
-                // What is sent again is known, although it was stored in another form.
+                // A resent batch is recognized as a duplicate, although it was stored in another form.
                 for _ in 0..2 {
                     let appended = wire.produce(name, 0, ACKS_ALL, batch.clone());
                     assert_eq!(appended.error_code, ErrorCode::None);

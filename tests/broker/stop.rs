@@ -11,7 +11,7 @@ use klamm_harness::wire::{Event, Wire};
 use klamm_harness::{Broker, Setup, WAIT_MAX};
 use rustix::process::Signal;
 
-/// The exit code of whoever is told twice to stop: 128 and the number of SIGINT.
+/// The exit code after a second stop signal: 128 plus the number of SIGINT.
 const INTERRUPTED: i32 = 130;
 
 fn clean_mark(setup: &Setup) -> PathBuf {

@@ -18,10 +18,10 @@ use crate::network::{others, Cut, Network};
 /// Longer than a broker's session, so that others sometimes take over.
 const DURATION_MAX: Duration = Duration::from_secs(3);
 const DELAY_MAX: Duration = Duration::from_millis(300);
-/// What still fits on a full disk: sometimes all that is written meanwhile, sometimes a part of the next write.
+/// The most space left on a full disk. Sometimes all writes during the fault fit, sometimes only part of the next one.
 const SPACE_MAX_BYTES: usize = 256 << 10;
 
-/// What faults are injected into.
+/// The system that faults are injected into.
 pub struct Testbed {
     pub cluster: Cluster,
     pub network: Network,
@@ -68,7 +68,7 @@ pub enum Fault {
     PowerLoss(u64),
 }
 
-/// What happens while a disk is full.
+/// An additional event while a disk is full.
 #[derive(Clone, Copy, Debug)]
 pub enum Meanwhile {
     Nothing,
@@ -76,7 +76,7 @@ pub enum Meanwhile {
     KillAnother,
 }
 
-/// What happens to an actor.
+/// A fault to inject into an actor.
 #[derive(Clone, Copy, Debug)]
 pub enum ActorFault {
     Stop,

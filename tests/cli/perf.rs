@@ -35,7 +35,7 @@ fn every_load_runs_and_reports_in_json() {
     let unacknowledged = produce(&["--acks", "0", "--batch-records", "1000"]);
     assert_eq!(unacknowledged["latency"], Value::Null);
 
-    // What was sent without acknowledgement has been waited for.
+    // The command has also waited for the records sent with acks=0.
     let consume = ["consume", "--partitions", "2", "--consumers", "2"];
     for check in [&[][..], &["--check", "records"]] {
         assert_eq!(json(&[&consume, check].concat())["records"], 20_000);

@@ -88,7 +88,7 @@ async fn every_codec_with_every_acks_comes_back() {
             });
             send_numbers(&producer, &topic, 0..999).await;
             producer.close().await;
-            // What has no answer is appended before a later record that has one.
+            // Records with acks=0 must be appended before the later, acknowledged record.
             let last = client.producer(ProducerConfig::default());
             while acks == Acks::None && read_numbers(&client, &topic).await.len() < 999 {}
             send_numbers(&last, &topic, 999..1000).await;

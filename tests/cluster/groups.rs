@@ -37,7 +37,7 @@ fn client<C: FromClientConfig>(cluster: &Cluster, settings: &[(&str, &str)]) -> 
     config.create().unwrap()
 }
 
-/// What the members of the group have done.
+/// The progress of the group's members.
 #[derive(Default)]
 struct Done {
     values: BTreeSet<u64>,

@@ -158,7 +158,7 @@ async fn without_a_majority_nothing_is_acknowledged_and_reads_go_on() {
     for id in &others {
         cluster.node(*id).kill();
     }
-    // What was on its way may still have been acknowledged.
+    // Records in flight may still be acknowledged.
     tokio::time::sleep(Duration::from_millis(500)).await;
     let before = writers.acknowledged();
     tokio::time::sleep(Duration::from_millis(1_500)).await;

@@ -23,7 +23,7 @@ async fn a_leader_that_cant_open_its_log_lets_another_one_lead_until_it_can() {
         cluster.node(PREFERRED).restart();
         cluster.await_in_sync("orders").await;
     }
-    // What a log removes when it is opened, and can't: it isn't a file.
+    // Opening a log removes `.tmp` files, which fails for a directory.
     let trap = dir.join("trap.tmp");
     fs::create_dir(&trap).unwrap();
     let orders = [("orders".to_owned(), 0)];

@@ -13,7 +13,7 @@ use crate::writers::Writers;
 use crate::RECORDS_BETWEEN;
 
 const RATE: usize = 1_000_000;
-/// What a throttle may have saved up, and what the last push may carry beyond it.
+/// The allowance for a throttle's burst, plus the overshoot of the last push.
 const AHEAD: usize = 2 * RATE;
 const RECORD_BYTES: usize = 100_000;
 

@@ -41,7 +41,7 @@ fn the_environment_makes_a_node_one_of_a_cluster() {
 
 #[test]
 fn a_node_alone_may_have_any_listener_for_peers() {
-    // What held for one node before there were clusters holds still.
+    // A single-node config from before cluster support is still valid.
     let text = "[log]\nmessage_max_bytes = 20000000\n[listeners]\n\
                 native.frame_bytes_max = 30000000\nnative.in_flight_bytes_max = 30000000\n\
                 kafka.frame_bytes_max = 30000000\nkafka.in_flight_bytes_max = 30000000";

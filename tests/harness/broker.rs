@@ -16,7 +16,7 @@ use crate::node::free_address;
 use crate::process::Process;
 use crate::wire::Wire;
 
-/// The encodings of the two listeners. What holds for one holds for the other.
+/// The encodings of the two listeners. Both must behave the same.
 pub const ENCODINGS: [Encoding; 2] = [Encoding::MessagePack, Encoding::Kafka];
 
 const HTTP_BIND: &str = "listeners.http.bind";

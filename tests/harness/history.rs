@@ -6,7 +6,7 @@
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 
-/// What a writer knows of a record.
+/// The outcome of sending a record, as its writer sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// Acknowledged by all in-sync replicas, at this offset.

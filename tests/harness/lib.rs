@@ -1,4 +1,4 @@
-//! What the integration tests and benchmarks share.
+//! Code shared by the integration tests and benchmarks.
 //!
 //! | Module | Purpose |
 //! |---|---|

@@ -30,7 +30,7 @@ pub enum Direction {
 
 pub const DIRECTIONS: [Direction; 2] = [Direction::ToTarget, Direction::FromTarget];
 
-/// What happens once to the next bytes.
+/// A corruption that is applied once, to the next bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Corruption {
     /// One bit is flipped.
@@ -123,7 +123,7 @@ impl Proxy {
         }
     }
 
-    /// Ends all cuts and delays. What was held arrives now.
+    /// Ends all cuts and delays. Held bytes are delivered now.
     pub fn heal(&self) {
         self.change(|state| {
             for direction in DIRECTIONS {

@@ -157,7 +157,7 @@ impl Wire {
         result.base_offset.0
     }
 
-    /// What can be read at once from an offset.
+    /// Fetches from an offset without waiting.
     pub fn fetch(&mut self, topic: &str, partition: i32, from: i64) -> PartitionData {
         only_partition(self.call::<fetch::Api>(&fetch_request(topic, partition, from)))
     }

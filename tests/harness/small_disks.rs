@@ -246,7 +246,7 @@ impl HangingDisk {
         run("fsfreeze", &["--freeze"], &self.outer.0).unwrap();
     }
 
-    /// What waits for the disk goes on.
+    /// Unfreezes the disk, so that blocked I/O continues.
     pub fn go_on(&self) {
         run("fsfreeze", &["--unfreeze"], &self.outer.0).unwrap();
     }

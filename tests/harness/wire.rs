@@ -14,7 +14,7 @@ use tokio::net::TcpSocket;
 
 use crate::WAIT_MAX;
 
-/// What comes next on a connection: a frame, or its end, in good order or by a reset.
+/// The next event on a connection: a frame, or its end by a close or a reset.
 #[derive(Debug)]
 pub enum Event {
     Frame(Bytes),

@@ -111,7 +111,7 @@ async fn rdkafka_describes_and_alters_configs() {
         assert_eq!(config(&broker, name).await, expected, "{name}");
     }
 
-    // What it doesn't name goes back to its default.
+    // Configs that the request omits return to their defaults.
     let change = AlterConfig::new(TOPIC).set("retention.bytes", "5000");
     let altered = admin.alter_configs(&[change], &options).await.unwrap();
     assert_eq!(altered, [Ok(OwnedResourceSpecifier::Topic("t".into()))]);

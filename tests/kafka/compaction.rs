@@ -61,7 +61,7 @@ fn record(number: u64) -> Entry {
     }
 }
 
-/// What a library finds from the first offset to the last, which must be there.
+/// Reads with a library from the first offset to `last`, which must exist.
 async fn read(library: Library, broker: &Node, topic: &str, last: i64) -> BTreeMap<i64, Entry> {
     let mut found = BTreeMap::new();
     let is_last = |found: &BTreeMap<i64, Entry>| found.contains_key(&last);

@@ -50,7 +50,7 @@ pub fn many() -> Vec<Entry> {
     entries.collect()
 }
 
-/// What has no key, or no value, or an empty one; with headers as every library can write them.
+/// Records with a missing or empty key or value, and with headers that every library can write.
 pub fn peculiar() -> Vec<Entry> {
     let tombstone = |key: &str| Entry {
         value: None,

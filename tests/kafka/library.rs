@@ -127,7 +127,7 @@ pub fn consumer_at(
         // librdkafka makes no consumer without a group.
         ("group.id", "none"),
         ("enable.auto.commit", "false"),
-        // What has nothing more to fetch is sought and closed only when the last fetch has ended.
+        // At the end of a log, seeking and closing wait for the pending fetch.
         ("fetch.wait.max.ms", "10"),
     ];
     let settings = [&fixed[..], settings].concat();

@@ -20,7 +20,7 @@ pub enum Client {
     Rskafka,
 }
 
-/// What one test shows of one client. A test that panics before it [works](Row::works) fails it.
+/// The result of one test for one client. A test that panics before it [works](Row::works) fails it.
 pub struct Row {
     client: Client,
     what: &'static str,
@@ -103,7 +103,7 @@ fn first_rows(rows: Vec<&str>) -> Vec<&str> {
     rows
 }
 
-/// What stands before, in and after the section.
+/// The text before, in and after the section.
 fn parts(document: &str) -> (&str, Vec<&str>, &str) {
     let (before, rest) = document.split_once(BEGIN).expect("a section");
     let (section, after) = rest.split_once(END).expect("its end");

@@ -113,7 +113,7 @@ async fn rskafka_finds_partitions_that_were_added() {
     let grown = admin.create_partitions(&new, &AdminOptions::new()).await;
     assert_eq!(grown.unwrap(), [Ok("grows".to_owned())]);
 
-    // What it knows of a topic it asks for anew only when it is made to.
+    // The client refreshes a topic's metadata only when forced to.
     client.list_topics().await.unwrap();
     let partition = third().await.unwrap();
     let record = rskafka_record(&Entry::value("in the third"));

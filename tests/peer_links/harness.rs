@@ -33,7 +33,7 @@ pub fn run(test: impl std::future::Future<Output = ()>) {
     });
 }
 
-/// What a test sets otherwise than usual.
+/// The peer settings for tests.
 pub fn settings(node: BrokerId) -> PeerSettings {
     PeerSettings {
         node,

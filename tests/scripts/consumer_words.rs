@@ -1,8 +1,8 @@
 //! How scripts write what the consumer protocol is about: topics, partitions, heartbeats, records.
 //!
-//! `t:0,1` are partitions; several topics stand side by side with a `+`: `t:0,1+u:2`. What classic members
-//! say in Kafka's consumer protocol begins with `@`: `@t+u` is a subscription, `@t+u!t:0` one of a member that
-//! owns a partition, and `@t:0,1` an assignment.
+//! `t:0,1` are partitions; several topics stand side by side with a `+`: `t:0,1+u:2`. The data of classic members in
+//! Kafka's consumer protocol begins with `@`: `@t+u` is a subscription, `@t+u!t:0` one of a member that owns a
+//! partition, and `@t:0,1` an assignment.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -206,7 +206,7 @@ fn show_named(topics: impl Iterator<Item = (String, Vec<i32>)>) -> String {
     shown.collect::<Vec<_>>().join("+")
 }
 
-/// What a classic member says, if it begins with `@`; else the text itself.
+/// Encodes a classic member's subscription if the text begins with `@`. Other text is used as it is.
 pub fn subscription(text: &str) -> Bytes {
     let Some(text) = text.strip_prefix('@') else {
         return Bytes::copy_from_slice(text.as_bytes());
@@ -222,7 +222,7 @@ pub fn subscription(text: &str) -> Bytes {
     out.into()
 }
 
-/// What the leader assigns, if it begins with `@`; else the text itself.
+/// Encodes the leader's assignment if the text begins with `@`. Other text is used as it is.
 pub fn assignment(text: &str) -> Bytes {
     let Some(text) = text.strip_prefix('@') else {
         return Bytes::copy_from_slice(text.as_bytes());

@@ -131,7 +131,7 @@ fn pairs(text: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 impl World {
-    /// What comes of a command, line by line.
+    /// Runs a command, and returns its output lines.
     pub fn command(&mut self, command: &str) -> Vec<String> {
         let mut words = command.split_whitespace();
         let verb = words.next().unwrap();
@@ -264,7 +264,7 @@ impl World {
         }
     }
 
-    /// Who joins says all, though it needn't be written.
+    /// Builds a heartbeat. For a joining member, the rebalance timeout and the owned partitions have defaults.
     fn beat(&self, words: &Words<'_>) -> ConsumerHeartbeatRequest {
         let epoch = words.number("epoch", 0);
         let member = words.named("member").map_or(words.name(), Into::into);

@@ -30,7 +30,7 @@ impl Links {
         self.ways.entry((from, to)).or_default().push_back(message);
     }
 
-    /// What was on its way is lost.
+    /// Messages in flight are lost.
     pub fn cut(&mut self, a: usize, b: usize) {
         for way in [(a, b), (b, a)] {
             self.ways.remove(&way);

@@ -57,7 +57,7 @@ impl Log {
         self.records.get(at).copied()
     }
 
-    /// What can be read from here on.
+    /// The readable records, from the log's start.
     pub fn records(&self) -> impl Iterator<Item = (i64, Record)> + '_ {
         (self.start..self.end()).filter_map(|at| Some((at, self.get(at)?)))
     }
@@ -106,7 +106,7 @@ impl Log {
         };
     }
 
-    /// What lies below is deleted; the batch that holds it stays, and is read no more.
+    /// Deletes the records below `offset`. The batch that contains it stays, but its earlier records aren't read.
     pub fn delete_below(&mut self, offset: i64) {
         self.start = self.start.max(offset.min(self.end()));
         let first = self.get(self.start).map_or(self.start, |held| held.batch);

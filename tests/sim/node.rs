@@ -66,7 +66,7 @@ pub struct Node {
     /// Whether it has everything that the metadata take it to have.
     pub is_whole: bool,
     pub high_watermark: i64,
-    /// What a leader that has just ended has committed at its end.
+    /// The final commit offset of a leader that has just stopped.
     pub last_commit: Option<i64>,
     /// Up to where what can be read was compared.
     pub checked: i64,
@@ -86,9 +86,9 @@ pub struct Node {
     pub sync: Option<Sync>,
     /// In which life each follower has last acknowledged something.
     pub lives: BTreeMap<usize, u64>,
-    /// What the controller was asked for, and has not answered.
+    /// The ISR proposal that the controller hasn't answered yet.
     pub asked: Option<IsrProposal>,
-    /// How it was asked for first, to be asked for so again.
+    /// The proposal's original change, which retries send again.
     pub change: Option<(IsrProposal, Change)>,
 }
 
@@ -153,7 +153,7 @@ impl Node {
         self.checked = 0;
     }
 
-    /// What its disk tells of its last life, and what it has lost.
+    /// Starts the node. Returns its previous run according to its disk, and the partitions whose logs it has lost.
     pub fn begin_life(
         &mut self,
         life: u64,
@@ -184,7 +184,7 @@ impl Node {
         self.is_whole = true;
     }
 
-    /// What its supervisor makes of the metadata; the tickets of producers who are to be answered.
+    /// Passes the metadata to the supervisor. Returns the tickets of the producers to answer.
     pub fn reconcile(&mut self, image: &MetadataImage, now: Timestamp) -> Vec<Ticket> {
         let effects = self
             .supervisor

@@ -95,7 +95,7 @@ impl World {
         }
         let end = Offset(push.offset.0 + records.len() as i64);
         leader.sent(id(to), end.max(plan.push.offset), records.len(), now);
-        // What can't be sent is lost, and asked for again.
+        // A push that can't be sent is lost, and retried later.
         if self.nodes[to].is_alive {
             self.links.send(n, to, Message::Push(push, records));
         }

@@ -38,7 +38,7 @@ impl Truth {
         Ok(())
     }
 
-    /// What can be read of a log: below its high watermark all is committed.
+    /// Checks the readable part of a log: everything below its high watermark must be committed.
     pub fn reads(&self, log: &Log, from: i64, to: i64) -> Checked {
         if to > log.end() {
             let end = log.end();

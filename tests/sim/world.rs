@@ -16,9 +16,9 @@ use crate::truth::{Checked, Truth};
 use crate::NODES;
 use klamm_harness::rng::Rng;
 
-/// Who lacks something for longer isn't in sync; which of them holds in a world is chance.
+/// A follower that lags for longer is out of sync. Each simulation picks one of these at random.
 const LAG_MAX_MS: [i64; 3] = [50, 500, 5_000];
-/// How long the weather lasts: in fair weather faults are seldom, and there is time to commit something.
+/// The length of a phase. In calm phases faults are rare, so there is time to commit records.
 const WEATHER_STEPS: usize = 250;
 const FAIR_WEATHER: usize = 12;
 const FOUL_WEATHER: usize = 1;
@@ -285,7 +285,7 @@ impl World {
         Ok(())
     }
 
-    /// Whoever is in sync and there has all that is committed.
+    /// Checks that every live in-sync replica has all committed records.
     fn check_in_sync(&self) -> Checked {
         for member in &self.metadata.partition().isr {
             let node = &self.nodes[member.0 as usize];

@@ -12,10 +12,10 @@ use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 use crate::report::{report, Threads, Waited};
 use crate::{Failure, Target, TIMEOUT};
 
-/// How often librdkafka tells how long its requests took.
+/// How often librdkafka reports how long its requests took.
 const STATISTICS_MS: &str = "100";
 
-/// For how long a consumer's requests were on their way, as librdkafka tells it.
+/// How long a consumer's requests were in flight, as librdkafka reports it.
 #[derive(Default)]
 pub struct Requests(Mutex<RequestTimes>);
 
@@ -40,8 +40,8 @@ impl ClientContext for Requests {
 impl ConsumerContext for Requests {}
 
 impl Requests {
-    /// The part of the time for which there was one, of the broker for which that was most: a consumer has one fetch
-    /// on its way to each. `None` if librdkafka hasn't reported anything yet.
+    /// The fraction of the time with a request in flight, for the broker where it is highest. A consumer has at most
+    /// one fetch in flight to each broker. `None` if librdkafka hasn't reported anything yet.
     fn waiting(&self) -> Option<f64> {
         let times = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let most = times.micros_by_broker.values().max()?;
@@ -49,7 +49,7 @@ impl Requests {
     }
 }
 
-/// A consumer of all partitions. There need be no group: its name is librdkafka's wish only.
+/// A consumer of all partitions. It joins no group, but librdkafka requires a group id.
 pub fn consumer(
     mut client: ClientConfig,
     topic: &str,
@@ -75,8 +75,8 @@ pub fn consumer(
     Ok(consumer)
 }
 
-/// The next record's size. An error that librdkafka recovers from by itself is passed over: one is
-/// that there is no coordinator, which it looks for although nobody asked.
+/// The next record's size. Ignores errors that librdkafka recovers from, such as a missing coordinator, which it looks
+/// up even though it isn't needed.
 pub fn next(consumer: &BaseConsumer<Requests>) -> Result<usize, Failure> {
     let begin = Instant::now();
     while begin.elapsed() < TIMEOUT {

@@ -1,11 +1,11 @@
 //! Load from librdkafka on any broker that speaks Kafka's protocol, for `benches/compare-kafka.sh`:
 //! `cargo bench -p klamm-kafka-load -- produce --bootstrap 127.0.0.1:9092 --topic t --records 1000000`.
 //!
-//! Each command prints one line of `name=value` words. Latencies are in milliseconds; with a rate they
-//! are counted from the time at which a record was due, so that a stall counts for all whom it held up.
-//! `busiest_thread` is the part of its time for which one of librdkafka's threads, or ours, had a core: near 1 it is
-//! what is measured, and not the broker. `waiting` is the part of its time for which a consumer had asked a broker and
-//! wasn't answered yet: one that asks for nothing, because its queue is full, is what is measured.
+//! Each command prints one line of `name=value` pairs. Latencies are in milliseconds. With a rate they count from the
+//! time at which a record was due, so a stall counts for every record that it delayed. `busiest_thread` is the CPU
+//! utilization of this process's busiest thread: near 1, the client is the bottleneck. `waiting` is the fraction of the
+//! time that a consumer waited for a broker: if it stops fetching because its queue is full, the client is the
+//! bottleneck too.
 
 mod consume;
 mod produce;
@@ -25,7 +25,7 @@ use rdkafka::ClientConfig;
 use consume::consume;
 use produce::{end_to_end, produce};
 
-/// How long a call may take, and how long anything may take to get on.
+/// The timeout for a call, and for any wait without progress.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Time between two attempts to reach a broker that starts.
 const READY_RETRY: Duration = Duration::from_millis(1);
@@ -152,8 +152,8 @@ fn main() -> Result<(), Failure> {
     Ok(())
 }
 
-/// Waits until the broker answers a Metadata request with itself in it. It speaks to the socket
-/// itself: a library that waits between its attempts would blur the time.
+/// Waits until the broker answers a Metadata request with itself in it. It uses a raw socket: a library that waits
+/// between its attempts would blur the time.
 fn ready(address: &str) -> Result<(), Failure> {
     let begin = Instant::now();
     loop {

@@ -20,7 +20,7 @@ use crate::{Failure, Target, TIMEOUT};
 const QUEUE_FULL_WAIT: Duration = Duration::from_micros(200);
 /// The number of different records, so that compression and caches gain nothing.
 const PAYLOADS: usize = 64;
-/// The part of the records that goes before those that count, where latencies are looked at.
+/// Latency runs warm up with the number of records divided by this.
 const WARM_UP_DIVISOR: u64 = 5;
 /// The opaque of a record that doesn't count.
 const WARM_UP: usize = usize::MAX;
@@ -31,7 +31,7 @@ struct Deliveries {
     start: Instant,
     micros: Mutex<Histogram<u64>>,
     failed: AtomicU64,
-    /// When the last one came, in nanoseconds after the start. `flush` comes back later.
+    /// When the last one arrived, in nanoseconds after the start. `flush` returns later.
     last_nanos: AtomicU64,
 }
 
@@ -106,7 +106,7 @@ pub fn produce(
     let payloads = payloads(size);
     let deliveries = Deliveries::new()?;
     let producer = producer(target, &deliveries)?;
-    // The connections and the metadata are there before the time begins.
+    // Connect and fetch metadata before the measurement starts.
     producer.client().fetch_metadata(Some(topic), TIMEOUT)?;
     let warm_up = rate.map_or(0, |_| records / WARM_UP_DIVISOR);
     let threads = Threads::now();
@@ -150,7 +150,7 @@ pub fn produce(
     Ok(())
 }
 
-/// When record number so and so is due; comes back then, or at once if it is late.
+/// Waits until a record is due, unless it is already late. Returns the due time.
 fn wait_until_due(deliveries: &Deliveries, start: Duration, seconds: f64) -> Duration {
     let due = start + Duration::from_secs_f64(seconds);
     let early = due.saturating_sub(deliveries.now());

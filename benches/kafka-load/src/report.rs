@@ -8,7 +8,7 @@ use hdrhistogram::Histogram;
 
 use crate::Failure;
 
-/// Latencies are kept up to this, with three digits.
+/// The largest latency that is recorded. The precision is three digits.
 const MICROS_MAX: u64 = 60_000_000;
 const DIGITS: u8 = 3;
 
@@ -16,14 +16,14 @@ pub fn histogram() -> Result<Histogram<u64>, Failure> {
     Ok(Histogram::new_with_bounds(1, MICROS_MAX, DIGITS)?)
 }
 
-/// How long each thread of this process had had a core when this was made.
+/// A snapshot of the CPU time of each thread of this process.
 pub struct Threads {
     since: Instant,
     nanos: HashMap<String, u64>,
 }
 
 impl Threads {
-    /// As the kernel counts it; nothing where it doesn't.
+    /// Reads the kernel's counters. Empty if there are none.
     pub fn now() -> Threads {
         let nanos = |thread: fs::DirEntry| {
             let reported = fs::read_to_string(thread.path().join("schedstat")).ok()?;
@@ -37,7 +37,7 @@ impl Threads {
         }
     }
 
-    /// The part of the time since then for which the busiest one has had a core.
+    /// The CPU utilization of the busiest thread since the snapshot.
     pub fn busiest(&self) -> f64 {
         let now = Threads::now();
         let before = |thread| self.nanos.get(thread).copied().unwrap_or(0);
@@ -47,9 +47,9 @@ impl Threads {
 }
 
 pub enum Waited<'a> {
-    /// How many microseconds for each.
+    /// The latency of each record, in microseconds.
     ForRecords(&'a Histogram<u64>),
-    /// Which part of the time, if that is known.
+    /// The fraction of the time spent waiting, if known.
     ForAnswers(Option<f64>),
 }
 

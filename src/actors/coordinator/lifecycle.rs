@@ -25,7 +25,7 @@ use klamm_model::{BrokerId, LeaderEpoch, PartitionId};
 const RESTART_DELAY_MIN: Duration = Duration::from_millis(10);
 const RESTART_DELAY_MAX: Duration = Duration::from_secs(2);
 
-/// What the coordinators of one kind need.
+/// The settings shared by all coordinators of one kind.
 pub struct CoordinatorSettings<C> {
     /// This broker.
     pub node: BrokerId,

@@ -169,7 +169,7 @@ impl PartitionHandle {
 
 /// For the supervisor, which starts and ends replicas.
 impl PartitionHandle {
-    /// What the next replica is started with.
+    /// The context for starting the next replica.
     pub(crate) fn replica_context(
         &self,
         exit_guard: ExitGuard,

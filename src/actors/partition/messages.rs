@@ -26,7 +26,7 @@ pub struct Update {
 #[rtype(result = "Result<(), Refusal>")]
 pub struct Close(pub Closing);
 
-/// What becomes of the log when its replica ends.
+/// How to close the log when its replica ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Closing {
     /// It is synced, and waiting requests are answered.

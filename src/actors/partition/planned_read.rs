@@ -72,7 +72,7 @@ impl PlannedRead {
         self.plan.reaches_end()
     }
 
-    /// Reads whole batches, of at most `bytes_max`. What isn't in the page cache is read on a blocking thread.
+    /// Reads whole batches, of at most `bytes_max`. Data that isn't in the page cache is read on a blocking thread.
     pub async fn carry_out(self, bytes_max: usize, first: FirstBatch) -> Result<Bytes, Refusal> {
         let plan = self.plan.limited(bytes_max, first);
         let read = match plan.read_cached() {

@@ -1,4 +1,4 @@
-//! What every replica is started with, whether it leads or follows.
+//! The context that every replica starts with, as leader or follower.
 
 use std::sync::atomic::{AtomicI32, AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::Arc;

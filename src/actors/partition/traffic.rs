@@ -37,7 +37,7 @@ pub struct TrafficCounts {
     pub fetch_requests_failed: u64,
 }
 
-/// What one message of producers has done to a partition.
+/// The traffic that one append message added to a partition.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Appended {
     pub records: u64,

@@ -24,7 +24,7 @@ use klamm_protocol::peer::{
 const LINGER: Duration = Duration::from_millis(200);
 const LINGER_BYTES_MAX: usize = 64 * 1024;
 
-/// What this node sends in a handshake, and checks the peer against.
+/// The identity that this node sends in a handshake and checks the peer against.
 #[derive(Clone, Debug)]
 pub struct LocalIdentity {
     pub node: BrokerId,

@@ -106,7 +106,7 @@ struct Calls {
     waiting: HashMap<u64, oneshot::Sender<Result<Bytes, CallError>>>,
 }
 
-/// What the write loop has to do next.
+/// The write loop's next action.
 pub(super) enum NextWrite {
     /// Messages with this number of bytes in total.
     Messages(usize),

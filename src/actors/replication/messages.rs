@@ -43,7 +43,7 @@ impl AckMessage {
     }
 }
 
-/// What a follower replies to a push.
+/// A follower's reply to a push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FollowerReply {
     /// It has the records up to here.

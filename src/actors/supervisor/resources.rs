@@ -1,4 +1,4 @@
-//! What the supervisor needs to start the node's actors.
+//! The resources that the supervisor needs to start the node's actors.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub struct PartitionSettings {
     pub producer_expiration_ms: i64,
 }
 
-/// What the supervisor needs. It stays the same when the supervisor is restarted.
+/// The supervisor's resources. They survive its restarts.
 pub struct NodeResources {
     /// This broker.
     pub node: BrokerId,

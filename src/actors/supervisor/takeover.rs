@@ -1,4 +1,4 @@
-//! What a new supervisor finds of the replicas that the former one had started.
+//! A restarted supervisor takes over the replicas that the previous one started.
 
 use actix::prelude::*;
 

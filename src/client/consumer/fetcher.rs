@@ -123,7 +123,7 @@ impl Driver {
         wake_at.map_or(self.leader_check_at, |at| at.min(self.leader_check_at))
     }
 
-    /// What this partition needs next. Its first request fixes the topic id.
+    /// The next step for this partition. Its first request fixes the topic id.
     fn next_step(&self, request: &mut PartitionRequest) -> Step {
         let (topic, partition) = &request.key;
         match request.needs {

@@ -55,7 +55,7 @@ pub(super) struct PartitionRequest {
     pub is_at_end: bool,
 }
 
-/// What the next partition in turn has for a poll.
+/// The next partition's result for a poll.
 #[derive(Debug)]
 pub(super) enum Ready {
     Batch(RawBatch),

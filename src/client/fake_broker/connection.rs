@@ -15,7 +15,7 @@ use super::State;
 use klamm_model::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm_protocol::*;
 
-/// What a request gets.
+/// The fake broker's reaction to a request.
 pub(super) enum Reply {
     Response(Response),
     Nothing,

@@ -24,7 +24,7 @@ pub use balance::LeaderBalancer;
 /// A new controller waits for a session divided by this number if a broker was silent for a whole session.
 const GRACE_OF_A_SESSION: i64 = 4;
 
-/// What is currently known about a broker.
+/// A broker's liveness, as far as it is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liveness {
     /// The link to it is up, and this is its incarnation.
@@ -43,7 +43,7 @@ pub enum Liveness {
 pub struct BrokerSessions {
     node: BrokerId,
     session_ms: i64,
-    /// What is known about each broker, and since when.
+    /// Each broker's liveness, and when it last changed.
     brokers: BTreeMap<BrokerId, Session>,
     active_since: Timestamp,
 }

@@ -1,5 +1,5 @@
-//! The records' bytes are Kafka's, no bytes make the decoder panic, and memory is bounded. What groups do
-//! is told by `tests/scripts`.
+//! Records are encoded as in Kafka, no input makes the decoder panic, and memory is bounded. `tests/scripts` covers the
+//! behaviour of groups.
 
 use proptest::prelude::*;
 

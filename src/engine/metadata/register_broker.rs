@@ -40,7 +40,7 @@ pub struct BrokerRegistration {
 /// The most lost logs in a registration. A broker that has lost more reports that it isn't certain of any log.
 pub const LOST_LOGS_MAX: usize = 10_000;
 
-/// What a broker knows from its disk about its previous run.
+/// A broker's previous run, according to its disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PreviousRun {
     /// Nothing. The disk is new or was wiped.

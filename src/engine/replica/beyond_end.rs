@@ -21,7 +21,7 @@ const ASK_INTERVAL_MS: i64 = 200;
 /// Limit for the remembered offsets. Beyond it, the oldest is forgotten, and its next read counts as the first.
 const OFFSETS_MAX: usize = 1_000;
 
-/// What a leader knows about reads beyond its log's end.
+/// Tracks reads beyond the end of a leader's log.
 #[derive(Debug, Default)]
 pub struct ReadsBeyondEnd {
     reads: BTreeMap<Offset, FirstRead>,

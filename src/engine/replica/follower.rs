@@ -119,7 +119,7 @@ impl FollowerReplica {
             }
             next = batch.next_offset;
         }
-        // What has agreed once in this epoch still agrees: acknowledged records are never given up.
+        // A prefix that matched once in this epoch still matches: acknowledged records are never given up.
         let is_agreed = self.agreed.is_some_and(|agreed| push.offset <= agreed);
         let place = match is_agreed {
             true => Place::Here,

@@ -37,7 +37,7 @@ impl Acks {
     }
 }
 
-/// What a replica must have done with a record for it to count as replicated there.
+/// When a record counts as replicated on a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommitRule {
     /// Synced it to disk: `log.flush = "synced"`.
@@ -88,7 +88,7 @@ pub struct LeaderStart {
     pub epoch: LeaderEpoch,
     /// The rule from the broker's config file; it is the same for all partitions.
     pub rule: CommitRule,
-    /// The end of the log. What recovery or the previous follower has left is on disk up to `synced`.
+    /// The end of the log. The data that recovery or the previous follower has left is on disk up to `synced`.
     pub log_end: Offset,
     /// Up to where the log is on disk; not above `log_end`.
     pub synced: Offset,
@@ -197,7 +197,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
         self.advance()
     }
 
-    /// Adds new followers and removes those that have left. What is known about the others is kept.
+    /// Adds new followers and removes those that have left. The others keep their progress.
     fn meet_followers(&mut self, now: Timestamp) {
         let LeaderReplica {
             followers,

@@ -67,7 +67,7 @@ pub struct Membership {
     pub has_eligible_leaders: bool,
 }
 
-/// What a log knows about its leader epochs.
+/// A log's history of leader epochs.
 pub trait Epochs {
     /// The epoch of the record at an offset; `None` if there is no record.
     fn epoch_of(&self, offset: Offset) -> Option<LeaderEpoch>;

@@ -18,7 +18,7 @@ const ASK_AGAIN_MS: i64 = 100;
 /// A follower that hasn't acknowledged its pushes for this long is asked what it has.
 const SILENCE_MAX_MS: i64 = 2_000;
 
-/// What the leader knows about where a follower's log agrees with its own.
+/// How far the leader is in finding where a follower's log agrees with its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// It isn't known yet where they agree. The time is that of the last question, if one is in flight.
@@ -52,7 +52,7 @@ pub(super) struct Progress {
     next: Offset,
     in_flight: VecDeque<InFlight>,
     in_flight_bytes: usize,
-    /// What the follower has acknowledged in this epoch.
+    /// The follower's acknowledged position in this epoch.
     acked: Option<Ack>,
     told: LogBounds,
     last_sent: Timestamp,

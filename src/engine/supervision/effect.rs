@@ -15,7 +15,7 @@ pub enum Cleanup {
     KeepData,
 }
 
-/// What used a log last.
+/// The last user of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LastUser {
     /// The broker's last run. It has left a mark if it ended cleanly.
@@ -59,7 +59,7 @@ pub enum Role {
     Follower,
 }
 
-/// What the metadata say about a replica's partition.
+/// The metadata of a replica's partition.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assignment {
     /// The partition's entry in the metadata.
@@ -82,8 +82,8 @@ impl Assignment {
     }
 }
 
-/// What a supervisor finds here for a partition that is new to it. `restarts` is how often the partition's replica has
-/// been rebuilt here.
+/// The local replica that a supervisor finds for a partition that is new to it. `restarts` is how often the partition's
+/// replica has been rebuilt here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExistingReplica {
     /// There was no replica so far.

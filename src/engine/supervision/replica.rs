@@ -28,7 +28,7 @@ pub(super) struct LocalReplica {
     /// According to the metadata.
     pub if_lost: IfLost,
     pub phase: Phase,
-    /// What used the log before it was last opened.
+    /// The log's user before it was last opened.
     pub last_user: LastUser,
     /// Data of its log that was once on disk isn't intact any more.
     pub is_corrupt: bool,

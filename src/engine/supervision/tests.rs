@@ -15,7 +15,7 @@ const INCARNATION: Incarnation = Incarnation(Uuid::from_u128(7));
 struct Script {
     image: MetadataImage,
     supervisor: Supervision,
-    /// What the next supervisor finds.
+    /// The replicas that the next supervisor finds.
     found: BTreeMap<PartitionId, ExistingReplica>,
 }
 

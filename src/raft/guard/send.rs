@@ -147,7 +147,7 @@ fn resume(answer: Appended, LogPosition { index, term }: LogPosition) -> Appende
     }
 }
 
-/// What the answer's check needs to know of the message.
+/// The details of a sent message that are needed to check its response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sent {
     pub prev: u64,

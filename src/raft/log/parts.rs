@@ -12,7 +12,7 @@ use klamm_storage::meta::{MetaBatch, VALUE_BYTES_MAX};
 /// Followed by the index (8 bytes) and the part's number (2 bytes).
 pub(super) const PREFIX_ENTRY: u8 = b'l';
 
-/// What is kept in memory of an entry.
+/// The in-memory summary of an entry.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EntryInfo {
     pub term: u64,

@@ -43,7 +43,7 @@ async fn random_faults_lose_no_acknowledged_write_and_all_nodes_agree() {
     }
 }
 
-/// What the writers know to be committed.
+/// The changes that the writers know to be committed.
 #[derive(Default)]
 struct WriteOutcome {
     topics: Mutex<Vec<u128>>,

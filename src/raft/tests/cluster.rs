@@ -102,7 +102,7 @@ impl Net {
         }
         let running_node = self.running_node(to)?;
         let answer = running_node.raft.handle(from, rpc.clone()).await.ok();
-        // What the node did after it was killed isn't in the copy of its disk.
+        // Anything the node did after it was killed isn't in the copy of its disk.
         let answer = answer.filter(|_| running_node.is_alive.load(Ordering::SeqCst));
         if self.random.percent(repeated) {
             sleep(Duration::from_millis(self.random.below(800))).await;

@@ -52,8 +52,8 @@ fn append(prev: (u64, u64), terms: &[u64], commit: u64) -> Append {
     }
 }
 
-/// What async-raft receives: `prev`, the entries' indexes and the commit index; then the index up
-/// to which entries can be applied.
+/// The input to async-raft: `prev`, the entries' indexes and the commit index; then the index up to which entries can
+/// be applied.
 type Passed = ((u64, u64), Vec<u64>, u64);
 
 fn passed(request: &Append) -> Passed {

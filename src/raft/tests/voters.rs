@@ -1,4 +1,4 @@
-//! What a cluster of three voters must guarantee.
+//! The guarantees of a cluster of three voters.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -174,7 +174,7 @@ async fn a_voter_with_differing_entries_gets_the_leaders_before_it_counts() {
     for number in 0..10 {
         cluster.write(vec![create(number)]).await;
     }
-    // What it has acknowledged together with the leader is enough for the third voter.
+    // The entries that it acknowledged together with the leader are enough for the third voter to catch up.
     cluster.kill(leader).await;
     cluster.start(other).await;
     let image = cluster.converge().await;

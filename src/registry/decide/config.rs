@@ -53,7 +53,7 @@ impl Registry {
         })
     }
 
-    /// What holds for a subject: its own config, completed by the one for all, or else that of its context.
+    /// A subject's effective config: its own config, completed by the global one, or else that of its context.
     pub(super) fn config_in_scope(&self, subject: &str) -> Config {
         let global = self.state.config("").cloned().unwrap_or_default();
         let Some(own) = self
@@ -86,7 +86,7 @@ impl Registry {
         })
     }
 
-    /// What was set for exactly this name. For all subjects there is always something.
+    /// The config set for exactly this name. The global config always exists.
     fn own_config(&self, subject: &str) -> Option<Config> {
         let own = self.state.config(subject).cloned();
         let is_global = subject.is_empty() || subject == GLOBAL;

@@ -1,4 +1,4 @@
-//! What each request does.
+//! Decides the outcome of each request.
 
 mod compatibility;
 mod config;

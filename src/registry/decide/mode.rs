@@ -105,7 +105,7 @@ impl Registry {
         })
     }
 
-    /// What holds for a subject: its own mode, or else that of its context.
+    /// A subject's effective mode: its own, or else that of its context.
     pub(super) fn mode_in_scope(&self, subject: &str) -> Mode {
         if let Some(mode @ Mode::ReadOnlyOverride) = self.state.mode("") {
             return mode;
@@ -118,7 +118,7 @@ impl Registry {
         own.or_else(|| self.state.mode(GLOBAL)).unwrap_or_default()
     }
 
-    /// What was set for exactly this name. For all subjects there is always something.
+    /// The mode set for exactly this name. The global mode always exists.
     fn own_mode(&self, subject: &str) -> Option<Mode> {
         let is_global = subject.is_empty() || subject == GLOBAL;
         self.state

@@ -7,7 +7,7 @@ use super::draft::Draft;
 use crate::content::Content;
 use crate::state::Version;
 
-/// What is wrong with a new schema: it uses a reserved field, or no longer reserves one that the latest version does.
+/// The conflicts of a new schema: it uses a reserved field, or no longer reserves one that the latest version does.
 pub(super) fn conflicts(draft: &Draft, latest: Option<&Version>) -> Vec<String> {
     let new = reserved(&draft.content);
     let old = latest

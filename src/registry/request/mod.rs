@@ -1,4 +1,4 @@
-//! What can be asked of the registry.
+//! The registry's requests.
 
 mod path;
 mod query;
@@ -38,7 +38,7 @@ pub enum Request {
     Register {
         /// Its name.
         subject: String,
-        /// What to add.
+        /// The schema to add.
         schema: SchemaBody,
         /// Store the text that all schemas with the same meaning have.
         normalize: bool,
@@ -51,7 +51,7 @@ pub enum Request {
     LookUp {
         /// Its name.
         subject: String,
-        /// What to look for.
+        /// The schema to look for.
         schema: SchemaBody,
         /// As in [`Register`](Request::Register).
         normalize: bool,
@@ -222,7 +222,7 @@ pub enum Request {
         subject: String,
         /// Compare it with this version alone.
         version: Option<VersionId>,
-        /// What to compare.
+        /// The schema to compare.
         schema: SchemaBody,
         /// As in [`Register`](Request::Register).
         normalize: bool,
@@ -240,7 +240,7 @@ pub struct SchemaBody {
     pub schema: String,
     /// `AVRO`, `JSON` or `PROTOBUF`.
     pub schema_type: Option<String>,
-    /// What it refers to.
+    /// The schemas that it refers to.
     #[serde(deserialize_with = "null_as_default")]
     pub references: Vec<SchemaReference>,
     /// See [`Metadata`].

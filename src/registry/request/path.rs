@@ -12,7 +12,7 @@ use crate::ApiError;
 /// Of lists whose items have a schema each, as in Confluent's registry. Other lists have no limit.
 const SCHEMAS_MAX: usize = 1000;
 
-/// What every kind of request is read from.
+/// The parts of an HTTP request that a registry request is parsed from.
 struct Http<'a> {
     method: &'a str,
     /// From the path's prefix `/contexts/{context}`, with its dot.

@@ -170,7 +170,7 @@ impl State {
             .filter(move |(_, version)| deleted || !version.deleted)
     }
 
-    /// What was set for exactly this subject or context.
+    /// The config set for exactly this subject or context.
     pub fn config(&self, name: &str) -> Option<&Config> {
         self.configs.get(name)
     }
@@ -181,7 +181,7 @@ impl State {
         configs.filter_map(|(name, config)| Some((&**name, config.alias.as_deref()?)))
     }
 
-    /// What was set for exactly this subject or context.
+    /// The mode set for exactly this subject or context.
     pub fn mode(&self, name: &str) -> Option<Mode> {
         self.modes.get(name).copied()
     }

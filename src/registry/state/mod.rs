@@ -1,4 +1,4 @@
-//! What the records of `_schemas` say, with the indexes that decisions need.
+//! The state replayed from `_schemas`, with the indexes that decisions need.
 
 mod context;
 mod find;

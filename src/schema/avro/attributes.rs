@@ -5,7 +5,7 @@ use super::place::Place;
 use super::types::Order;
 use crate::SchemaError;
 
-/// What Avro gives a meaning in a type. Other attributes are properties.
+/// The attributes that Avro defines for a type. Other attributes are properties.
 pub const SCHEMA_KEYS: &[&str] = &[
     "type",
     "name",

@@ -53,7 +53,7 @@ struct Comparison<'t> {
     pairs: Vec<Pair>,
 }
 
-/// What is left to do for a pair. It stands for a function call: the depth has no limit but the number of pairs.
+/// The remaining work for a pair. It replaces a recursive call, so only the number of pairs limits the depth.
 struct Task {
     pair: usize,
     /// Where the pair is within the one that asked for it.
@@ -155,7 +155,7 @@ impl<'t> Comparison<'t> {
         Ok(())
     }
 
-    /// What must be true for a pair to be compatible.
+    /// The conditions for a pair to be compatible.
     fn plan(
         &mut self,
         reader_id: TypeId,

@@ -1,4 +1,4 @@
-//! What `normalize=true` changes in the parts of a schema.
+//! Normalizes the parts of a schema, for `normalize=true`.
 
 use super::json::{Json, Properties};
 use super::logical;
@@ -23,7 +23,7 @@ pub fn type_properties(written: &Type) -> Properties {
     let first: Properties = first
         .map(|(key, value)| (key.clone(), value.clone()))
         .collect();
-    // What is there already keeps its place.
+    // Keys that are already in `first` keep their position.
     first.into_iter().chain(sorted.clone()).collect()
 }
 

@@ -78,8 +78,8 @@ impl FaultyFs {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What is on disk if the power fails now. Files that are open on the old file system stay
-    /// there.
+    /// Simulates a power loss, and returns the file system that survives it. Files that are open on the old file system
+    /// stay there.
     pub fn crash(&self) -> FaultyFs {
         let mut old = self.state();
         old.faults.power_lost = true;

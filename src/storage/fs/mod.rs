@@ -53,8 +53,8 @@ pub trait File: fmt::Debug + Send + Sync {
     /// [`is_failed_sync`].
     fn sync_data(&self) -> io::Result<()>;
 
-    /// Writes the file to disk and drops it from the page cache, from `position` on or from a
-    /// little before. What can't be written is lost. Later reads return what is on disk.
+    /// Writes the file to disk and drops it from the page cache, from `position` on or from a little before. Data that
+    /// can't be written is lost. Later reads return what is on disk.
     fn drop_cache(&self, position: u64) -> io::Result<()>;
 
     /// Truncates the file to `len` bytes, or extends it with zeros. Releases preallocated space

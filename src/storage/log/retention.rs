@@ -35,8 +35,7 @@ impl RemovalJob {
         self.start_offset
     }
 
-    /// Makes the new start durable, then removes the files. What was deleted doesn't come back
-    /// afterwards.
+    /// Makes the new start durable, then removes the files. Deleted records don't come back afterwards.
     pub fn run(self) -> Result<(), LogError> {
         if self.is_empty() {
             return Ok(());

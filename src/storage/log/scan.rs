@@ -32,7 +32,7 @@ pub(super) enum Step {
     },
 }
 
-/// What is checked of each batch.
+/// How much of each batch is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Check {
     /// The header and its place. The records aren't read.

@@ -11,7 +11,7 @@ use crate::fs::{File, FileSystem};
 use crate::lease::Lease;
 use klamm_model::Offset;
 
-/// What a job has synced. Pass it to [`Log::complete_sync`].
+/// The point up to which a job has synced. Pass it to [`Log::complete_sync`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SyncPoint {
     /// Everything below this offset is on disk.
@@ -23,7 +23,7 @@ pub struct SyncPoint {
     names: u64,
 }
 
-/// What isn't on disk yet, except for the active segment's data.
+/// The changes that aren't on disk yet, except for the active segment's data.
 #[derive(Debug, Default)]
 pub(super) struct Unsynced {
     files: Vec<UnsyncedFile>,
@@ -160,7 +160,7 @@ impl SyncJob {
         self.fs.write_back(&self.dir)
     }
 
-    /// What counts as synced after [`Self::run`] succeeded.
+    /// The point up to which the log is synced after [`Self::run`] succeeded.
     pub fn covers(&self) -> SyncPoint {
         self.covers
     }

@@ -70,7 +70,7 @@ fn every_operation_is_authorized() {
     let broker = Setup::new().start();
     let mut wire = broker.connect_kafka();
     wire.create_topic("t", 1, &[]);
-    // What Kafka 4.3.1 answers without an authorizer.
+    // The authorized operations that Kafka 4.3.1 returns without an authorizer.
     const ALL_OF_A_TOPIC: i32 = 3576;
     const ALL_OF_A_CLUSTER: i32 = 8096;
     let request = metadata::Request {

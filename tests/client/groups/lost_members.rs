@@ -39,7 +39,7 @@ async fn others_take_over_the_uncommitted_records_of_a_member_that_dies() {
     expect(&mut done, "once").await;
     let second = Worker::start(&client, group(), &to);
     await_shared(&[&dying, &second]).await;
-    // What moved was done again, since it wasn't committed.
+    // The records of the moved partitions were processed again, since they weren't committed.
     for _ in 0..second.has().len() {
         done.recv().await.unwrap();
     }

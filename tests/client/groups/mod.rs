@@ -50,7 +50,7 @@ pub fn from_the_beginning() -> ConsumerConfig {
     }
 }
 
-/// What happened to a member, as it was told.
+/// An event reported to a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Told {
     /// In this generation, under this id.
@@ -151,7 +151,7 @@ impl Worker {
         self.has.lock().unwrap().clone()
     }
 
-    /// What came and went.
+    /// The changes of the member's assignment.
     fn told(&self) -> Vec<Told> {
         self.events.came_and_went()
     }

@@ -11,7 +11,7 @@ use crate::exchange::create_topic;
 use crate::library::{rdkafka, WAIT};
 use crate::report::{Client, Row};
 
-/// What the group has committed, by partition.
+/// The group's committed offsets, by partition.
 fn committed(broker: &Node) -> Vec<Offset> {
     let consumer: BaseConsumer = rdkafka(broker, &[("group.id", "workers")]);
     let mut asked = TopicPartitionList::new();

@@ -30,7 +30,7 @@ const PARTITIONS: i32 = 4;
 /// The shortest session that the broker of these tests allows.
 const SESSION: &str = "1000";
 
-/// What the broker tells members of the consumer protocol.
+/// The broker's session timeout for members of the consumer protocol, in milliseconds.
 const CONSUMER_SESSION: &str = "5000";
 
 /// The consumer protocol (KIP-848): the broker says how long sessions are, and who reads what.

@@ -93,7 +93,7 @@ fn hello() -> Hello {
     }
 }
 
-/// Whoever knows the secret, up to the point where a node takes its messages.
+/// A peer that knows the secret and has completed the handshake.
 struct Insider {
     stranger: Stranger,
     writer: FrameWriter,
@@ -127,7 +127,7 @@ impl Insider {
         self.stranger.say(&bytes).await;
     }
 
-    /// What is said but "alive"; `None` at the end.
+    /// The next message other than a heartbeat; `None` when the connection ends.
     async fn hear(&mut self) -> Option<Message> {
         loop {
             match self.reader.next(&mut self.stranger.buffer).unwrap() {

@@ -39,7 +39,7 @@ impl Metadata for ControllerHandle {
     }
 }
 
-/// What a leader needs to propose an ISR.
+/// A leader's state and settings for proposing ISR changes.
 pub struct IsrProposer {
     metadata: Arc<dyn Metadata>,
     /// A follower that lags for longer isn't in sync: `replica.lag.time.max.ms`.

@@ -2,8 +2,8 @@
 //!
 //! After each change every follower gets what
 //! [`LeaderReplica::next_push`](klamm_engine::replica::LeaderReplica::next_push) says: read out of the page cache and
-//! handed to the [`Replicator`]. What isn't cached is read on another thread. While a follower lacks something, the
-//! leader also checks it every [`RECHECK_INTERVAL`].
+//! handed to the [`Replicator`]. Uncached data is read on another thread. While a follower lacks something, the leader
+//! also checks it every [`RECHECK_INTERVAL`].
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ const PUSH_BYTES_MAX: usize = 1024 * 1024;
 /// How often a leader checks followers that lack something.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What a leader needs to push.
+/// A leader's state for pushing records to its followers.
 pub(super) struct Pushing {
     pub partition: PartitionId,
     pub replicator: Replicator,

@@ -50,7 +50,7 @@ pub(super) enum Phase {
     Halted,
 }
 
-/// What a partition needs next.
+/// The data that a partition needs next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::consumer) enum Needs {
     Records,

@@ -1,4 +1,4 @@
-//! What an assignor promises, for any group.
+//! Properties that an assignor guarantees for any group.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -20,7 +20,7 @@ use super::{classic_members, heartbeat, membership, ConsumerState};
 use crate::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Timestamp};
 
-/// What a member must do before a deadline.
+/// An action that a member must take before a deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in super::super) enum Wait {
     /// Send a heartbeat.

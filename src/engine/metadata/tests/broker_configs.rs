@@ -56,7 +56,7 @@ fn a_brokers_own_config_counts_before_that_of_all_brokers_and_that_before_the_de
     let all = image.describe_configs_of_all_brokers();
     assert_eq!((all.len(), all[0].value.as_str()), (1, "5"));
     assert_eq!(image.broker_config(BrokerId(2), GIVEN), Some("5"));
-    // What is so already needs no command.
+    // Setting the current value produces no command.
     assert_eq!(alter(&mut image, Some(1), &[(GIVEN, put("7"))]), Ok(0));
     assert_eq!(
         alter(&mut image, Some(1), &[(GIVEN, ConfigChange::Delete)]),

@@ -238,7 +238,7 @@ impl Script {
     }
 }
 
-/// What is other than it was.
+/// Describes the differences between two images.
 fn told(before: &MetadataImage, after: &MetadataImage) -> String {
     let mut told = String::new();
     for broker in before.brokers() {

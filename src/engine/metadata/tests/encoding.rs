@@ -139,7 +139,7 @@ fn the_latest_version_is_the_one_that_brought_the_latest_command() {
     assert_eq!(needed.max(), Some(METADATA_VERSION));
 }
 
-/// As builds of before registrations said what brokers know.
+/// Such as builds whose registrations didn't include the supported metadata version.
 #[test]
 fn a_registration_is_read_by_builds_that_do_not_know_all_its_fields() {
     #[derive(serde::Deserialize)]

@@ -72,7 +72,7 @@ fn the_last_complete_log_and_the_logs_of_others_cannot_be_given_up() {
     let refused = give_up_log(&image, BrokerId(1), old, ID, &BrokerDefaults::default());
     assert_eq!(refused.unwrap_err().code, ErrorCode::StaleBrokerEpoch);
     assert_eq!(state(&image), before);
-    // Who is in sync isn't there.
+    // The other in-sync replica is unavailable.
     let mut image = replicated(&[1, 2]);
     let epoch = image.broker(BrokerId(2)).unwrap().epoch;
     image.replay(&MetadataCommand::ChangeBrokerState {

@@ -1,5 +1,5 @@
-//! What holds after any decisions in any order, held against a model of the records: who leads has every
-//! committed one, unless the topic or the operator has given that up, or nobody is left who is known to.
+//! Checks random sequences of decisions against a model of the records. The leader has every committed record, unless
+//! the topic or the operator allows an unclean election, or no remaining replica is known to have them all.
 
 use std::collections::BTreeMap;
 
@@ -170,7 +170,7 @@ impl World {
         self.check(&before, has_lost, matches!(step, Step::ElectUnclean));
     }
 
-    /// What the leader may commit is then at all who are in sync.
+    /// Copies the records that the leader may commit to all in-sync replicas.
     fn write(&mut self, id: PartitionId) {
         let now = self.partition(id);
         let configs = &self.topic(id).configs;
@@ -251,14 +251,14 @@ impl World {
             let is_hopeless = known.all(|id| has_lost == Some(*id));
             let is_last_hope = is_hopeless && was.last_known_leader == now.leader;
             let records = self.records.get_mut(&id).unwrap();
-            // Whose replica it isn't any more, its data is removed.
+            // A broker that is no longer a replica loses its data.
             records.at.retain(|broker, _| now.replicas.contains(broker));
             if now.leader == BrokerId::NONE || now.leader == was.leader {
                 continue;
             }
             let has = records.at.get(&now.leader).copied().unwrap_or(0);
             if is_unclean || allows || is_last_hope {
-                // What it lacks is gone, and said to be.
+                // Such an election may lose the records that the new leader lacks.
                 records.committed = records.committed.min(has);
             } else {
                 let (leader, committed) = (now.leader, records.committed);
@@ -271,7 +271,7 @@ impl World {
     }
 }
 
-/// What is promised of a partition itself.
+/// Checks the invariants of one partition.
 fn sound(image: &MetadataImage, now: &Partition) {
     let is_replica = |id: &BrokerId| now.replicas.contains(id);
     assert!(now.isr.iter().all(is_replica), "{now:?}");
@@ -280,7 +280,7 @@ fn sound(image: &MetadataImage, now: &Partition) {
     assert!(now.removing_replicas.iter().all(is_replica), "{now:?}");
     assert!(!now.eligible_leaders.iter().any(|id| now.isr.contains(id)));
     assert!(now.isr.iter().all(|id| image.is_active(*id)), "{now:?}");
-    // Who is in sync can lead: an ISR without a leader, and a leader without one, are never.
+    // Any in-sync replica can lead, so there is a leader exactly if the ISR isn't empty.
     assert_eq!(now.leader == BrokerId::NONE, now.isr.is_empty(), "{now:?}");
     assert!(now.leader == BrokerId::NONE || now.isr.contains(&now.leader));
     assert!(now.leader == BrokerId::NONE || now.last_known_leader == BrokerId::NONE);

@@ -47,7 +47,7 @@ fn carry_out(
     Ok(commands.len())
 }
 
-/// What needs version 5.
+/// A change that needs version 5.
 fn set_config() -> Change {
     let rate = "leader.replication.throttled.rate";
     Change::AlterBrokerConfigs(vec![BrokerConfigChanges {
@@ -56,7 +56,7 @@ fn set_config() -> Change {
     }])
 }
 
-/// What needs version 4.
+/// A change that needs version 4.
 fn unregister(id: i32) -> Change {
     Change::UnregisterBroker {
         broker: BrokerId(id),

@@ -1,4 +1,4 @@
-//! What holds for any commands in any order.
+//! Invariants that hold for any sequence of commands.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -57,7 +57,7 @@ fn any_command() -> impl Strategy<Value = MetadataCommand> {
     ]
 }
 
-/// What the image's own docs promise.
+/// Checks the image's documented invariants.
 fn check(image: &MetadataImage) {
     assert_eq!(image.topics().count(), image.topic_count());
     let mut partitions = 0;

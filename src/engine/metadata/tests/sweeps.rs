@@ -1,4 +1,4 @@
-//! What concerns a whole broker is done whole, however many partitions it has, in steps of bounded size.
+//! A change to a broker reaches all of its partitions, however many, in steps of bounded size.
 
 use std::collections::BTreeSet;
 

@@ -179,8 +179,8 @@ fn a_log_is_cut_at_the_first_record_of_another_epoch_and_equal_batches_are_skipp
     assert_eq!(taken, appends(None, Some(4), 0, 0));
 }
 
-/// Compaction on the leader has made one empty batch of several, and this log has only the first of them. What
-/// follows is from a leader that never committed it.
+/// Compaction on the leader has made one empty batch of several, and this log has only the first of them. The rest of
+/// the log is from a leader that never committed it.
 #[test]
 fn a_log_that_leaves_the_leaders_within_an_empty_batch_is_cut() {
     let log = Log::new(0, &[5, 5, 5, 6, 6, 6]);

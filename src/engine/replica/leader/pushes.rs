@@ -1,4 +1,4 @@
-//! What a leader sends to its followers, and at which pace.
+//! Plans and paces a leader's pushes to its followers.
 
 use super::LeaderReplica;
 use crate::replica::progress::{epoch_before, LogBounds, Progress};

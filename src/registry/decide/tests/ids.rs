@@ -134,7 +134,7 @@ fn guids_are_those_of_confluent() {
     }
 }
 
-/// What a JSON text says.
+/// Parses JSON.
 fn parse<T: serde::de::DeserializeOwned>(text: &str) -> T {
     serde_json::from_str(text).unwrap()
 }

@@ -125,7 +125,7 @@ fn message(descriptor: &DynamicMessage, is_proto3: bool) -> Message {
             None => fields.push(field),
         }
     }
-    // What remains empty belongs to an optional field of proto3.
+    // A oneof that is still empty belongs to an optional field of proto3.
     oneofs.retain(|oneof| !oneof.fields.is_empty() || !oneof.groups.is_empty());
     message.oneofs = oneofs;
     message

@@ -108,7 +108,7 @@ fn plain_number(word: &str) -> String {
     }
 }
 
-/// What all assignments to one option or field set together. The last one wins for a single value.
+/// Merges all assignments to one option or field. The last one wins for a single value.
 fn combine(mut values: Vec<Value>, kind: Option<&MessageDescriptor>) -> Value {
     let last = values.pop().unwrap_or(Value::Map(Vec::new()));
     if values.is_empty() || !matches!(last, Value::Map(_)) {

@@ -285,7 +285,7 @@ impl Compaction {
     }
 }
 
-/// What the cleaner knows about the keys.
+/// The cleaner's index of the last record of each key.
 struct LastRecords {
     map: OffsetMap,
     /// The map has no records from this offset on.

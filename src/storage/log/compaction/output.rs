@@ -185,7 +185,7 @@ impl SegmentWriter {
 /// Removes the temporary files of a segment that isn't used.
 pub(super) fn remove_temporary(fs: &dyn FileSystem, dir: &Path, base: Offset) {
     for suffix in SUFFIXES {
-        // What remains is removed when the log is opened.
+        // Leftover files are removed when the log is opened.
         let _ = fs.remove(&temporary_path(dir, base, suffix));
     }
 }

@@ -23,8 +23,7 @@ enum Indexes {
 /// How many reads go without indexes after the disk refused to write them, before the next attempt.
 const USES_OF_REFUSED_INDEXES: u32 = 100;
 
-/// A segment that no longer changes. Look-ups on other threads share it. What one of them finds out
-/// about it is kept for all.
+/// A segment that no longer changes. Look-ups on other threads share it, along with anything that they cache about it.
 #[derive(Debug)]
 pub(in super::super) struct SealedSegment {
     pub base: Offset,

@@ -33,7 +33,7 @@ fn a_log_whose_directory_is_missing_is_not_created_again() {
     fs.create_dir_all(Path::new(DIR)).unwrap();
     let error = open(&fs, config()).unwrap_err();
     assert!(error.to_string().contains(DIR), "{error}");
-    // Whoever removes the marker says that the loss is known.
+    // Removing the marker acknowledges the loss.
     fs.remove(Path::new(MARKER)).unwrap();
     assert_eq!(open(&fs, config()).unwrap().end_offset(), Offset(0));
 }

@@ -28,10 +28,10 @@ struct Known {
     sent: Option<(i64, i32, Batch)>,
 }
 
-/// What must be, and what may be.
+/// The data that the log must contain, and the data that it may contain.
 #[derive(Debug, Default)]
 struct Model {
-    /// What was appended, in the order of offsets; the last may have come to nothing.
+    /// The appends in offset order. The last one may have failed.
     known: Vec<Known>,
     /// Everything below was released by a sync.
     durable: Offset,
@@ -313,7 +313,7 @@ impl World {
         }
     }
 
-    /// What the disk holds must be what the model knows.
+    /// Checks that the log on disk matches the model.
     fn check(&mut self) {
         let seed = self.seed;
         let log = match self.open(Shutdown::Unclean) {

@@ -14,7 +14,7 @@ pub struct Identity {
     pub generation: i32,
 }
 
-/// What the application gets, in this order.
+/// An event for the application. Events are delivered in order.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
     /// The member has joined a generation. Its changes of the assignment follow.
@@ -30,7 +30,7 @@ pub enum Event {
     Failed(ClientError),
 }
 
-/// What the member's task has to do. Responses must be returned with the request's id.
+/// An action for the member's task. Responses must be returned with the request's id.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
     Join {
@@ -57,7 +57,7 @@ pub enum Effect {
     Notify(Event),
 }
 
-/// What the group's leader needs for the assignment.
+/// The data from which the group's leader computes the assignment.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LeaderData {
     pub members: Vec<join_group::JoinGroupResponseMember>,

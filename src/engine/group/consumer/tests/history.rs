@@ -20,7 +20,7 @@ type Shard = GroupShard<usize>;
 
 const CLIENTS: usize = 5;
 const TOPICS: [&str; 3] = ["t", "u", "v"];
-/// Who is alive is heard from well within the session.
+/// Short enough for live members to send heartbeats well within the session timeout.
 const STEP_MS: i64 = 1_000;
 
 #[derive(Clone, Debug)]
@@ -329,7 +329,7 @@ impl World {
                 let effects = self.shard.tick(self.now);
                 self.carry_out(effects);
             }
-            // Who lives is heard from in time, whatever happens.
+            // Live members always send their heartbeats in time.
             if self.now.0 / STEP_MS % 10 == 0 {
                 self.all_beat();
             }

@@ -1,5 +1,5 @@
-//! The records' bytes are Kafka's, and no history gives a partition to two members. What requests do is told
-//! by `tests/scripts/consumer`.
+//! Records are encoded as in Kafka, and no history gives a partition to two members. `tests/scripts/consumer` covers
+//! the behaviour of requests.
 
 mod history;
 mod records;

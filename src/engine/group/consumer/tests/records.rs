@@ -156,7 +156,7 @@ fn fields_of_later_versions_are_ignored_and_broken_records_are_errors() {
         metadata_hash: 0,
     }));
     assert_eq!(read, Some(record(epoch)));
-    // What Kafka 4.0 kept of the topics.
+    // The topic metadata record that Kafka 4.0 wrote.
     let old = GroupRecord::decode(b"\0\x04\0\x01g", Some(b"\0\0\x01\0"));
     assert_eq!(old, Ok(None));
     for (value, what) in [

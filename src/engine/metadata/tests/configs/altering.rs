@@ -50,7 +50,7 @@ fn configs_are_set_deleted_and_changed_item_by_item() {
         ],
     );
     assert_eq!(decided, changed(&[("retention.ms", "5")], &["segment.ms"]));
-    // What is so already needs no command.
+    // Setting the current value produces no command.
     assert_eq!(alter("t", &[("retention.ms", put("1"))]), Ok(vec![]));
     assert_eq!(
         alter("t", &[("retention.bytes", ConfigChange::Delete)]),

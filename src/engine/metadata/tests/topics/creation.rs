@@ -27,7 +27,7 @@ fn a_topic_gets_the_defaults_and_its_replicas_are_in_sync() {
     assert_eq!(topic.partition(-1), None);
 }
 
-/// What is wrong, how a topic gets it, the error code, and words of its message.
+/// The case's name, a function that makes the topic invalid, the error code, and part of the message.
 type Invalid = (&'static str, fn(&mut NewTopic), E, &'static str);
 
 /// Kafka's codes, in a cluster of three brokers that has the topic `my.topic_1`.

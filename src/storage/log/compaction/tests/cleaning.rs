@@ -68,7 +68,7 @@ fn the_active_segment_and_uncommitted_records_are_not_compacted() {
     let bytes = read_all_from(&log, from).unwrap();
     assert!(compact(&mut log));
     assert_eq!(read_all_from(&log, from).unwrap(), bytes);
-    // What isn't on disk isn't either.
+    // Unsynced records aren't compacted either.
     world.append(&mut log).unwrap();
     while log.sealed.back().unwrap().next <= log.synced_offset() {
         world.append(&mut log).unwrap();

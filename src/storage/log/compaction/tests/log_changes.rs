@@ -52,7 +52,7 @@ fn a_compaction_does_not_touch_the_new_log_after_a_reset() {
     let mut written = Written::new(1);
     let mut log = open(&written.fs, config()).unwrap();
     for _ in 0..3 {
-        // What was cleaned once is small, so several segments become one.
+        // Cleaned segments are small, so several are merged into one.
         compact(&mut log);
         written.fill(&mut log, 40);
     }

@@ -119,7 +119,7 @@ fn unread(records: &[Record]) -> Batch {
     changed(&batch, |bytes| bytes[ATTRIBUTES_AT] |= TRANSACTIONAL)
 }
 
-/// What was appended, by offset.
+/// The appended records, by offset.
 type Model = BTreeMap<Offset, Record>;
 
 /// A log with what was appended to it.

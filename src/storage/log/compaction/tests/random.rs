@@ -76,7 +76,7 @@ impl Written {
         log.delete_records_before(to)?.run()
     }
 
-    /// What the crash has taken is written anew.
+    /// Forgets the records lost in the crash. Their offsets are reused.
     fn forget_beyond(&mut self, log: &Log) {
         self.model.split_off(&log.end_offset());
         self.durable = log.end_offset();

@@ -49,8 +49,8 @@ fn a_tombstone_stays_for_its_time_and_the_deleted_value_does_not_come_back() {
     assert_eq!(tombstones(&log), []);
 }
 
-/// The map may be full between a value and the tombstone that deletes it, in one segment. What it knows
-/// nothing of stays, however old.
+/// The map may be full between a value and the tombstone that deletes it, in one segment. Records beyond the map stay,
+/// however old.
 #[test]
 fn a_tombstone_beyond_the_map_stays_as_long_as_the_value_that_it_deletes() {
     let mut world = Written::new(13);
