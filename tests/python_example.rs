@@ -60,14 +60,14 @@ fn the_python_example_produces_and_consumes() {
     // Twice: the second time the topic is there, and has survived the broker.
     for base_offset in [0, 500] {
         let output = run_example(&python, &broker);
-        let said = String::from_utf8_lossy(&output.stdout);
+        let printed = String::from_utf8_lossy(&output.stdout);
         let failed = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{said}{failed}");
+        assert!(output.status.success(), "{printed}{failed}");
         assert!(
-            said.contains(&format!("at offset {base_offset}\n")),
-            "{said}"
+            printed.contains(&format!("at offset {base_offset}\n")),
+            "{printed}"
         );
-        assert!(said.contains("consumed 500 records"), "{said}");
+        assert!(printed.contains("consumed 500 records"), "{printed}");
         broker.kill_and_restart();
     }
 }

@@ -323,8 +323,8 @@ async fn processes(cluster: &Cluster) -> Vec<u32> {
     for node in NODES {
         let client = cluster.client_of(node).await;
         let brokers = client.admin().describe_cluster().await.unwrap().brokers;
-        let told = brokers.iter().find(|broker| broker.broker_id == node);
-        processes.push(told.unwrap().process_id);
+        let described = brokers.iter().find(|broker| broker.broker_id == node);
+        processes.push(described.unwrap().process_id);
     }
     processes
 }

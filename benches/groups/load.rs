@@ -58,10 +58,10 @@ pub async fn measure() {
     broker.restart();
     let listens = begun.elapsed();
     let admin = connect(&broker).await.admin();
-    let told = admin.group_offsets(&group(GROUPS - 1)).await.unwrap();
+    let fetched = admin.group_offsets(&group(GROUPS - 1)).await.unwrap();
     let took = begun.elapsed() - listens;
-    assert_eq!(told.len(), PARTITIONS as usize);
-    assert!(told.values().all(|offset| *offset == Offset(COMMITS)));
+    assert_eq!(fetched.len(), PARTITIONS as usize);
+    assert!(fetched.values().all(|offset| *offset == Offset(COMMITS)));
     println!(
         "| 1,000,000 commits of 10,000 keys (written in {filled:.1} s), of which a compaction has left {} MiB: from listening, {} ms after the start, until the offsets are told | {} ms |",
         left >> 20,

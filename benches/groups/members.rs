@@ -49,19 +49,19 @@ impl Board {
 }
 
 /// Records the changes of a member's assignment in the `Board`.
-struct Ear {
+struct Recorder {
     number: usize,
     board: Board,
 }
 
-impl Ear {
+impl Recorder {
     fn note(&self, note: impl FnOnce(&mut BTreeSet<i32>)) {
         let mut board = self.board.0.lock().unwrap();
         note(board.entry(self.number).or_default());
     }
 }
 
-impl RebalanceListener for Ear {
+impl RebalanceListener for Recorder {
     fn on_assigned(&mut self, partitions: &[TopicPartition]) -> BTreeMap<TopicPartition, Offset> {
         self.note(|has| has.extend(partitions.iter().map(|(_, number)| *number)));
         BTreeMap::new()
@@ -102,11 +102,11 @@ async fn consumer(bootstrap: &str) -> Consumer {
 impl Member {
     pub async fn start(bootstrap: &str, number: usize, board: &Board) -> Member {
         let mut consumer = consumer(bootstrap).await;
-        let ear = Ear {
+        let recorder = Recorder {
             number,
             board: board.clone(),
         };
-        consumer.subscribe_with([TOPIC], group(), ear).unwrap();
+        consumer.subscribe_with([TOPIC], group(), recorder).unwrap();
         let (stop, mut stopped) = oneshot::channel();
         let task = tokio::spawn(async move {
             loop {
@@ -139,16 +139,16 @@ impl Member {
 /// Runs one member as its own process. Prints its number of partitions whenever that changes.
 pub async fn run_alone(bootstrap: &str) {
     let (mut consumer, board) = (consumer(bootstrap).await, Board::default());
-    let ear = Ear { number: 0, board };
+    let recorder = Recorder { number: 0, board };
     consumer
-        .subscribe_with([TOPIC], group(), Says(ear))
+        .subscribe_with([TOPIC], group(), Says(recorder))
         .unwrap();
     loop {
         consumer.poll(POLL).await.unwrap();
     }
 }
 
-struct Says(Ear);
+struct Says(Recorder);
 
 impl Says {
     fn say(&self) {

@@ -54,15 +54,15 @@ pub async fn measure(leaves: usize, kills: usize) {
         let mut alone = Command::new(program);
         let alone = alone.args([ROLE, &bootstrap]).stdout(Stdio::piped());
         let mut alone = alone.spawn().unwrap();
-        let mut said = BufReader::new(alone.stdout.take().unwrap()).lines();
+        let mut printed = BufReader::new(alone.stdout.take().unwrap()).lines();
         // The others revoke its partitions before it receives them.
         let share = (PARTITIONS / MEMBERS).to_string();
         let listening = spawn_blocking(move || {
-            let has_its_share = said.any(|count| count.unwrap() == share);
-            (has_its_share, said)
+            let has_its_share = printed.any(|count| count.unwrap() == share);
+            (has_its_share, printed)
         });
         // Keep its stdout open until it is killed.
-        let (has_its_share, _said) = listening.await.unwrap();
+        let (has_its_share, _printed) = listening.await.unwrap();
         assert!(has_its_share);
         await_even(&board, members.len()).await;
         let begun = Instant::now();

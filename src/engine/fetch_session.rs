@@ -142,7 +142,7 @@ struct Partition {
     key: FetchKey,
     ask: PartitionFetch,
     /// The high watermark and log start that were last sent to the client.
-    told: Option<(Offset, Offset)>,
+    reported: Option<(Offset, Offset)>,
 }
 
 impl SessionRequest {
@@ -272,13 +272,13 @@ impl FetchSession {
         session_id: i32,
         kind: FetchKind,
         key: &FetchKey,
-        told: PartitionResult,
+        reported: PartitionResult,
     ) -> bool {
         let open = self.open.as_mut().filter(|open| open.id == session_id);
         let Some(open) = open else {
             return true;
         };
-        let is_new = open.note(key, told);
+        let is_new = open.note(key, reported);
         is_new || kind == FetchKind::Full
     }
 }
@@ -314,9 +314,9 @@ impl Open {
             return;
         }
         self.places.insert(key.clone(), self.next_place);
-        let told = None;
+        let reported = None;
         self.partitions
-            .insert(self.next_place, Partition { key, ask, told });
+            .insert(self.next_place, Partition { key, ask, reported });
         self.next_place += 1;
     }
 
@@ -332,22 +332,22 @@ impl Open {
     }
 
     /// Stores the result for a partition. Returns whether it is new to the client.
-    fn note(&mut self, key: &FetchKey, told: PartitionResult) -> bool {
+    fn note(&mut self, key: &FetchKey, reported: PartitionResult) -> bool {
         let Some(place) = self.places.get(key).copied() else {
             return true;
         };
         let Some(mut partition) = self.partitions.remove(&place) else {
             return true;
         };
-        let now = (told.high_watermark, told.log_start_offset);
-        let is_error = !told.error_code.is_ok();
+        let now = (reported.high_watermark, reported.log_start_offset);
+        let is_error = !reported.error_code.is_ok();
         let is_new = is_error
-            || told.has_records
-            || told.has_preferred_replica
-            || partition.told != Some(now);
+            || reported.has_records
+            || reported.has_preferred_replica
+            || partition.reported != Some(now);
         // After an error, the next response reports the offsets again.
-        partition.told = (!is_error).then_some(now);
-        let place = match told.has_records {
+        partition.reported = (!is_error).then_some(now);
+        let place = match reported.has_records {
             true => self.next_place,
             false => place,
         };

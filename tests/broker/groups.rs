@@ -127,9 +127,11 @@ fn its_partition() -> Option<Vec<OffsetFetchRequestTopic>> {
 /// By naming the partition, and by asking for all that there is.
 fn committed(wire: &mut Wire) -> (Offset, Vec<Offset>) {
     let mut offsets = |topics| {
-        let told = fetch(wire, BY_NAME, topics).topics;
-        let told = told.iter().flat_map(|topic| &topic.partitions);
-        told.map(|partition| partition.committed_offset).collect()
+        let returned = fetch(wire, BY_NAME, topics).topics;
+        let returned = returned.iter().flat_map(|topic| &topic.partitions);
+        returned
+            .map(|partition| partition.committed_offset)
+            .collect()
     };
     let named: Vec<Offset> = offsets(its_partition());
     (named[0], offsets(None))
@@ -173,9 +175,9 @@ fn offsets_of_another_coordinator_get_an_error_that_clients_retry() {
         (8, ErrorCode::NotCoordinator),
         (9, ErrorCode::UnstableOffsetCommit),
     ] {
-        let told = fetch(&mut wire, version, its_partition());
-        assert_eq!(told.error_code, ErrorCode::NotCoordinator);
-        assert_eq!(told.topics[0].partitions[0].error_code, of_partition);
+        let returned = fetch(&mut wire, version, its_partition());
+        assert_eq!(returned.error_code, ErrorCode::NotCoordinator);
+        assert_eq!(returned.topics[0].partitions[0].error_code, of_partition);
     }
 }
 

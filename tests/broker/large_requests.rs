@@ -118,14 +118,14 @@ fn a_request_that_is_too_large_is_logged_once_for_each_listener() {
     let log = broker.log();
     for listener in ["native", "kafka"] {
         let setting = format!("listeners.{listener}.frame_bytes_max is {REQUEST_BYTES_MAX}");
-        let told: Vec<&str> = log.lines().filter(|line| line.contains(&setting)).collect();
-        assert_eq!(told.len(), 1, "{log}");
+        let logged: Vec<&str> = log.lines().filter(|line| line.contains(&setting)).collect();
+        assert_eq!(logged.len(), 1, "{log}");
         let size = (REQUEST_BYTES_MAX + 1).to_string();
         let says = ["WARN", "127.0.0.1:", &size];
         assert!(
-            says.iter().all(|part| told[0].contains(part)),
+            says.iter().all(|part| logged[0].contains(part)),
             "{}",
-            told[0]
+            logged[0]
         );
     }
 }

@@ -16,7 +16,7 @@ use tokio::sync::mpsc::unbounded_channel;
 use crate::groups::{
     await_committed, await_state, broker, committed, from_the_beginning, group, write, Worker,
 };
-use crate::groups::{GROUP, PARTITIONS, PATIENCE, TOPIC};
+use crate::groups::{GROUP, PARTITIONS, TEST_TIMEOUT, TOPIC};
 use crate::{client, create};
 
 /// A member that commits only what it is asked to.
@@ -41,7 +41,7 @@ async fn explicit_commits_cover_only_records_that_a_poll_returned() {
     };
     let mut consumer = client.consumer(one_at_a_time);
     consumer.subscribe([TOPIC], explicit()).unwrap();
-    let first = consumer.poll(PATIENCE).await.unwrap();
+    let first = consumer.poll(TEST_TIMEOUT).await.unwrap();
     assert_eq!(first.records_len(), 1);
     let batch = first.iter().next().unwrap();
     let partition = batch.partition();
@@ -57,7 +57,7 @@ async fn explicit_commits_cover_only_records_that_a_poll_returned() {
     expected[partition as usize] = 1;
     assert_eq!(committed(&client).await, expected);
 
-    consumer.poll(PATIENCE).await.unwrap();
+    consumer.poll(TEST_TIMEOUT).await.unwrap();
     assert_eq!(committed(&client).await, expected, "not by itself");
     let further: GroupOffsets = [((TOPIC.to_owned(), partition), Offset(3))].into();
     consumer.commit_offsets(&further).await.unwrap();
@@ -97,7 +97,7 @@ async fn a_listener_sets_the_start_and_the_committed_offsets() {
     consumer.subscribe_with([TOPIC], explicit(), books).unwrap();
     let mut seen = 0;
     while seen < PARTITIONS as usize {
-        for batch in &consumer.poll(PATIENCE).await.unwrap() {
+        for batch in &consumer.poll(TEST_TIMEOUT).await.unwrap() {
             assert!(batch.records().all(|record| record.offset == Offset(1)));
             seen += batch.len();
         }
@@ -119,7 +119,7 @@ async fn records_of_the_last_poll_are_not_committed_and_dropping_commits_nothing
     let mut consumer = client.consumer(one_at_a_time);
     consumer.subscribe([TOPIC], group()).unwrap();
     for _ in 0..PARTITIONS {
-        let polled = consumer.poll(PATIENCE).await.unwrap();
+        let polled = consumer.poll(TEST_TIMEOUT).await.unwrap();
         assert_eq!(polled.records_len(), 1);
     }
     // The last one may still be worked on: the others are committed, and where it starts.
@@ -130,7 +130,7 @@ async fn records_of_the_last_poll_are_not_committed_and_dropping_commits_nothing
         if seen == [0, 1, 1, 1] {
             break;
         }
-        assert!(begun.elapsed() < PATIENCE, "{seen:?}");
+        assert!(begun.elapsed() < TEST_TIMEOUT, "{seen:?}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     consumer.poll(Duration::ZERO).await.unwrap();
@@ -139,7 +139,7 @@ async fn records_of_the_last_poll_are_not_committed_and_dropping_commits_nothing
     write(&client, "second").await;
     let mut handed_out = 0;
     while handed_out < PARTITIONS as usize {
-        handed_out += consumer.poll(PATIENCE).await.unwrap().records_len();
+        handed_out += consumer.poll(TEST_TIMEOUT).await.unwrap().records_len();
     }
     drop(consumer);
     let (to, mut done) = unbounded_channel();
@@ -166,7 +166,7 @@ fn stand_still(
         consumer.subscribe([TOPIC], explicit())?;
         let mut handed_out = 0;
         while handed_out < PARTITIONS as usize {
-            handed_out += consumer.poll(PATIENCE).await?.records_len();
+            handed_out += consumer.poll(TEST_TIMEOUT).await?.records_len();
         }
         is_still.send(()).unwrap();
         goes_on.recv().unwrap();

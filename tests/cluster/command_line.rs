@@ -10,20 +10,20 @@ fn run(cluster: &Cluster, arguments: &[&str]) -> (bool, String) {
         .args(["--bootstrap", &cluster.bootstrap()])
         .output()
         .unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8(said).unwrap())
+    let printed = [output.stdout, output.stderr].concat();
+    (output.status.success(), String::from_utf8(printed).unwrap())
 }
 
 /// Runs a command that must succeed, and returns its output.
 pub fn succeeds(cluster: &Cluster, arguments: &[&str]) -> String {
-    let (success, said) = run(cluster, arguments);
-    assert!(success, "{arguments:?}: {said}");
-    said
+    let (success, printed) = run(cluster, arguments);
+    assert!(success, "{arguments:?}: {printed}");
+    printed
 }
 
 /// Runs a command that must fail, and returns its output.
 pub fn fails(cluster: &Cluster, arguments: &[&str]) -> String {
-    let (success, said) = run(cluster, arguments);
-    assert!(!success, "{arguments:?}: {said}");
-    said
+    let (success, printed) = run(cluster, arguments);
+    assert!(!success, "{arguments:?}: {printed}");
+    printed
 }

@@ -166,14 +166,20 @@ fn writer(cluster: &Cluster, written: Arc<Mutex<u64>>) -> impl FnMut() + Send {
 fn committed(consumer: &BaseConsumer) -> Option<Vec<i64>> {
     let mut asked = TopicPartitionList::new();
     asked.add_partition_range(TOPIC, 0, PARTITIONS - 1);
-    let told = consumer
+    let fetched = consumer
         .committed_offsets(asked, Duration::from_secs(5))
         .ok()?;
     let offset = |offset| match offset {
         Offset::Offset(offset) => offset,
         _ => 0,
     };
-    Some(told.elements().iter().map(|e| offset(e.offset())).collect())
+    Some(
+        fetched
+            .elements()
+            .iter()
+            .map(|e| offset(e.offset()))
+            .collect(),
+    )
 }
 
 /// Looks again and again whether a committed offset has gone back.

@@ -85,10 +85,10 @@ async fn a_rolling_restart_costs_no_write_and_all_nodes_may_stop_at_once() {
     let mut gaps = Vec::new();
     for id in [1, 2, 3] {
         writers.await_more(RECORDS_BETWEEN).await;
-        let told = Instant::now();
+        let signalled = Instant::now();
         cluster.node(BrokerId(id)).stop();
         writers.await_more(RECORDS_BETWEEN).await;
-        gaps.push(writers.longest_gap_since(told));
+        gaps.push(writers.longest_gap_since(signalled));
         cluster.node(BrokerId(id)).restart();
         cluster.await_in_sync("orders").await;
     }

@@ -196,26 +196,26 @@ async fn the_command_line_plans_moves_verifies_cancels_and_drains() {
     std::fs::write(&file, &plan).unwrap();
     let file = file.to_str().unwrap();
     let verify = ["topic", "reassign", "verify", "--file", file];
-    let said = fails(&cluster, &verify);
+    let text = fails(&cluster, &verify);
     assert!(
-        said.contains("orders-0 is on 1,2 and isn't moving"),
-        "{said}"
+        text.contains("orders-0 is on 1,2 and isn't moving"),
+        "{text}"
     );
-    let said = succeeds(
+    let text = succeeds(
         &cluster,
         &["topic", "reassign", "execute", "--file", file, "--wait"],
     );
-    assert!(said.contains("orders-0 moves to "), "{said}");
-    let said = succeeds(&cluster, &verify);
-    assert!(said.contains("orders-0 has moved"), "{said}");
+    assert!(text.contains("orders-0 moves to "), "{text}");
+    let text = succeeds(&cluster, &verify);
+    assert!(text.contains("orders-0 has moved"), "{text}");
     cluster.await_log_removed(BrokerId(1)).await;
 
-    let said = succeeds(&cluster, &["cluster", "drain", "2", "--dry-run"]);
-    assert!(said.contains("orders-0 would move to "), "{said}");
+    let text = succeeds(&cluster, &["cluster", "drain", "2", "--dry-run"]);
+    assert!(text.contains("orders-0 would move to "), "{text}");
     succeeds(&cluster, &["cluster", "drain", "2"]);
     cluster.await_log_removed(BrokerId(2)).await;
-    let said = succeeds(&cluster, &["cluster", "drain", "2"]);
-    assert!(said.contains("no partition has to move"), "{said}");
+    let text = succeeds(&cluster, &["cluster", "drain", "2"]);
+    assert!(text.contains("no partition has to move"), "{text}");
 
     // One that can't be had: it moves until it is cancelled.
     cluster.node(BrokerId(2)).kill();
@@ -224,24 +224,24 @@ async fn the_command_line_plans_moves_verifies_cancels_and_drains() {
         reassign(&client, "orders", Some(&[2, 3])).await,
         ErrorCode::None
     );
-    let said = succeeds(&cluster, &["topic", "reassign", "list"]);
-    assert!(said.contains("orders"), "{said}");
-    let said = succeeds(&cluster, &["topic", "reassign", "cancel"]);
-    assert!(said.contains("orders-0: cancelled the move"), "{said}");
-    let said = succeeds(&cluster, &["topic", "reassign", "cancel"]);
-    assert!(said.contains("no partition is moving"), "{said}");
+    let text = succeeds(&cluster, &["topic", "reassign", "list"]);
+    assert!(text.contains("orders"), "{text}");
+    let text = succeeds(&cluster, &["topic", "reassign", "cancel"]);
+    assert!(text.contains("orders-0: cancelled the move"), "{text}");
+    let text = succeeds(&cluster, &["topic", "reassign", "cancel"]);
+    assert!(text.contains("no partition is moving"), "{text}");
     succeeds(&cluster, &["topic", "elect"]);
-    let said = succeeds(&cluster, &["cluster", "status"]);
-    assert!(said.contains("metadata: voter "), "{said}");
+    let text = succeeds(&cluster, &["cluster", "status"]);
+    assert!(text.contains("metadata: voter "), "{text}");
     for (id, runs) in [(1, true), (2, false), (3, true)] {
         let process = cluster.node(BrokerId(id)).id().to_string();
         let shows = |line: &str| line.split_whitespace().any(|word| word == process);
-        assert_eq!(said.lines().any(shows), runs, "{id} is {process}: {said}");
+        assert_eq!(text.lines().any(shows), runs, "{id} is {process}: {text}");
     }
-    let said = succeeds(&cluster, &["cluster", "unregister", "2"]);
-    assert!(said.contains("unregistered broker 2"), "{said}");
-    let said = fails(&cluster, &["cluster", "drain", "3"]);
-    assert!(said.contains("too few brokers"), "{said}");
+    let text = succeeds(&cluster, &["cluster", "unregister", "2"]);
+    assert!(text.contains("unregistered broker 2"), "{text}");
+    let text = fails(&cluster, &["cluster", "drain", "3"]);
+    assert!(text.contains("too few brokers"), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -252,17 +252,17 @@ async fn a_broker_is_not_drained_while_it_has_the_only_copy_of_a_partition() {
     cluster.node(BrokerId(3)).kill();
     let client = cluster.client_of(BrokerId(1)).await;
     cluster.await_fenced(&client, BrokerId(3)).await;
-    let said = succeeds(&cluster, &["cluster", "drain", "3", "--no-wait"]);
-    assert!(said.contains("alone-0 moves to "), "{said}");
+    let text = succeeds(&cluster, &["cluster", "drain", "3", "--no-wait"]);
+    assert!(text.contains("alone-0 moves to "), "{text}");
     // It is on its way already, and can't arrive.
-    let said = fails(&cluster, &["cluster", "drain", "3"]);
-    assert!(said.contains("alone-0 is still on broker 3"), "{said}");
+    let text = fails(&cluster, &["cluster", "drain", "3"]);
+    assert!(text.contains("alone-0 is still on broker 3"), "{text}");
     assert!(
-        said.contains("broker 3 still has 1 partition that can't be moved"),
-        "{said}"
+        text.contains("broker 3 still has 1 partition that can't be moved"),
+        "{text}"
     );
     cluster.node(BrokerId(3)).restart();
-    let said = succeeds(&cluster, &["cluster", "drain", "3"]);
-    assert!(said.contains("broker 3 is drained"), "{said}");
+    let text = succeeds(&cluster, &["cluster", "drain", "3"]);
+    assert!(text.contains("broker 3 is drained"), "{text}");
     cluster.await_log_removed(BrokerId(3)).await;
 }

@@ -78,10 +78,10 @@ async fn a_throttled_copy_takes_its_time_while_writers_go_on_and_verify_ends_it(
     plan("3,2");
     let rate = RATE.to_string();
     let begun = Instant::now();
-    let said = succeeds(&cluster, &[&execute[..], &["--throttle", &rate]].concat());
+    let printed = succeeds(&cluster, &[&execute[..], &["--throttle", &rate]].concat());
     assert!(
-        said.contains("1000000 bytes a second on brokers 1,2,3"),
-        "{said}"
+        printed.contains("1000000 bytes a second on brokers 1,2,3"),
+        "{printed}"
     );
     let mut expected = vec!["0:3", "0:1,0:2"];
     expected.extend([rate.as_str(); 6]);
@@ -101,14 +101,14 @@ async fn a_throttled_copy_takes_its_time_while_writers_go_on_and_verify_ends_it(
     let took = begun.elapsed();
     let least = Duration::from_secs(((bytes - AHEAD) / RATE) as u64);
     assert!(took >= least, "{bytes} bytes were copied in {took:?}");
-    let said = succeeds(&cluster, &verify);
-    assert!(said.contains("the throttles are removed"), "{said}");
+    let printed = succeeds(&cluster, &verify);
+    assert!(printed.contains("the throttles are removed"), "{printed}");
     await_throttles(&client, "orders", &[]).await;
 
     // Nothing holds it up any more.
     plan("1,2");
-    let said = succeeds(&cluster, &[&execute[..], &["--wait"]].concat());
-    assert!(!said.contains("throttle"), "{said}");
+    let printed = succeeds(&cluster, &[&execute[..], &["--wait"]].concat());
+    assert!(!printed.contains("throttle"), "{printed}");
     cluster.await_replicas("orders", &[1, 2]).await;
     let read = cluster.read_all(&client, "orders").await;
     let written = read

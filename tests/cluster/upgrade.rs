@@ -112,10 +112,10 @@ async fn nodes_are_upgraded_one_at_a_time_and_none_of_the_others_is_harmed() {
     cluster.node(back).configure(&earlier);
     cluster.node(back).launch();
     cluster.node(back).wait();
-    let said = cluster.node(back).log();
+    let logged = cluster.node(back).log();
     let reason = "the cluster speaks metadata version 5, and this node knows none above 4";
-    assert!(said.contains(reason), "{said}");
-    assert!(!said.contains("panicked"), "{said}");
+    assert!(logged.contains(reason), "{logged}");
+    assert!(!logged.contains("panicked"), "{logged}");
     cluster.node(back).configure(&later);
     cluster.restart(&[back]);
     cluster.await_in_sync(TOPIC).await;

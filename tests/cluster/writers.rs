@@ -37,7 +37,7 @@ impl Writers {
                     let record = ProducerRecord::to(&topic).value(&value);
                     let outcome = match producer.send(record).await {
                         Ok(delivery) => match delivery.await {
-                            Ok(told) => Outcome::Acknowledged(told.offset.0),
+                            Ok(delivered) => Outcome::Acknowledged(delivered.offset.0),
                             Err(_) => Outcome::Unknown,
                         },
                         Err(_) => Outcome::Unknown,

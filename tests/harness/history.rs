@@ -228,10 +228,10 @@ mod tests {
 
     #[test]
     fn a_record_that_was_acknowledged_somewhere_is_there() {
-        let told = [sent(0, "a0", 1, Outcome::AcknowledgedSomewhere)];
+        let acked = [sent(0, "a0", 1, Outcome::AcknowledgedSomewhere)];
         let there = [(0, b"a0".to_vec())];
-        assert_eq!(check(&told, &there, Copies::One), Ok(()));
-        let lost = check(&told, &[], Copies::One).unwrap_err();
+        assert_eq!(check(&acked, &there, Copies::One), Ok(()));
+        let lost = check(&acked, &[], Copies::One).unwrap_err();
         assert!(matches!(lost, Violation::Lost { offset: -1, .. }), "{lost}");
     }
 

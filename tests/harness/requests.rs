@@ -200,15 +200,15 @@ impl Wire {
             }],
             ..Default::default()
         };
-        let told = loop {
-            let told = self.call::<join_group::Api>(&join);
+        let reply = loop {
+            let reply = self.call::<join_group::Api>(&join);
             // Its coordinator may be loading still.
-            if !told.error_code.is_retriable() {
-                break told;
+            if !reply.error_code.is_retriable() {
+                break reply;
             }
         };
-        assert_eq!(told.error_code, ErrorCode::MemberIdRequired);
-        join.member_id = told.member_id;
+        assert_eq!(reply.error_code, ErrorCode::MemberIdRequired);
+        join.member_id = reply.member_id;
         self.send::<join_group::Api>(&join).unwrap()
     }
 

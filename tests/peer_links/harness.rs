@@ -19,7 +19,7 @@ use klamm_harness::proxy::Proxy;
 use tokio::sync::{mpsc, watch};
 
 /// Nothing here takes so long, unless it never comes.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 pub const SECRET: &[u8] = b"a secret for tests, and long enough";
 pub const ECHO: Kind = Kind(100);
 pub const ONE: BrokerId = BrokerId(1);
@@ -29,7 +29,7 @@ pub const TWO: BrokerId = BrokerId(2);
 pub fn run(test: impl std::future::Future<Output = ()>) {
     let _ = env_logger::builder().is_test(true).try_init();
     System::new().block_on(async {
-        tokio::time::timeout(3 * PATIENCE, test).await.unwrap();
+        tokio::time::timeout(3 * TEST_TIMEOUT, test).await.unwrap();
     });
 }
 
@@ -152,7 +152,7 @@ pub async fn until(
     holds: impl Fn(&LinkState) -> bool,
 ) -> LinkState {
     let mut seen = Vec::new();
-    let waited = tokio::time::timeout(PATIENCE, async {
+    let waited = tokio::time::timeout(TEST_TIMEOUT, async {
         loop {
             let now = *state.borrow_and_update();
             seen.push(now);

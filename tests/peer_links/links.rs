@@ -109,7 +109,7 @@ fn a_silent_peer_is_noticed_whichever_way_is_cut_and_healed_links_are_back() {
             down(one.peer(TWO).control(), Down::Silent).await;
             proxy.heal();
             up(&one.peer(TWO)).await;
-            let answer = one.peer(TWO).call(ECHO, segments(b"x"), PATIENCE).await;
+            let answer = one.peer(TWO).call(ECHO, segments(b"x"), TEST_TIMEOUT).await;
             assert_eq!(answer.unwrap(), &b"1: x"[..]);
         }
     });
@@ -119,9 +119,9 @@ fn a_silent_peer_is_noticed_whichever_way_is_cut_and_healed_links_are_back() {
 fn the_peers_just_lost_include_one_that_is_ending() {
     run(async {
         let (one, _two, proxy) = through_a_proxy().await;
-        assert!(one.peers.just_lost(PATIENCE).await.is_empty());
+        assert!(one.peers.just_lost(TEST_TIMEOUT).await.is_empty());
         proxy.cut(Direction::FromTarget);
-        let asked = one.peers.just_lost(PATIENCE);
+        let asked = one.peers.just_lost(TEST_TIMEOUT);
         let (lost, ()) = tokio::join!(asked, async { proxy.kill() });
         assert_eq!(
             lost.iter().map(|peer| peer.node()).collect::<Vec<_>>(),
@@ -163,7 +163,7 @@ fn links_and_connections_can_be_seen() {
     run(async {
         let (one, two) = two().await;
         one.peer(TWO)
-            .call(ECHO, segments(b"x"), PATIENCE)
+            .call(ECHO, segments(b"x"), TEST_TIMEOUT)
             .await
             .unwrap();
         let link = one.registry.find("peer_link", "2-control").unwrap();

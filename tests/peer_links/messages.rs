@@ -21,7 +21,7 @@ fn requests_are_answered_and_messages_arrive_in_order_and_are_acknowledged() {
     run(async {
         let (one, mut two) = two().await;
         let to_two = one.peer(TWO);
-        let answer = to_two.call(ECHO, segments(b"hello"), PATIENCE).await;
+        let answer = to_two.call(ECHO, segments(b"hello"), TEST_TIMEOUT).await;
         assert_eq!(answer.unwrap(), &b"1: hello"[..]);
         for number in 0..1000u32 {
             let body = vec![number as u8; 1 + number as usize * 7];
@@ -50,12 +50,18 @@ fn requests_are_answered_and_messages_arrive_in_order_and_are_acknowledged() {
 fn a_request_that_is_not_served_gets_an_error_and_closes_nothing() {
     run(async {
         let (one, _two) = two().await;
-        let answer = one.peer(TWO).call(Kind(77), segments(b""), PATIENCE).await;
+        let answer = one
+            .peer(TWO)
+            .call(Kind(77), segments(b""), TEST_TIMEOUT)
+            .await;
         let Err(PeerError::Refused(error)) = answer else {
             panic!("{answer:?}");
         };
         assert_eq!(error.code, CallErrorCode::NotServed);
-        let answer = one.peer(TWO).call(ECHO, segments(b"still"), PATIENCE).await;
+        let answer = one
+            .peer(TWO)
+            .call(ECHO, segments(b"still"), TEST_TIMEOUT)
+            .await;
         assert_eq!(answer.unwrap(), &b"1: still"[..]);
     });
 }
@@ -234,9 +240,9 @@ fn slow_requests_hold_up_no_others_and_too_many_are_turned_away() {
         let calls: Vec<_> = (0..64u8)
             .map(|number| {
                 let to_two = to_two.clone();
-                actix_rt::spawn(
-                    async move { to_two.call(SLOW, segments(&[number]), PATIENCE).await },
-                )
+                actix_rt::spawn(async move {
+                    to_two.call(SLOW, segments(&[number]), TEST_TIMEOUT).await
+                })
             })
             .collect();
         let one_more = loop {
@@ -251,7 +257,7 @@ fn slow_requests_hold_up_no_others_and_too_many_are_turned_away() {
             }
         };
         assert_eq!(one_more.code, CallErrorCode::Overloaded);
-        let answer = to_two.call(ECHO, segments(b"quick"), PATIENCE).await;
+        let answer = to_two.call(ECHO, segments(b"quick"), TEST_TIMEOUT).await;
         assert_eq!(answer.unwrap(), &b"1: quick"[..]);
         allowed.add_permits(100);
         let mut answered = 0;
@@ -267,12 +273,18 @@ fn a_request_whose_service_panics_is_lost_and_nothing_else() {
     run(async {
         let (one, two) = two().await;
         two.services.serve(PANICS, Arc::new(Panics));
-        let answer = one.peer(TWO).call(PANICS, segments(b""), PATIENCE).await;
+        let answer = one
+            .peer(TWO)
+            .call(PANICS, segments(b""), TEST_TIMEOUT)
+            .await;
         let Err(PeerError::Refused(error)) = answer else {
             panic!("{answer:?}");
         };
         assert_eq!(error.code, CallErrorCode::Lost);
-        let answer = one.peer(TWO).call(ECHO, segments(b"still"), PATIENCE).await;
+        let answer = one
+            .peer(TWO)
+            .call(ECHO, segments(b"still"), TEST_TIMEOUT)
+            .await;
         assert!(answer.is_ok());
     });
 }
@@ -287,9 +299,9 @@ fn a_request_on_its_way_is_lost_with_its_connection_and_one_without_an_answer_ti
         let answer = one.peer(TWO).call(SLOW, segments(b""), soon).await;
         assert_eq!(answer, Err(PeerError::TimedOut(soon)));
         let to_two = one.peer(TWO);
-        let call = async { to_two.call(SLOW, segments(b""), PATIENCE).await };
+        let call = async { to_two.call(SLOW, segments(b""), TEST_TIMEOUT).await };
         let reset = async {
-            let asked = to_two.call(ECHO, segments(b""), PATIENCE).await;
+            let asked = to_two.call(ECHO, segments(b""), TEST_TIMEOUT).await;
             asked.unwrap();
             proxy.reset();
         };

@@ -155,7 +155,10 @@ fn an_older_life_of_a_node_is_refused_while_the_later_one_is_there() {
         }
         let link = later.registry.find("peer_link", "2-control").unwrap();
         assert!(link.detail().contains("connects 1"), "{}", link.detail());
-        let answer = later.peer(TWO).call(ECHO, segments(b"x"), PATIENCE).await;
+        let answer = later
+            .peer(TWO)
+            .call(ECHO, segments(b"x"), TEST_TIMEOUT)
+            .await;
         assert!(answer.is_ok());
         let LinkState::Up { incarnation, .. } = *later.peer(TWO).control().borrow() else {
             panic!("the later one has to stay");

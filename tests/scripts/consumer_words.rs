@@ -124,7 +124,9 @@ impl Topics {
             ConsumerRecord::TargetEpoch(None) => "has no target any more".into(),
             ConsumerRecord::TargetEpoch(Some(target)) => format!("target of {}", target.epoch),
             ConsumerRecord::Member(id, None) => format!("{id} is gone"),
-            ConsumerRecord::Member(id, Some(said)) => format!("{id} says {}", show_member(said)),
+            ConsumerRecord::Member(id, Some(details)) => {
+                format!("{id} says {}", show_member(details))
+            }
             ConsumerRecord::Target(id, None) => format!("{id} has no target any more"),
             ConsumerRecord::Target(id, Some(target)) => {
                 format!("{id} shall have [{}]", self.show(target))
@@ -154,8 +156,8 @@ impl Topics {
         let members = group.members.iter().map(|member| {
             let current = self.show_current(&member.current);
             let target = self.show(&member.target);
-            let said = show_member(&member.metadata);
-            format!("; {} {said}, {current} of [{target}]", member.member)
+            let details = show_member(&member.metadata);
+            format!("; {} {details}, {current} of [{target}]", member.member)
         });
         format!(
             "{} epoch {} target {} by {}{}",
@@ -168,19 +170,19 @@ impl Topics {
     }
 }
 
-fn show_member(said: &MemberMetadata) -> String {
-    let names: Vec<&str> = said.topic_names.iter().map(|name| &**name).collect();
+fn show_member(details: &MemberMetadata) -> String {
+    let names: Vec<&str> = details.topic_names.iter().map(|name| &**name).collect();
     let mut shown = format!("[{}]", names.join(" "));
     let mut also = |what: &str, value: &Option<Arc<str>>| {
         if let Some(value) = value {
             write!(shown, " {what}={value}").unwrap();
         }
     };
-    also("regex", &said.topic_regex);
-    also("instance", &said.instance);
-    also("rack", &said.rack);
-    also("assignor", &said.assignor);
-    if let Some(classic) = &said.classic {
+    also("regex", &details.topic_regex);
+    also("instance", &details.instance);
+    also("rack", &details.rack);
+    also("assignor", &details.assignor);
+    if let Some(classic) = &details.classic {
         let names: Vec<&str> = classic.protocols.iter().map(|(name, _)| &**name).collect();
         write!(shown, " classic={}", names.join(",")).unwrap();
     }

@@ -51,8 +51,8 @@ fn show_join(join: &JoinAnswer) -> String {
     let members = join.members.iter().map(|member| {
         let instance = member.instance.as_ref().map(|i| format!("({i})"));
         let instance = instance.unwrap_or_default();
-        let said = show_subscription(&member.metadata);
-        format!("{}{instance}:{said}", member.member)
+        let subscribed = show_subscription(&member.metadata);
+        format!("{}{instance}:{subscribed}", member.member)
     });
     let skip = match join.skip_assignment {
         true => " skips",

@@ -43,7 +43,7 @@ pub struct World {
     held: Option<VecDeque<Held>>,
     /// Keys and values that are committed.
     log: Vec<(Vec<u8>, Option<Vec<u8>>)>,
-    told: Vec<String>,
+    output: Vec<String>,
 }
 
 fn settings() -> GroupSettings {
@@ -72,7 +72,7 @@ impl Default for World {
             joins: BTreeMap::new(),
             held: None,
             log: Vec::new(),
-            told: Vec::new(),
+            output: Vec::new(),
         }
     }
 }
@@ -157,7 +157,7 @@ impl World {
                 self.carry_out(effects);
             }
         }
-        std::mem::take(&mut self.told)
+        std::mem::take(&mut self.output)
     }
 
     fn set(&mut self, words: &Words<'_>) {
@@ -233,7 +233,7 @@ impl World {
             rebalance_timeout_ms: words.number("rebalance", 60_000),
             protocol_type: words.named("type").unwrap_or("consumer").into(),
             protocols: protocols
-                .map(|(name, said)| (name.into(), subscription(said)))
+                .map(|(name, spec)| (name.into(), subscription(spec)))
                 .collect(),
             nonce,
             new_members: match words.has("at-once") {
@@ -339,11 +339,11 @@ impl World {
         let end = Timestamp(self.now.0 + ms);
         while let Some(at) = self.shard.next_tick().filter(|at| *at <= end) {
             self.now = at.max(self.now);
-            let before = self.told.len();
+            let before = self.output.len();
             let effects = self.shard.tick(self.now);
             self.carry_out(effects);
-            if self.told.len() > before {
-                self.told.insert(before, format!("at {}:", self.now));
+            if self.output.len() > before {
+                self.output.insert(before, format!("at {}:", self.now));
             }
         }
         self.now = end;
@@ -372,7 +372,7 @@ impl World {
                 Effect::Write { records, purpose } => {
                     for record in &records {
                         let shown = show_record(record, &self.topics);
-                        self.told.push(format!("write {shown}"));
+                        self.output.push(format!("write {shown}"));
                     }
                     match &mut self.held {
                         Some(held) => held.push_back((records, purpose)),
@@ -399,7 +399,7 @@ impl World {
             "" => String::new(),
             to => format!("{to}: "),
         };
-        self.told
+        self.output
             .push(format!("{to}{}", show(answer, &self.topics)));
     }
 }

@@ -77,8 +77,8 @@ fn run(golden: &str) -> String {
         match line.strip_prefix('>') {
             Some(command) => {
                 made += &format!("{line}\n");
-                for told in world.command(command.trim()) {
-                    made += &format!("  {told}\n");
+                for output in world.command(command.trim()) {
+                    made += &format!("  {output}\n");
                 }
             }
             None if line.is_empty() || line.starts_with('#') => made += &format!("{line}\n"),

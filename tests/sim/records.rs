@@ -136,7 +136,7 @@ impl World {
         if push.leader_epoch >= follower.replica.epoch() {
             follower.leader = Some(from);
         }
-        let told_epoch = push.leader_epoch;
+        let pushed_epoch = push.leader_epoch;
         let push = mistaken(push, self.broken, follower, &node.log);
         let batches = headers(push.offset.0, records);
         let answer = match follower.replica.take(&push, &batches, &node.log) {
@@ -177,12 +177,12 @@ impl World {
                     && self.broken != Broken::AckBeforeSync;
                 let ack = (!waits).then(|| follower.replica.ack(ends)).flatten();
                 ack.map(|mut ack| {
-                    ack.leader_epoch = told_epoch;
+                    ack.leader_epoch = pushed_epoch;
                     Message::Ack(ack)
                 })
             }
             PushOutcome::Mismatched(mut found) => {
-                found.leader_epoch = told_epoch;
+                found.leader_epoch = pushed_epoch;
                 follower.has_answered = true;
                 Some(Message::Mismatch(found))
             }

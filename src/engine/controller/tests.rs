@@ -35,7 +35,7 @@ fn image(states: [BrokerState; 3]) -> MetadataImage {
     image
 }
 
-fn told(changes: &[Change]) -> Vec<String> {
+fn describe_all(changes: &[Change]) -> Vec<String> {
     let tell = |change: &Change| match change {
         Change::FenceBroker { broker, .. } => format!("fence {broker}"),
         Change::UnfenceBroker { broker, .. } => format!("unfence {broker}"),
@@ -49,11 +49,14 @@ fn a_live_broker_is_unfenced_and_a_stopped_one_fenced_at_once() {
     use BrokerState::{Fenced, Unfenced};
     let image = image([Fenced, Fenced, Unfenced]);
     let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Timestamp(0));
-    assert_eq!(told(&sessions.due(&image, Timestamp(0))), ["unfence 1"]);
+    assert_eq!(
+        describe_all(&sessions.due(&image, Timestamp(0))),
+        ["unfence 1"]
+    );
     sessions.observe(BrokerId(2), Liveness::Alive(life(1)), Timestamp(1));
     sessions.observe(BrokerId(3), Liveness::Gone, Timestamp(1));
     let due = sessions.due(&image, Timestamp(1));
-    assert_eq!(told(&due), ["unfence 1", "unfence 2", "fence 3"]);
+    assert_eq!(describe_all(&due), ["unfence 1", "unfence 2", "fence 3"]);
 }
 
 #[test]
@@ -65,10 +68,16 @@ fn a_new_controller_gives_each_broker_a_session_and_silent_ones_a_part_of_it() {
     assert!(sessions.due(&image, Timestamp(5_249)).is_empty());
     assert_eq!(sessions.next_deadline(&image), Some(Timestamp(5_250)));
     // Nothing has been observed of broker 3.
-    assert_eq!(told(&sessions.due(&image, Timestamp(5_250))), ["fence 2"]);
-    assert_eq!(told(&sessions.due(&image, Timestamp(5_999))), ["fence 2"]);
     assert_eq!(
-        told(&sessions.due(&image, Timestamp(6_000))),
+        describe_all(&sessions.due(&image, Timestamp(5_250))),
+        ["fence 2"]
+    );
+    assert_eq!(
+        describe_all(&sessions.due(&image, Timestamp(5_999))),
+        ["fence 2"]
+    );
+    assert_eq!(
+        describe_all(&sessions.due(&image, Timestamp(6_000))),
         ["fence 2", "fence 3"]
     );
     sessions.observe(BrokerId(2), Liveness::Alive(life(1)), Timestamp(6_001));
@@ -78,7 +87,10 @@ fn a_new_controller_gives_each_broker_a_session_and_silent_ones_a_part_of_it() {
     sessions.observe(BrokerId(2), Liveness::Disconnected, Timestamp(60_000));
     sessions.observe(BrokerId(2), Liveness::Disconnected, Timestamp(60_900));
     assert!(sessions.due(&image, Timestamp(60_999)).is_empty());
-    assert_eq!(told(&sessions.due(&image, Timestamp(61_000))), ["fence 2"]);
+    assert_eq!(
+        describe_all(&sessions.due(&image, Timestamp(61_000))),
+        ["fence 2"]
+    );
 }
 
 #[test]
@@ -90,7 +102,10 @@ fn a_link_that_was_silent_for_a_session_is_the_end_of_it() {
         sessions.observe(BrokerId(broker), here, Timestamp(10));
     }
     sessions.observe(BrokerId(2), Liveness::Silent, Timestamp(5_000));
-    assert_eq!(told(&sessions.due(&image, Timestamp(5_000))), ["fence 2"]);
+    assert_eq!(
+        describe_all(&sessions.due(&image, Timestamp(5_000))),
+        ["fence 2"]
+    );
 }
 
 #[test]
@@ -100,7 +115,7 @@ fn another_incarnation_does_not_count_as_the_registered_one() {
     sessions.observe(BrokerId(2), Liveness::Alive(life(2)), Timestamp(0));
     sessions.observe(BrokerId(3), Liveness::Alive(life(2)), Timestamp(0));
     let due = sessions.due(&image([Unfenced, Unfenced, Fenced]), Timestamp(0));
-    assert_eq!(told(&due), ["fence 2"]);
+    assert_eq!(describe_all(&due), ["fence 2"]);
 }
 
 /// This many partitions whose preferred replica, 1, is in sync but doesn't lead.

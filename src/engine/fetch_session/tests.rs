@@ -30,7 +30,7 @@ fn request(id: i32, epoch: i32, wanted: &[(i32, i64)], forgotten: &[i32]) -> Ses
     }
 }
 
-fn told(high_watermark: i64, has_records: bool) -> PartitionResult {
+fn partition_result(high_watermark: i64, has_records: bool) -> PartitionResult {
     PartitionResult {
         error_code: ErrorCode::None,
         high_watermark: Offset(high_watermark),
@@ -49,7 +49,12 @@ fn session() -> FetchSession {
         .unwrap();
     assert_eq!((fetching.session_id, fetching.kind), (7, FetchKind::Full));
     for partition in 0..3 {
-        assert!(session.must_report(7, FetchKind::Full, &key(partition), told(5, false)));
+        assert!(session.must_report(
+            7,
+            FetchKind::Full,
+            &key(partition),
+            partition_result(5, false)
+        ));
     }
     session
 }
@@ -70,12 +75,18 @@ fn requests_and_answers_contain_only_changes() {
     assert_eq!(fetching.kind, FetchKind::Incremental);
     assert_eq!(partitions(&fetching), [(0, 0), (1, 9)]);
     let mut must_report = |p, t| session.must_report(7, FetchKind::Incremental, &key(p), t);
-    assert!(!must_report(0, told(5, false)), "nothing is new");
-    assert!(must_report(1, told(6, false)), "the high watermark is");
-    assert!(!must_report(1, told(6, false)), "and was told");
+    assert!(
+        !must_report(0, partition_result(5, false)),
+        "nothing is new"
+    );
+    assert!(
+        must_report(1, partition_result(6, false)),
+        "the high watermark is"
+    );
+    assert!(!must_report(1, partition_result(6, false)), "and was told");
     let trimmed = PartitionResult {
         log_start_offset: Offset(3),
-        ..told(6, false)
+        ..partition_result(6, false)
     };
     assert!(must_report(1, trimmed), "the log's start is");
     let elsewhere = PartitionResult {
@@ -89,8 +100,18 @@ fn requests_and_answers_contain_only_changes() {
 #[test]
 fn partitions_that_returned_records_move_to_the_end() {
     let mut session = session();
-    assert!(session.must_report(7, FetchKind::Incremental, &key(0), told(5, true)));
-    assert!(session.must_report(7, FetchKind::Incremental, &key(1), told(5, true)));
+    assert!(session.must_report(
+        7,
+        FetchKind::Incremental,
+        &key(0),
+        partition_result(5, true)
+    ));
+    assert!(session.must_report(
+        7,
+        FetchKind::Incremental,
+        &key(1),
+        partition_result(5, true)
+    ));
     let fetching = session.begin(request(7, 1, &[], &[]), || 8, ROOM).unwrap();
     assert_eq!(partitions(&fetching), [(2, 0), (0, 0), (1, 0)]);
 }
@@ -100,13 +121,13 @@ fn an_error_is_always_reported_and_so_is_its_end() {
     let mut session = session();
     let failed = PartitionResult {
         error_code: ErrorCode::NotLeaderOrFollower,
-        ..told(-1, false)
+        ..partition_result(-1, false)
     };
     let mut must_report = |t| session.must_report(7, FetchKind::Incremental, &key(0), t);
     assert!(must_report(failed));
     assert!(must_report(failed));
-    assert!(must_report(told(5, false)));
-    assert!(!must_report(told(5, false)));
+    assert!(must_report(partition_result(5, false)));
+    assert!(!must_report(partition_result(5, false)));
 }
 
 #[test]

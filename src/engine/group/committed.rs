@@ -111,7 +111,7 @@ impl Offsets {
                 all.push((topic.clone(), Vec::new()));
             }
             if let Some((_, offsets)) = all.last_mut().filter(|_| offset.may_be_of(id)) {
-                offsets.push(told(*partition, Some(offset)));
+                offsets.push(fetched_offset(*partition, Some(offset)));
             }
         }
         all.retain(|(_, offsets)| !offsets.is_empty());
@@ -126,7 +126,7 @@ impl Offsets {
 }
 
 /// The OffsetFetch answer for one partition.
-pub(super) fn told(partition: i32, committed: Option<&CommittedOffset>) -> FetchedOffset {
+pub(super) fn fetched_offset(partition: i32, committed: Option<&CommittedOffset>) -> FetchedOffset {
     FetchedOffset {
         partition,
         offset: committed.map_or(Offset::NONE, |committed| committed.offset),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::committed::{told, Place};
+use super::committed::{fetched_offset, Place};
 use super::consumer_protocol::{subscribed_topics, CONSUMER};
 use super::context::{after, write_error, Context};
 use super::rebalance::Group;
@@ -99,16 +99,16 @@ impl<T> GroupShard<T> {
             let all = offsets.map(|offsets| offsets.all(image));
             return FetchAnswer(all.unwrap_or_default());
         };
-        let told = asked.iter().map(|(topic, partitions)| {
+        let fetched = asked.iter().map(|(topic, partitions)| {
             let id = image.topic_by_name(topic).map(|topic| topic.id);
-            let told = partitions.iter().map(|partition| {
+            let fetched = partitions.iter().map(|partition| {
                 let place = (topic.clone(), *partition);
                 let committed = offsets.and_then(|offsets| offsets.get(&place));
-                told(*partition, committed.filter(|it| it.may_be_of(id)))
+                fetched_offset(*partition, committed.filter(|it| it.may_be_of(id)))
             });
-            (topic.clone(), told.collect())
+            (topic.clone(), fetched.collect())
         });
-        FetchAnswer(told.collect())
+        FetchAnswer(fetched.collect())
     }
 
     pub(super) fn delete_offsets(&mut self, request: OffsetDeletion, to: T) {

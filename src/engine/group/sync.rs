@@ -58,7 +58,7 @@ impl<T> Group<T> {
         if request.generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
-        let differs = |said: &Option<_>, is: &Option<_>| said.is_some() && said != is;
+        let differs = |sent: &Option<_>, is: &Option<_>| sent.is_some() && sent != is;
         if differs(&request.protocol_type, &self.protocol_type)
             || differs(&request.protocol, &self.protocol)
         {

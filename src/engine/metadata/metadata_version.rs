@@ -18,7 +18,7 @@ use super::{MetadataCommand, MetadataImage, Refusal};
 use klamm_model::{BrokerId, ErrorCode};
 
 /// The latest version that a build may support if it doesn't report one.
-const UNSAID_VERSION_MAX: u16 = 5;
+const UNREPORTED_VERSION_MAX: u16 = 5;
 
 /// Returns the commands. If they need a later metadata version, the command that upgrades it comes first. `gone` is a
 /// broker whose supported version doesn't count.
@@ -73,7 +73,9 @@ pub(super) fn check_knows(
     image: &MetadataImage,
     broker: &BrokerRegistration,
 ) -> Result<(), Refusal> {
-    let known = broker.metadata_version_max.unwrap_or(UNSAID_VERSION_MAX);
+    let known = broker
+        .metadata_version_max
+        .unwrap_or(UNREPORTED_VERSION_MAX);
     let spoken = image.metadata_version();
     if known >= spoken {
         return Ok(());

@@ -54,7 +54,7 @@ pub(super) struct Progress {
     in_flight_bytes: usize,
     /// The follower's acknowledged position in this epoch.
     acked: Option<Ack>,
-    told: LogBounds,
+    sent_bounds: LogBounds,
     last_sent: Timestamp,
     /// When the follower last had everything.
     caught_up: Timestamp,
@@ -77,7 +77,7 @@ impl Progress {
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
             acked: None,
-            told: LogBounds {
+            sent_bounds: LogBounds {
                 high_watermark: Offset::NONE,
                 log_start: Offset::NONE,
             },
@@ -133,9 +133,9 @@ impl Progress {
                 self.has_room(pace).then_some((self.next, true))
             }
             Stage::Streaming => {
-                let is_told = self.told.high_watermark >= bounds.high_watermark
-                    && self.told.log_start >= bounds.log_start;
-                (!is_told && self.in_flight.is_empty()).then_some((self.next, false))
+                let is_sent = self.sent_bounds.high_watermark >= bounds.high_watermark
+                    && self.sent_bounds.log_start >= bounds.log_start;
+                (!is_sent && self.in_flight.is_empty()).then_some((self.next, false))
             }
         }
     }
@@ -168,7 +168,7 @@ impl Progress {
         bounds: LogBounds,
         now: Timestamp,
     ) {
-        self.told = bounds;
+        self.sent_bounds = bounds;
         self.last_sent = now;
         if let Stage::Asking(_) = self.stage {
             self.stage = Stage::Asking(Some(now));
@@ -285,7 +285,7 @@ impl Progress {
         self.clamp_to_now(now);
         let silent_since = self.last_sent.max(self.last_ack);
         let lacks = self.position(rule).is_some_and(|has| has < self.next)
-            || !self.has_deleted_below(self.told.log_start);
+            || !self.has_deleted_below(self.sent_bounds.log_start);
         let owes = !self.in_flight.is_empty() || (self.stage == Stage::Streaming && lacks);
         if owes && now - silent_since > SILENCE_MAX_MS {
             self.forget_in_flight();
@@ -309,8 +309,8 @@ impl Progress {
     pub fn has_everything(&self, log_end: Offset, bounds: LogBounds) -> bool {
         let has_all = self.acked.is_some_and(|acked| acked.synced >= log_end)
             && self.has_deleted_below(bounds.log_start);
-        let is_told = self.told.high_watermark >= bounds.high_watermark;
-        self.stage == Stage::Streaming && has_all && is_told
+        let is_sent = self.sent_bounds.high_watermark >= bounds.high_watermark;
+        self.stage == Stage::Streaming && has_all && is_sent
     }
 
     fn forget_in_flight(&mut self) {

@@ -224,11 +224,11 @@ impl Script {
             } => format!(
                 "start {} {role:?} restarts {restarts} {}",
                 name(id),
-                told(assignment)
+                summary(assignment)
             ),
             Effect::Release { id, restarts } => format!("release {} restarts {restarts}", name(id)),
             Effect::Update { id, assignment } => {
-                format!("update {} {}", name(id), told(assignment))
+                format!("update {} {}", name(id), summary(assignment))
             }
             Effect::TakeOffline { id, reason } => format!("offline {}: {reason}", name(id)),
             Effect::StepDown { id } => format!("step down from {}", name(id)),
@@ -264,7 +264,7 @@ fn registration(incarnation: Incarnation) -> MetadataCommand {
     }
 }
 
-fn told(assignment: &Assignment) -> String {
+fn summary(assignment: &Assignment) -> String {
     let partition = &assignment.partition;
     format!(
         "leader {} epoch {} retention {}",
@@ -330,7 +330,7 @@ fn every_transition_is_as_written() {
     let golden = include_str!("supervision.golden");
     assert_plays(golden, Script::new, |script, event| {
         let effects = script.run(event);
-        let told = effects.iter().map(|effect| script.tell(effect) + "\n");
-        told.collect()
+        let summary = effects.iter().map(|effect| script.tell(effect) + "\n");
+        summary.collect()
     });
 }

@@ -168,7 +168,7 @@ async fn a_follower_that_has_caught_up_gets_new_entries_without_another_write() 
     let store = MetaStore::open(dir.path()).unwrap();
     let raft = Raft::start(settings, store, lagging).unwrap();
     // The third voter was the leader until now, and reports everything as committed.
-    let told = Envelope {
+    let sent = Envelope {
         from: 3,
         directory: DirectoryId::random(),
         message: Request::Append {
@@ -184,8 +184,8 @@ async fn a_follower_that_has_caught_up_gets_new_entries_without_another_write() 
             log_start: 0,
         },
     };
-    let told = RaftRpc(encode(&told).unwrap().into());
-    raft.handle(BrokerId(3), told).await.unwrap();
+    let sent = RaftRpc(encode(&sent).unwrap().into());
+    raft.handle(BrokerId(3), sent).await.unwrap();
     let has = |index: u64| move |last: &u64| *last >= index;
     let caught_up = timeout(TIMEOUT, last.wait_for(has(OLD + 1))).await;
     caught_up.expect("it catches up").unwrap();

@@ -80,7 +80,7 @@ async fn the_leader_reports_how_far_an_observer_is() {
     cluster.start_all().await;
     cluster.converge().await;
     let raft = cluster.node(cluster.leader().await);
-    let told = async {
+    let reported = async {
         loop {
             let quorum = raft.quorum().expect("it leads");
             let caught_up = quorum.observers.first().cloned().filter(|observer| {
@@ -93,7 +93,7 @@ async fn the_leader_reports_how_far_an_observer_is() {
             }
         }
     };
-    let (observer, quorum) = timeout(TIMEOUT, told).await.expect("it is told");
+    let (observer, quorum) = timeout(TIMEOUT, reported).await.expect("it is told");
     assert_eq!((observer.id, quorum.observers.len()), (FOURTH, 1));
     assert!(observer.directory.is_some() && observer.heard_ms_ago.is_some());
     assert!(quorum.voters.iter().all(|voter| voter.id != FOURTH));

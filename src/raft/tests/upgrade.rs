@@ -58,8 +58,8 @@ async fn a_node_that_does_not_know_the_version_of_its_metadata_does_not_start() 
         }
         let before = image(&raft);
         raft.shutdown().await;
-        let said = refused(dir.path(), with(4));
-        assert!(said.contains(REASON), "{said}");
+        let reason = refused(dir.path(), with(4));
+        assert!(reason.contains(REASON), "{reason}");
         let raft = start_with(dir.path(), with(5));
         lead(&raft).await;
         assert_eq!(image(&raft), before);

@@ -27,16 +27,16 @@ fn a_group_has_a_coordinator_and_a_transaction_has_none_in_each_version() {
             assert_eq!(response.coordinators.len(), 1);
             response.coordinators[0].clone()
         };
-        let told = ask(KEY_GROUP);
+        let returned = ask(KEY_GROUP);
         assert_eq!(
-            (told.error_code, told.node_id),
+            (returned.error_code, returned.node_id),
             (ErrorCode::None, BrokerId(1))
         );
-        assert_eq!(told.error_message, None);
+        assert_eq!(returned.error_message, None);
         if version >= 1 {
-            let told = ask(KEY_TRANSACTION);
-            assert_eq!(told.error_code, ErrorCode::InvalidRequest);
-            assert!(told.error_message.is_some(), "version {version}");
+            let returned = ask(KEY_TRANSACTION);
+            assert_eq!(returned.error_code, ErrorCode::InvalidRequest);
+            assert!(returned.error_message.is_some(), "version {version}");
         }
     }
     // The topic of offsets is there by now, and is the broker's own.
@@ -120,16 +120,16 @@ fn elections_are_answered_for_each_partition_as_kafka_does_in_each_version() {
         }),
         timeout_ms: 1_000,
     };
-    type Told = Vec<(String, i32, ErrorCode)>;
-    let told = |response: &elect_leaders::Response| -> Told {
+    type Returned = Vec<(String, i32, ErrorCode)>;
+    let returned = |response: &elect_leaders::Response| -> Returned {
         let topics = response.replica_election_results.iter();
-        let told = topics.flat_map(|topic| {
+        let returned = topics.flat_map(|topic| {
             let of = |p: &elect_leaders::PartitionResult| {
                 (topic.topic.clone(), p.partition_id, p.error_code)
             };
             topic.partition_result.iter().map(of)
         });
-        told.collect()
+        returned.collect()
     };
     let unknown = ErrorCode::UnknownTopicOrPartition;
     let asked: &[(&str, &[i32])] = &[("t", &[0, 1, 2]), ("u", &[0]), ("no topic", &[0])];
@@ -141,28 +141,28 @@ fn elections_are_answered_for_each_partition_as_kafka_does_in_each_version() {
             let request = request(election, Some(asked));
             let response = ask::<elect_leaders::Api>(&mut wire, version, &request);
             assert_eq!(response.error_code, ErrorCode::None);
-            let expected: Told = vec![
+            let expected: Returned = vec![
                 ("t".into(), 0, ErrorCode::ElectionNotNeeded),
                 ("t".into(), 1, ErrorCode::ElectionNotNeeded),
                 ("t".into(), 2, unknown),
                 ("u".into(), 0, unknown),
                 ("no topic".into(), 0, unknown),
             ];
-            assert_eq!(told(&response), expected, "version {version}");
+            assert_eq!(returned(&response), expected, "version {version}");
         }
         let all = ask::<elect_leaders::Api>(&mut wire, version, &request(0, None));
-        assert_eq!(told(&all), []);
+        assert_eq!(returned(&all), []);
     }
     let strange = ask::<elect_leaders::Api>(&mut wire, 2, &request(7, Some(&[("t", &[0])])));
     assert_eq!(strange.error_code, ErrorCode::InvalidRequest);
     assert_eq!(
-        told(&strange),
+        returned(&strange),
         [("t".to_owned(), 0, ErrorCode::InvalidRequest)]
     );
     let many = vec![0; 100_001];
     let many = ask::<elect_leaders::Api>(&mut wire, 2, &request(0, Some(&[("t", &many)])));
     assert_eq!(
-        (many.error_code, told(&many)),
+        (many.error_code, returned(&many)),
         (ErrorCode::InvalidRequest, vec![])
     );
 }

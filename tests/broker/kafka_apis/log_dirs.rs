@@ -66,7 +66,7 @@ fn a_replica_can_only_be_moved_to_where_it_is() {
     };
     for version in 1..=2 {
         let moved = ask::<alter_replica_log_dirs::Api>(&mut wire, version, &request);
-        let told = moved.results.iter().flat_map(|topic| {
+        let returned = moved.results.iter().flat_map(|topic| {
             let partitions = topic.partitions.iter();
             partitions.map(|p| (&*topic.topic_name, p.partition_index, p.error_code))
         });
@@ -76,6 +76,6 @@ fn a_replica_can_only_be_moved_to_where_it_is() {
             ("t", 2, ErrorCode::ReplicaNotAvailable),
             ("u", 0, ErrorCode::ReplicaNotAvailable),
         ];
-        assert_eq!(told.collect::<Vec<_>>(), expected);
+        assert_eq!(returned.collect::<Vec<_>>(), expected);
     }
 }

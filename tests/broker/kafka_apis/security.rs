@@ -54,10 +54,11 @@ fn there_are_no_users_and_none_can_be_made() {
         let request = describe_user_scram_credentials::Request {
             users: users.map(|users| users.iter().map(user).collect()),
         };
-        let told = ask::<describe_user_scram_credentials::Api>(&mut wire, 0, &request);
-        assert_eq!(told.error_code, ErrorCode::None);
-        let told = told.results.into_iter();
-        told.map(|result| (result.user, result.error_code))
+        let returned = ask::<describe_user_scram_credentials::Api>(&mut wire, 0, &request);
+        assert_eq!(returned.error_code, ErrorCode::None);
+        let returned = returned.results.into_iter();
+        returned
+            .map(|result| (result.user, result.error_code))
             .collect()
     };
     assert_eq!(describe(None), []);
@@ -92,8 +93,8 @@ fn there_are_no_users_and_none_can_be_made() {
         ],
     };
     let altered = ask::<alter_user_scram_credentials::Api>(&mut wire, 0, &request);
-    let told = altered.results.iter();
-    let told: Vec<_> = told.map(|r| (&*r.user, r.error_code)).collect();
+    let returned = altered.results.iter();
+    let returned: Vec<_> = returned.map(|r| (&*r.user, r.error_code)).collect();
     let expected = [
         ("", ErrorCode::UnacceptableCredential),
         ("few", ErrorCode::UnacceptableCredential),
@@ -102,7 +103,7 @@ fn there_are_no_users_and_none_can_be_made() {
         ("odd", ErrorCode::UnsupportedSaslMechanism),
         ("twice", ErrorCode::DuplicateResource),
     ];
-    assert_eq!(told, expected);
+    assert_eq!(returned, expected);
 }
 
 #[test]
@@ -141,10 +142,10 @@ fn there_are_no_quotas() {
                 components: components.clone(),
                 strict: false,
             };
-            let told = ask::<describe_client_quotas::Api>(&mut wire, version, &request);
+            let returned = ask::<describe_client_quotas::Api>(&mut wire, version, &request);
             let entries = code.is_ok().then(Vec::new);
             assert_eq!(
-                (told.error_code, told.entries),
+                (returned.error_code, returned.entries),
                 (code, entries),
                 "{components:?}"
             );

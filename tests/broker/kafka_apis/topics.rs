@@ -67,7 +67,7 @@ fn topic_partitions_are_described_page_by_page() {
     let mut wire = broker.connect_kafka();
     wire.create_topic("a", 3, &[]);
     wire.create_topic("b", 4, &[]);
-    let mut told = Vec::new();
+    let mut returned = Vec::new();
     let mut request = describe_topic_partitions::Request {
         response_partition_limit: 2,
         ..Default::default()
@@ -80,7 +80,7 @@ fn topic_partitions_are_described_page_by_page() {
             page += topic.partitions.len();
             let name = topic.name.clone().unwrap();
             let partitions = topic.partitions.iter();
-            told.extend(partitions.map(|p| (name.clone(), p.partition_index)));
+            returned.extend(partitions.map(|p| (name.clone(), p.partition_index)));
         }
         assert!(page <= 2, "{page} partitions in one answer");
         request.cursor = response.next_cursor;
@@ -91,7 +91,7 @@ fn topic_partitions_are_described_page_by_page() {
     let all = (0..3)
         .map(|p| ("a".to_owned(), p))
         .chain((0..4).map(|p| ("b".to_owned(), p)));
-    assert_eq!(told, all.collect::<Vec<_>>());
+    assert_eq!(returned, all.collect::<Vec<_>>());
 
     let missing = describe_topic_partitions::Request {
         topics: ["b", "no-such-topic", "a/b"]
@@ -141,8 +141,8 @@ fn a_topic_is_deleted_by_its_name_or_its_id_and_not_by_both() {
         ..Default::default()
     };
     let deleted = ask::<delete_topics::Api>(&mut wire, 6, &request);
-    let told = deleted.responses.iter();
-    let told = told.map(|r| (r.name.as_deref(), r.topic_id, r.error_code));
+    let returned = deleted.responses.iter();
+    let returned = returned.map(|r| (r.name.as_deref(), r.topic_id, r.error_code));
     let invalid = ErrorCode::InvalidRequest;
     let expected = [
         (Some("a"), a, invalid),
@@ -160,7 +160,7 @@ fn a_topic_is_deleted_by_its_name_or_its_id_and_not_by_both() {
             ErrorCode::UnknownTopicOrPartition,
         ),
     ];
-    assert_eq!(told.collect::<Vec<_>>(), expected);
+    assert_eq!(returned.collect::<Vec<_>>(), expected);
     let request = list_config_resources::Request {
         resource_types: vec![RESOURCE_TOPIC],
     };
@@ -187,10 +187,10 @@ fn metadata_by_id_creates_no_topic_and_contains_no_other() {
             allow_auto_topic_creation: true,
             ..Default::default()
         };
-        let told = ask::<metadata::Api>(&mut wire, 12, &request)
+        let returned = ask::<metadata::Api>(&mut wire, 12, &request)
             .topics
             .remove(0);
-        (told.error_code, told.name)
+        (returned.error_code, returned.name)
     };
     let unknown = (ErrorCode::UnknownTopicId, None);
     assert_eq!(ask(id, "new"), (ErrorCode::None, Some("t".into())));

@@ -10,8 +10,8 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{
-    await_shared, broker, expect, from_the_beginning, group, numbers, write, Events, Told, Worker,
-    PARTITIONS, PATIENCE, POLL, SESSION, TOPIC,
+    await_shared, broker, expect, from_the_beginning, group, numbers, write, Events, Notice,
+    Worker, PARTITIONS, POLL, SESSION, TEST_TIMEOUT, TOPIC,
 };
 use crate::{client, create};
 
@@ -86,11 +86,14 @@ async fn a_member_that_does_not_poll_leaves_and_comes_back_with_the_next_poll() 
     // Now it works again, and gets its share.
     let begun = Instant::now();
     while still.assignment().len() != 2 || patient.has().len() != 2 {
-        assert!(begun.elapsed() < PATIENCE, "{:?}", still.assignment());
+        assert!(begun.elapsed() < TEST_TIMEOUT, "{:?}", still.assignment());
         still.poll(POLL).await.unwrap();
     }
-    let told = events.came_and_went();
-    assert_eq!(told[..2], [Told::Assigned(all.clone()), Told::Lost(all)]);
+    let notices = events.came_and_went();
+    assert_eq!(
+        notices[..2],
+        [Notice::Assigned(all.clone()), Notice::Lost(all)]
+    );
     patient.stop().await;
 }
 
@@ -108,11 +111,11 @@ async fn a_restarted_static_member_gets_its_partitions_back_and_ends_its_predece
     let first = Worker::start(&client, named("first"), &to);
     let second = Worker::start(&client, named("second"), &to);
     await_shared(&[&first, &second]).await;
-    let (had, told) = (first.has(), second.told());
+    let (had, notices) = (first.has(), second.notices());
     first.stop().await;
     let first = Worker::start(&client, named("first"), &to);
     eventually_async("it has them again", || first.has() == had).await;
-    assert_eq!(second.told(), told, "the other notices nothing");
+    assert_eq!(second.notices(), notices, "the other notices nothing");
 
     let usurper = Worker::start(&client, named("first"), &to);
     eventually_async("it has them now", || usurper.has() == had).await;

@@ -20,7 +20,7 @@ pub const TOPIC: &str = "work";
 pub const GROUP: &str = "workers";
 pub const PARTITIONS: i32 = 4;
 /// How long something may take that is waited for.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(50);
 const SESSION: Duration = Duration::from_secs(1);
 
@@ -52,7 +52,7 @@ pub fn from_the_beginning() -> ConsumerConfig {
 
 /// An event reported to a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Told {
+enum Notice {
     /// In this generation, under this id.
     Joined(i32, String),
     Assigned(BTreeSet<i32>),
@@ -61,28 +61,28 @@ enum Told {
 }
 
 #[derive(Clone, Default)]
-struct Events(Arc<Mutex<Vec<Told>>>);
+struct Events(Arc<Mutex<Vec<Notice>>>);
 
 impl Events {
-    fn came_and_went(&self) -> Vec<Told> {
-        let mut told = self.0.lock().unwrap().clone();
-        told.retain(|told| !matches!(told, Told::Joined(..)));
-        told
+    fn came_and_went(&self) -> Vec<Notice> {
+        let mut notices = self.0.lock().unwrap().clone();
+        notices.retain(|notice| !matches!(notice, Notice::Joined(..)));
+        notices
     }
 
     /// In each generation that it was told, what it had in the end.
     fn generations(&self) -> Vec<(i32, BTreeSet<i32>)> {
         let mut generations: Vec<(i32, BTreeSet<i32>)> = Vec::new();
-        for told in &*self.0.lock().unwrap() {
+        for notice in &*self.0.lock().unwrap() {
             let owned = generations.last().map(|(_, owned)| owned.clone());
             let mut owned = owned.unwrap_or_default();
-            match told {
-                Told::Joined(generation, _) => {
+            match notice {
+                Notice::Joined(generation, _) => {
                     generations.push((*generation, owned));
                     continue;
                 }
-                Told::Assigned(new) => owned.extend(new),
-                Told::Revoked(gone) | Told::Lost(gone) => owned.retain(|it| !gone.contains(it)),
+                Notice::Assigned(new) => owned.extend(new),
+                Notice::Revoked(gone) | Notice::Lost(gone) => owned.retain(|it| !gone.contains(it)),
             }
             let now = generations.last_mut();
             now.expect("it is told first that it has joined").1 = owned;
@@ -97,13 +97,13 @@ fn numbers(partitions: &[TopicPartition]) -> BTreeSet<i32> {
 
 impl RebalanceListener for Events {
     fn on_joined(&mut self, member_id: &str, generation: i32) {
-        let told = Told::Joined(generation, member_id.into());
-        self.0.lock().unwrap().push(told);
+        let notice = Notice::Joined(generation, member_id.into());
+        self.0.lock().unwrap().push(notice);
     }
 
     fn on_assigned(&mut self, partitions: &[TopicPartition]) -> BTreeMap<TopicPartition, Offset> {
-        let told = Told::Assigned(numbers(partitions));
-        self.0.lock().unwrap().push(told);
+        let notice = Notice::Assigned(numbers(partitions));
+        self.0.lock().unwrap().push(notice);
         BTreeMap::new()
     }
 
@@ -111,12 +111,15 @@ impl RebalanceListener for Events {
         self.0
             .lock()
             .unwrap()
-            .push(Told::Revoked(numbers(partitions)));
+            .push(Notice::Revoked(numbers(partitions)));
         BTreeMap::new()
     }
 
     fn on_lost(&mut self, partitions: &[TopicPartition]) {
-        self.0.lock().unwrap().push(Told::Lost(numbers(partitions)));
+        self.0
+            .lock()
+            .unwrap()
+            .push(Notice::Lost(numbers(partitions)));
     }
 }
 
@@ -152,7 +155,7 @@ impl Worker {
     }
 
     /// The changes of the member's assignment.
-    fn told(&self) -> Vec<Told> {
+    fn notices(&self) -> Vec<Notice> {
         self.events.came_and_went()
     }
 
@@ -212,7 +215,7 @@ pub async fn write(client: &Client, round: &str) {
 async fn expect(done: &mut UnboundedReceiver<Done>, round: &str) {
     let mut values = BTreeSet::new();
     for _ in 0..PARTITIONS {
-        let next = tokio::time::timeout(PATIENCE, done.recv()).await;
+        let next = tokio::time::timeout(TEST_TIMEOUT, done.recv()).await;
         let (_, _, value) = next.expect("all are done").expect("somebody works");
         assert!(values.insert(value.clone()), "{value} twice");
     }
@@ -231,7 +234,11 @@ pub async fn committed(client: &Client) -> Vec<i64> {
 pub async fn await_committed(client: &Client, offset: i64) {
     let begun = Instant::now();
     while committed(client).await != vec![offset; PARTITIONS as usize] {
-        assert!(begun.elapsed() < PATIENCE, "{:?}", committed(client).await);
+        assert!(
+            begun.elapsed() < TEST_TIMEOUT,
+            "{:?}",
+            committed(client).await
+        );
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -243,7 +250,7 @@ pub async fn await_state(client: &Client, state: &str) {
         if group.group_state == state {
             return;
         }
-        assert!(begun.elapsed() < PATIENCE, "{}", group.group_state);
+        assert!(begun.elapsed() < TEST_TIMEOUT, "{}", group.group_state);
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

@@ -9,8 +9,8 @@ use klamm_harness::eventually_async;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{
-    await_shared, broker, committed, expect, from_the_beginning, group, write, Told, Worker, GROUP,
-    PARTITIONS, PATIENCE, POLL, TOPIC,
+    await_shared, broker, committed, expect, from_the_beginning, group, write, Notice, Worker,
+    GROUP, PARTITIONS, POLL, TEST_TIMEOUT, TOPIC,
 };
 use crate::{client, create};
 
@@ -40,8 +40,8 @@ async fn members_share_a_topic_and_hand_over_without_a_record_twice() {
             Assignor::Range | Assignor::RoundRobin => all.clone(),
         };
         assert_eq!(
-            first.told()[..2],
-            [Told::Assigned(all), Told::Revoked(given_up)]
+            first.notices()[..2],
+            [Notice::Assigned(all), Notice::Revoked(given_up)]
         );
 
         first.stop().await;
@@ -105,8 +105,8 @@ async fn a_listener_hears_of_each_generation_and_in_each_a_partition_has_one_own
     }
     let described = client.admin().describe_group(GROUP).await.unwrap();
     let ids = events[1].0.lock().unwrap().clone();
-    let id = ids.iter().find_map(|told| match told {
-        Told::Joined(_, id) => Some(id),
+    let id = ids.iter().find_map(|notice| match notice {
+        Notice::Joined(_, id) => Some(id),
         _ => None,
     });
     assert_eq!(id, Some(&described.members[0].member_id));
@@ -132,7 +132,11 @@ async fn new_partitions_are_shared_and_a_topic_that_comes_later_is_read() {
             admin.create_partitions(TOPIC, count).await.unwrap();
         }
         while consumer.assignment().len() != count as usize {
-            assert!(begun.elapsed() < PATIENCE, "{:?}", consumer.assignment());
+            assert!(
+                begun.elapsed() < TEST_TIMEOUT,
+                "{:?}",
+                consumer.assignment()
+            );
             consumer.poll(POLL).await.unwrap();
         }
     }
@@ -147,7 +151,7 @@ async fn invalid_subscriptions_and_settings_are_refused() {
     // Nothing is committed, and nobody says where to start then.
     let mut consumer = client.consumer(ConsumerConfig::default());
     consumer.subscribe([TOPIC], group()).unwrap();
-    let error = consumer.poll(PATIENCE).await.unwrap_err();
+    let error = consumer.poll(TEST_TIMEOUT).await.unwrap_err();
     let says = "group workers has no committed offset for partition work-";
     assert!(error.to_string().starts_with(says), "{error}");
     let error = consumer.subscribe([TOPIC], group()).unwrap_err();
@@ -164,7 +168,7 @@ async fn invalid_subscriptions_and_settings_are_refused() {
     };
     consumer.subscribe([TOPIC], hasty).unwrap();
     for _ in 0..2 {
-        let error = consumer.poll(PATIENCE).await.unwrap_err();
+        let error = consumer.poll(TEST_TIMEOUT).await.unwrap_err();
         let code = Some(ErrorCode::InvalidSessionTimeout);
         assert_eq!(error.code(), code, "{error}");
     }

@@ -26,7 +26,7 @@ async fn victim() -> (TestNode, TestNode) {
 }
 
 async fn still_serves(to: &PeerHandle) {
-    let answer = to.call(ECHO, segments(b"x"), PATIENCE).await;
+    let answer = to.call(ECHO, segments(b"x"), TEST_TIMEOUT).await;
     assert_eq!(answer.unwrap(), &b"1: x"[..]);
     to.push(Kind::PUSH, segments(b"y")).unwrap();
 }
@@ -56,7 +56,7 @@ impl Stranger {
                 return Some(frame);
             }
             let read = self.socket.read_buf(&mut self.buffer);
-            match tokio::time::timeout(PATIENCE, read).await.unwrap() {
+            match tokio::time::timeout(TEST_TIMEOUT, read).await.unwrap() {
                 Ok(0) | Err(_) => return None,
                 Ok(_) => {}
             }
@@ -103,11 +103,11 @@ struct Insider {
 impl Insider {
     async fn enter(node: &TestNode, hello: Hello) -> Insider {
         let mut stranger = Stranger::new(node).await;
-        let (said, _) = converse(&mut stranger, &hello, SECRET).await;
-        stranger.say(&said.proof().encode()).await;
+        let (transcript, _) = converse(&mut stranger, &hello, SECRET).await;
+        stranger.say(&transcript.proof().encode()).await;
         decode_welcome(&stranger.frame().await.unwrap()).unwrap();
         stranger.say(&ready()).await;
-        let keys = said.session_keys();
+        let keys = transcript.session_keys();
         Insider {
             stranger,
             writer: FrameWriter::new(keys.of_dialer),
@@ -136,7 +136,7 @@ impl Insider {
                 None => {}
             }
             let read = self.stranger.socket.read_buf(&mut self.stranger.buffer);
-            match tokio::time::timeout(PATIENCE, read).await.unwrap() {
+            match tokio::time::timeout(TEST_TIMEOUT, read).await.unwrap() {
                 Ok(0) | Err(_) => return None,
                 Ok(_) => {}
             }
@@ -148,8 +148,8 @@ impl Insider {
 async fn converse(stranger: &mut Stranger, hello: &Hello, secret: &[u8]) -> (Transcript, bool) {
     let greeting = hello.encode();
     stranger.say(&greeting).await;
-    let mut said = Transcript::new(&PeerSecret::new(secret), &greeting[4..]);
+    let mut transcript = Transcript::new(&PeerSecret::new(secret), &greeting[4..]);
     let challenge = stranger.frame().await.unwrap();
-    let (_, is_proved) = said.decode_challenge(&challenge).unwrap();
-    (said, is_proved)
+    let (_, is_proved) = transcript.decode_challenge(&challenge).unwrap();
+    (transcript, is_proved)
 }

@@ -43,7 +43,7 @@ fn a_malformed_greeting_is_refused_and_closed() {
 fn silent_and_slow_connections_are_closed_in_time() {
     run(async {
         let (one, two) = victim().await;
-        let patience = settings(TWO).handshake_timeout;
+        let time_limit = settings(TWO).handshake_timeout;
         let silent = Stranger::new(&two).await;
         let begun = Instant::now();
         assert_eq!(silent.ends().await, None);
@@ -51,12 +51,12 @@ fn silent_and_slow_connections_are_closed_in_time() {
         let slow_begun = Instant::now();
         for byte in hello().encode() {
             slow.say(&[byte]).await;
-            tokio::time::sleep(patience / 20).await;
+            tokio::time::sleep(time_limit / 20).await;
         }
         assert_eq!(slow.ends().await, None);
-        assert!(begun.elapsed() >= patience);
+        assert!(begun.elapsed() >= time_limit);
         // A byte at a time doesn't prolong it: the whole hello would have taken three times as long.
-        assert!(slow_begun.elapsed() < patience / 20 * 70 + patience);
+        assert!(slow_begun.elapsed() < time_limit / 20 * 70 + time_limit);
         // Nor does half a handshake.
         let mut half = Stranger::new(&two).await;
         converse(&mut half, &hello(), SECRET).await;
@@ -98,15 +98,15 @@ fn no_message_is_accepted_without_proof_of_the_secret() {
         let (one, two) = victim().await;
         // It can't tell whether the node knows it either.
         let mut stranger = Stranger::new(&two).await;
-        let (said, is_proved) = converse(&mut stranger, &hello(), b"a guess").await;
+        let (transcript, is_proved) = converse(&mut stranger, &hello(), b"a guess").await;
         assert!(!is_proved);
-        stranger.say(&said.proof().encode()).await;
+        stranger.say(&transcript.proof().encode()).await;
         stranger.ends_refused(RefusalCode::WrongSecret).await;
 
         // A proof that was heard on another connection.
         let mut first = Stranger::new(&two).await;
-        let (said, _) = converse(&mut first, &hello(), SECRET).await;
-        let overheard = said.proof().encode();
+        let (transcript, _) = converse(&mut first, &hello(), SECRET).await;
+        let overheard = transcript.proof().encode();
         let mut second = Stranger::new(&two).await;
         converse(&mut second, &hello(), b"unknown").await;
         second.say(&overheard).await;
@@ -158,7 +158,7 @@ fn an_impostor_at_a_nodes_address_learns_no_proof_and_gets_no_messages() {
             buffer: BytesMut::new(),
         };
         let greeting = impostor.frame().await.unwrap();
-        let mut said = Transcript::new(&PeerSecret::new(b"a guess"), &greeting);
+        let mut transcript = Transcript::new(&PeerSecret::new(b"a guess"), &greeting);
         let challenge = Challenge {
             version: 1,
             cluster_id: None,
@@ -166,7 +166,7 @@ fn an_impostor_at_a_nodes_address_learns_no_proof_and_gets_no_messages() {
             incarnation: Incarnation::random(),
             nonce: [2; 16],
         };
-        impostor.say(&said.encode_challenge(&challenge)).await;
+        impostor.say(&transcript.encode_challenge(&challenge)).await;
         impostor.say(&welcome(1, 1 << 20)).await;
         impostor.ends_refused(RefusalCode::WrongSecret).await;
         let why = Down::Rejected(RefusalCode::WrongSecret);

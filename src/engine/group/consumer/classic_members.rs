@@ -46,20 +46,20 @@ pub(super) fn join(draft: &mut Draft, moment: Moment<'_>, request: &JoinRequest)
         return refused(refusal);
     }
     let first = request.protocols.first();
-    let said = first.and_then(|(_, metadata)| subscription(metadata));
-    let Some(said) = said.filter(|_| speaks_with_all(draft.state(), &id, request)) else {
+    let sent = first.and_then(|(_, metadata)| subscription(metadata));
+    let Some(sent) = sent.filter(|_| speaks_with_all(draft.state(), &id, request)) else {
         return refused(ErrorCode::InconsistentGroupProtocol.into());
     };
-    let is_told = request.new_members == NewMembers::NeedMemberId;
-    if is_new && request.instance.is_none() && is_told {
+    let needs_member_id = request.new_members == NewMembers::NeedMemberId;
+    if is_new && request.instance.is_none() && needs_member_id {
         let answer = JoinAnswer::refused(ErrorCode::MemberIdRequired, id);
         return Outcome::Refused(Answer::Join(answer));
     }
     if let Err(code) = take_place(draft, &id, is_new, request.instance.as_deref()) {
         return refused(code.into());
     }
-    let owned = ids_of(&said, moment.image);
-    if let Err(refusal) = update(draft, moment, &id, metadata(request, &said)) {
+    let owned = ids_of(&sent, moment.image);
+    if let Err(refusal) = update(draft, moment, &id, metadata(request, &sent)) {
         return refused(refusal);
     }
     advance(draft, moment, &id, Owned::Begins(&owned));
@@ -115,13 +115,13 @@ fn take_place(
     }
 }
 
-fn metadata(request: &JoinRequest, said: &Subscription<'_>) -> MemberMetadata {
+fn metadata(request: &JoinRequest, sent: &Subscription<'_>) -> MemberMetadata {
     MemberMetadata {
         instance: request.instance.clone(),
-        rack: said.rack.map(Into::into),
+        rack: sent.rack.map(Into::into),
         client_id: request.client_id.clone(),
         client_host: request.client_host.clone(),
-        topic_names: said.topics.iter().map(|name| (*name).into()).collect(),
+        topic_names: sent.topics.iter().map(|name| (*name).into()).collect(),
         topic_regex: None,
         rebalance_timeout_ms: rebalance_ms(request),
         assignor: None,
@@ -139,8 +139,8 @@ fn rebalance_ms(request: &JoinRequest) -> i32 {
     }
 }
 
-fn ids_of(said: &Subscription<'_>, image: &MetadataImage) -> Partitions {
-    let owned = said.owned.iter().filter_map(|(name, partitions)| {
+fn ids_of(sent: &Subscription<'_>, image: &MetadataImage) -> Partitions {
+    let owned = sent.owned.iter().filter_map(|(name, partitions)| {
         let topic = image.topic_by_name(name)?;
         Some(partitions.iter().map(|partition| (topic.id, *partition)))
     });
@@ -160,7 +160,7 @@ pub(super) fn sync(draft: &Draft, moment: Moment<'_>, request: &SyncRequest) -> 
     }
     let protocol = classic.protocols.first().map(|(name, _)| name);
     let is_other =
-        |said: &Option<Arc<str>>, is: Option<&str>| said.is_some() && said.as_deref() != is;
+        |sent: &Option<Arc<str>>, is: Option<&str>| sent.is_some() && sent.as_deref() != is;
     if is_other(&request.protocol_type, Some(CONSUMER))
         || is_other(&request.protocol, protocol.map(|name| &**name))
     {
@@ -191,14 +191,14 @@ pub(super) fn assignment_of(
     classic: &ClassicMember,
     image: &MetadataImage,
 ) -> Bytes {
-    let said = classic.protocols.first();
-    let said = said.and_then(|(_, metadata)| subscription(metadata));
+    let sent = classic.protocols.first();
+    let sent = sent.and_then(|(_, metadata)| subscription(metadata));
     let topics = member.current.assigned.by_topic();
     let named = topics.filter_map(|(id, numbers)| {
         let topic = image.topic(id)?;
         Some((topic.name.as_str(), numbers.iter().copied().collect()))
     });
-    assignment(said.map_or(0, |said| said.version), &named.collect())
+    assignment(sent.map_or(0, |sent| sent.version), &named.collect())
 }
 
 /// Finds a classic member, and its data for the classic protocol.

@@ -52,9 +52,14 @@ fn stay(
     let id = &request.member;
     let before = draft.state().member(id.as_str()).cloned();
     let before = before.unwrap_or_default();
-    update(draft, moment, id, said(&before.metadata, request))?;
+    update(
+        draft,
+        moment,
+        id,
+        updated_metadata(&before.metadata, request),
+    )?;
     let owned = match (&request.owned, request.epoch) {
-        (None, _) => Owned::Unsaid,
+        (None, _) => Owned::Unreported,
         (Some(owned), JOIN_EPOCH) => Owned::Begins(owned),
         (Some(owned), _) => Owned::Says(owned),
     };
@@ -62,12 +67,12 @@ fn stay(
     let after = draft.state().member(id.as_str()).cloned();
     let after = after.unwrap_or_default();
     let has_changed = before.current.assigned != after.current.assigned;
-    let is_told = request.epoch == JOIN_EPOCH || is_full(request) || has_changed;
+    let sends_assignment = request.epoch == JOIN_EPOCH || is_full(request) || has_changed;
     Ok(ConsumerHeartbeatAnswer {
         member: id.clone(),
         epoch: after.current.epoch,
         heartbeat_interval_ms: moment.settings.heartbeat_interval_ms,
-        assignment: is_told.then(|| after.current.assigned.clone()),
+        assignment: sends_assignment.then(|| after.current.assigned.clone()),
     })
 }
 
@@ -84,9 +89,9 @@ fn paces(
     };
     let session_ms = moment.settings.session_timeout_ms.into();
     let ms = member.metadata.rebalance_timeout_ms.into();
-    let was_told = before.is_some_and(|before| before.current == member.current);
+    let is_unchanged = before.is_some_and(|before| before.current == member.current);
     let revocation = match member.current.state {
-        MemberState::UnrevokedPartitions if was_told => {
+        MemberState::UnrevokedPartitions if is_unchanged => {
             Pace::WithinUnlessSet(id.clone(), Wait::Revocation, ms)
         }
         MemberState::UnrevokedPartitions => Pace::Within(id.clone(), Wait::Revocation, ms),
@@ -184,7 +189,7 @@ fn is_full(request: &ConsumerHeartbeatRequest) -> bool {
 }
 
 /// The member's metadata, updated with the fields that the request contains.
-fn said(before: &MemberMetadata, request: &ConsumerHeartbeatRequest) -> MemberMetadata {
+fn updated_metadata(before: &MemberMetadata, request: &ConsumerHeartbeatRequest) -> MemberMetadata {
     let or_before = |new: &Option<Arc<str>>, old: &Option<Arc<str>>| new.clone().or(old.clone());
     let names = request.topic_names.as_ref();
     MemberMetadata {

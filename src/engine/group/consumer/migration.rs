@@ -115,19 +115,19 @@ fn convert<T>(
     taken: &mut Partitions,
 ) -> Option<(MemberMetadata, CurrentAssignment)> {
     let protocol = group.protocol.as_deref();
-    let said = match protocol {
+    let sent = match protocol {
         Some(protocol) => member.metadata(protocol),
         None => member.protocols.first()?.1.clone(),
     };
-    let said = subscription(&said)?;
+    let sent = subscription(&sent)?;
     let mut owned = assigned;
-    owned.extend(take(said.owned, image, taken).iter());
+    owned.extend(take(sent.owned, image, taken).iter());
     let metadata = MemberMetadata {
         instance: member.instance.clone(),
-        rack: said.rack.map(Into::into),
+        rack: sent.rack.map(Into::into),
         client_id: member.client_id.clone(),
         client_host: member.client_host.clone(),
-        topic_names: said.topics.iter().map(|name| (*name).into()).collect(),
+        topic_names: sent.topics.iter().map(|name| (*name).into()).collect(),
         topic_regex: None,
         rebalance_timeout_ms: member.rebalance_timeout_ms,
         assignor: None,
@@ -197,7 +197,7 @@ fn classic(state: &ConsumerState, generation: i32, moment: Moment<'_>) -> Stored
     let members = state.members().iter().filter_map(|(id, member)| {
         let classic = member.metadata.classic.as_ref()?;
         let mut protocols = classic.protocols.iter();
-        let said = protocols.find(|(name, _)| Some(name) == protocol);
+        let sent = protocols.find(|(name, _)| Some(name) == protocol);
         Some(StoredMember {
             member: id.clone(),
             instance: member.metadata.instance.clone(),
@@ -205,7 +205,7 @@ fn classic(state: &ConsumerState, generation: i32, moment: Moment<'_>) -> Stored
             client_host: member.metadata.client_host.clone(),
             rebalance_timeout_ms: member.metadata.rebalance_timeout_ms,
             session_timeout_ms: classic.session_timeout_ms,
-            subscription: said.map(|(_, said)| said.clone()).unwrap_or_default(),
+            subscription: sent.map(|(_, sent)| sent.clone()).unwrap_or_default(),
             assignment: assignment_of(member, classic, moment.image),
         })
     });

@@ -22,7 +22,7 @@ pub(super) struct Target<'a> {
 /// The partitions that a member reports as owned.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Owned<'a> {
-    Unsaid,
+    Unreported,
     /// The member may have sent this before it took over its latest partitions. librdkafka does so if it is looking up
     /// its coordinator again, or doesn't know the topic yet. So the report only confirms the revocation of partitions
     /// that the member had already been asked to revoke. It is ignored if the member was to keep partitions and reports
@@ -35,7 +35,7 @@ pub(super) enum Owned<'a> {
 impl Owned<'_> {
     fn lacks(self, partitions: &Partitions) -> bool {
         match self {
-            Owned::Unsaid => false,
+            Owned::Unreported => false,
             Owned::Says(owned) | Owned::Begins(owned) => owned.is_disjoint(partitions),
         }
     }
@@ -45,7 +45,7 @@ fn has_given_up(current: &CurrentAssignment, target: Target<'_>, owned: Owned<'_
     let keeps = current.assigned.intersection(target.partitions);
     let has_taken_them = match owned {
         Owned::Says(owned) => keeps.is_empty() || !owned.is_disjoint(&keeps),
-        Owned::Unsaid | Owned::Begins(_) => true,
+        Owned::Unreported | Owned::Begins(_) => true,
     };
     has_taken_them && owned.lacks(&current.revoking)
 }

@@ -63,7 +63,7 @@ impl Script {
                 commands
                     .iter()
                     .for_each(|command| self.image.replay(command));
-                told(&before, &self.image)
+                summary(&before, &self.image)
             }
         }
     }
@@ -239,13 +239,13 @@ impl Script {
 }
 
 /// Describes the differences between two images.
-fn told(before: &MetadataImage, after: &MetadataImage) -> String {
-    let mut told = String::new();
+fn summary(before: &MetadataImage, after: &MetadataImage) -> String {
+    let mut summary = String::new();
     for broker in before.brokers() {
         match after.broker(broker.id) {
-            None => told += &format!("broker {} is gone\n", broker.id),
+            None => summary += &format!("broker {} is gone\n", broker.id),
             Some(now) if now != broker => {
-                told += &format!("broker {} {:?}\n", broker.id, now.state);
+                summary += &format!("broker {} {:?}\n", broker.id, now.state);
             }
             Some(_) => {}
         }
@@ -257,14 +257,14 @@ fn told(before: &MetadataImage, after: &MetadataImage) -> String {
                 partition: number,
             };
             if before.partition(id) != Some(&**now) {
-                told += &format!("{}-{number}: {}\n", topic.name, describe(now));
+                summary += &format!("{}-{number}: {}\n", topic.name, describe(now));
             }
         }
     }
-    if told.is_empty() {
-        told += "nothing changes\n";
+    if summary.is_empty() {
+        summary += "nothing changes\n";
     }
-    told
+    summary
 }
 
 fn describe(partition: &Partition) -> String {
@@ -272,7 +272,7 @@ fn describe(partition: &Partition) -> String {
         let ids: Vec<String> = ids.iter().map(BrokerId::to_string).collect();
         ids.join(",")
     };
-    let mut told = format!(
+    let mut summary = format!(
         "leader {} epoch {} replicas {} isr {}",
         partition.leader,
         partition.leader_epoch,
@@ -285,13 +285,13 @@ fn describe(partition: &Partition) -> String {
         ("removing", &partition.removing_replicas),
     ] {
         if !ids.is_empty() {
-            told += &format!(" {what} {}", list(ids));
+            summary += &format!(" {what} {}", list(ids));
         }
     }
     if partition.last_known_leader != BrokerId::NONE {
-        told += &format!(" last {}", partition.last_known_leader);
+        summary += &format!(" last {}", partition.last_known_leader);
     }
-    told
+    summary
 }
 
 fn id(text: &str) -> BrokerId {

@@ -150,10 +150,10 @@ fn a_broker_registers_again_if_an_earlier_build_dropped_its_version() {
     });
     let again = Change::RegisterBroker(registration_of(1, 1, Some(5)));
     assert_eq!(carry_out(&mut image, &again, &settings()), Ok(1));
-    let told = image.broker(BrokerId(1)).unwrap();
-    assert_eq!(told.metadata_version_max, Some(5));
+    let stored = image.broker(BrokerId(1)).unwrap();
+    assert_eq!(stored.metadata_version_max, Some(5));
     assert_eq!(
-        (told.epoch, told.state),
+        (stored.epoch, stored.state),
         (broker.epoch, BrokerState::Unfenced)
     );
     assert_eq!(carry_out(&mut image, &again, &settings()), Ok(0));

@@ -199,12 +199,12 @@ fn the_high_watermark_is_never_above_the_leaders_or_the_end_of_the_log() {
     let mut follower = FollowerReplica::new(EPOCH, Offset(0));
     follower.take(&push(2, 1, 0..9), &[batch(2..4, 1)], &log);
     assert_eq!(follower.high_watermark(), Offset(4));
-    let told = Push {
+    let pushed = Push {
         high_watermark: Offset(3),
         ..push(2, 1, 0..9)
     };
     let mut follower = FollowerReplica::new(EPOCH, Offset(0));
-    follower.take(&told, &[batch(2..4, 1)], &log);
+    follower.take(&pushed, &[batch(2..4, 1)], &log);
     assert_eq!(follower.high_watermark(), Offset(3));
 }
 

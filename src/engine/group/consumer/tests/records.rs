@@ -50,7 +50,7 @@ fn all() -> Vec<(ConsumerRecord, &'static [u8], Vec<u8>)> {
         }),
         ..metadata()
     };
-    let said = b"\0\0\x02i\0\x02c\x02h\x02\x02t\x02r\0\0\0\x07\0";
+    let prefix = b"\0\0\x02i\0\x02c\x02h\x02\x02t\x02r\0\0\0\x07\0";
     let named = b"\x020123456789abcdef\x03\0\0\0\x01\0\0\0\x02\0";
     let since = b"\x020123456789abcdef\x03\0\0\0\x01\0\0\0\x02\x01\0\x09\x03\0\0\0\x03\0\0\0\x05";
     vec![
@@ -65,12 +65,12 @@ fn all() -> Vec<(ConsumerRecord, &'static [u8], Vec<u8>)> {
         (
             ConsumerRecord::Member(member.clone(), Some(metadata())),
             b"\0\x05\0\x01g\0\x01m",
-            [&said[..], b"\0"].concat(),
+            [&prefix[..], b"\0"].concat(),
         ),
         (
             ConsumerRecord::Member(member.clone(), Some(classic)),
             b"\0\x05\0\x01g\0\x01m",
-            [&said[..], b"\x01\0\x0d\x01\0\0\0\x09\x02\x02p\x03xy\0\0"].concat(),
+            [&prefix[..], b"\x01\0\x0d\x01\0\0\0\x09\x02\x02p\x03xy\0\0"].concat(),
         ),
         (
             ConsumerRecord::TargetEpoch(Some(TargetEpoch {

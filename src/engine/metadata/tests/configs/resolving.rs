@@ -192,6 +192,6 @@ fn a_list_that_an_earlier_build_has_taken_counts_without_its_empty_items() {
     let config = TopicConfig::resolve(&settings, &defaults);
     assert_eq!(config.cleanup_policy, CleanupPolicy::Compact);
     let mut entries = TopicConfig::describe(&settings, &defaults);
-    let told = entries.find(|entry| entry.key.name == "cleanup.policy");
-    assert_eq!(told.unwrap().value, "compact");
+    let policy = entries.find(|entry| entry.key.name == "cleanup.policy");
+    assert_eq!(policy.unwrap().value, "compact");
 }

@@ -134,8 +134,8 @@ fn permanent_errors_are_reported_at_once_and_retriable_ones_after_a_timeout() {
     let start = harness.now;
     loop {
         let effects = harness.advance();
-        let is_told = effects.iter().any(|it| matches!(it, Effect::Notify(_)));
-        if is_told {
+        let is_notified = effects.iter().any(|it| matches!(it, Effect::Notify(_)));
+        if is_notified {
             break;
         }
         if effects.iter().any(|it| matches!(it, Effect::Join { .. })) {
