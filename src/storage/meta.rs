@@ -219,7 +219,7 @@ impl Shared {
 
 /// Drops the store's files from the page cache, so that sled reads what is on disk. Removes
 /// unfinished snapshots, which a start on a full disk leaves and which sled would take for complete
-/// ones.
+/// ones. Fails if a file can't be read.
 fn prepare_files(dir: &Path) -> io::Result<()> {
     let files = match fs::read_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -230,7 +230,10 @@ fn prepare_files(dir: &Path) -> io::Result<()> {
         if file.file_name().to_string_lossy().ends_with(UNFINISHED) {
             fs::remove_file(file.path())?;
         } else if file.file_type()?.is_file() {
-            drop_cache(&File::open(file.path())?, 0)?;
+            let mut file = File::open(file.path())?;
+            drop_cache(&file, 0)?;
+            // sled would take a read error for the end of its log, and remove what follows.
+            io::copy(&mut file, &mut io::sink())?;
         }
     }
     Ok(())

@@ -44,6 +44,22 @@ impl Acknowledged {
     }
 }
 
+/// Some kernels fail to read the lost blocks until the disk is mounted again. A broker that starts before that must say
+/// so, and damage nothing.
+fn start_after_failure(setup: &Setup, disk: &mut FailingDisk) -> Broker {
+    const READ_ERROR: &str = "Input/output error";
+    match setup.try_start() {
+        Ok(broker) if broker.connect().fetch(TOPIC, 0, 0).error_code.is_ok() => return broker,
+        Ok(broker) => {
+            broker.wait_for_log(READ_ERROR);
+            broker.kill();
+        }
+        Err(log) => assert!(log.contains(READ_ERROR), "{log}"),
+    }
+    disk.reboot();
+    setup.start()
+}
+
 /// Has a broker lose what `write` writes until it ends, and its successors go on after that and after a reboot.
 fn lose(write: impl Fn(&mut Wire, &mut Acknowledged, usize) -> bool) {
     let Some(mut disk) = FailingDisk::mount() else {
@@ -66,7 +82,7 @@ fn lose(write: impl Fn(&mut Wire, &mut Acknowledged, usize) -> bool) {
     assert!(!broker.wait().success(), "{}", broker.log());
     disk.mend();
 
-    let broker = setup.start();
+    let broker = start_after_failure(&setup, &mut disk);
     let mut wire = broker.connect();
     acknowledged.check(&broker);
     for number in 0..20 {

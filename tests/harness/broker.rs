@@ -80,17 +80,25 @@ impl Setup {
 
     /// Starts a broker, and returns when it listens.
     pub fn start(&self) -> Broker {
+        self.try_start()
+            .unwrap_or_else(|log| panic!("the broker doesn't listen:\n{log}"))
+    }
+
+    /// The same. The error is the log of a broker that has ended.
+    pub fn try_start(&self) -> Result<Broker, String> {
         let process = Process::start(self.command(), false);
-        let line = process.wait_for_log(" listens on ");
+        let line = process
+            .try_wait_for_log(" listens on ")
+            .ok_or_else(|| process.log())?;
         // "… listens on ADDRESS for Klamm's own clients, on ADDRESS for Kafka's clients, data in …"
         let mut addresses = line.split(" on ").skip(1);
         let mut address = || addresses.next()?.split(' ').next()?.parse().ok();
-        Broker {
+        Ok(Broker {
             address: address().expect("the log names the native listener"),
             kafka: address().unwrap_or_else(|| ([0, 0, 0, 0], 0).into()),
             process,
             _dir: self.dir.clone(),
-        }
+        })
     }
 
     /// Starts a broker that is expected to end before it listens. Returns its exit status and its log.

@@ -73,8 +73,13 @@ impl Process {
 
     /// Waits for a line of the log that contains `text`, and returns it.
     pub fn wait_for_log(&self, text: &str) -> String {
-        let line = self.log.wait_for(text);
+        let line = self.try_wait_for_log(text);
         line.unwrap_or_else(|| panic!("the broker never logged {text:?}, but\n{}", self.log()))
+    }
+
+    /// The same, but `None` if the process ends without such a line.
+    pub fn try_wait_for_log(&self, text: &str) -> Option<String> {
+        self.log.wait_for(text)
     }
 
     /// The memory that it uses now.
