@@ -6,9 +6,12 @@
 //! gets a connection's batches in order.
 
 mod appends;
+mod first_batches;
 mod rules;
 mod schemas;
 
+use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use super::current_leaders::CurrentLeaders;
@@ -24,12 +27,15 @@ use klamm_protocol::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, Request, Response,
     TopicProduceData, TopicProduceResponse,
 };
-use klamm_record::{self as record, RefusedRecord};
+use klamm_record::{self as record, BatchHeader, RefusedRecord};
 
 pub use appends::Appends;
 pub use schemas::SchemaValidator;
 
+pub(crate) use first_batches::FirstBatches;
+
 use appends::Item;
+use first_batches::{Position, Stream};
 use rules::{refusal, BatchRules, Stage};
 
 fn record_error(record: &RefusedRecord) -> BatchIndexAndErrorMessage {
@@ -46,6 +52,9 @@ pub struct PendingProduce {
     /// The indexes of each batch's topic and partition in the response.
     places: Vec<(usize, usize)>,
     waiting_for: usize,
+    /// The streams that batches of this request begin, by batch.
+    begun: BTreeMap<usize, Stream>,
+    first_batches: Rc<FirstBatches>,
 }
 
 /// The reaction to a completed request.
@@ -72,7 +81,7 @@ pub struct RequestAppends<'a> {
 pub fn begin(
     context: &ApiContext,
     request: Request,
-    _: &Session,
+    session: &Session,
     to: RequestAppends<'_>,
 ) -> PendingProduce {
     let RequestAppends {
@@ -90,6 +99,8 @@ pub fn begin(
         },
         places: Vec::new(),
         waiting_for: 0,
+        begun: BTreeMap::new(),
+        first_batches: session.first_batches.clone(),
     };
     let directory = context.partitions.current();
     for topic in request.topic_data {
@@ -101,6 +112,7 @@ pub fn begin(
                 batch: pending.begin_batch(data.index),
             };
             let expected_offset = data.expected_offset;
+            let needs_first_batch = pending.follows_undecided(key.batch, &data, now);
             let budget = &mut appends.inline_bytes_left;
             match prepare(context, &pending, &target, data, budget) {
                 Ok(prepared) => appends.push(
@@ -109,6 +121,7 @@ pub fn begin(
                         stage: prepared.stage,
                         rules: prepared.rules,
                         expected_offset,
+                        needs_first_batch,
                         acks: prepared.acks,
                         deadline,
                         ticket: AppendTicket::new(replies.clone(), key),
@@ -213,6 +226,28 @@ impl PendingProduce {
         self.places.len() - 1
     }
 
+    /// Whether this batch of the last topic continues a producer's first batch, which the partition may lack.
+    fn follows_undecided(
+        &mut self,
+        batch: usize,
+        data: &PartitionProduceData,
+        now: Timestamp,
+    ) -> bool {
+        let header = BatchHeader::decode(&data.records.0);
+        let (Some(topic), Ok(header)) = (self.response.responses.last(), header) else {
+            return false;
+        };
+        let topic = (&*topic.name, topic.topic_id);
+        match self.first_batches.note(topic, data.index, &header, now) {
+            Position::First(stream) => {
+                self.begun.insert(batch, stream);
+                false
+            }
+            Position::AfterUndecided => true,
+            Position::Other => false,
+        }
+    }
+
     /// The name of the last topic in the request.
     fn topic_name(&self) -> &str {
         self.response.responses.last().map_or("", |t| &t.name)
@@ -236,6 +271,13 @@ impl PendingProduce {
                 place.error_message = refusal.into_message();
                 place.record_errors = records.iter().map(record_error).collect();
             }
+        }
+        if let Some(stream) = self
+            .begun
+            .get(&batch)
+            .filter(|_| !place.error_code.is_retriable())
+        {
+            self.first_batches.decided(stream);
         }
         self.waiting_for -= 1;
     }

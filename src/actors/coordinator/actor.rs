@@ -157,6 +157,7 @@ impl<C: HostedCore> Coordinator<C> {
             acks: Acks::All,
             leader_epoch: self.partition.epoch,
             expected_offset: Offset::NONE,
+            needs_first_batch: false,
             deadline: Timestamp(i64::MAX),
             ticket: AppendTicket::new(Arc::new(replies), key),
         }

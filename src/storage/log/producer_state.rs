@@ -193,8 +193,7 @@ impl ProducerState {
     /// Remembers a producer whose first batch couldn't be written. The producer will send it again,
     /// and batches that follow it may already be in flight: they must not be appended before.
     pub fn expect_first_batch(&mut self, header: &BatchHeader, now: Timestamp) {
-        let is_first = is_idempotent(header) && header.base_sequence == 0;
-        if is_first && self.producers.len() < PRODUCERS_MAX {
+        if is_idempotent(header) && self.producers.len() < PRODUCERS_MAX {
             let producer = self.producers.entry(header.producer_id);
             producer.or_insert_with(|| Producer {
                 epoch: header.producer_epoch,

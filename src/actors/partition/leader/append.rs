@@ -49,6 +49,7 @@ impl Handler<Append> for PartitionLeader {
 impl PartitionLeader {
     /// Writes the batches, and answers those that needn't wait for the commit.
     fn append(&mut self, items: Vec<AppendItem>, context: &mut Context<Self>) {
+        let now = Timestamp::now();
         let mut answers = Vec::new();
         let mut failed = 0;
         let mut batches = Vec::with_capacity(items.len());
@@ -58,6 +59,9 @@ impl PartitionLeader {
             let epoch_fits = self.replica.check_epoch(item.leader_epoch);
             match epoch_fits.and_then(|()| self.replica.admit(item.acks)) {
                 Ok(()) => {
+                    if item.needs_first_batch {
+                        self.keeper.log.expect_first_batch(&item.batch, now);
+                    }
                     batches.push(item.batch);
                     offsets.push(item.expected_offset);
                     tickets.push((item.acks, item.deadline, item.ticket));
@@ -68,7 +72,6 @@ impl PartitionLeader {
                 }
             }
         }
-        let now = Timestamp::now();
         let epoch = self.replica.epoch();
         let end = self.keeper.log.end_offset();
         let mut appended = Appended {
