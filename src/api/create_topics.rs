@@ -49,9 +49,13 @@ pub async fn auto_create(context: &ApiContext, names: &[&str]) {
 }
 
 /// Asks the active controller whether a topic exists. This node may not have heard of it yet.
-pub async fn is_topic_created(context: &ApiContext, name: &str) -> bool {
-    let decided = create(context, vec![with_defaults(name)], Intent::ValidateOnly).await;
-    matches!(&decided[..], [Err(refusal)] if refusal.code == ErrorCode::TopicAlreadyExists)
+pub async fn is_topic_created(context: &ApiContext, name: &str) -> Result<bool, Refusal> {
+    let change = Change::CreateTopics(vec![with_defaults(name)]);
+    let decided = context
+        .controller
+        .change(change, Intent::ValidateOnly)
+        .await?;
+    Ok(matches!(&decided[..], [Err(refusal)] if refusal.code == ErrorCode::TopicAlreadyExists))
 }
 
 fn with_defaults(name: &str) -> NewTopic {
@@ -66,26 +70,32 @@ fn with_defaults(name: &str) -> NewTopic {
 }
 
 async fn create(context: &ApiContext, topics: Vec<NewTopic>, intent: Intent) -> Vec<Decided> {
-    let topics = topics.into_iter().map(|mut topic| match &*topic.name {
+    let topics = topics.into_iter().map(|topic| match &*topic.name {
         // DescribeQuorum uses this name for the log of the metadata.
         METADATA_TOPIC => {
             let message = format!("Creation of internal topic {METADATA_TOPIC} is prohibited.");
             Err(Refusal::new(ErrorCode::InvalidRequest, message))
         }
-        // Schemas never expire, unless the request says otherwise.
-        SCHEMAS_TOPIC
-            if !topic
-                .configs
-                .iter()
-                .any(|(name, _)| name == "cleanup.policy") =>
-        {
-            let compact = ("cleanup.policy".to_owned(), Some("compact".to_owned()));
-            topic.configs.push(compact);
-            Ok(topic)
-        }
+        SCHEMAS_TOPIC => Ok(with_registry_defaults(topic)),
         _ => Ok(topic),
     });
     change_valid(context, intent, topics.collect(), Change::CreateTopics).await
+}
+
+/// The registry reads one partition, whose records must not expire.
+fn with_registry_defaults(mut topic: NewTopic) -> NewTopic {
+    if !topic
+        .configs
+        .iter()
+        .any(|(name, _)| name == "cleanup.policy")
+    {
+        let compact = ("cleanup.policy".to_owned(), Some("compact".to_owned()));
+        topic.configs.push(compact);
+    }
+    if topic.partitions == -1 && topic.assignments.is_empty() {
+        topic.partitions = 1;
+    }
+    topic
 }
 
 fn new_topic(topic: CreatableTopic) -> NewTopic {

@@ -30,7 +30,7 @@ use klamm_protocol::produce::{
 use klamm_record::{self as record, BatchHeader, RefusedRecord};
 
 pub use appends::Appends;
-pub use schemas::SchemaValidator;
+pub use schemas::{InvalidRecords, SchemaValidator};
 
 pub(crate) use first_batches::FirstBatches;
 
@@ -188,6 +188,7 @@ fn prepare<'a>(
     let (local, rules) = local.as_ref().ok_or_else(no_replica)?;
     let partition = local.partitions.get(&data.index).ok_or_else(no_replica)?;
     let batch = record::validate_within(data.records.0, &rules.limits, inline_bytes_left);
+    let batch = batch.inspect_err(|_| partition.gauges().count_refused_batch());
     let batch = batch.map_err(|error| refusal(&error))?;
     Ok(Prepared {
         partition,

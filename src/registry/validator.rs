@@ -17,8 +17,8 @@ use crate::names::{self, DEFAULT_CONTEXT};
 use crate::state::Version;
 use crate::Registry;
 
-/// The largest key or value that is decoded. In memory it can be many times as large.
-const PAYLOAD_BYTES_MAX: usize = 16 << 20;
+/// The largest JSON text that is validated. Parsed, it can take 30 times as much memory.
+const JSON_BYTES_MAX: usize = 4 << 20;
 
 /// Why a key or value is refused. The text continues "its key" or "its value".
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -39,11 +39,21 @@ pub enum Violation {
     #[error("has the schema {0}, which can't be parsed: {1}")]
     InvalidSchema(SchemaIdentifier, String),
     /// It is too large to be decoded.
-    #[error("has {0} bytes, but at most {PAYLOAD_BYTES_MAX} can be validated")]
+    #[error("has {0} bytes of JSON, but at most {JSON_BYTES_MAX} can be validated")]
     TooLarge(usize),
     /// It isn't a value of its schema.
     #[error("doesn't fit the schema {0}: {1}")]
     InvalidPayload(SchemaIdentifier, SchemaError),
+}
+
+impl Violation {
+    /// Whether the registration of a schema could end it.
+    pub fn is_unknown_schema(&self) -> bool {
+        matches!(
+            self,
+            Violation::UnknownSchema(_) | Violation::NotInSubject(..)
+        )
+    }
 }
 
 /// Checks the keys or the values of one batch. It looks up each schema once.
@@ -124,7 +134,9 @@ where
         }
         match self.rule.validation {
             SchemaValidation::Id => Ok(()),
-            SchemaValidation::Payload if data.len() > PAYLOAD_BYTES_MAX => {
+            SchemaValidation::Payload
+                if matches!(**schema, Schema::Json(_)) && data.len() > JSON_BYTES_MAX =>
+            {
                 Err(Violation::TooLarge(data.len()))
             }
             SchemaValidation::Payload => {

@@ -102,7 +102,8 @@ impl Actor for HttpConnection {
 struct HttpRequest(Request);
 
 impl Handler<HttpRequest> for HttpConnection {
-    type Result = ResponseFuture<Response>;
+    /// Ends with the actor, so a client that has gone leaves no work behind.
+    type Result = ResponseActFuture<Self, Response>;
 
     fn handle(
         &mut self,
@@ -116,7 +117,7 @@ impl Handler<HttpRequest> for HttpConnection {
             context.cancel_future(earlier);
         }
         let answer = tokio::time::timeout(self.timeout, self.routes.call(request));
-        Box::pin(async {
+        Box::pin(wrap_future(async {
             let late = (
                 StatusCode::SERVICE_UNAVAILABLE,
                 "the answer took too long\n",
@@ -125,6 +126,6 @@ impl Handler<HttpRequest> for HttpConnection {
                 Ok(Ok(answer)) => answer,
                 Err(_) => late.into_response(),
             }
-        })
+        }))
     }
 }

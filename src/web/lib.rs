@@ -57,7 +57,7 @@ impl Web {
     /// The broker has started. `native` is the address at which this node's native listener can be reached, if there is
     /// one.
     pub fn started(&self, context: &Arc<ApiContext>, native: Option<SocketAddr>) {
-        if native.is_none() && self.accepting.is_some() {
+        if native.is_none() {
             log::warn!("there is no schema registry, since it needs listeners.native.enabled");
         }
         let broker = || Arc::new(Broker::new(context.clone(), native));

@@ -5,7 +5,7 @@ use klamm::model::{ErrorCode, Offset};
 use klamm::protocol::produce::{self, PartitionProduceResponse};
 use klamm::record::{Codec, ProducerStamp};
 use klamm_harness::batches::{batch, compressed};
-use klamm_harness::http::{http_address, register_schema};
+use klamm_harness::http::{get, http_address, register_schema};
 use klamm_harness::requests::{only_result, produce_request, ACKS_ALL};
 use klamm_harness::{Broker, Setup};
 
@@ -100,4 +100,6 @@ fn nothing_is_accepted_before_the_first_schema() {
     wire.create_topic("orders", 1, &[(VALUES, "true")]);
     let refused = wire.produce("orders", 0, ACKS_ALL, batch(&[b"\0\0\0\0\x01"]));
     assert_eq!(refused_indexes(&refused), [0]);
+    let (_, metrics) = get(http_address(&broker), "/metrics");
+    assert!(metrics.contains(r#"failedproducerequests_total{topic="orders"} 1"#));
 }

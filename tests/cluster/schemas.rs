@@ -140,6 +140,7 @@ async fn a_new_schema_counts_on_all_nodes_at_once_and_also_while_its_topic_is_of
     cluster.node(BrokerId(1)).stop();
     assert_eq!(produce(&known), ErrorCode::None);
     assert_eq!(produce(unknown), ErrorCode::NotEnoughReplicas);
+    assert_eq!(produce(b"text"), ErrorCode::InvalidRecord);
     assert_eq!(
         get(nodes[1], "/subjects/E0_1/versions"),
         (200, "[1]".into())

@@ -64,6 +64,15 @@ impl PartitionGauges {
         self.traffic[0].counts()
     }
 
+    /// Counts a batch that was refused before it reached the replica.
+    pub fn count_refused_batch(&self) {
+        self.appended(Appended {
+            requests: 1,
+            failed: 1,
+            ..Appended::default()
+        });
+    }
+
     pub(crate) fn appended(&self, appended: Appended) {
         self.traffic
             .iter()

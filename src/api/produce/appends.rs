@@ -81,7 +81,10 @@ impl Appends {
     /// Sends each partition its batches in one message. They must be checked.
     pub fn send(self) {
         for (partition, items) in self.partitions.into_values() {
-            partition.append(items.into_iter().filter_map(Item::checked).collect());
+            let accepted = items
+                .into_iter()
+                .filter_map(|item| item.checked(&partition));
+            partition.append(accepted.collect());
         }
     }
 
@@ -96,7 +99,7 @@ impl Appends {
     async fn check(mut self, context: &ApiContext) -> Option<Appends> {
         self = self.check_pending(context).await?;
         let mut items = self.partitions.values().flat_map(|(_, items)| items);
-        if items.any(Item::is_refused_by_schema) {
+        if items.any(Item::has_unknown_schema) {
             match context.schemas.catch_up().await {
                 Ok(()) => self.repeat_schema_checks(),
                 Err(refusal) => self.refuse_undecided(&refusal),
@@ -120,7 +123,7 @@ impl Appends {
     fn repeat_schema_checks(&mut self) {
         for (partition, (_, items)) in &mut self.partitions {
             for (place, item) in items.iter_mut().enumerate() {
-                if let Stage::SchemaRefused(batch, _) = &item.stage {
+                if let Stage::UnknownSchema(batch, _) = &item.stage {
                     item.stage = Stage::Pending(Checked::Valid(batch.clone()));
                     self.unready.push_back((*partition, place));
                 }
@@ -131,7 +134,7 @@ impl Appends {
     /// The producer will send these batches again, so later ones of their partitions must not overtake them.
     fn refuse_undecided(&mut self, refusal: &Refusal) {
         for (_, items) in self.partitions.values_mut() {
-            let from_first = (items.iter_mut()).skip_while(|item| !item.is_refused_by_schema());
+            let from_first = (items.iter_mut()).skip_while(|item| !item.has_unknown_schema());
             from_first.for_each(|item| item.stage = Stage::Refused(refusal.clone().into()));
         }
     }
@@ -145,12 +148,12 @@ impl Item {
         }
     }
 
-    fn is_refused_by_schema(&self) -> bool {
-        matches!(self.stage, Stage::SchemaRefused(..))
+    fn has_unknown_schema(&self) -> bool {
+        matches!(self.stage, Stage::UnknownSchema(..))
     }
 
     /// The message for the partition. `None` for a refused batch, whose error is sent here.
-    fn checked(self) -> Option<AppendItem> {
+    fn checked(self, partition: &PartitionHandle) -> Option<AppendItem> {
         match self.stage {
             Stage::Accepted(batch) => Some(AppendItem {
                 batch,
@@ -161,7 +164,8 @@ impl Item {
                 deadline: self.deadline,
                 ticket: self.ticket,
             }),
-            Stage::Refused(refusal) | Stage::SchemaRefused(_, refusal) => {
+            Stage::Refused(refusal) | Stage::UnknownSchema(_, refusal) => {
+                partition.gauges().count_refused_batch();
                 AppendTicket::answer_all([(self.ticket, Err(refusal))]);
                 None
             }

@@ -30,7 +30,7 @@ pub(super) enum Stage {
     /// A checker thread has to continue.
     Pending(Checked),
     /// Refused by the schemas that this node knows. Another node may have registered its schema a moment ago.
-    SchemaRefused(Batch, AppendRefusal),
+    UnknownSchema(Batch, AppendRefusal),
     Refused(AppendRefusal),
     Accepted(Batch),
 }
@@ -75,8 +75,12 @@ impl BatchRules {
         };
         if let Some((topic, rules)) = &self.schemas {
             let records = batch.records(self.limits.held_bytes_max)?;
-            if let Err(error) = validator.validate(topic, *rules, &records) {
-                return Ok(Stage::SchemaRefused(batch, refusal(&error)));
+            match validator.validate(topic, *rules, &records) {
+                Ok(()) => {}
+                Err(invalid) if invalid.has_unknown_schema => {
+                    return Ok(Stage::UnknownSchema(batch, refusal(&invalid.error)));
+                }
+                Err(invalid) => return Err(invalid.error),
             }
         }
         Ok(Stage::Accepted(match self.compression {

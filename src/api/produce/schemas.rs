@@ -5,6 +5,14 @@ use futures_util::future::BoxFuture;
 use klamm_model::{Refusal, SchemaRules};
 use klamm_record::{BatchRecords, RecordError};
 
+/// Why a batch fails schema validation.
+pub struct InvalidRecords {
+    /// Names the records.
+    pub error: RecordError,
+    /// Whether one of them has a schema that this node may not know yet.
+    pub has_unknown_schema: bool,
+}
+
 /// Checks records against the schemas that this node knows.
 pub trait SchemaValidator: Send + Sync {
     /// Whether the records are valid, if that can be seen without blocking the thread. `false` decides nothing.
@@ -16,7 +24,7 @@ pub trait SchemaValidator: Send + Sync {
         topic: &str,
         rules: SchemaRules,
         records: &BatchRecords,
-    ) -> Result<(), RecordError>;
+    ) -> Result<(), InvalidRecords>;
 
     /// Waits, for a limited time, until this node knows all schemas that any node has registered so far.
     fn catch_up(&self) -> BoxFuture<'_, Result<(), Refusal>>;

@@ -44,7 +44,7 @@ impl Registry {
         path: &[&str],
         query: &str,
     ) -> Result<Option<T>, CliError> {
-        let answered = self.send(path, query, |url| agent().get(url).call());
+        let answered = agent().get(self.url(path, query)).call();
         match &answered {
             Ok(answer) if answer.status() == StatusCode::NOT_FOUND => Ok(None),
             _ => self.read(answered).map(Some),
@@ -52,11 +52,11 @@ impl Registry {
     }
 
     pub fn get<T: DeserializeOwned>(&self, path: &[&str], query: &str) -> Result<T, CliError> {
-        self.read(self.send(path, query, |url| agent().get(url).call()))
+        self.read(agent().get(self.url(path, query)).call())
     }
 
     pub fn delete<T: DeserializeOwned>(&self, path: &[&str], query: &str) -> Result<T, CliError> {
-        self.read(self.send(path, query, |url| agent().delete(url).call()))
+        self.read(agent().delete(self.url(path, query)).call())
     }
 
     pub fn post<T: DeserializeOwned>(
@@ -73,20 +73,18 @@ impl Registry {
         query: &str,
         body: &serde_json::Value,
     ) -> Result<T, CliError> {
-        self.read(self.send(path, query, |url| {
-            let request = agent().post(url).content_type("application/json");
-            request.send(body.to_string())
-        }))
+        let request = agent().post(self.url(path, query));
+        let request = request.content_type("application/json");
+        self.read(request.send(body.to_string()))
     }
 
-    /// Tries the addresses in order, until one answers.
-    fn send(&self, path: &[&str], query: &str, request: impl Fn(String) -> Answered) -> Answered {
-        let addresses = self.registry.split(',').map(str::trim);
-        let mut answered = Err(ureq::Error::BadUri("--registry is empty".into()));
-        for address in addresses.filter(|address| !address.is_empty()) {
-            answered = answered.or_else(|_| request(url(address, path, query)));
-        }
-        answered
+    /// At the first registry that answers. The request itself is sent only once, since it may delete something.
+    fn url(&self, path: &[&str], query: &str) -> String {
+        let all = self.registry.trim_end_matches([',', ' ']);
+        let mut addresses = all.split(',').map(str::trim);
+        let last = addresses.next_back().unwrap_or_default();
+        let answers = |address: &&str| agent().get(url(address, &[], "")).call().is_ok();
+        url(addresses.find(answers).unwrap_or(last), path, query)
     }
 
     fn read<T: DeserializeOwned>(&self, answered: Answered) -> Result<T, CliError> {

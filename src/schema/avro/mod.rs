@@ -22,7 +22,7 @@ mod write;
 #[cfg(test)]
 mod tests;
 
-use crate::{Difference, Reference, SchemaError};
+use crate::{varint, Difference, Reference, SchemaError};
 use parse::{Checks, Parser};
 use std::collections::HashSet;
 use types::{Kind, Primitive, TypeId, Types};
@@ -97,16 +97,29 @@ impl AvroSchema {
 
     /// See [`Schema::decode`](crate::Schema::decode).
     pub fn decode(&self, data: &[u8]) -> Result<String, SchemaError> {
-        decode::decode(&self.types, self.root, data)
+        if !self.is_raw_bytes() {
+            return decode::decode(&self.types, self.root, data);
+        }
+        let mut with_length = Vec::new();
+        varint::write(data.len() as i64, &mut with_length);
+        with_length.extend_from_slice(data);
+        decode::decode(&self.types, self.root, &with_length)
     }
 
     /// See [`Schema::validate`](crate::Schema::validate).
     pub fn validate(&self, data: &[u8]) -> Result<(), SchemaError> {
-        match self.types.get(self.root).kind {
-            // Confluent's serialisers write the value of this schema without its length.
-            Kind::Primitive(Primitive::Bytes) => Ok(()),
-            _ => validate::validate(&self.types, self.root, data),
+        match self.is_raw_bytes() {
+            true => Ok(()),
+            false => validate::validate(&self.types, self.root, data),
         }
+    }
+
+    /// Confluent's serialisers write a value of the schema `"bytes"` without its length.
+    fn is_raw_bytes(&self) -> bool {
+        matches!(
+            self.types.get(self.root).kind,
+            Kind::Primitive(Primitive::Bytes)
+        )
     }
 
     /// The full name of the outermost type, if it has one.
@@ -117,7 +130,13 @@ impl AvroSchema {
 
     /// See [`Schema::encode`](crate::Schema::encode).
     pub fn encode(&self, json: &str) -> Result<Vec<u8>, SchemaError> {
-        encode::encode(&self.types, self.root, &read::read(json)?)
+        let encoded = encode::encode(&self.types, self.root, &read::read(json)?)?;
+        if !self.is_raw_bytes() {
+            return Ok(encoded);
+        }
+        let mut after_length = &encoded[..];
+        varint::read(&mut after_length);
+        Ok(after_length.to_vec())
     }
 
     /// See [`Schema::differences_from`](crate::Schema::differences_from).

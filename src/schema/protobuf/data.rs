@@ -1,7 +1,7 @@
 //! Records in Protobuf's binary encoding, and their JSON.
 
 use prost_reflect::prost::Message;
-use prost_reflect::{DynamicMessage, MessageDescriptor, ReflectMessage, SerializeOptions, Value};
+use prost_reflect::{DynamicMessage, MessageDescriptor, SerializeOptions};
 use serde_json::{Deserializer, Serializer};
 
 use crate::SchemaError;
@@ -14,31 +14,6 @@ pub fn decode(message: &MessageDescriptor, data: &[u8]) -> Result<String, Schema
     let written = message.serialize_with_options(&mut Serializer::new(&mut json), &options);
     written.map_err(failed)?;
     String::from_utf8(json).map_err(failed)
-}
-
-/// Checks that the data is such a message. Like every Protobuf reader, it accepts unknown fields.
-pub fn validate(message: &MessageDescriptor, data: &[u8]) -> Result<(), SchemaError> {
-    let message = DynamicMessage::decode(message.clone(), data).map_err(failed)?;
-    check_required_fields(&Value::Message(message))
-}
-
-/// The decoder has limited the depth.
-fn check_required_fields(value: &Value) -> Result<(), SchemaError> {
-    match value {
-        Value::List(items) => items.iter().try_for_each(check_required_fields),
-        Value::Map(entries) => entries.values().try_for_each(check_required_fields),
-        Value::Message(message) => {
-            let descriptor = message.descriptor();
-            let mut required = descriptor.fields().filter(|field| field.is_required());
-            if let Some(field) = required.find(|field| !message.has_field(field)) {
-                let name = field.full_name();
-                return Err(failed(format!("the required field {name} is missing")));
-            }
-            let mut values = message.fields().map(|(_, value)| value);
-            values.try_for_each(check_required_fields)
-        }
-        _ => Ok(()),
-    }
 }
 
 /// Appends the message that the JSON text describes.

@@ -28,6 +28,7 @@ mod serialized;
 mod source;
 mod strict;
 mod tree;
+mod validate;
 mod visit;
 
 #[cfg(test)]
@@ -123,7 +124,7 @@ impl ProtobufSchema {
     /// See [`Schema::validate`](crate::Schema::validate).
     pub fn validate(&self, data: &[u8]) -> Result<(), SchemaError> {
         let (message, data) = self.split(data)?;
-        data::validate(&message, data)
+        validate::validate(&message, data)
     }
 
     /// The message that the data begins by naming, and the rest of the data.

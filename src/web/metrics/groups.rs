@@ -78,7 +78,8 @@ fn local_ends(
                 continue;
             };
             let replica = local.and_then(|local| local.partitions.get(&index));
-            if let Some(replica) = replica.filter(|_| partition.isr.contains(&context.node)) {
+            let running = replica.filter(|replica| replica.role().is_some());
+            if let Some(replica) = running.filter(|_| partition.isr.contains(&context.node)) {
                 ends.insert((name.clone(), index), replica.gauges().high_watermark());
             } else if partition.leader != BrokerId::NONE {
                 let of_leader = elsewhere.entry(partition.leader).or_default();

@@ -50,7 +50,9 @@ pub fn of_partitions(context: &ApiContext) -> Vec<Series> {
                 continue;
             }
             let labels = Labels::of_partition(name, number);
-            if let Some(replica) = local.and_then(|local| local.partitions.get(&number)) {
+            let replica = local.and_then(|local| local.partitions.get(&number));
+            let is_led = partition.leader != BrokerId::NONE;
+            if let Some(replica) = replica.filter(|replica| is_led && replica.role().is_some()) {
                 end.add(&labels, replica.gauges().high_watermark().0);
                 start.add(&labels, replica.gauges().log_start().0);
             }

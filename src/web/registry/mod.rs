@@ -41,7 +41,7 @@ pub use handle::RegistryHandle;
 pub use routes::{answer, RestApi};
 
 /// How long a request waits for the latest changes before it is tried on the schemas that this node knows.
-const FRESHNESS_WAIT: Duration = Duration::from_millis(500);
+const FRESHNESS_WAIT: Duration = Duration::from_secs(3);
 
 /// The running registry of this node.
 struct SchemaRegistry {

@@ -1,14 +1,15 @@
 //! [`Store`]: reads the topic `_schemas` into this node's state.
 
 use std::convert::Infallible;
+use std::fmt::Display;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use actix_rt::task::spawn_blocking;
 use klamm_api::{is_topic_created, ApiContext};
-use klamm_client::{Batches, Client, ClientError, Consumer, ConsumerConfig, StartAt};
+use klamm_client::{Batches, Client, Consumer, ConsumerConfig, StartAt};
 use klamm_engine::metadata::{BrokerDefaults, CleanupPolicy, MetadataImage, TopicConfig};
-use klamm_model::{Offset, TopicId};
+use klamm_model::{BrokerId, Offset, TopicId};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_registry::{ApiError, Registry, Settings};
 use tokio::sync::watch;
@@ -62,7 +63,7 @@ impl Store {
 
     /// Returns when everything that is committed now is replayed.
     pub async fn catch_up(&self) -> Result<(), ApiError> {
-        let end = match self.topic_exists().await {
+        let end = match self.topic_exists().await? {
             true => self.end().await?,
             false => Offset(0),
         };
@@ -70,15 +71,22 @@ impl Store {
     }
 
     /// Another node may have created it a moment ago.
-    async fn topic_exists(&self) -> bool {
+    async fn topic_exists(&self) -> Result<bool, ApiError> {
         let is_known = topic_id(&self.images.borrow()).is_some();
         match self.broker.upgrade() {
-            Some(broker) if !is_known => is_topic_created(&broker, TOPIC).await,
-            _ => is_known,
+            Some(broker) if !is_known => is_topic_created(&broker, TOPIC).await.map_err(unreadable),
+            _ => Ok(is_known),
         }
     }
 
     async fn end(&self) -> Result<Offset, ApiError> {
+        let image = self.images.borrow().clone();
+        let partition = image.topic_by_name(TOPIC).and_then(|it| it.partition(0));
+        if partition.is_some_and(|partition| partition.leader == BrokerId::NONE) {
+            return Err(ApiError::no_leader(format!(
+                "can't read {TOPIC}: it has no leader"
+            )));
+        }
         let admin = self.client.admin();
         let end = admin.list_offset(TOPIC, 0, LATEST_TIMESTAMP).await;
         end.map_err(unreadable)
@@ -177,7 +185,7 @@ fn topic_id(image: &MetadataImage) -> Option<TopicId> {
     image.topic_by_name(TOPIC).map(|topic| topic.id)
 }
 
-fn unreadable(error: ClientError) -> ApiError {
+fn unreadable(error: impl Display) -> ApiError {
     ApiError::store(format!("can't read {TOPIC}: {error}"))
 }
 

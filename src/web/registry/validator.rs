@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use klamm_api::produce::SchemaValidator;
+use klamm_api::produce::{InvalidRecords, SchemaValidator};
 use klamm_model::{cut_message, ErrorCode, Refusal, SchemaRule, SchemaRules};
 use klamm_record::{BatchRecords, RecordError, RecordFault, RecordView, RefusedRecords};
 use klamm_registry::{Registry, Validator, Violation};
@@ -35,18 +35,27 @@ impl SchemaValidator for RegistryHandle {
         topic: &str,
         rules: SchemaRules,
         records: &BatchRecords,
-    ) -> Result<(), RecordError> {
+    ) -> Result<(), InvalidRecords> {
         let mut check = record_check(|| self.state.read(), topic, rules);
         let mut refused = RefusedRecords::default();
+        let mut has_unknown_schema = false;
         for (index, record) in (0..).zip(records) {
-            if let Err((part, violation)) = check(&record?) {
+            let record = record.map_err(|error| InvalidRecords {
+                error,
+                has_unknown_schema,
+            })?;
+            if let Err((part, violation)) = check(&record) {
+                has_unknown_schema |= violation.is_unknown_schema();
                 let reason = format!("its {part} {violation}");
                 refused.add(index, RecordFault::Schema(cut_message(&reason).to_owned()));
             }
         }
         match refused.is_empty() {
             true => Ok(()),
-            false => Err(RecordError::Refused(refused)),
+            false => Err(InvalidRecords {
+                error: RecordError::Refused(refused),
+                has_unknown_schema,
+            }),
         }
     }
 

@@ -70,6 +70,10 @@ impl Sender {
                 self.renew_identity().await;
                 return ControlFlow::Continue(());
             }
+            // The topic's rules may have changed since an earlier attempt was appended.
+            Failure::Refused(code @ ErrorCode::InvalidRecord, message) if first.in_doubt => {
+                self.give_up_all(format!("{code}: {message}"));
+            }
             Failure::Refused(code, message) => {
                 *failures = 0;
                 let refused = ProduceError::Refused {

@@ -153,6 +153,29 @@ fn a_protobuf_payload_must_fit_its_message() {
 }
 
 #[test]
+fn all_encodings_of_protobuf_fields_are_understood() {
+    let text = r#"syntax = "proto2"; message M {
+        repeated fixed32 numbers = 1; optional string text = 2; map<string, M> more = 3;
+        optional group G = 4 { required bool flag = 1; } }"#;
+    expect_payloads(
+        "PROTOBUF",
+        text,
+        &[
+            (b"\0\x0d1234\x0a\x0812345678", "ok"),
+            (b"\0\x0a\x03123", "(at M.numbers)"),
+            (b"\0\x12\x01\xff", "isn't UTF-8"),
+            (b"\0\x10\x01", "(at M.text)"),
+            (b"\0\x1a\x05\x0a\x01k\x12\0", "ok"),
+            (b"\0\x1a\x04\x12\x02\x10\x01", "(at M.text)"),
+            (b"\0\x23\x08\x01\x24", "ok"),
+            (b"\0\x23\x24", "required field M.G.flag"),
+            (b"\0\x23\x08\x01", "doesn't fit"),
+            (b"\0\x78\x01", "ok"),
+        ],
+    );
+}
+
+#[test]
 fn a_json_payload_must_fit_its_schema() {
     expect_payloads(
         "JSON",
@@ -167,10 +190,12 @@ fn the_work_for_a_payload_is_limited() {
     expect_payloads(
         "AVRO",
         nulls,
-        &[
-            (b"\xfe\xff\xff\xff\xff\x01\0", "too many values"),
-            (&vec![0; (16 << 20) + 1], "at most 16777216"),
-        ],
+        &[(b"\xfe\xff\xff\xff\xff\x01\0", "too many values")],
+    );
+    expect_payloads(
+        "JSON",
+        JSON,
+        &[(&vec![b' '; (4 << 20) + 1], "at most 4194304")],
     );
     let list = r#"{"type":"record","name":"L","fields":[{"name":"next","type":["null","L"]}]}"#;
     expect_payloads("AVRO", list, &[(&[2; 10_000], "levels deep")]);

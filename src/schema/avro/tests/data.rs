@@ -151,3 +151,11 @@ fn what_any_bytes_say_can_be_written_again() {
     }
     assert!(decoded > 200, "{decoded}");
 }
+
+#[test]
+fn bytes_alone_have_no_length() {
+    assert_eq!(
+        there_and_back(&parse(r#""bytes""#), r#""ab""#, r#""ab""#),
+        b"ab"
+    );
+}
