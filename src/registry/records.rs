@@ -157,6 +157,14 @@ pub(crate) fn read<'a, T: Deserialize<'a>>(
     })
 }
 
+/// The value of a [`Key::Noop`], which only Klamm writes and reads.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct NoopValue {
+    /// The highest id that was given in each context where no schema has it any more.
+    pub max_ids: BTreeMap<Arc<str>, u32>,
+}
+
 /// The value of a [`Key::Schema`].
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -63,10 +63,7 @@ impl Registry {
             return Err(ApiError::new(40405, message));
         }
         let versions = versions.iter().rev();
-        let deletions = versions.map(|version| {
-            let key = Key::Schema(subject.clone(), version.number);
-            self.state.deletions(&key)
-        });
+        let deletions = versions.map(|version| self.state.version_deletions(subject, version));
         let mut parts = deletions.collect::<Result<Vec<_>, _>>()?;
         if let Some(last) = parts.last_mut() {
             last.extend(self.settings_removal(subject)?);
@@ -120,7 +117,7 @@ impl Registry {
         let key = Key::Schema(subject.clone(), number);
         let mut records = Vec::new();
         if permanent {
-            records = self.state.deletions(&key)?;
+            records = self.state.version_deletions(&subject, version)?;
             if self.state.versions(&subject).len() == 1 {
                 records.extend(self.settings_removal(&subject)?);
             }

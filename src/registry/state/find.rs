@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{State, Version};
 use crate::content::Guid;
 use crate::names::{self, ANY_CONTEXT, DEFAULT_CONTEXT, GLOBAL};
-use crate::records::{Key, Record};
+use crate::records::{Key, NoopValue, Record};
 use crate::{ApiError, Config, Mode, SchemaReference};
 
 /// Where a version is, or would be.
@@ -195,6 +195,30 @@ impl State {
             let (other, subject) = names::split(name);
             other == context && !subject.is_empty()
         })
+    }
+
+    /// The records that delete a version for good. If it has the highest id, one of them keeps that from being given
+    /// again after compaction.
+    pub fn version_deletions(
+        &self,
+        subject: &Arc<str>,
+        version: &Version,
+    ) -> Result<Vec<Record>, ApiError> {
+        let mut records = self.deletions(&Key::Schema(subject.clone(), version.number))?;
+        let own = names::context(subject);
+        if version.id == self.id_max(own) {
+            let unused = self.contexts.iter().filter(|(name, context)| {
+                ***name == *own || context.versions(context.id_max).next().is_none()
+            });
+            let max_ids = unused.map(|(name, context)| (name.clone(), context.id_max));
+            records.insert(
+                0,
+                Key::Noop.with(&NoopValue {
+                    max_ids: max_ids.collect(),
+                })?,
+            );
+        }
+        Ok(records)
     }
 
     /// The records that delete a key for good, in all forms that it has in the topic.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::State;
-use crate::records::{read, ConfigValue, Key, RecordError, SchemaValue, SubjectValue};
+use crate::records::{read, ConfigValue, Key, NoopValue, RecordError, SchemaValue, SubjectValue};
 
 /// Whether schemas can mean something else after a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +52,14 @@ impl State {
                 self.clear(&subject);
                 return Ok(Effect::Removed);
             }
-            Key::Noop | Key::Unknown => {}
+            Key::Noop => {
+                let value = read::<NoopValue>("value", value);
+                for (context, id) in value.into_iter().flat_map(|value| value.max_ids) {
+                    let context = self.contexts.entry(context).or_default();
+                    context.id_max = context.id_max.max(id);
+                }
+            }
+            Key::Unknown => {}
         }
         Ok(Effect::Added)
     }

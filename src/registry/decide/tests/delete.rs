@@ -186,3 +186,29 @@ fn many_versions_go_in_parts() {
         ("GET /subjects?deleted=true", "", "[]"),
     ]);
 }
+
+#[test]
+fn the_id_of_a_removed_schema_is_not_given_again_after_compaction() {
+    let mut topic = Topic::default();
+    for (subject, version) in [("a", ""), (":.other:a", "/versions/1")] {
+        topic.ask(&format!("POST /subjects/{subject}/versions"), r#""int""#);
+        topic.ask(&format!("DELETE /subjects/{subject}{version}"), "");
+        topic.ask(
+            &format!("DELETE /subjects/{subject}{version}?permanent=true"),
+            "",
+        );
+    }
+    let mut compacted = Topic::default();
+    for (at, record) in topic.records.iter().enumerate() {
+        if topic.records[at + 1..]
+            .iter()
+            .all(|later| later.key != record.key)
+        {
+            compacted.append(record.clone());
+        }
+    }
+    for subject in ["b", ":.other:b"] {
+        let (_, answer) = compacted.ask(&format!("POST /subjects/{subject}/versions"), r#""long""#);
+        assert!(answer.contains(r#""id":2"#), "{answer}");
+    }
+}
