@@ -13,6 +13,8 @@ use super::listeners::host_and_port;
 use super::{text_file, Config, ConfigError};
 use klamm_model::BrokerId;
 
+pub use klamm_model::ReplicaSelector;
+
 /// The shortest secret, in bytes: the output size of HMAC-SHA256. RFC 2104 discourages shorter
 /// keys.
 pub const SECRET_BYTES_MIN: usize = 32;
@@ -46,16 +48,6 @@ section! {
         /// Kafka's `replica.selector.class`.
         replica_selector: ReplicaSelector = ReplicaSelector::Leader,
     }
-}
-
-/// From which replica a consumer reads if it reports its rack (KIP-392).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ReplicaSelector {
-    /// From the leader.
-    Leader,
-    /// From a replica in its own rack, as with Kafka's `RackAwareReplicaSelector`.
-    RackAware,
 }
 
 /// A node and the address at which other nodes reach it.

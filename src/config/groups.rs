@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::checks::{at_least, at_most, require, INTERVAL_MS_MIN, TIMEOUT_MS_MAX};
 use super::ConfigError;
 
+pub use klamm_model::MigrationPolicy;
+
 /// Each partition of `__consumer_offsets` is a log that stays open.
 const OFFSETS_PARTITIONS_MAX: i32 = 1_000;
 /// The length of a string in a record is a signed 16-bit number.
@@ -108,20 +110,6 @@ impl From<ConsumerAssignors> for String {
         let names: Vec<&str> = assignors.iter().map(ConsumerAssignor::name).collect();
         names.join(",")
     }
-}
-
-/// Whether groups with members may change from one protocol to the other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum MigrationPolicy {
-    /// In both directions.
-    Bidirectional,
-    /// Only from the classic to the consumer protocol.
-    Upgrade,
-    /// Only from the consumer to the classic protocol.
-    Downgrade,
-    /// Not at all.
-    Disabled,
 }
 
 pub(super) fn validate(groups: &Groups) -> Result<(), ConfigError> {

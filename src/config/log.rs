@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::checks::{at_least, at_most, interval, positive_or_unlimited, require};
 use super::ConfigError;
 
+pub use klamm_model::TimestampType;
+
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// Offsets in a segment's index have 32 bits.
 const SEGMENT_BYTES_MAX: u64 = i32::MAX as u64;
@@ -64,15 +66,6 @@ pub enum FlushPolicy {
     Synced,
     /// Once it is in the page cache, as in Kafka. It survives the end of the process only.
     Os,
-}
-
-/// Whose clock sets a record's timestamp: Kafka's `log.message.timestamp.type`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TimestampType {
-    /// The producer's.
-    CreateTime,
-    /// The broker's, when the record is appended.
-    LogAppendTime,
 }
 
 pub(super) fn validate(log: &Log) -> Result<(), ConfigError> {

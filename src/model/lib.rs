@@ -8,6 +8,7 @@ mod ids;
 mod offset;
 mod refusal;
 mod schema_rule;
+mod settings;
 
 pub use error_code::ErrorCode;
 pub use ids::{
@@ -17,3 +18,4 @@ pub use ids::{
 pub use offset::{Offset, Timestamp};
 pub use refusal::{cut_message, Refusal, ERROR_MESSAGE_BYTES_MAX};
 pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};
+pub use settings::{MigrationPolicy, ReplicaSelector, TimestampType};

@@ -8,7 +8,7 @@ use klamm_actors::status::Kind;
 use klamm_actors::supervisor::NodeResources;
 use klamm_api::OffsetsTopic;
 use klamm_config::{self as config, ConsumerAssignor};
-use klamm_engine::group::{Assignor, ConsumerSettings, GroupSettings, MigrationPolicy};
+use klamm_engine::group::{Assignor, ConsumerSettings, GroupSettings};
 use tokio_util::sync::CancellationToken;
 
 /// Starts a coordinator for each partition of `__consumer_offsets` that this broker leads, until the node stops.
@@ -57,12 +57,7 @@ fn settings(config: &config::Groups) -> GroupSettings {
             heartbeat_interval_ms: config.consumer_heartbeat_interval_ms,
             max_size: config.consumer_max_size,
             assignors: config.consumer_assignors.iter().map(assignor).collect(),
-            migration: match config.consumer_migration_policy {
-                config::MigrationPolicy::Bidirectional => MigrationPolicy::Bidirectional,
-                config::MigrationPolicy::Upgrade => MigrationPolicy::Upgrade,
-                config::MigrationPolicy::Downgrade => MigrationPolicy::Downgrade,
-                config::MigrationPolicy::Disabled => MigrationPolicy::Disabled,
-            },
+            migration: config.consumer_migration_policy,
         },
     }
 }

@@ -10,7 +10,7 @@ use klamm_config::{self as config, Config, FlushPolicy};
 use klamm_engine::metadata::change::ChangeSettings;
 use klamm_engine::metadata::create_topics::NewTopicDefaults;
 use klamm_engine::metadata::{BrokerDefaults, MetadataLimits};
-use klamm_engine::replica::{CommitRule, ReplicaSelector};
+use klamm_engine::replica::CommitRule;
 
 /// The time after which a follower that is behind isn't in sync any more: Kafka's `replica.lag.time.max.ms`. Kafka's
 /// default is longer, since its followers fetch.
@@ -31,10 +31,7 @@ pub fn partition_settings(config: &Config) -> PartitionSettings {
         },
         mailbox_capacity: config.actors.partition_mailbox_capacity,
         replica_lag_max: REPLICA_LAG_MAX,
-        replica_selector: match config.cluster.replica_selector {
-            config::ReplicaSelector::Leader => ReplicaSelector::Leader,
-            config::ReplicaSelector::RackAware => ReplicaSelector::RackAware,
-        },
+        replica_selector: config.cluster.replica_selector,
         producer_expiration_ms: PRODUCER_EXPIRATION_MS,
     }
 }

@@ -23,6 +23,8 @@ use thiserror::Error;
 use super::{checksum, RefusedRecords};
 use klamm_model::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 
+pub use klamm_model::TimestampType;
+
 /// What is wrong with a batch, or with a record in it.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum RecordError {
@@ -157,15 +159,6 @@ impl Codec {
             Codec::Zstd => 4,
         }
     }
-}
-
-/// The clock of the batch's timestamps: Kafka's `message.timestamp.type`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TimestampType {
-    /// The producer's clock.
-    CreateTime,
-    /// The leader's clock when it appends the batch.
-    LogAppendTime,
 }
 
 /// The batch's attribute bits: codec (0–2), timestamp type (3), transactional (4), control (5),

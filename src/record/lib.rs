@@ -29,3 +29,6 @@ pub use iter::{BatchRecords, Headers, RecordIter, RecordView};
 pub use refused::{RecordFault, RefusedRecord, RefusedRecords};
 pub use rewrite::compress_as;
 pub use validate::{validate, validate_within, Checked, KeyRule, Limits, TimestampRule, Unread};
+
+/// Another name for [`Retention`], for programs that use it.
+pub type Fate = Retention;

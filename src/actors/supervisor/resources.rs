@@ -10,13 +10,10 @@ use crate::partition::{LogKeeperSettings, LogLeases, LogWorkers, Partitions};
 use crate::replication::Replicator;
 use crate::status::Registry;
 use klamm_engine::metadata::change::ChangeSettings;
-use klamm_engine::metadata::{
-    BrokerDefaults, CleanupPolicy, TimestampType as Configured, TopicConfig,
-};
+use klamm_engine::metadata::{BrokerDefaults, CleanupPolicy, TopicConfig};
 use klamm_engine::replica::ReplicaSelector;
 use klamm_model::{BrokerId, Incarnation};
 use klamm_raft::Raft;
-use klamm_record::TimestampType;
 use klamm_storage::data_dir::DataDir;
 use klamm_storage::fs::FileSystem;
 use klamm_storage::log::{Cleanup, CompactionConfig, LogConfig};
@@ -86,10 +83,7 @@ pub(super) fn log_config(topic: &TopicConfig, settings: &PartitionSettings) -> L
             .and_then(|bytes| bytes.try_into().ok()),
         retention_ms: topic.retention_ms,
         index_interval_bytes: topic.index_interval_bytes.max(0) as u64,
-        timestamp_type: match topic.message_timestamp_type {
-            Configured::CreateTime => TimestampType::CreateTime,
-            Configured::LogAppendTime => TimestampType::LogAppendTime,
-        },
+        timestamp_type: topic.message_timestamp_type,
         producer_expiration_ms: settings.producer_expiration_ms,
         cleanup: match topic.cleanup_policy {
             CleanupPolicy::Delete => Cleanup::Delete,

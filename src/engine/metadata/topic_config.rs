@@ -11,14 +11,7 @@ use super::valid_value::{invalid, list_items};
 use super::{ConfigKey, MetadataLimits, Refusal, TOPIC_CONFIG_KEYS};
 use klamm_model::{ErrorCode, SchemaRules};
 
-/// The source of a record's timestamp: `message.timestamp.type`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TimestampType {
-    /// The producer sets it.
-    CreateTime,
-    /// The leader sets it when it appends the record.
-    LogAppendTime,
-}
+pub use klamm_model::TimestampType;
 
 /// How old records are removed: `cleanup.policy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

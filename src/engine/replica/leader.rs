@@ -336,15 +336,6 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
         refused.into_iter().map(|p| p.ticket).collect()
     }
 
-    /// This node no longer leads, or leads in another epoch: removes and returns all waiting producers and readers.
-    pub fn depose(&mut self) -> (Vec<P>, Vec<F>) {
-        let producers = std::mem::take(&mut self.producers).into_iter();
-        (
-            producers.map(|producer| producer.ticket).collect(),
-            self.readers.take_all(),
-        )
-    }
-
     /// The offset up to which every replica that is in the ISR or proposed for it has everything. `None` while nothing
     /// more may be committed.
     fn committable(&self) -> Option<Offset> {

@@ -8,15 +8,7 @@
 use crate::metadata::Broker;
 use klamm_model::{BrokerId, Offset, Timestamp};
 
-/// `replica.selector.class`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ReplicaSelector {
-    /// All consumers read from the leader.
-    #[default]
-    Leader,
-    /// Kafka's `RackAwareReplicaSelector`.
-    RackAware,
-}
+pub use klamm_model::ReplicaSelector;
 
 /// An in-sync follower that has what a consumer wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

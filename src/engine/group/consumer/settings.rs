@@ -2,6 +2,8 @@
 
 use super::super::assignor::Assignor;
 
+pub use klamm_model::MigrationPolicy;
+
 /// Maximum number of requests to one group that wait for a write to be committed.
 pub(super) const WAITING_MAX: usize = 5_000;
 /// Delay before the next attempt if the removal of a timed-out member couldn't be written, in milliseconds.
@@ -41,35 +43,5 @@ impl Default for ConsumerSettings {
 impl ConsumerSettings {
     pub(super) fn default_assignor(&self) -> Assignor {
         self.assignors.first().copied().unwrap_or(Assignor::Uniform)
-    }
-}
-
-/// Whether groups with members may change their protocol. Groups without members always may.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum MigrationPolicy {
-    /// In both directions.
-    #[default]
-    Bidirectional,
-    /// Only from the classic to the consumer protocol.
-    Upgrade,
-    /// Only from the consumer to the classic protocol.
-    Downgrade,
-    /// In neither direction.
-    Disabled,
-}
-
-impl MigrationPolicy {
-    pub(super) fn upgrades(self) -> bool {
-        matches!(
-            self,
-            MigrationPolicy::Bidirectional | MigrationPolicy::Upgrade
-        )
-    }
-
-    pub(super) fn downgrades(self) -> bool {
-        matches!(
-            self,
-            MigrationPolicy::Bidirectional | MigrationPolicy::Downgrade
-        )
     }
 }
