@@ -45,7 +45,7 @@ failover ROUNDS='20':
 recovery *ARGS:
     cargo bench --bench recovery -- {{ARGS}}
 
-# What groups cost: members that go, coordinators that die, commits, loading
+# Consumer groups: rebalances, failover of the coordinator, commits, loading
 groups *ARGS:
     cargo bench --bench groups -- {{ARGS}}
 
@@ -56,9 +56,9 @@ compaction *ARGS:
 # The tests that break actors by name
 chaos-actors:
     cargo test --test broker chaos
-    cargo test --package klamm-actors
+    cargo test --package klamm-actors --features chaos
 
-# Three real nodes and whatever can befall them, for so many minutes; a seed repeats the faults
+# Three real nodes under all kinds of faults, for so many minutes; a seed repeats the faults
 chaos MINUTES='60' SEED='1':
     KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos -- --nocapture
 
@@ -100,4 +100,8 @@ sim SEEDS='100000':
 
 # Power loss at random steps of the log, on a simulated file system, for so many seeds
 power-loss SEEDS='20000':
-    KLAMM_SEEDS={{SEEDS}} cargo test --release --lib power_loss -- --nocapture
+    KLAMM_SEEDS={{SEEDS}} cargo test --release --package klamm-storage --lib -- power_loss compaction::tests::random --nocapture
+
+# Random bytes for the decoders of requests; needs cargo-fuzz and a nightly toolchain
+fuzz SECONDS='60':
+    cargo +nightly fuzz run request -- -max_total_time={{SECONDS}}

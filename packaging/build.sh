@@ -26,7 +26,8 @@ install -D -m 644 /dev/null "$root/usr/share/fish/vendor_completions.d/klamm.fis
 "$klamm" completions bash >"$root/usr/share/bash-completion/completions/klamm"
 "$klamm" completions zsh >"$root/usr/share/zsh/vendor-completions/_klamm"
 "$klamm" completions fish >"$root/usr/share/fish/vendor_completions.d/klamm.fish"
-install -D -m 644 -t "$root/usr/share/doc/klamm" README.md LICENSE docs/*.md packaging/grafana.json
+install -D -m 644 -t "$root/usr/share/doc/klamm" README.md LICENSE packaging/grafana.json
+cp -r docs "$root/usr/share/doc/klamm"
 install -D -m 644 /dev/null "$root/etc/klamm/klamm.toml"
 sed 's|^data_dir = "./data"$|data_dir = "/var/lib/klamm"|' config/klamm.toml >"$root/etc/klamm/klamm.toml"
 grep -q '^data_dir = "/var/lib/klamm"$' "$root/etc/klamm/klamm.toml"

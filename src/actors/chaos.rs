@@ -13,6 +13,7 @@ use klamm_storage::fs::full_disk;
 pub enum Fault {
     /// Ends it as actix ends an actor, without closing its state.
     Stop,
+    /// The actor panics.
     Panic,
     /// It handles no messages for this long.
     Stall(Duration),

@@ -6,7 +6,7 @@ use super::broker_settings::{largest_batch, static_configs};
 use klamm_actors::partition::LogKeeperSettings;
 use klamm_actors::supervisor::PartitionSettings;
 use klamm_api::ApiSettings;
-use klamm_config::{self as config, Config, FlushPolicy};
+use klamm_config::{Config, FlushPolicy};
 use klamm_engine::metadata::change::ChangeSettings;
 use klamm_engine::metadata::create_topics::NewTopicDefaults;
 use klamm_engine::metadata::{BrokerDefaults, MetadataLimits};

@@ -33,6 +33,7 @@ impl<M> Message for M where
 /// A visitor of all APIs, for tests.
 #[cfg(test)]
 pub trait ForEachApi {
+    /// Called once for each API.
     fn visit<A: Api>(&mut self);
 }
 

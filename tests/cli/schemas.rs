@@ -158,6 +158,7 @@ fn the_next_registry_is_asked_if_one_is_down() {
     let schema = schema_file(dir.path(), "order.avsc", ORDER);
     broker.stdout(&["schema", "register", "orders", &schema, "--registry", &urls]);
     let listed = broker.stdout(&["schema", "list", "--registry", &urls]);
+    let listed = String::from_utf8(listed).unwrap();
     assert!(listed.contains("orders"), "{listed}");
 }
 

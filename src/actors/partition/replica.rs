@@ -89,7 +89,13 @@ impl PartitionGauges {
         self.traffic.iter().for_each(|traffic| traffic.sent(bytes));
     }
 
-    pub fn update(&self, leader: BrokerId, epoch: LeaderEpoch, high_watermark: Offset, log: &Log) {
+    pub(crate) fn update(
+        &self,
+        leader: BrokerId,
+        epoch: LeaderEpoch,
+        high_watermark: Offset,
+        log: &Log,
+    ) {
         self.leader.store(leader.0, Relaxed);
         self.epoch.store(epoch.0.into(), Relaxed);
         self.log_start.store(log.start_offset().0, Relaxed);

@@ -162,7 +162,11 @@ fn each_refused_record_is_reported() {
         let Err(RecordError::Refused(refused)) = validate(batch(codec), &compacted) else {
             panic!("{codec:?}: a record has no key");
         };
-        let reported: Vec<_> = refused.first().iter().map(|r| (r.index, r.fault)).collect();
+        let reported: Vec<_> = refused
+            .first()
+            .iter()
+            .map(|r| (r.index, r.fault.clone()))
+            .collect();
         assert_eq!(reported, [(1, RecordFault::NoKey)], "{codec:?}");
         assert_eq!(refused.code(), ErrorCode::InvalidRecord);
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Condvar, Mutex};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
@@ -12,6 +13,7 @@ use uuid::Uuid;
 use super::isr::Metadata;
 use super::*;
 use crate::exit_guard::ExitGuard;
+use crate::partition::{AppendItem, AppendResult};
 use crate::partition::{
     AppendKey, AppendReplies, Closing, CorruptionReporter, EpochEnd, FindEpochEnd, FindOffset,
     LogKeeperSettings, LogLeases, LogWorkers, PartitionHandle,
@@ -21,6 +23,7 @@ use klamm_engine::metadata::change::{Change, Decided};
 use klamm_engine::metadata::{
     BrokerDefaults, BrokerState, MetadataCommand, MetadataImage, Partition, TopicConfig,
 };
+use klamm_engine::replica::Acks;
 use klamm_engine::replica::CommitRule;
 use klamm_model::{Incarnation, LeaderEpoch, Offset, PartitionId, TopicId};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, MAX_TIMESTAMP};

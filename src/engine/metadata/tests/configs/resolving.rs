@@ -26,6 +26,7 @@ fn without_settings_kafkas_defaults_hold() {
         min_insync_replicas: 1,
         retention_bytes: None,
         retention_ms: Some(604_800_000),
+        schema_rules: Default::default(),
         segment_bytes: 1 << 30,
         segment_ms: 604_800_000,
     };
