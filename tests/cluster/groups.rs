@@ -21,6 +21,8 @@ const PARTITIONS: i32 = 4;
 const GROUP: &str = "workers";
 /// How many records are done and committed from one kill to the next.
 const COMMITS_BETWEEN: usize = 50;
+/// How far the writer may be ahead. It is faster than members that commit each record.
+const BACKLOG_MAX: u64 = 200;
 
 fn client<C: FromClientConfig>(cluster: &Cluster, settings: &[(&str, &str)]) -> C {
     let mut config = ClientConfig::new();
@@ -146,10 +148,17 @@ fn klamm_member(cluster: &Cluster, done: Arc<Mutex<Done>>) -> impl FnMut() + Sen
 }
 
 /// Writes the numbers from 0 on, round all partitions; `written` counts those that are acknowledged.
-fn writer(cluster: &Cluster, written: Arc<Mutex<u64>>) -> impl FnMut() + Send {
+fn writer(
+    cluster: &Cluster,
+    written: Arc<Mutex<u64>>,
+    done: Arc<Mutex<Done>>,
+) -> impl FnMut() + Send {
     let producer: BaseProducer = client(cluster, &[("enable.idempotence", "true")]);
     let mut next = 0u64;
     move || {
+        eventually("the group keeps up", || {
+            next <= done.lock().unwrap().values.len() as u64 + BACKLOG_MAX
+        });
         for _ in 0..10 {
             let value = next.to_string();
             let partition = (next % PARTITIONS as u64) as i32;
@@ -231,7 +240,7 @@ async fn go_on_when_nodes_are_killed(member: fn(&Cluster, Arc<Mutex<Done>>) -> M
     cluster.create_partitions(&admin, TOPIC, PARTITIONS).await;
     let (done, written) = (Arc::<Mutex<Done>>::default(), Arc::<Mutex<u64>>::default());
     let mut writing = Work::new();
-    writing.start(writer(&cluster, written.clone()));
+    writing.start(writer(&cluster, written.clone(), done.clone()));
     let mut working = Work::new();
     for _ in 0..2 {
         working.start(member(&cluster, done.clone()));

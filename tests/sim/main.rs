@@ -62,6 +62,8 @@ const STEPS: usize = 4_000;
 const SEEDS: u64 = 300;
 /// Within so many seeds each broken rule is found: `RetryInAnotherLife` needs most of them, the others a few hundred.
 const SEEDS_TO_FIND: u64 = 20_000;
+/// Tried first, to save the search for `RetryInAnotherLife`. When the simulator changes, the test prints another one.
+const RARE_SEEDS: [u64; 1] = [12_692];
 
 /// How many records were acknowledged.
 fn run(seed: u64, broken: Broken) -> Result<usize, String> {
@@ -93,7 +95,7 @@ fn acknowledged_records_are_kept_and_all_logs_agree_with_any_seed() {
 fn each_broken_rule_is_found() {
     let mut missed = Vec::new();
     for broken in Broken::ALL {
-        let seeds = 1..=SEEDS_TO_FIND;
+        let seeds = RARE_SEEDS.into_iter().chain(1..=SEEDS_TO_FIND);
         let found = seeds
             .map(|seed| (seed, run(seed, broken)))
             .find(|(_, run)| run.is_err());
