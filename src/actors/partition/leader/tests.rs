@@ -13,7 +13,7 @@ use uuid::Uuid;
 use super::isr::Metadata;
 use super::*;
 use crate::exit_guard::ExitGuard;
-use crate::partition::{AppendItem, AppendResult};
+use crate::partition::{AppendItem, AppendReceipt, AppendResult};
 use crate::partition::{
     AppendKey, AppendReplies, Closing, CorruptionReporter, EpochEnd, FindEpochEnd, FindOffset,
     LogKeeperSettings, LogLeases, LogWorkers, PartitionHandle,
