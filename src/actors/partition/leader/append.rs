@@ -103,13 +103,7 @@ impl PartitionLeader {
                     appended.bytes += batch.bytes().len() as u64;
                     answers.extend(self.settle(acks, deadline, ticket, at));
                 }
-                Err(error) => {
-                    // A refused offset is an answer, not a failure.
-                    let is_answer = matches!(error, AppendError::UnexpectedOffset { .. });
-                    appended.failed += u64::from(!is_answer);
-                    let refusal = Refusal::new(error.code(), error.to_string());
-                    answers.push((ticket, Err(refusal.into())));
-                }
+                Err(error) => answers.push((ticket, refuse_batch(&error, &mut appended))),
             }
         }
         self.gauges.appended(appended);
@@ -170,4 +164,12 @@ impl PartitionLeader {
         let expired = expired.into_iter();
         AppendTicket::answer_all(expired.map(|w| (w.ticket, Err(late.clone().into()))));
     }
+}
+
+/// Returns the answer for a batch that the log refused, and counts it if it is a failure.
+fn refuse_batch(error: &AppendError, appended: &mut Appended) -> AppendResult {
+    // A refused offset is an answer, not a failure.
+    let is_answer = matches!(error, AppendError::UnexpectedOffset { .. });
+    appended.failed += u64::from(!is_answer);
+    Err(Refusal::new(error.code(), error.to_string()).into())
 }
