@@ -28,15 +28,23 @@ type Invalid = (&'static str, Bytes, ErrorCode);
 /// A good batch with one thing wrong.
 fn invalid_batches() -> Vec<Invalid> {
     let good = batch(&["a", "b"]);
+    [
+        invalid_framing(&good),
+        invalid_records(&good),
+        invalid_attributes(&good),
+        beyond_limits(),
+    ]
+    .concat()
+}
+
+/// The checksum or the length doesn't match the bytes.
+fn invalid_framing(good: &Bytes) -> Vec<Invalid> {
     let unsealed = |at: usize| {
         let mut bytes = good.to_vec();
         bytes[at] ^= 0xff;
         Bytes::from(bytes)
     };
-    let number = |at, number: i32| with_bytes_at(&good, at, &number.to_be_bytes());
-    let flagged = |bits: i16| with_bytes_at(&good, ATTRIBUTES_AT, &bits.to_be_bytes());
-    let overlong = with_bytes_at(&good, BatchHeader::LEN, &[0xff; 11]);
-    let late = Timestamp::now().0 + 365 * 24 * 3_600_000;
+    let number = |at, number: i32| with_bytes_at(good, at, &number.to_be_bytes());
     let cut = good.slice(..good.len() - 1);
     let two = [&good[..], &good[..]].concat();
     vec![
@@ -68,6 +76,14 @@ fn invalid_batches() -> Vec<Invalid> {
         ("cut", cut, ErrorCode::InvalidRecord),
         ("two batches", two.into(), ErrorCode::InvalidRecord),
         ("nothing", Bytes::new(), ErrorCode::InvalidRecord),
+    ]
+}
+
+/// The records are unreadable, or not as many as the header says.
+fn invalid_records(good: &Bytes) -> Vec<Invalid> {
+    let number = |at, number: i32| with_bytes_at(good, at, &number.to_be_bytes());
+    let overlong = with_bytes_at(good, BatchHeader::LEN, &[0xff; 11]);
+    vec![
         (
             "too many records",
             number(RECORD_COUNT_AT, i32::MAX),
@@ -94,6 +110,12 @@ fn invalid_batches() -> Vec<Invalid> {
             ErrorCode::InvalidRecord,
         ),
         ("an overlong varint", overlong, ErrorCode::InvalidRecord),
+    ]
+}
+
+fn invalid_attributes(good: &Bytes) -> Vec<Invalid> {
+    let flagged = |bits: i16| with_bytes_at(good, ATTRIBUTES_AT, &bits.to_be_bytes());
+    vec![
         (
             "a control batch",
             flagged(CONTROL),
@@ -114,6 +136,13 @@ fn invalid_batches() -> Vec<Invalid> {
             flagged(4),
             ErrorCode::InvalidRecord,
         ),
+    ]
+}
+
+/// Well-formed batches whose timestamp or size the broker doesn't accept.
+fn beyond_limits() -> Vec<Invalid> {
+    let late = Timestamp::now().0 + 365 * 24 * 3_600_000;
+    vec![
         (
             "the future",
             timed(&[(late, "a")]),

@@ -177,15 +177,7 @@ impl Fault {
                 sleep(*duration).await;
                 testbed.cluster.node(target).resume();
             }
-            Fault::RollingRestart => {
-                for id in NODES {
-                    testbed.cluster.node(id).stop();
-                    testbed.cluster.restart(&[id]);
-                    // Otherwise two nodes may be down at the same time.
-                    testbed.cluster.await_in_sync(TOPIC).await;
-                    testbed.cluster.await_in_sync(OFFSETS_TOPIC).await;
-                }
-            }
+            Fault::RollingRestart => rolling_restart(&mut testbed.cluster).await,
             Fault::StopAll => {
                 testbed.cluster.stop();
                 testbed.cluster.restart(&NODES);
@@ -205,11 +197,7 @@ impl Fault {
             }
             Fault::Delay(target, delay, duration) => {
                 let target = target.find(testbed).await;
-                testbed.network.on_each_link(target, |proxy| {
-                    for direction in DIRECTIONS {
-                        proxy.delay(direction, *delay);
-                    }
-                });
+                delay_links(&testbed.network, target, *delay);
                 sleep(*duration).await;
                 testbed.network.heal();
             }
@@ -219,11 +207,7 @@ impl Fault {
             }
             Fault::Corrupt(target, corruption) => {
                 let target = target.find(testbed).await;
-                testbed.network.on_each_link(target, |proxy| {
-                    for direction in DIRECTIONS {
-                        proxy.corrupt(direction, *corruption);
-                    }
-                });
+                corrupt_links(&testbed.network, target, *corruption);
             }
             Fault::BreakActor(target, fault, actor) => {
                 let target = target.find(testbed).await;
@@ -233,14 +217,7 @@ impl Fault {
                 let target = target.find(testbed).await;
                 fill_disk(testbed, target, *space, *meanwhile, *duration).await;
             }
-            Fault::PowerLoss(seed) => {
-                kill(&mut testbed.cluster, &NODES);
-                let mut rng = Rng::new(*seed);
-                for id in NODES {
-                    crate::power_loss::apply(testbed.cluster.node(id).data_dir(), &mut rng);
-                }
-                testbed.cluster.restart(&NODES);
-            }
+            Fault::PowerLoss(seed) => lose_power(&mut testbed.cluster, *seed),
         }
     }
 }
@@ -297,6 +274,41 @@ fn kill(cluster: &mut Cluster, nodes: &[BrokerId]) {
     for id in nodes {
         cluster.node(*id).kill();
     }
+}
+
+async fn rolling_restart(cluster: &mut Cluster) {
+    for id in NODES {
+        cluster.node(id).stop();
+        cluster.restart(&[id]);
+        // Otherwise two nodes may be down at the same time.
+        cluster.await_in_sync(TOPIC).await;
+        cluster.await_in_sync(OFFSETS_TOPIC).await;
+    }
+}
+
+fn lose_power(cluster: &mut Cluster, seed: u64) {
+    kill(cluster, &NODES);
+    let mut rng = Rng::new(seed);
+    for id in NODES {
+        crate::power_loss::apply(cluster.node(id).data_dir(), &mut rng);
+    }
+    cluster.restart(&NODES);
+}
+
+fn delay_links(network: &Network, node: BrokerId, delay: Duration) {
+    network.on_each_link(node, |proxy| {
+        for direction in DIRECTIONS {
+            proxy.delay(direction, delay);
+        }
+    });
+}
+
+fn corrupt_links(network: &Network, node: BrokerId, corruption: Corruption) {
+    network.on_each_link(node, |proxy| {
+        for direction in DIRECTIONS {
+            proxy.corrupt(direction, corruption);
+        }
+    });
 }
 
 /// Does nothing if the node is unreachable now.

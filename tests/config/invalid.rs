@@ -42,8 +42,11 @@ fn an_unknown_key_is_refused_with_its_path_and_its_neighbours() {
     }
 }
 
+/// A config's text, the key that is refused, and part of the reason.
+type Case = (&'static str, &'static str, &'static str);
+
 /// Parses each text. The error must name the key and contain the reason.
-fn assert_refused(cases: &[(&str, &str, &str)]) {
+fn assert_refused(cases: &[Case]) {
     for (text, key, reason) in cases {
         let error = parse(text, &[]).unwrap_err().to_string();
         assert!(
@@ -77,105 +80,115 @@ fn invalid_values_of_the_node_and_its_actors_are_refused() {
     ]);
 }
 
+const LISTENER_ADDRESSES: &[Case] = &[
+    (
+        "[listeners.native]\nbind = \"7070\"",
+        "listeners.native.bind",
+        "address",
+    ),
+    (
+        "[listeners.native]\nbind = \"0.0.0.0:7070\"",
+        "listeners.native.advertised",
+        "0.0.0.0",
+    ),
+    (
+        "[listeners.native]\nadvertised = \"host\"",
+        "listeners.native.advertised",
+        "host:port",
+    ),
+    (
+        "[listeners.native]\nadvertised = \"a:0\"",
+        "listeners.native.advertised",
+        "65535",
+    ),
+    (
+        "[listeners.native]\nadvertised = \"a b:1\"",
+        "listeners.native.advertised",
+        "host:port",
+    ),
+    (
+        "[listeners.kafka]\nadvertised = \"0.0.0.0:9092\"",
+        "listeners.kafka.advertised",
+        "such as broker1.example.com:9092",
+    ),
+    (
+        "[listeners.native]\nadvertised = \"[::]:7070\"",
+        "listeners.native.advertised",
+        "can't be [::]:7070",
+    ),
+];
+
+const LISTENER_LIMITS_AND_REACHABILITY: &[Case] = &[
+    (
+        "[listeners.native]\nconnections_max = 0",
+        "listeners.native.connections_max",
+        "at least 1",
+    ),
+    (
+        "[listeners.native]\nframe_bytes_max = 1000",
+        "listeners.native.frame_bytes_max",
+        "message_max_bytes",
+    ),
+    (
+        "[listeners.native]\nin_flight_bytes_max = 1000",
+        "listeners.native.in_flight_bytes_max",
+        "message_max_bytes",
+    ),
+    (
+        "[listeners.native]\nin_flight_bytes_max = 4294967296",
+        "listeners.native.in_flight_bytes_max",
+        "at most",
+    ),
+    (
+        "[listeners]\nnative.enabled = false\nkafka.enabled = false",
+        "listeners.native.enabled",
+        "nobody could reach",
+    ),
+    (
+        "[listeners.kafka]\nbind = \"[::]:9092\"",
+        "listeners.kafka.advertised",
+        "where clients reach",
+    ),
+    (
+        "[listeners]\nqueued_max_request_bytes = 16777215",
+        "listeners.queued_max_request_bytes",
+        "in_flight_bytes_max, 16777216",
+    ),
+    (
+        "[listeners]\nqueued_max_request_bytes = 2199023255552",
+        "listeners.queued_max_request_bytes",
+        "at most",
+    ),
+    (
+        "[listeners.native]\nidle_timeout_ms = 0",
+        "listeners.native.idle_timeout_ms",
+        "at least 1",
+    ),
+];
+
+const PEER_LISTENER: &[Case] = &[
+    (
+        "[listeners.peer]\nadvertised = \"nowhere\"\n[cluster]\nnodes = \"1@a:1\"\nsecret = \"0123456789abcdef0123456789abcdef\"",
+        "listeners.peer.advertised",
+        "host:port",
+    ),
+    (
+        "[listeners.peer]\nframe_bytes_max = 1000\n[cluster]\nnodes = \"1@a:1\"\nsecret = \"0123456789abcdef0123456789abcdef\"",
+        "listeners.peer.frame_bytes_max",
+        "message_max_bytes",
+    ),
+    (
+        "[listeners.peer]\nin_flight_bytes_max = 1000\n[cluster]\nnodes = \"1@a:1\"\nsecret = \"0123456789abcdef0123456789abcdef\"",
+        "listeners.peer.in_flight_bytes_max",
+        "message_max_bytes",
+    ),
+];
+
 #[test]
 fn invalid_values_of_listeners_are_refused() {
-    assert_refused(&[
-        (
-            "[listeners.native]\nbind = \"7070\"",
-            "listeners.native.bind",
-            "address",
-        ),
-        (
-            "[listeners.native]\nbind = \"0.0.0.0:7070\"",
-            "listeners.native.advertised",
-            "0.0.0.0",
-        ),
-        (
-            "[listeners.native]\nadvertised = \"host\"",
-            "listeners.native.advertised",
-            "host:port",
-        ),
-        (
-            "[listeners.native]\nadvertised = \"a:0\"",
-            "listeners.native.advertised",
-            "65535",
-        ),
-        (
-            "[listeners.native]\nadvertised = \"a b:1\"",
-            "listeners.native.advertised",
-            "host:port",
-        ),
-        (
-            "[listeners.kafka]\nadvertised = \"0.0.0.0:9092\"",
-            "listeners.kafka.advertised",
-            "such as broker1.example.com:9092",
-        ),
-        (
-            "[listeners.native]\nadvertised = \"[::]:7070\"",
-            "listeners.native.advertised",
-            "can't be [::]:7070",
-        ),
-        (
-            "[listeners.native]\nconnections_max = 0",
-            "listeners.native.connections_max",
-            "at least 1",
-        ),
-        (
-            "[listeners.native]\nframe_bytes_max = 1000",
-            "listeners.native.frame_bytes_max",
-            "message_max_bytes",
-        ),
-        (
-            "[listeners.native]\nin_flight_bytes_max = 1000",
-            "listeners.native.in_flight_bytes_max",
-            "message_max_bytes",
-        ),
-        (
-            "[listeners.native]\nin_flight_bytes_max = 4294967296",
-            "listeners.native.in_flight_bytes_max",
-            "at most",
-        ),
-        (
-            "[listeners]\nnative.enabled = false\nkafka.enabled = false",
-            "listeners.native.enabled",
-            "nobody could reach",
-        ),
-        (
-            "[listeners.kafka]\nbind = \"[::]:9092\"",
-            "listeners.kafka.advertised",
-            "where clients reach",
-        ),
-        (
-            "[listeners]\nqueued_max_request_bytes = 16777215",
-            "listeners.queued_max_request_bytes",
-            "in_flight_bytes_max, 16777216",
-        ),
-        (
-            "[listeners]\nqueued_max_request_bytes = 2199023255552",
-            "listeners.queued_max_request_bytes",
-            "at most",
-        ),
-        (
-            "[listeners.native]\nidle_timeout_ms = 0",
-            "listeners.native.idle_timeout_ms",
-            "at least 1",
-        ),
-        (
-            "[listeners.peer]\nadvertised = \"nowhere\"\n[cluster]\nnodes = \"1@a:1\"\nsecret = \"0123456789abcdef0123456789abcdef\"",
-            "listeners.peer.advertised",
-            "host:port",
-        ),
-        (
-            "[listeners.peer]\nframe_bytes_max = 1000\n[cluster]\nnodes = \"1@a:1\"\nsecret = \"0123456789abcdef0123456789abcdef\"",
-            "listeners.peer.frame_bytes_max",
-            "message_max_bytes",
-        ),
-        (
-            "[listeners.peer]\nin_flight_bytes_max = 1000\n[cluster]\nnodes = \"1@a:1\"\nsecret = \"0123456789abcdef0123456789abcdef\"",
-            "listeners.peer.in_flight_bytes_max",
-            "message_max_bytes",
-        ),
-    ]);
+    assert_refused(LISTENER_ADDRESSES);
+    assert_refused(LISTENER_LIMITS_AND_REACHABILITY);
+    assert_refused(PEER_LISTENER);
 }
 
 #[test]
@@ -264,105 +277,119 @@ fn invalid_values_of_groups_are_refused() {
     ]);
 }
 
+const METADATA_TIMEOUTS: &[Case] = &[
+    (
+        "[metadata]\nheartbeat_ms = 1",
+        "metadata.heartbeat_ms",
+        "at least",
+    ),
+    (
+        "[metadata]\nelection_timeout_min_ms = 150",
+        "metadata.election_timeout_min_ms",
+        "heartbeat",
+    ),
+    (
+        "[metadata]\nelection_timeout_max_ms = 300",
+        "metadata.election_timeout_max_ms",
+        "election_timeout_min_ms",
+    ),
+];
+
+const NODES_AND_VOTERS: &[Case] = &[
+    (
+        "[cluster]\nnodes = \"1@127.0.0.1\"",
+        "cluster.nodes",
+        "isn't id@host:port",
+    ),
+    (
+        "[cluster]\nnodes = [\"1@127.0.0.1:7171\"]",
+        "cluster.nodes",
+        "string",
+    ),
+    (
+        "[cluster]\nnodes = \"-1@a:1\"",
+        "cluster.nodes",
+        "isn't id@host:port",
+    ),
+    (
+        "[cluster]\nnodes = \"1@a:1,1@b:1\"",
+        "cluster.nodes",
+        "node 1 twice",
+    ),
+    (
+        "[cluster]\nnodes = \"1@a:1,2@a:1\"",
+        "cluster.nodes",
+        "the address a:1",
+    ),
+    (
+        "[cluster]\nnodes = \"2@a:1,3@a:2\"",
+        "cluster.nodes",
+        "this node, 1",
+    ),
+    (
+        "[cluster]\nnodes = \"1@a:1,2@a:2\"",
+        "cluster.voters",
+        "1, 3 or 5 of the 2 nodes",
+    ),
+    (
+        "[cluster]\nnodes = \"1@a:1,2@a:2\"\nvoters = \"1,x\"",
+        "cluster.voters",
+        "isn't a node's id",
+    ),
+    (
+        "[cluster]\nnodes = \"1@a:1,2@a:2\"\nvoters = \"3\"",
+        "cluster.voters",
+        "node 3, which is missing in cluster.nodes",
+    ),
+    (
+        "[cluster]\nnodes = \"1@a:1,2@a:2\"\nvoters = \"1,1,2\"",
+        "cluster.voters",
+        "node 1 twice",
+    ),
+    (
+        "[cluster]\nvoters = \"1\"",
+        "cluster.voters",
+        "without cluster.nodes",
+    ),
+];
+
+const CLUSTER_SECRETS: &[Case] = &[
+    (
+        "[cluster]\nnodes = \"1@a:1\"",
+        "cluster.secret",
+        "must be set with cluster.nodes",
+    ),
+    (
+        "[cluster]\nnodes = \"1@a:1\"\nsecret = \"much too short\"",
+        "cluster.secret",
+        "32 to 4096 bytes, but has 14",
+    ),
+    (
+        "[cluster]\nnodes = \"1@a:1\"\nsecret_file = \"x\"\nsecret = \"0123456789abcdef0123456789abcdef\"",
+        "cluster.secret_file",
+        "together with cluster.secret",
+    ),
+];
+
+const BROKER_SESSIONS: &[Case] = &[
+    (
+        "[cluster]\nbroker_session_timeout_ms = 150",
+        "cluster.broker_session_timeout_ms",
+        "at least 2 times",
+    ),
+    (
+        "[cluster]\nbroker_heartbeat_interval_ms = 1",
+        "cluster.broker_heartbeat_interval_ms",
+        "at least",
+    ),
+];
+
 #[test]
 fn invalid_values_of_the_cluster_and_its_metadata_are_refused() {
-    assert_refused(&[
-        (
-            "[metadata]\nheartbeat_ms = 1",
-            "metadata.heartbeat_ms",
-            "at least",
-        ),
-        (
-            "[metadata]\nelection_timeout_min_ms = 150",
-            "metadata.election_timeout_min_ms",
-            "heartbeat",
-        ),
-        (
-            "[metadata]\nelection_timeout_max_ms = 300",
-            "metadata.election_timeout_max_ms",
-            "election_timeout_min_ms",
-        ),
-        (
-            "[cluster]\nnodes = \"1@127.0.0.1\"",
-            "cluster.nodes",
-            "isn't id@host:port",
-        ),
-        (
-            "[cluster]\nnodes = [\"1@127.0.0.1:7171\"]",
-            "cluster.nodes",
-            "string",
-        ),
-        (
-            "[cluster]\nnodes = \"-1@a:1\"",
-            "cluster.nodes",
-            "isn't id@host:port",
-        ),
-        (
-            "[cluster]\nnodes = \"1@a:1,1@b:1\"",
-            "cluster.nodes",
-            "node 1 twice",
-        ),
-        (
-            "[cluster]\nnodes = \"1@a:1,2@a:1\"",
-            "cluster.nodes",
-            "the address a:1",
-        ),
-        (
-            "[cluster]\nnodes = \"2@a:1,3@a:2\"",
-            "cluster.nodes",
-            "this node, 1",
-        ),
-        (
-            "[cluster]\nnodes = \"1@a:1,2@a:2\"",
-            "cluster.voters",
-            "1, 3 or 5 of the 2 nodes",
-        ),
-        (
-            "[cluster]\nnodes = \"1@a:1,2@a:2\"\nvoters = \"1,x\"",
-            "cluster.voters",
-            "isn't a node's id",
-        ),
-        (
-            "[cluster]\nnodes = \"1@a:1,2@a:2\"\nvoters = \"3\"",
-            "cluster.voters",
-            "node 3, which is missing in cluster.nodes",
-        ),
-        (
-            "[cluster]\nnodes = \"1@a:1,2@a:2\"\nvoters = \"1,1,2\"",
-            "cluster.voters",
-            "node 1 twice",
-        ),
-        (
-            "[cluster]\nvoters = \"1\"",
-            "cluster.voters",
-            "without cluster.nodes",
-        ),
-        (
-            "[cluster]\nnodes = \"1@a:1\"",
-            "cluster.secret",
-            "must be set with cluster.nodes",
-        ),
-        (
-            "[cluster]\nnodes = \"1@a:1\"\nsecret = \"much too short\"",
-            "cluster.secret",
-            "32 to 4096 bytes, but has 14",
-        ),
-        (
-            "[cluster]\nnodes = \"1@a:1\"\nsecret_file = \"x\"\nsecret = \"0123456789abcdef0123456789abcdef\"",
-            "cluster.secret_file",
-            "together with cluster.secret",
-        ),
-        (
-            "[cluster]\nbroker_session_timeout_ms = 150",
-            "cluster.broker_session_timeout_ms",
-            "at least 2 times",
-        ),
-        (
-            "[cluster]\nbroker_heartbeat_interval_ms = 1",
-            "cluster.broker_heartbeat_interval_ms",
-            "at least",
-        ),
-    ]);
+    assert_refused(METADATA_TIMEOUTS);
+    assert_refused(NODES_AND_VOTERS);
+    assert_refused(CLUSTER_SECRETS);
+    assert_refused(BROKER_SESSIONS);
 }
 
 #[test]

@@ -76,6 +76,30 @@ impl Script {
                 self.supervisor = Script::new().supervisor;
                 self.reconcile()
             }
+            [_, _, "restarts", ..] => self.report(event, &words),
+            ["give-up", "refused", partition] => {
+                Vec::from_iter(self.supervisor.give_up_refused(partition_id(partition)))
+            }
+            ["registered", "incarnation", incarnation] => {
+                let incarnation = Incarnation(Uuid::from_u128(incarnation.parse().unwrap()));
+                self.change(registration(incarnation))
+            }
+            ["isr", partition, members] => self.members(partition, Some(members), None),
+            ["eligible", partition, members] => self.members(partition, None, Some(members)),
+            ["close"] => self.supervisor.close(),
+            ["refused", partition, "epoch", seen, "after", after] => {
+                let seen = LeaderEpoch(seen.parse().unwrap());
+                let id = partition_id(partition);
+                let effect = self.supervisor.epoch_refused(id, seen, time(after));
+                Vec::from_iter(effect)
+            }
+            _ => panic!("{event:?} is no event"),
+        }
+    }
+
+    /// What became of a replica's actor, which is identified by its partition and its count of restarts.
+    fn report(&mut self, event: &str, words: &[&str]) -> Vec<Effect> {
+        match *words {
             ["opened", partition, "restarts", restarts] => {
                 let restarts = restarts.parse().unwrap();
                 self.supervisor
@@ -109,15 +133,6 @@ impl Script {
                 let restarts = restarts.parse().unwrap();
                 Vec::from_iter(self.supervisor.corrupt(partition_id(partition), restarts))
             }
-            ["give-up", "refused", partition] => {
-                Vec::from_iter(self.supervisor.give_up_refused(partition_id(partition)))
-            }
-            ["registered", "incarnation", incarnation] => {
-                let incarnation = Incarnation(Uuid::from_u128(incarnation.parse().unwrap()));
-                self.change(registration(incarnation))
-            }
-            ["isr", partition, members] => self.members(partition, Some(members), None),
-            ["eligible", partition, members] => self.members(partition, None, Some(members)),
             ["released", partition, "restarts", restarts] => {
                 let restarts = restarts.parse().unwrap();
                 self.supervisor
@@ -132,13 +147,6 @@ impl Script {
                 let restarts = restarts.parse().unwrap();
                 self.supervisor
                     .died(partition_id(partition), restarts, time(age))
-            }
-            ["close"] => self.supervisor.close(),
-            ["refused", partition, "epoch", seen, "after", after] => {
-                let seen = LeaderEpoch(seen.parse().unwrap());
-                let id = partition_id(partition);
-                let effect = self.supervisor.epoch_refused(id, seen, time(after));
-                Vec::from_iter(effect)
             }
             _ => panic!("{event:?} is no event"),
         }

@@ -135,17 +135,9 @@ impl Script {
                 leader: id(leader),
                 seen: self.partition(partition).leader_epoch,
             },
-            ["reassign", partition, replicas, ref rest @ ..] => Change::ReassignPartitions {
-                factor: match rest {
-                    [] => ReplicationFactor::MayChange,
-                    ["same", "factor"] => ReplicationFactor::Stays,
-                    other => panic!("{other:?} is no rule"),
-                },
-                partitions: vec![Reassignment {
-                    partition: name_of(partition),
-                    replicas: Some(ids(replicas)),
-                }],
-            },
+            ["reassign", partition, replicas, ref rest @ ..] => {
+                Self::reassign(partition, replicas, rest)
+            }
             ["cancel", partition] => Change::ReassignPartitions {
                 factor: ReplicationFactor::Stays,
                 partitions: vec![Reassignment {
@@ -164,6 +156,21 @@ impl Script {
             _ => panic!("{words:?} is no change"),
         };
         change.decide(&self.image, &settings()).pop().unwrap()
+    }
+
+    /// `reassign t-0 1,2,3`, with `same factor` if the replication factor must stay.
+    fn reassign(partition: &str, replicas: &str, rest: &[&str]) -> Change {
+        Change::ReassignPartitions {
+            factor: match rest {
+                [] => ReplicationFactor::MayChange,
+                ["same", "factor"] => ReplicationFactor::Stays,
+                other => panic!("{other:?} is no rule"),
+            },
+            partitions: vec![Reassignment {
+                partition: name_of(partition),
+                replicas: Some(ids(replicas)),
+            }],
+        }
     }
 
     /// With another incarnation; `kept` means that the broker has all that it acknowledged.

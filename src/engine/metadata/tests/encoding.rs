@@ -6,7 +6,19 @@ use std::fmt::Write;
 use super::*;
 use klamm_model::{DirectoryId, LeaderEpoch, PartitionId};
 
-fn every_command() -> Vec<(&'static str, MetadataCommand)> {
+/// A command and the name of its line in `commands.golden`.
+type Named = (&'static str, MetadataCommand);
+
+/// In the order of `commands.golden`.
+fn every_command() -> Vec<Named> {
+    let mut commands = startup_commands();
+    commands.extend(topic_commands());
+    commands.extend(broker_commands());
+    commands.extend(versioned_config_commands());
+    commands
+}
+
+fn startup_commands() -> Vec<Named> {
     use MetadataCommand as C;
     vec![
         (
@@ -38,6 +50,12 @@ fn every_command() -> Vec<(&'static str, MetadataCommand)> {
                 metadata_version_max: Some(5),
             },
         ),
+    ]
+}
+
+fn topic_commands() -> Vec<Named> {
+    use MetadataCommand as C;
+    vec![
         ("CreateTopic", create("t", 3, &[&[1, 2]])),
         ("DeleteTopic", C::DeleteTopic { id: topic_id(3) }),
         (
@@ -67,6 +85,12 @@ fn every_command() -> Vec<(&'static str, MetadataCommand)> {
                 leader_epoch: LeaderEpoch(4),
             },
         ),
+    ]
+}
+
+fn broker_commands() -> Vec<Named> {
+    use MetadataCommand as C;
+    vec![
         (
             "AllocateProducerIds",
             C::AllocateProducerIds {
@@ -97,6 +121,13 @@ fn every_command() -> Vec<(&'static str, MetadataCommand)> {
                 epoch: BrokerEpoch(5),
             },
         ),
+    ]
+}
+
+/// Topic configs that need a later metadata version than their command does.
+fn versioned_config_commands() -> Vec<Named> {
+    use MetadataCommand as C;
+    vec![
         (
             "SetTopicConfigsWithoutCleanup",
             C::SetTopicConfigs {

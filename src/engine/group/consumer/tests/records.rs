@@ -40,16 +40,19 @@ fn metadata() -> MemberMetadata {
     }
 }
 
-/// One of each kind, with its key and its value.
-fn all() -> Vec<(ConsumerRecord, &'static [u8], Vec<u8>)> {
-    let member = MemberId::from("m");
-    let classic = MemberMetadata {
+fn classic_metadata() -> MemberMetadata {
+    MemberMetadata {
         classic: Some(ClassicMember {
             session_timeout_ms: 9,
             protocols: vec![("p".into(), Bytes::from_static(b"xy"))],
         }),
         ..metadata()
-    };
+    }
+}
+
+/// One of each kind, with its key and its value.
+fn all() -> Vec<(ConsumerRecord, &'static [u8], Vec<u8>)> {
+    let member = MemberId::from("m");
     let prefix = b"\0\0\x02i\0\x02c\x02h\x02\x02t\x02r\0\0\0\x07\0";
     let named = b"\x020123456789abcdef\x03\0\0\0\x01\0\0\0\x02\0";
     let since = b"\x020123456789abcdef\x03\0\0\0\x01\0\0\0\x02\x01\0\x09\x03\0\0\0\x03\0\0\0\x05";
@@ -68,7 +71,7 @@ fn all() -> Vec<(ConsumerRecord, &'static [u8], Vec<u8>)> {
             [&prefix[..], b"\0"].concat(),
         ),
         (
-            ConsumerRecord::Member(member.clone(), Some(classic)),
+            ConsumerRecord::Member(member.clone(), Some(classic_metadata())),
             b"\0\x05\0\x01g\0\x01m",
             [&prefix[..], b"\x01\0\x0d\x01\0\0\0\x09\x02\x02p\x03xy\0\0"].concat(),
         ),

@@ -17,58 +17,60 @@ fn every_config_accepts_its_default_and_the_catalogue_is_sorted() {
     }
 }
 
+/// A config's name, a value, and part of the refusal's message.
+const INVALID_SETTINGS: &[(&str, &str, &str)] = &[
+    ("retention.ms", "soon", "Not a number of type LONG"),
+    ("retention.ms", "-2", "at least -1"),
+    ("retention.ms", "9223372036854775808", "Not a number"),
+    ("segment.bytes", "2147483648", "Not a number of type INT"),
+    ("segment.bytes", "1000", "at least 1048576"),
+    ("segment.ms", "0", "at least 1"),
+    ("min.insync.replicas", "0", "at least 1"),
+    ("max.message.bytes", "", "Not a number of type INT"),
+    (
+        "message.timestamp.type",
+        "createtime",
+        "CreateTime, LogAppendTime",
+    ),
+    ("compression.type", "zst", "snappy, gzip, producer"),
+    ("compression.type", "none", "uncompressed, zstd"),
+    (
+        "compression.gzip.level",
+        "0",
+        "between 1 and 9 or equal to -1",
+    ),
+    (
+        "compression.gzip.level",
+        "10",
+        "between 1 and 9 or equal to -1",
+    ),
+    ("compression.gzip.level", "high", "Not a number of type INT"),
+    ("compression.lz4.level", "0", "at least 1"),
+    ("compression.lz4.level", "18", "no more than 17"),
+    ("compression.zstd.level", "-131073", "at least -131072"),
+    ("compression.zstd.level", "23", "no more than 22"),
+    ("cleanup.policy", "compact,tomorrow", "value tomorrow for"),
+    ("cleanup.policy", "compact,later", "compact, delete"),
+    ("min.cleanable.dirty.ratio", "1.5", "no more than 1"),
+    ("min.cleanable.dirty.ratio", "NaN", "type DOUBLE"),
+    ("cleanup.policy", "compact,", "must not be empty"),
+    ("unclean.leader.election.enable", "perhaps", "true or false"),
+    (
+        "leader.replication.throttled.replicas",
+        "0",
+        "the literal '*'",
+    ),
+    ("flush.messages", "0", "at least 1"),
+    ("segment.index.bytes", "3", "at least 4"),
+    ("local.retention.ms", "-3", "at least -2"),
+    ("preallocate", "maybe", "true or false"),
+    ("message.format.version", "3.0", "Unknown topic config name"),
+    ("no.such.thing", "1", "Unknown topic config name"),
+];
+
 #[test]
 fn a_setting_that_is_not_valid_is_refused_with_key_and_value() {
-    let cases = [
-        ("retention.ms", "soon", "Not a number of type LONG"),
-        ("retention.ms", "-2", "at least -1"),
-        ("retention.ms", "9223372036854775808", "Not a number"),
-        ("segment.bytes", "2147483648", "Not a number of type INT"),
-        ("segment.bytes", "1000", "at least 1048576"),
-        ("segment.ms", "0", "at least 1"),
-        ("min.insync.replicas", "0", "at least 1"),
-        ("max.message.bytes", "", "Not a number of type INT"),
-        (
-            "message.timestamp.type",
-            "createtime",
-            "CreateTime, LogAppendTime",
-        ),
-        ("compression.type", "zst", "snappy, gzip, producer"),
-        ("compression.type", "none", "uncompressed, zstd"),
-        (
-            "compression.gzip.level",
-            "0",
-            "between 1 and 9 or equal to -1",
-        ),
-        (
-            "compression.gzip.level",
-            "10",
-            "between 1 and 9 or equal to -1",
-        ),
-        ("compression.gzip.level", "high", "Not a number of type INT"),
-        ("compression.lz4.level", "0", "at least 1"),
-        ("compression.lz4.level", "18", "no more than 17"),
-        ("compression.zstd.level", "-131073", "at least -131072"),
-        ("compression.zstd.level", "23", "no more than 22"),
-        ("cleanup.policy", "compact,tomorrow", "value tomorrow for"),
-        ("cleanup.policy", "compact,later", "compact, delete"),
-        ("min.cleanable.dirty.ratio", "1.5", "no more than 1"),
-        ("min.cleanable.dirty.ratio", "NaN", "type DOUBLE"),
-        ("cleanup.policy", "compact,", "must not be empty"),
-        ("unclean.leader.election.enable", "perhaps", "true or false"),
-        (
-            "leader.replication.throttled.replicas",
-            "0",
-            "the literal '*'",
-        ),
-        ("flush.messages", "0", "at least 1"),
-        ("segment.index.bytes", "3", "at least 4"),
-        ("local.retention.ms", "-3", "at least -2"),
-        ("preallocate", "maybe", "true or false"),
-        ("message.format.version", "3.0", "Unknown topic config name"),
-        ("no.such.thing", "1", "Unknown topic config name"),
-    ];
-    for (name, value, words) in cases {
+    for &(name, value, words) in INVALID_SETTINGS {
         let settings = set(&[(name, value)]);
         let refusal = check_settings(&settings, &MetadataLimits::default()).unwrap_err();
         assert_eq!(refusal.code, E::InvalidConfig);
