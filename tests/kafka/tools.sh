@@ -113,6 +113,7 @@ all_batches_are() {
 }
 
 . tests/kafka/tools-java.sh
+. tests/kafka/tools-groups.sh
 . tests/kafka/tools-cluster.sh
 . tests/kafka/tools-kcat.sh
 . tests/kafka/tools-libraries.sh
