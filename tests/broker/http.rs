@@ -12,6 +12,7 @@ use klamm::protocol::offset_commit::{
 };
 use klamm_harness::batches::batch;
 use klamm_harness::http::{get, http_address};
+use klamm_harness::node::free_address;
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::wire::Wire;
 use klamm_harness::{eventually, Setup};
@@ -135,7 +136,7 @@ fn metrics_have_the_names_and_values_that_dashboards_read() {
 
 #[test]
 fn a_broker_serves_clients_while_its_http_address_is_in_use() {
-    let other = TcpListener::bind("127.0.0.1:0").unwrap();
+    let other = TcpListener::bind(free_address()).unwrap();
     let address = other.local_addr().unwrap();
     let setup = Setup::new().with("listeners.http.bind", format!("{:?}", address.to_string()));
     let broker = setup.start();

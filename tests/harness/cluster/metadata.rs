@@ -80,10 +80,17 @@ impl Cluster {
         partitions.get(usize::try_from(partition).ok()?)?.leader
     }
 
-    /// The active controller.
+    /// The active controller, once there is one.
     pub async fn controller(&self, client: &Client) -> BrokerId {
-        let cluster = client.admin().describe_cluster().await;
-        cluster.unwrap().controller_id
+        let begun = Instant::now();
+        loop {
+            let cluster = client.admin().describe_cluster().await.unwrap();
+            if cluster.controller_id != BrokerId::NONE {
+                return cluster.controller_id;
+            }
+            assert!(begun.elapsed() < WAIT_MAX, "no controller is active");
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// The metadata's quorum, as this node knows it.

@@ -13,18 +13,16 @@ use uuid::Uuid;
 use super::isr::Metadata;
 use super::*;
 use crate::exit_guard::ExitGuard;
-use crate::partition::{AppendItem, AppendReceipt, AppendResult};
 use crate::partition::{
-    AppendKey, AppendReplies, Closing, CorruptionReporter, EpochEnd, FindEpochEnd, FindOffset,
-    LogKeeperSettings, LogLeases, LogWorkers, PartitionHandle,
+    AppendItem, AppendKey, AppendReceipt, AppendReplies, AppendResult, Closing, CorruptionReporter,
+    EpochEnd, FindEpochEnd, FindOffset, LogKeeperSettings, LogLeases, LogWorkers, PartitionHandle,
 };
 use crate::status::Registry;
 use klamm_engine::metadata::change::{Change, Decided};
 use klamm_engine::metadata::{
     BrokerDefaults, BrokerState, MetadataCommand, MetadataImage, Partition, TopicConfig,
 };
-use klamm_engine::replica::Acks;
-use klamm_engine::replica::CommitRule;
+use klamm_engine::replica::{Acks, CommitRule};
 use klamm_model::{Incarnation, LeaderEpoch, Offset, PartitionId, TopicId};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, MAX_TIMESTAMP};
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp};
