@@ -64,4 +64,4 @@ Description: A distributed log broker for Kafka's clients
  One binary does Apache Kafka's job. Topics are partitioned and replicated,
  and unmodified Kafka clients connect to it.
 END
-dpkg-deb --root-owner-group --build "$root" "$output/klamm_${version}_$architecture.deb"
+dpkg-deb --root-owner-group -Zgzip --build "$root" "$output/klamm_${version}_$architecture.deb"
