@@ -105,7 +105,7 @@ pub fn begin(
     let directory = context.partitions.current();
     for topic in request.topic_data {
         let target = Target::find(context, &directory, &topic, now);
-        pending.begin_topic(topic.name, topic.topic_id);
+        pending.begin_topic(topic.name, topic.topic_id, topic.partition_data.len());
         for data in topic.partition_data {
             let key = AppendKey {
                 request: id,
@@ -199,11 +199,11 @@ fn prepare<'a>(
 }
 
 impl PendingProduce {
-    fn begin_topic(&mut self, name: String, topic_id: TopicId) {
+    fn begin_topic(&mut self, name: String, topic_id: TopicId, batches: usize) {
         self.response.responses.push(TopicProduceResponse {
             name,
             topic_id,
-            partition_responses: Vec::new(),
+            partition_responses: Vec::with_capacity(batches),
         });
     }
 

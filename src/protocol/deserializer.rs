@@ -98,6 +98,11 @@ impl<'de> Input<'de> {
 macro_rules! forward_to_rmp_serde {
     ($($method:ident)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
+            // Most numbers have one byte.
+            if let [number @ 0..=0x7f, rest @ ..] = self.rest {
+                self.rest = rest;
+                return visitor.visit_u8(*number);
+            }
             self.scalar()?.$method(visitor).map_err(DecodeError::new)
         }
     )*};
@@ -108,8 +113,8 @@ impl<'de> Deserializer<'de> for &mut Input<'de> {
 
     forward_to_rmp_serde! {
         deserialize_bool deserialize_f32 deserialize_f64
-        deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64 deserialize_i128
-        deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 deserialize_u128
+        deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64
+        deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64
     }
 
     forward_to_deserialize_any! {

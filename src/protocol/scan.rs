@@ -113,7 +113,7 @@ pub(super) struct Value {
     pub is_bin: bool,
 }
 
-#[inline]
+#[inline(always)]
 pub(super) fn read_value(bytes: &[u8], at: usize) -> Result<Value, ScanError> {
     let marker = *bytes.get(at).ok_or(ScanError::Cut)?;
     let length = |width: usize| -> Result<usize, ScanError> {
