@@ -56,6 +56,7 @@ pub use request::{
     Deleted, Filter, Page, Request, SchemaBody, SchemaId, SubjectVersion, VersionId,
 };
 pub use rules::{Rule, RuleSet};
+pub use state::ParsedRecord;
 pub use validator::{Validator, Violation};
 
 /// The settings that a registry starts with.
@@ -104,8 +105,17 @@ impl Registry {
         key: &[u8],
         value: Option<&[u8]>,
     ) -> Result<(), RecordError> {
+        self.replay_parsed(offset, ParsedRecord::new(key, value))
+    }
+
+    /// The same for a record that was parsed ahead, perhaps on another thread.
+    pub fn replay_parsed(
+        &mut self,
+        offset: i64,
+        record: ParsedRecord<'_>,
+    ) -> Result<(), RecordError> {
         self.next_offset = offset + 1;
-        if self.state.apply(key, value)? == Effect::Removed {
+        if self.state.apply(record)? == Effect::Removed {
             self.parsed.clear();
         }
         Ok(())

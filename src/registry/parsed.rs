@@ -12,7 +12,10 @@ use crate::{names, ApiError, SchemaReference};
 
 /// Of the texts that are remembered parsed, with those that they refer to, in two halves. A parsed schema is some ten times
 /// as large as its text.
-const TEXT_BYTES_MAX: usize = 4 << 20;
+const TEXT_BYTES_MAX: usize = 512 << 10;
+
+/// A single schema up to this size is remembered all the same, as a half of its own.
+const SCHEMA_BYTES_MAX: usize = 2 << 20;
 
 /// Added to the length of each text, so that small ones are bounded too.
 const ENTRY_BYTES: usize = 512;
@@ -134,7 +137,7 @@ impl Generations {
     }
 
     fn add(&mut self, source: Source, parsed: Parsed) {
-        if parsed.bytes > TEXT_BYTES_MAX / 2 {
+        if parsed.bytes > SCHEMA_BYTES_MAX {
             return;
         }
         if self.young_bytes + parsed.bytes > TEXT_BYTES_MAX / 2 {

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use klamm::client::{Client, Resource};
-use klamm::model::ErrorCode;
+use klamm::client::{Client, ProducerRecord, Resource};
+use klamm::model::{ErrorCode, Offset};
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_harness::http::{http_address, request};
 use klamm_harness::{eventually, Broker, Setup};
@@ -165,4 +165,33 @@ fn the_registry_starts_again_when_its_topic_is_deleted() {
     let (status, answer) = registry.register("new", &json!("string"));
     assert_eq!(status, 200, "{answer}");
     assert_eq!(registry.call("GET", "/subjects", None).1, json!(["new"]));
+}
+
+#[tokio::test]
+async fn a_topic_in_confluents_format_is_read_in_full_and_in_order() {
+    let registry = Registry::start(&Setup::new());
+    registry.broker.connect().create_topic("_schemas", 1, &[]);
+    let key = |n| format!(r#"{{"keytype":"SCHEMA","subject":"s","version":{n},"magic":1}}"#);
+    let value = |n| {
+        let schema = json!({ "type": "fixed", "name": "F", "size": n }).to_string();
+        json!({ "subject": "s", "version": n, "id": n, "schema": schema, "deleted": false })
+    };
+    let mut written: Vec<_> = (1..=500)
+        .map(|n| (key(n), Some(value(n).to_string())))
+        .collect();
+    written.push((key(1), None));
+    let records = written.iter().map(|(key, value)| ProducerRecord {
+        value: value.as_deref().map(str::as_bytes),
+        ..ProducerRecord::to("_schemas").key(key.as_bytes())
+    });
+    let records: Vec<_> = records.collect();
+    let address = registry.broker.address.to_string();
+    let client = Client::connect(address.as_str()).await.unwrap();
+    client
+        .appender("_schemas", 0)
+        .append(Offset(0), &records)
+        .await
+        .unwrap();
+    let versions = registry.call("GET", "/subjects/s/versions", None).1;
+    assert_eq!(versions, json!((2..=500).collect::<Vec<_>>()));
 }

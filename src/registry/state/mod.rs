@@ -15,6 +15,7 @@ use crate::{Config, Mode, SchemaReference};
 use context::Context;
 
 pub(crate) use replay::Effect;
+pub use replay::ParsedRecord;
 
 /// A version of a subject's schema.
 #[derive(Clone, Debug, PartialEq, Eq)]

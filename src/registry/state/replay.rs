@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::State;
+use super::{State, Version};
 use crate::records::{read, ConfigValue, Key, NoopValue, RecordError, SchemaValue, SubjectValue};
 
 /// Whether schemas can mean something else after a record.
@@ -14,17 +14,46 @@ pub(crate) enum Effect {
     Removed,
 }
 
+/// A record of `_schemas` whose key and schema are read. That is most of the work of a replay, and needs no state.
+#[derive(Debug)]
+pub struct ParsedRecord<'a> {
+    key_bytes: &'a [u8],
+    value: Option<&'a [u8]>,
+    key: Result<Key, RecordError>,
+    version: Option<Result<Version, RecordError>>,
+}
+
+impl<'a> ParsedRecord<'a> {
+    /// Errors are reported when the record is replayed.
+    pub fn new(key_bytes: &'a [u8], value: Option<&'a [u8]>) -> ParsedRecord<'a> {
+        let key = Key::read(key_bytes);
+        let version = match (&key, value) {
+            (Ok(Key::Schema(_, number)), Some(value)) => {
+                Some(read("value", value).map(|value: SchemaValue| value.into_version(*number)))
+            }
+            _ => None,
+        };
+        ParsedRecord {
+            key_bytes,
+            value,
+            key,
+            version,
+        }
+    }
+}
+
 impl State {
-    pub fn apply(&mut self, key_bytes: &[u8], value: Option<&[u8]>) -> Result<Effect, RecordError> {
-        let key = Key::read(key_bytes)?;
-        self.note_form(&key, key_bytes, value.is_some());
+    pub fn apply(&mut self, record: ParsedRecord<'_>) -> Result<Effect, RecordError> {
+        let (key, value) = (record.key?, record.value);
+        self.note_form(&key, record.key_bytes, value.is_some());
         let Some(value) = value else {
             return Ok(self.delete(&key));
         };
         match key {
-            Key::Schema(subject, number) => {
-                let value: SchemaValue = read("value", value)?;
-                return self.put(subject, value.into_version(number));
+            Key::Schema(subject, _) => {
+                if let Some(version) = record.version {
+                    return self.put(subject, version?);
+                }
             }
             Key::Config(subject) => {
                 let value: ConfigValue = read("value", value)?;

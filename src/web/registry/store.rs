@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::fmt::Display;
+use std::panic::resume_unwind;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ use klamm_client::{Batches, Client, Consumer, ConsumerConfig, StartAt};
 use klamm_engine::metadata::{BrokerDefaults, CleanupPolicy, MetadataImage, TopicConfig};
 use klamm_model::{BrokerId, Offset, TopicId};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
-use klamm_registry::{ApiError, Registry, Settings};
+use klamm_record::RecordView;
+use klamm_registry::{ApiError, ParsedRecord, Registry, Settings};
 use tokio::sync::watch;
 use tokio::time::{sleep, Instant};
 
@@ -22,6 +24,8 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 /// How long one poll waits for records.
 const POLL: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// Fewer records aren't worth a second thread.
+const PARALLEL_RECORDS_MIN: usize = 100;
 /// Of the topic in a cluster with more nodes.
 const REPLICAS_MAX: i16 = 3;
 
@@ -199,16 +203,28 @@ fn next(consumer: &Consumer) -> Offset {
     consumer.position(TOPIC, 0).unwrap_or(Offset(0))
 }
 
+/// Of many records, a second thread parses the later ones meanwhile.
 fn replay_batches(registry: &mut Registry, batches: &Batches) {
-    for batch in batches {
-        for record in batch.records() {
-            let key = record.key.unwrap_or_default();
-            if let Err(error) = registry.replay(record.offset.0, key, record.value) {
-                log::warn!(
-                    "{TOPIC}: ignoring the record at offset {}: {error}",
-                    record.offset
-                );
-            }
+    let records = batches.into_iter().flat_map(|batch| batch.records());
+    let records: Vec<_> = records.collect();
+    let mut replay = |(offset, record): (Offset, ParsedRecord<'_>)| {
+        if let Err(error) = registry.replay_parsed(offset.0, record) {
+            log::warn!("{TOPIC}: ignoring the record at offset {offset}: {error}");
         }
+    };
+    if records.len() < PARALLEL_RECORDS_MIN {
+        return records.iter().map(parse).for_each(replay);
     }
+    let (first, later) = records.split_at(records.len() * 2 / 5);
+    std::thread::scope(|scope| {
+        let later = scope.spawn(|| later.iter().map(parse).collect::<Vec<_>>());
+        first.iter().map(parse).for_each(&mut replay);
+        let later = later.join().unwrap_or_else(|panic| resume_unwind(panic));
+        later.into_iter().for_each(replay);
+    });
+}
+
+fn parse<'a>(record: &RecordView<'a>) -> (Offset, ParsedRecord<'a>) {
+    let key = record.key.unwrap_or_default();
+    (record.offset, ParsedRecord::new(key, record.value))
 }
