@@ -34,7 +34,7 @@ pub use schemas::{InvalidRecords, SchemaValidator};
 
 pub(crate) use first_batches::FirstBatches;
 
-use appends::Item;
+use appends::{report_refusal, Item};
 use first_batches::{Position, Stream};
 use rules::{refusal, BatchRules, Stage};
 
@@ -188,8 +188,8 @@ fn prepare<'a>(
     let (local, rules) = local.as_ref().ok_or_else(no_replica)?;
     let partition = local.partitions.get(&data.index).ok_or_else(no_replica)?;
     let batch = record::validate_within(data.records.0, &rules.limits, inline_bytes_left);
-    let batch = batch.inspect_err(|_| partition.gauges().count_refused_batch());
-    let batch = batch.map_err(|error| refusal(&error))?;
+    let batch = batch.map_err(|error| refusal(&error));
+    let batch = batch.inspect_err(|refused| report_refusal(partition, refused))?;
     Ok(Prepared {
         partition,
         stage: rules.check_at_once(batch, &*context.schemas),

@@ -120,7 +120,7 @@ impl Handler<HttpRequest> for HttpConnection {
         Box::pin(wrap_future(async {
             let late = (
                 StatusCode::SERVICE_UNAVAILABLE,
-                "the answer took too long\n",
+                "the answer took too long, but a change may still take effect: see /health\n",
             );
             match answer.await {
                 Ok(Ok(answer)) => answer,

@@ -8,6 +8,7 @@ use serde_json::{json, Value};
 use std::sync::Arc;
 
 use crate::broker::Services;
+use klamm_model::BrokerId;
 
 /// The process answers. Restarting it helps if this fails.
 pub async fn live() -> Json<Value> {
@@ -21,6 +22,9 @@ pub async fn ready(State(services): State<Arc<Services>>) -> (StatusCode, Json<V
         Some(context) if context.stopping.is_cancelled() => Some("the broker is stopping"),
         Some(context) if !context.images.borrow().is_active(context.node) => {
             Some("the active controller has fenced this broker")
+        }
+        Some(context) if context.controller.active_broker() == BrokerId::NONE => {
+            Some("this node reaches no majority of the voters, or they are electing a leader")
         }
         Some(_) => None,
     };

@@ -58,13 +58,15 @@ async fn bind(address: SocketAddr) -> TcpListener {
         let bound = TcpListener::bind(address).await;
         match bound.and_then(|listener| Ok((listener.local_addr()?, listener))) {
             Ok((address, listener)) => {
-                log::info!("metrics and health at http://{address}/metrics and /health");
+                log::info!(
+                    "metrics and health at http://{address}/metrics and /health, and the schema registry there too"
+                );
                 return listener;
             }
             Err(error) if !has_failed => {
                 log::warn!(
-                    "no metrics yet, can't listen on {address}: {error}. Trying again; set listeners.http.bind to \
-                     another address or listeners.http.enabled to false"
+                    "no metrics and schema registry yet, can't listen on {address}: {error}. Trying again; set \
+                     listeners.http.bind to another address or listeners.http.enabled to false"
                 );
                 has_failed = true;
             }

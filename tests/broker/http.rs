@@ -140,7 +140,7 @@ fn a_broker_serves_clients_while_its_http_address_is_in_use() {
     let address = other.local_addr().unwrap();
     let setup = Setup::new().with("listeners.http.bind", format!("{:?}", address.to_string()));
     let broker = setup.start();
-    broker.wait_for_log("no metrics yet, can't listen on");
+    broker.wait_for_log("no metrics and schema registry yet, can't listen on");
     broker.connect().create_topic("orders", 1, &[]);
     drop(other);
     eventually("the broker takes the address", || {

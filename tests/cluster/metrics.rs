@@ -1,4 +1,4 @@
-//! Metrics that need several nodes.
+//! Metrics and health checks that need several nodes.
 
 use klamm::client::ProducerRecord;
 use klamm::model::Offset;
@@ -32,4 +32,19 @@ async fn a_group_has_a_lag_for_partitions_on_any_node() {
             metrics.filter(|text| text.contains(&lag)).count() == 1
         });
     }
+}
+
+#[test]
+fn a_node_without_its_cluster_is_not_ready() {
+    let mut cluster = Cluster::start();
+    let first = cluster.serve_http()[0];
+    eventually("it is ready", || get(first, "/health/ready").0 == 200);
+    for other in &NODES[1..] {
+        cluster.node(*other).kill();
+    }
+    eventually(
+        "it says why it isn't ready",
+        || matches!(get(first, "/health/ready"), (503, reason) if reason.contains("no majority")),
+    );
+    assert_eq!(get(first, "/health/live").0, 200);
 }

@@ -1,10 +1,11 @@
 //! The context that every replica starts with, as leader or follower.
 
 use std::sync::atomic::{AtomicI32, AtomicI64, AtomicU64, Ordering::Relaxed};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use super::traffic::{Appended, NodeTraffic, Traffic, TrafficCounts};
 use crate::exit_guard::ExitGuard;
+use crate::log_limiter::LogLimiter;
 use crate::status::{gauge, ActorStatus, Gauges};
 use klamm_model::{BrokerId, LeaderEpoch, Offset, PartitionId, TopicId};
 use klamm_storage::log::{Log, LogError};
@@ -48,6 +49,7 @@ pub struct PartitionGauges {
     size_bytes: AtomicU64,
     /// Of the topic, and of all replicas of the node.
     traffic: [Arc<Traffic>; 2],
+    refusals_logged: Mutex<LogLimiter>,
 }
 
 impl PartitionGauges {
@@ -71,6 +73,13 @@ impl PartitionGauges {
             failed: 1,
             ..Appended::default()
         });
+    }
+
+    /// Whether to log a refused batch. One a minute is enough.
+    pub fn may_log_refusal(&self) -> bool {
+        self.refusals_logged
+            .lock()
+            .is_ok_and(|mut limiter| limiter.allows())
     }
 
     pub(crate) fn appended(&self, appended: Appended) {

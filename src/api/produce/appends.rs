@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::rules::{refusal, BatchRules, Stage};
 use super::SchemaValidator;
 use crate::ApiContext;
-use klamm_actors::partition::{AppendItem, AppendTicket, PartitionHandle};
+use klamm_actors::partition::{AppendItem, AppendRefusal, AppendTicket, PartitionHandle};
 use klamm_engine::replica::Acks;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Timestamp};
 use klamm_record::Checked;
@@ -165,12 +165,25 @@ impl Item {
                 ticket: self.ticket,
             }),
             Stage::Refused(refusal) | Stage::UnknownSchema(_, refusal) => {
-                partition.gauges().count_refused_batch();
+                report_refusal(partition, &refusal);
                 AppendTicket::answer_all([(self.ticket, Err(refusal))]);
                 None
             }
             // The dropped ticket sends an error.
             Stage::Pending(_) => None,
         }
+    }
+}
+
+/// Counts a batch that doesn't reach its partition. Invalid records are logged too, since librdkafka hides the reason.
+pub(super) fn report_refusal(partition: &PartitionHandle, refused: &AppendRefusal) {
+    partition.gauges().count_refused_batch();
+    if !refused.records.is_empty() && partition.gauges().may_log_refusal() {
+        // The reason can quote a record.
+        let reason = refused.refusal.to_string().replace(char::is_control, " ");
+        log::info!(
+            "partition {} has refused a batch: {reason}",
+            partition.status().name()
+        );
     }
 }

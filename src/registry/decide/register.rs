@@ -200,7 +200,9 @@ impl Registry {
         let record = key.with(&SchemaValue::new(&subject, version))?;
         let bytes = record.value.as_ref().map_or(0, Vec::len);
         if bytes > self.settings.record_bytes_max {
-            let message = "Register operation failed because schema is too large";
+            let message = format!(
+"Register operation failed because schema is too large: it needs {bytes} bytes, and the limit is {}",
+self.settings.record_bytes_max);
             return Err(ApiError::new(42209, message));
         }
         records.push(record);
