@@ -65,7 +65,7 @@ pub struct Args {
     follow: bool,
     /// Print only the values, or each record as a line of JSON with partition, offset, timestamp (in
     /// milliseconds), key, value and headers, with --group also topic. Keys and values with a schema
-    /// of the subject TOPIC-key or TOPIC-value are printed as JSON too. Other bytes that aren't UTF-8
+    /// from the registry are printed as JSON too. Other bytes that aren't UTF-8
     /// are printed as {"base64": …}
     #[arg(long, value_enum, default_value_t = Form::Value, value_name = "FORM")]
     output: Form,

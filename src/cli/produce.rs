@@ -62,6 +62,12 @@ pub struct Args {
     /// The same for keys and the subject TOPIC-key
     #[arg(long, value_name = "SCHEMA", requires = "key_separator")]
     key_schema: Option<String>,
+    /// The subject of --value-schema, if it isn't TOPIC-value
+    #[arg(long, value_name = "SUBJECT", requires = "value_schema")]
+    value_subject: Option<String>,
+    /// The subject of --key-schema, if it isn't TOPIC-key
+    #[arg(long, value_name = "SUBJECT", requires = "key_schema")]
+    key_subject: Option<String>,
     /// The acknowledgement to wait for
     #[arg(long, value_enum, default_value_t = Acks::All)]
     acks: Acks,
@@ -93,6 +99,13 @@ pub fn run(args: Args) -> Result<(), CliError> {
         return Err(CliError::Usage("--key-separator can't be empty".into()));
     }
     let (source, progress) = open(args.input_file())?;
+    if args.key_schema.is_some() || args.value_schema.is_some() {
+        // A mistyped topic must not leave a subject behind.
+        block_on(async {
+            args.bootstrap.connect().await?.topic(&args.topic).await?;
+            Ok(())
+        })?;
+    }
     let encoding = Encoding::of(&args)?;
     if let Some(expected) = args.expect_offset {
         return block_on(at_offset::append(&args, &encoding, source, expected));

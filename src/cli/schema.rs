@@ -3,10 +3,10 @@
 mod http;
 mod records;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
+use klamm_config::text_file;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -160,8 +160,9 @@ impl SchemaFile {
 
     /// The body of a request with this schema.
     fn body(&self) -> Result<serde_json::Value, CliError> {
-        let text = fs::read_to_string(&self.file);
-        let text = text.map_err(|error| CliError::io(self.file.display().to_string(), error))?;
+        let text = text_file::read(&self.file);
+        let text =
+            text.map_err(|error| CliError::failed(format!("{}: {error}", self.file.display())))?;
         let schema_type = self
             .schema_type
             .unwrap_or_else(|| SchemaType::of_file(&self.file));
@@ -227,6 +228,14 @@ fn check(args: &Check) -> Result<(), CliError> {
     let path = ["compatibility", "subjects", subject, "versions"];
     let body = args.schema.body()?;
     let verdict: Verdict = args.registry.post_with(&path, "verbose=true", &body)?;
+    let versions = args
+        .registry
+        .find::<Vec<u32>>(&["subjects", subject, "versions"], "")?;
+    if versions.is_none() && verdict.is_compatible {
+        return Err(CliError::failed(format!(
+            "there is no subject {subject} to compare the schema with"
+        )));
+    }
     for message in &verdict.messages {
         print(message)?;
     }
@@ -249,7 +258,7 @@ fn delete(args: &Delete) -> Result<(), CliError> {
         .replace(['[', ']'], "")
         .replace(',', ", ");
     print(&format!(
-        "deleted of subject {}: version {deleted}",
+        "deleted version {deleted} of subject {}",
         args.subject
     ))
 }

@@ -48,7 +48,7 @@ mod groups;
 mod listeners;
 mod load;
 mod log;
-mod text_file;
+pub mod text_file;
 mod validate;
 
 section! {

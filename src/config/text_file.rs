@@ -8,7 +8,7 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 const UTF_16_MARKS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
 
 /// The text of a file, or why it can't be read.
-pub(super) fn read(path: &Path) -> Result<String, String> {
+pub fn read(path: &Path) -> Result<String, String> {
     let bytes = fs::read(path).map_err(|error| error.to_string())?;
     decode(bytes)
 }

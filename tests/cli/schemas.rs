@@ -169,18 +169,34 @@ fn records_are_decoded_if_their_subject_is_their_name() {
     let registry = Registry::of(&broker);
     broker.stdout(&["topic", "create", "events"]);
     let schema = schema_file(dir.path(), "order.avsc", ORDER);
-    broker.stdout(&[
-        "schema",
-        "register",
-        "Order",
-        &schema,
-        "--registry",
-        &registry.url,
-    ]);
-    let produced = registry.produce("events", "\0\0\0\0\x01\x0e\0", &[]);
+    let args = ["--value-schema", &schema, "--value-subject", "Order"];
+    let produced = registry.produce("events", r#"{"id": 7}"#, &args);
     assert!(produced.status.success(), "{}", stderr(&produced));
     assert_eq!(
         registry.consume("events").0[0][1],
         json!({"id": 7, "note": null})
     );
+}
+
+#[test]
+fn files_may_begin_with_a_byte_order_mark_and_mistyped_names_are_refused() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    let registry = Registry::of(&broker);
+    broker.stdout(&["topic", "create", "orders"]);
+    let schema = schema_file(dir.path(), "order.avsc", &format!("\u{feff}{ORDER}"));
+    for (topic, exists) in [("orders", true), ("ordrs", false)] {
+        let produced = registry.produce(topic, "\u{feff}{\"id\": 1}", &["--value-schema", &schema]);
+        assert_eq!(produced.status.success(), exists, "{}", stderr(&produced));
+        let subject = format!("{topic}-value");
+        let checked = broker.run(&[
+            "schema",
+            "check",
+            &subject,
+            &schema,
+            "--registry",
+            &registry.url,
+        ]);
+        assert_eq!(checked.status.success(), exists, "{}", stderr(&checked));
+    }
 }

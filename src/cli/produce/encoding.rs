@@ -17,16 +17,18 @@ pub struct Encoding {
 impl Encoding {
     /// Gets the schemas from the registry, if there are any.
     pub fn of(args: &Args) -> Result<Encoding, CliError> {
-        let writer = |schema: &Option<String>, part: &str| {
-            let subject = format!("{}-{part}", args.topic);
+        let writer = |schema: &Option<String>, subject: &Option<String>, part: &str| {
+            let subject = subject
+                .clone()
+                .unwrap_or_else(|| format!("{}-{part}", args.topic));
             let schema = schema.as_ref();
             let writer = schema.map(|which| RecordWriter::new(&args.registry, &subject, which));
             writer.transpose()
         };
         Ok(Encoding {
             key_separator: args.key_separator.clone(),
-            key: writer(&args.key_schema, "key")?,
-            value: writer(&args.value_schema, "value")?,
+            key: writer(&args.key_schema, &args.key_subject, "key")?,
+            value: writer(&args.value_schema, &args.value_subject, "value")?,
         })
     }
 

@@ -89,7 +89,11 @@ impl Registry {
 
     fn read<T: DeserializeOwned>(&self, answered: Answered) -> Result<T, CliError> {
         let failed = |error: String| CliError::failed(format!("{}: {error}", self.registry));
-        let mut answer = answered.map_err(|error| failed(error.to_string()))?;
+        let mut answer = answered.map_err(|error| {
+            failed(format!(
+                "{error}. Set --registry or KLAMM_REGISTRY to a registry that runs"
+            ))
+        })?;
         let status = answer.status();
         let body = answer.body_mut().with_config().limit(ANSWER_BYTES_MAX);
         let text = body.read_to_string();

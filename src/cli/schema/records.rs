@@ -204,6 +204,8 @@ impl RecordWriter {
     /// The bytes of a value that the JSON text describes.
     pub fn write(&self, json: &[u8]) -> Result<Vec<u8>, String> {
         let json = std::str::from_utf8(json).map_err(|_| "it isn't UTF-8 text")?;
+        // Some editors begin a file with a byte order mark.
+        let json = json.trim_start_matches('\u{feff}');
         let data = self
             .schema
             .encode(json)
