@@ -6,11 +6,10 @@
 //! gets a connection's batches in order.
 
 mod appends;
-mod first_batches;
 mod rules;
 mod schemas;
+mod unconfirmed;
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -27,16 +26,16 @@ use klamm_protocol::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, Request, Response,
     TopicProduceData, TopicProduceResponse,
 };
-use klamm_record::{self as record, BatchHeader, RefusedRecord};
+use klamm_record::{self as record, RefusedRecord};
 
 pub use appends::Appends;
 pub use schemas::{InvalidRecords, SchemaValidator};
 
-pub(crate) use first_batches::FirstBatches;
+pub(crate) use unconfirmed::UnconfirmedBatches;
 
 use appends::{report_refusal, Item};
-use first_batches::{Position, Stream};
 use rules::{refusal, BatchRules, Stage};
+use unconfirmed::Sequenced;
 
 fn record_error(record: &RefusedRecord) -> BatchIndexAndErrorMessage {
     BatchIndexAndErrorMessage {
@@ -49,12 +48,17 @@ fn record_error(record: &RefusedRecord) -> BatchIndexAndErrorMessage {
 pub struct PendingProduce {
     acks: Result<Acks, ErrorCode>,
     response: Response,
-    /// The indexes of each batch's topic and partition in the response.
-    places: Vec<(usize, usize)>,
+    batches: Vec<PendingBatch>,
     waiting_for: usize,
-    /// The streams that batches of this request begin, by batch.
-    begun: BTreeMap<usize, Stream>,
-    first_batches: Rc<FirstBatches>,
+    unconfirmed: Rc<UnconfirmedBatches>,
+}
+
+/// A batch of such a request.
+#[derive(Clone, Copy)]
+struct PendingBatch {
+    /// The indexes of its topic and partition in the response.
+    place: (usize, usize),
+    sequenced: Option<Sequenced>,
 }
 
 /// The reaction to a completed request.
@@ -97,10 +101,9 @@ pub fn begin(
             responses: Vec::with_capacity(request.topic_data.len()),
             ..Default::default()
         },
-        places: Vec::new(),
+        batches: Vec::new(),
         waiting_for: 0,
-        begun: BTreeMap::new(),
-        first_batches: session.first_batches.clone(),
+        unconfirmed: session.unconfirmed.clone(),
     };
     let directory = context.partitions.current();
     for topic in request.topic_data {
@@ -109,10 +112,10 @@ pub fn begin(
         for data in topic.partition_data {
             let key = AppendKey {
                 request: id,
-                batch: pending.begin_batch(data.index),
+                batch: pending.begin_batch(&data),
             };
             let expected_offset = data.expected_offset;
-            let needs_first_batch = pending.follows_undecided(key.batch, &data, now);
+            let needs_known_producer = pending.follows_unconfirmed(key.batch);
             let budget = &mut appends.inline_bytes_left;
             match prepare(context, &pending, &target, data, budget) {
                 Ok(prepared) => appends.push(
@@ -121,7 +124,7 @@ pub fn begin(
                         stage: prepared.stage,
                         rules: prepared.rules,
                         expected_offset,
-                        needs_first_batch,
+                        needs_known_producer,
                         acks: prepared.acks,
                         deadline,
                         ticket: AppendTicket::new(replies.clone(), key),
@@ -208,7 +211,8 @@ impl PendingProduce {
     }
 
     /// Adds the next batch of the last topic to the response.
-    fn begin_batch(&mut self, index: i32) -> usize {
+    fn begin_batch(&mut self, data: &PartitionProduceData) -> usize {
+        let index = data.index;
         if let Some(topic) = self.response.responses.last_mut() {
             topic.partition_responses.push(PartitionProduceResponse {
                 index,
@@ -220,33 +224,18 @@ impl PendingProduce {
                 ..Default::default()
             });
             let partition = topic.partition_responses.len() - 1;
-            self.places
-                .push((self.response.responses.len() - 1, partition));
+            let topic = (&*topic.name, topic.topic_id);
+            let sequenced = self.unconfirmed.note(topic, index, &data.records.0);
+            let place = (self.response.responses.len() - 1, partition);
+            self.batches.push(PendingBatch { place, sequenced });
         }
         self.waiting_for += 1;
-        self.places.len() - 1
+        self.batches.len() - 1
     }
 
-    /// Whether this batch of the last topic continues a producer's first batch, which the partition may lack.
-    fn follows_undecided(
-        &mut self,
-        batch: usize,
-        data: &PartitionProduceData,
-        now: Timestamp,
-    ) -> bool {
-        let header = BatchHeader::decode(&data.records.0);
-        let (Some(topic), Ok(header)) = (self.response.responses.last(), header) else {
-            return false;
-        };
-        let topic = (&*topic.name, topic.topic_id);
-        match self.first_batches.note(topic, data.index, &header, now) {
-            Position::First(stream) => {
-                self.begun.insert(batch, stream);
-                false
-            }
-            Position::AfterUndecided => true,
-            Position::Other => false,
-        }
+    fn follows_unconfirmed(&self, batch: usize) -> bool {
+        let sequenced = self.batches.get(batch).and_then(|batch| batch.sequenced);
+        sequenced.is_some_and(|batch| batch.follows_unconfirmed)
     }
 
     /// The name of the last topic in the request.
@@ -256,9 +245,10 @@ impl PendingProduce {
 
     /// Stores the result of a batch.
     pub fn set_result(&mut self, batch: usize, result: AppendResult) {
-        let Some(&(topic, partition)) = self.places.get(batch) else {
+        let Some(&batch) = self.batches.get(batch) else {
             return;
         };
+        let (topic, partition) = batch.place;
         let place = &mut self.response.responses[topic].partition_responses[partition];
         match result {
             Ok(receipt) => {
@@ -266,19 +256,15 @@ impl PendingProduce {
                 place.base_offset = receipt.base_offset;
                 place.log_append_time_ms = receipt.log_append_time;
                 place.log_start_offset = receipt.log_start_offset;
+                if let Some(sequenced) = batch.sequenced {
+                    self.unconfirmed.confirm(sequenced);
+                }
             }
             Err(AppendRefusal { refusal, records }) => {
                 place.error_code = refusal.code;
                 place.error_message = refusal.into_message();
                 place.record_errors = records.iter().map(record_error).collect();
             }
-        }
-        if let Some(stream) = self
-            .begun
-            .get(&batch)
-            .filter(|_| !place.error_code.is_retriable())
-        {
-            self.first_batches.decided(stream);
         }
         self.waiting_for -= 1;
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::produce::FirstBatches;
+use super::produce::UnconfirmedBatches;
 use super::{ApiContext, ConnectionFetchSession};
 use klamm_protocol::Encoding;
 
@@ -32,7 +32,7 @@ pub struct Session {
     pub listener: Arc<ListenerSettings>,
     pub(crate) limits: ResponseLimits,
     pub(crate) fetch_session: Rc<ConnectionFetchSession>,
-    pub(crate) first_batches: Rc<FirstBatches>,
+    pub(crate) unconfirmed: Rc<UnconfirmedBatches>,
     /// From the last request.
     client_id: Rc<RefCell<Arc<str>>>,
     address: IpAddr,
@@ -50,7 +50,7 @@ impl Session {
             listener,
             limits: ResponseLimits::new(record_bytes_max),
             fetch_session: Rc::new(ConnectionFetchSession::new(context.fetch_sessions.clone())),
-            first_batches: Rc::default(),
+            unconfirmed: Rc::default(),
             client_id: Rc::default(),
             address,
         }

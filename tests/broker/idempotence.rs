@@ -152,25 +152,28 @@ fn batches_in_flight_keep_their_order_whether_they_are_dear_or_cheap_to_check() 
 
 /// librdkafka would take the success of the second batch for that of both.
 #[test]
-fn no_batch_overtakes_a_first_one_that_will_be_sent_again() {
-    let broker = Setup::new().start();
-    let mut wire = broker.connect_kafka();
-    let id = producer_id(&mut wire);
-    assert_eq!(
-        send(&mut wire, id, 0, 0).0,
-        ErrorCode::UnknownTopicOrPartition
-    );
-    wire.create_topic("orders", 1, &[]);
-    for sequence in [2, 4] {
+fn no_batch_of_an_unknown_producer_overtakes_one_that_has_failed() {
+    // The producer may be new or have outlived its topic, and may give up the failed batch.
+    for (first, resent) in [(0, 0), (10, 10), (0, 2)] {
+        let broker = Setup::new().start();
+        let mut wire = broker.connect_kafka();
+        let id = producer_id(&mut wire);
         assert_eq!(
-            send(&mut wire, id, 0, sequence).0,
-            ErrorCode::OutOfOrderSequenceNumber
+            send(&mut wire, id, 0, first).0,
+            ErrorCode::UnknownTopicOrPartition
         );
-    }
-    for sequence in [0, 2, 4] {
-        assert_eq!(
-            send(&mut wire, id, 0, sequence),
-            (ErrorCode::None, Offset(sequence.into()))
-        );
+        wire.create_topic("orders", 1, &[]);
+        for sequence in [first + 2, first + 4] {
+            assert_eq!(
+                send(&mut wire, id, 0, sequence).0,
+                ErrorCode::NotEnoughReplicas
+            );
+        }
+        for offset in [0, 2, 4] {
+            assert_eq!(
+                send(&mut wire, id, 0, resent + offset),
+                (ErrorCode::None, Offset(offset.into()))
+            );
+        }
     }
 }

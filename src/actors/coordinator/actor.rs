@@ -157,7 +157,7 @@ impl<C: HostedCore> Coordinator<C> {
             acks: Acks::All,
             leader_epoch: self.partition.epoch,
             expected_offset: Offset::NONE,
-            needs_first_batch: false,
+            needs_known_producer: false,
             deadline: Timestamp(i64::MAX),
             ticket: AppendTicket::new(Arc::new(replies), key),
         }

@@ -53,8 +53,8 @@ pub struct AppendItem {
     pub leader_epoch: LeaderEpoch,
     /// The only offset at which to append it; -1 for any.
     pub expected_offset: Offset,
-    /// Whether to refuse it if its producer is unknown, because the producer's first batch may have failed.
-    pub needs_first_batch: bool,
+    /// Whether to refuse it if its producer is unknown, because the batch before it may have failed.
+    pub needs_known_producer: bool,
     /// Until when to wait for the in-sync replicas.
     pub deadline: Timestamp,
     /// Gets the result.

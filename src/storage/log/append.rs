@@ -98,16 +98,16 @@ impl Log {
         let appended =
             self.all_or_nothing(|log, undo| log.append_all(batches, offsets, epoch, now, undo));
         if appended.is_err() {
-            for batch in batches.iter().filter(|it| it.header().base_sequence == 0) {
-                self.expect_first_batch(batch, now);
+            for batch in batches {
+                self.producers.expect_first_batch(batch.header(), now);
             }
         }
         appended
     }
 
-    /// If the log doesn't know this batch's producer, it accepts only the sequence 0 from it next.
-    pub fn expect_first_batch(&mut self, batch: &Batch, now: Timestamp) {
-        self.producers.expect_first_batch(batch.header(), now);
+    /// Whether the log checks this producer's sequences. From any other it accepts each sequence.
+    pub fn knows_producer(&self, producer_id: i64) -> bool {
+        self.producers.knows(producer_id)
     }
 
     /// Runs an append and undoes all of it after an error.

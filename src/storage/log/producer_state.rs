@@ -94,6 +94,10 @@ impl ProducerState {
         self.producers.is_empty()
     }
 
+    pub fn knows(&self, producer_id: i64) -> bool {
+        self.producers.contains_key(&producer_id)
+    }
+
     /// The base offset of each producer's last batch.
     pub fn last_batches(&self) -> HashMap<i64, Offset> {
         let last = |(id, producer): (&i64, &Producer)| {
@@ -193,7 +197,8 @@ impl ProducerState {
     /// Remembers a producer whose first batch couldn't be written. The producer will send it again,
     /// and batches that follow it may already be in flight: they must not be appended before.
     pub fn expect_first_batch(&mut self, header: &BatchHeader, now: Timestamp) {
-        if is_idempotent(header) && self.producers.len() < PRODUCERS_MAX {
+        let is_first = is_idempotent(header) && header.base_sequence == 0;
+        if is_first && self.producers.len() < PRODUCERS_MAX {
             let producer = self.producers.entry(header.producer_id);
             producer.or_insert_with(|| Producer {
                 epoch: header.producer_epoch,

@@ -10,6 +10,7 @@ use crate::partition::messages::{Append, AppendItem, AppendReceipt, AppendResult
 use crate::partition::traffic::Appended;
 use klamm_engine::replica::{Acks, Commit};
 use klamm_model::{ErrorCode, Refusal, Timestamp};
+use klamm_record::Batch;
 use klamm_storage::log::{AppendError, AppendedBatch};
 
 /// How often waiting appends are checked for their deadlines.
@@ -56,19 +57,15 @@ impl PartitionLeader {
         let mut offsets = Vec::with_capacity(items.len());
         let mut tickets = Vec::with_capacity(items.len());
         for item in items {
-            let epoch_fits = self.replica.check_epoch(item.leader_epoch);
-            match epoch_fits.and_then(|()| self.replica.admit(item.acks)) {
+            match self.admit(&item, &batches) {
                 Ok(()) => {
-                    if item.needs_first_batch {
-                        self.keeper.log.expect_first_batch(&item.batch, now);
-                    }
                     batches.push(item.batch);
                     offsets.push(item.expected_offset);
                     tickets.push((item.acks, item.deadline, item.ticket));
                 }
-                Err(code) => {
-                    failed += u64::from(is_failure(code));
-                    answers.push((item.ticket, Err(Refusal::from(code).into())));
+                Err(refusal) => {
+                    failed += u64::from(is_failure(refusal.code));
+                    answers.push((item.ticket, Err(refusal.into())));
                 }
             }
         }
@@ -112,6 +109,23 @@ impl PartitionLeader {
         self.keeper.appended(context);
         self.push_all(context);
         self.schedule_expiry(context);
+    }
+
+    /// `admitted` are the batches that will be written before it.
+    fn admit(&self, item: &AppendItem, admitted: &[Batch]) -> Result<(), Refusal> {
+        self.replica.check_epoch(item.leader_epoch)?;
+        self.replica.admit(item.acks)?;
+        let producer = item.batch.header().producer_id;
+        let is_known = || {
+            let mut producers = admitted.iter().rev().map(|it| it.header().producer_id);
+            self.keeper.log.knows_producer(producer) || producers.any(|id| id == producer)
+        };
+        if item.needs_known_producer && !is_known() {
+            // With this code all clients send the batch again.
+            let message = "the producer's batch before this one wasn't appended";
+            return Err(Refusal::new(ErrorCode::NotEnoughReplicas, message));
+        }
+        Ok(())
     }
 
     /// Returns the answer for a batch that is in the log, unless it has to wait for the commit.

@@ -308,7 +308,7 @@ async fn try_append(leader: &PartitionHandle) -> AppendResult {
         acks: Acks::All,
         leader_epoch: LeaderEpoch::NONE,
         expected_offset: Offset::NONE,
-        needs_first_batch: false,
+        needs_known_producer: false,
         deadline: Timestamp(i64::MAX),
         ticket: AppendTicket::new(Arc::new(Results(sender)), key),
     }]);
