@@ -12,7 +12,7 @@ use crate::{names, ApiError, SchemaReference};
 
 /// Of the texts that are remembered parsed, with those that they refer to, in two halves. A parsed schema is some ten times
 /// as large as its text.
-const TEXT_BYTES_MAX: usize = 512 << 10;
+const TEXT_BYTES_MAX: usize = 1 << 20;
 
 /// A single schema up to this size is remembered all the same, as a half of its own.
 const SCHEMA_BYTES_MAX: usize = 2 << 20;

@@ -161,7 +161,7 @@ pub(crate) fn read<'a, T: Deserialize<'a>>(
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct NoopValue {
-    /// The highest id that was given in each context where no schema has it any more.
+    /// The highest id that was given in each context where its schema is deleted.
     pub max_ids: BTreeMap<Arc<str>, u32>,
 }
 

@@ -18,7 +18,7 @@ pub struct Traffic {
     fetch_requests_failed: AtomicU64,
 }
 
-/// The values of [`Traffic`] at one moment.
+/// The values of the counters at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TrafficCounts {
     /// Records that the leader has appended.

@@ -80,8 +80,7 @@ impl Registry {
                 {
                     return Err(ApiError::referenced(name, version.number));
                 }
-                let key = Key::Schema(name.clone(), version.number);
-                parts.push(self.state.deletions(&key)?);
+                parts.push(self.state.version_deletions(name, version)?);
             }
         }
         Ok(parts)

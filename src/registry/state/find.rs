@@ -205,11 +205,13 @@ impl State {
         version: &Version,
     ) -> Result<Vec<Record>, ApiError> {
         let mut records = self.deletions(&Key::Schema(subject.clone(), version.number))?;
-        let own = names::context(subject);
-        if version.id == self.id_max(own) {
-            let unused = self.contexts.iter().filter(|(name, context)| {
-                ***name == *own || context.versions(context.id_max).next().is_none()
-            });
+        if version.id == self.id_max(names::context(subject)) {
+            let is_live = |(subject, number): (&Arc<str>, u32)| {
+                self.version(subject, number)
+                    .is_some_and(|version| !version.deleted)
+            };
+            let contexts = self.contexts.iter();
+            let unused = contexts.filter(|(_, it)| !it.versions(it.id_max).any(is_live));
             let max_ids = unused.map(|(name, context)| (name.clone(), context.id_max));
             records.insert(
                 0,

@@ -38,7 +38,7 @@ use rules::{Rules, Subschema};
 use run::Run;
 
 /// Steps that any record may take. A step is about one keyword, item or property, or one state of a pattern at one character.
-const BASE_STEPS: usize = 10_000;
+const BASE_STEPS: usize = 100_000;
 
 /// Further steps for each byte of the record and of the schema.
 const STEPS_PER_BYTE: usize = 64;
