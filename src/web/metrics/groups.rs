@@ -11,6 +11,7 @@ use super::series::{Labels, Series};
 use super::Detail;
 use crate::broker::Broker;
 use klamm_api::ApiContext;
+use klamm_client::TopicPartition;
 use klamm_engine::group::{Answer, FetchAnswer, FetchRequest, GroupProtocol, Request};
 use klamm_model::{BrokerId, Offset, Timestamp};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
@@ -32,8 +33,6 @@ pub struct Groups {
     /// The high watermarks of their partitions, as far as they are known.
     ends: BTreeMap<TopicPartition, Offset>,
 }
-
-type TopicPartition = (Arc<str>, i32);
 
 /// Asks the coordinators of this node, and the leaders of partitions that have no in-sync replica here.
 pub async fn collect(broker: &Broker) -> Groups {
