@@ -7,11 +7,12 @@
 //! the write, and gets it back when the record is committed or can't be written.
 //!
 //! The runtime (`actors::coordinator`) appends records, waits for the commit, keeps the time and delivers the answers.
-//! Consumer groups ([`super::group`]) are the first core.
+//! There are two cores: consumer groups ([`super::group`]) and transactions.
 
 use std::fmt::Debug;
+use std::sync::Arc;
 
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Outcome, ProducerIdentity, Timestamp, TransactionVersion};
 
 /// An action for the runtime: answer a request, or write records. Effects are carried out in order.
 #[derive(Debug, PartialEq)]
@@ -31,6 +32,28 @@ pub enum Effect<T, A, R, P> {
         /// Passed back to [`Core::written`].
         purpose: P,
     },
+    /// The same as a part of a producer's transaction. The records are replayed by [`Core::replay_pending`]. They are
+    /// only appended when the transaction's coordinator has confirmed the transaction, so later writes may overtake
+    /// them.
+    WriteInTransaction {
+        /// In the order in which they are replayed.
+        records: Vec<R>,
+        /// The transaction that they belong to.
+        transaction: Transaction,
+        /// Passed back to [`Core::written`].
+        purpose: P,
+    },
+}
+
+/// A producer's current transaction, as its requests name it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Transaction {
+    /// The producer's `transactional.id`.
+    pub transactional_id: Arc<str>,
+    /// Its producer id and epoch.
+    pub producer: ProducerIdentity,
+    /// The protocol of the request.
+    pub version: TransactionVersion,
 }
 
 /// The effects of one core.
@@ -53,6 +76,12 @@ pub trait Core: Sized {
 
     /// Applies a committed record. Applying the same record again changes nothing.
     fn replay(&mut self, record: &Self::Record);
+
+    /// Takes note of a committed record of an open transaction. It counts only if the transaction commits.
+    fn replay_pending(&mut self, _producer_id: i64, _record: &Self::Record) {}
+
+    /// Applies a committed marker, which ends the producer's transaction if it has one.
+    fn replay_marker(&mut self, _producer_id: i64, _outcome: Outcome) {}
 
     /// All existing records have been replayed: from now on the core makes decisions.
     fn loaded(&mut self, now: Timestamp) -> Vec<EffectOf<Self>>;

@@ -97,6 +97,10 @@ error_codes! {
     DuplicateSequenceNumber = 46, "DUPLICATE_SEQUENCE_NUMBER", Final;
     InvalidProducerEpoch = 47, "INVALID_PRODUCER_EPOCH", Final;
     InvalidTxnState = 48, "INVALID_TXN_STATE", Final;
+    InvalidProducerIdMapping = 49, "INVALID_PRODUCER_ID_MAPPING", Final;
+    InvalidTransactionTimeout = 50, "INVALID_TRANSACTION_TIMEOUT", Final;
+    ConcurrentTransactions = 51, "CONCURRENT_TRANSACTIONS", Retriable;
+    TransactionCoordinatorFenced = 52, "TRANSACTION_COORDINATOR_FENCED", Final;
     SecurityDisabled = 54, "SECURITY_DISABLED", Final;
     OperationNotAttempted = 55, "OPERATION_NOT_ATTEMPTED", Final;
     KafkaStorageError = 56, "KAFKA_STORAGE_ERROR", Retriable;
@@ -123,6 +127,7 @@ error_codes! {
     InvalidRecord = 87, "INVALID_RECORD", Final;
     UnstableOffsetCommit = 88, "UNSTABLE_OFFSET_COMMIT", Retriable;
     ThrottlingQuotaExceeded = 89, "THROTTLING_QUOTA_EXCEEDED", Retriable;
+    ProducerFenced = 90, "PRODUCER_FENCED", Final;
     ResourceNotFound = 91, "RESOURCE_NOT_FOUND", Final;
     DuplicateResource = 92, "DUPLICATE_RESOURCE", Final;
     UnacceptableCredential = 93, "UNACCEPTABLE_CREDENTIAL", Final;
@@ -132,6 +137,7 @@ error_codes! {
     BrokerIdNotRegistered = 102, "BROKER_ID_NOT_REGISTERED", Final;
     InconsistentTopicId = 103, "INCONSISTENT_TOPIC_ID", Retriable;
     InconsistentClusterId = 104, "INCONSISTENT_CLUSTER_ID", Final;
+    TransactionalIdNotFound = 105, "TRANSACTIONAL_ID_NOT_FOUND", Final;
     FetchSessionTopicIdError = 106, "FETCH_SESSION_TOPIC_ID_ERROR", Retriable;
     IneligibleReplica = 107, "INELIGIBLE_REPLICA", Final;
     NewLeaderElected = 108, "NEW_LEADER_ELECTED", Final;
@@ -141,6 +147,7 @@ error_codes! {
     StaleMemberEpoch = 113, "STALE_MEMBER_EPOCH", Final;
     MismatchedEndpointType = 114, "MISMATCHED_ENDPOINT_TYPE", Final;
     UnsupportedEndpointType = 115, "UNSUPPORTED_ENDPOINT_TYPE", Final;
+    TransactionAbortable = 120, "TRANSACTION_ABORTABLE", Final;
     InvalidRegularExpression = 128, "INVALID_REGULAR_EXPRESSION", Final;
     /// Klamm's own: another offset is next than the one that the batch must get.
     UnexpectedOffset = 1000, "UNEXPECTED_OFFSET", Final;

@@ -9,6 +9,7 @@ mod offset;
 mod refusal;
 mod schema_rule;
 mod settings;
+mod transaction;
 
 pub use error_code::ErrorCode;
 pub use ids::{
@@ -19,3 +20,4 @@ pub use offset::{Offset, Timestamp};
 pub use refusal::{cut_message, Refusal, ERROR_MESSAGE_BYTES_MAX};
 pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};
 pub use settings::{MigrationPolicy, ReplicaSelector, TimestampType};
+pub use transaction::{Isolation, Marker, Outcome, ProducerIdentity, TransactionVersion};

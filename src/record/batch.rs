@@ -173,6 +173,14 @@ impl Attributes {
     const CONTROL: i16 = 1 << 5;
     const DELETE_HORIZON: i16 = 1 << 6;
 
+    pub(super) fn transactional() -> Self {
+        Attributes(Self::TRANSACTIONAL)
+    }
+
+    pub(super) fn control() -> Self {
+        Attributes(Self::TRANSACTIONAL | Self::CONTROL)
+    }
+
     /// Replaces bits 0 to 2.
     pub fn with_codec(self, codec: Codec) -> Self {
         Attributes(self.0 & !Self::CODEC | codec.bits())

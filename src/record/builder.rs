@@ -4,7 +4,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use super::compression::compress;
 use super::{varint, Attributes, BatchHeader, Codec, RecordError};
-use klamm_model::{LeaderEpoch, Offset, Timestamp};
+use klamm_model::{LeaderEpoch, Offset, ProducerIdentity, Timestamp};
 
 /// A record's header (KIP-82).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +33,15 @@ impl ProducerStamp {
         producer_epoch: -1,
         base_sequence: -1,
     };
+
+    /// For a batch that a broker writes on behalf of a producer.
+    pub fn without_sequence(producer: ProducerIdentity) -> ProducerStamp {
+        ProducerStamp {
+            producer_id: producer.id,
+            producer_epoch: producer.epoch,
+            base_sequence: -1,
+        }
+    }
 }
 
 /// The sequence number that is so many records after `first`. 0 follows the largest `i32`.
@@ -149,6 +158,15 @@ impl BatchBuilder {
     ///
     /// Fails without records, or if the batch is too large for its length field.
     pub fn build(&mut self, codec: Codec, stamp: ProducerStamp) -> Result<Bytes, RecordError> {
+        self.build_with(Attributes::default(), codec, stamp)
+    }
+
+    pub(super) fn build_with(
+        &mut self,
+        attributes: Attributes,
+        codec: Codec,
+        stamp: ProducerStamp,
+    ) -> Result<Bytes, RecordError> {
         if self.count == 0 {
             return Err(RecordError::Invalid(
                 "a batch has at least one record".into(),
@@ -176,7 +194,7 @@ impl BatchBuilder {
             leader_epoch: LeaderEpoch::NONE,
             magic: 2,
             crc: 0,
-            attributes: Attributes::default().with_codec(codec),
+            attributes: attributes.with_codec(codec),
             last_offset_delta: self.count - 1,
             base_timestamp: self.base_timestamp,
             max_timestamp: self.max_timestamp,

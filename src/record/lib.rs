@@ -12,6 +12,7 @@ pub mod checksum;
 mod compression;
 mod filter;
 mod iter;
+mod marker;
 mod refused;
 mod rewrite;
 mod validate;

@@ -379,6 +379,7 @@ impl World {
                         None => self.write((records, purpose), Ok(())),
                     }
                 }
+                _ => panic!("these scripts have no transactions"),
             }
         }
     }

@@ -107,6 +107,12 @@ impl<C: HostedCore> Coordinator<C> {
             match effect {
                 // An error means that nobody waits for the answer any more.
                 Effect::Answer { to, answer } => drop(to.send(Ok(answer))),
+                Effect::WriteInTransaction { purpose, .. } => {
+                    let refused = Err(ErrorCode::InvalidTxnState);
+                    if let Phase::Active(core) = &mut self.phase {
+                        effects.extend(core.written(self.clock.now(), purpose, refused));
+                    }
+                }
                 Effect::Write { records, purpose } => match self.batch(&records) {
                     Ok(batch) => items.push(self.item(batch, Write { records, purpose }, context)),
                     Err(error) => {

@@ -100,7 +100,7 @@ fn an_empty_group_without_a_time_in_its_records_counts_as_empty_from_now_on() {
         for effect in shard.tick(Timestamp(now)) {
             match effect {
                 Effect::Write { records, .. } => written.extend(records),
-                Effect::Answer { answer, .. } => panic!("{answer:?}"),
+                _ => panic!("expiry only writes records"),
             }
         }
         records.extend(written.clone());

@@ -270,6 +270,7 @@ impl World {
             match effect {
                 Effect::Answer { to, answer } => self.answered(to, answer),
                 Effect::Write { records, purpose } => self.writes.push_back((records, purpose)),
+                _ => panic!("these clients have no transactions"),
             }
         }
     }
