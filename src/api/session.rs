@@ -25,7 +25,7 @@ pub struct ListenerSettings {
     pub fetch_bytes_max: usize,
 }
 
-/// A client's connection, as requests see it. Clones share the state.
+/// A client's connection, as requests see it. Clones share the state, except for the request's version.
 #[derive(Clone)]
 pub struct Session {
     /// The listener that has accepted the connection.
@@ -36,6 +36,8 @@ pub struct Session {
     /// From the last request.
     client_id: Rc<RefCell<Arc<str>>>,
     address: IpAddr,
+    /// The version of the request that is being handled.
+    version: i16,
 }
 
 impl Session {
@@ -53,7 +55,28 @@ impl Session {
             unconfirmed: Rc::default(),
             client_id: Rc::default(),
             address,
+            version: i16::MAX,
         }
+    }
+
+    /// A clone for the task of a request of this version.
+    pub fn for_request(&self, version: i16) -> Session {
+        Session {
+            version,
+            ..self.clone()
+        }
+    }
+
+    /// Sets the version without a clone, for Produce. It is valid until the connection handles another request.
+    pub fn set_version(&mut self, version: i16) {
+        self.version = version;
+    }
+
+    /// Whether the request comes from a Kafka client, in a version below this one. The native listener always has the
+    /// newest behaviour.
+    #[expect(dead_code)]
+    pub(crate) fn predates(&self, kafka_version: i16) -> bool {
+        self.listener.encoding == Encoding::Kafka && self.version < kafka_version
     }
 
     /// Stores the `client_id` of a request. It rarely changes.

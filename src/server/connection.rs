@@ -230,6 +230,7 @@ impl Connection {
             replies: &self.replies,
             appends,
         };
+        self.session.set_version(ticket.envelope.version);
         let pending = api::produce::begin(&self.context, request, &self.session, appends);
         if pending.is_complete() {
             return self.finish_produce(ticket, pending, actor);
@@ -258,7 +259,7 @@ impl Connection {
                         self.reservation
                             .release(std::mem::take(&mut ticket.charge.budget));
                     }
-                    let work = Work::Task(self.spawn(ticket.number, request, actor));
+                    let work = Work::Task(self.spawn(&ticket, request, actor));
                     self.requests
                         .insert(ticket.number, InFlight { ticket, work });
                 }
@@ -280,9 +281,10 @@ impl Connection {
     }
 
     /// Runs a request as a task, since it may have to wait.
-    fn spawn(&self, id: u64, request: Request, actor: &mut Context<Self>) -> AbortHandle {
+    fn spawn(&self, ticket: &Ticket, request: Request, actor: &mut Context<Self>) -> AbortHandle {
         let context = self.context.clone();
-        let session = self.session.clone();
+        let session = self.session.for_request(ticket.envelope.version);
+        let id = ticket.number;
         let connection = actor.address();
         let status = self.status.clone();
         let task = actix_rt::spawn(async move {
@@ -308,6 +310,7 @@ impl Connection {
         pending: PendingProduce,
         actor: &mut Context<Self>,
     ) {
+        self.session.set_version(ticket.envelope.version);
         match pending.finish(&self.context, &self.session) {
             api::produce::Answer::Response(response) => {
                 self.respond(ticket, response.into(), None, actor);
