@@ -19,9 +19,15 @@ pub(super) const STAMP_END: usize = 16;
 const COPY_BYTES_MAX: usize = 2 << 10;
 
 /// The stamped bytes that replace the start of a batch.
-struct Head {
+pub(super) struct Head {
     bytes: [u8; BatchHeader::LEN],
     len: usize,
+}
+
+impl Head {
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes[..self.len]
+    }
 }
 
 /// Bytes to write: a range of the copied ones, or a part of a received batch.
@@ -73,7 +79,9 @@ impl StagedBatches {
 }
 
 impl Log {
-    /// Appends batches, and returns the place of each or the reason why it was refused.
+    /// Appends batches, and returns the place of each or the reason why it was refused. A
+    /// transactional batch opens its producer's transaction: the caller has made sure that the
+    /// coordinator knows of it. Markers have their own method, [`Log::append_marker`].
     ///
     /// `epoch` is the leader's. If the log has a newer epoch, all batches are refused. After the
     /// outer error, which is one of the disk, nothing of this call is in the log.
@@ -145,6 +153,9 @@ impl Log {
             let duplicate = match self.admit(batch.header(), next, epoch) {
                 Ok(duplicate) => duplicate,
                 Err(refusal) => {
+                    if refusal == AppendError::TooManyTransactions {
+                        self.producers.expect_first_batch(batch.header(), now);
+                    }
                     results.push(Err(refusal));
                     continue;
                 }
@@ -164,7 +175,7 @@ impl Log {
                 self.roll(now)?;
             }
             undo.extend(self.producers.record(&header, next, now));
-            staged.push(header, &head.bytes[..head.len], batch.bytes());
+            staged.push(header, head.bytes(), batch.bytes());
             next = header.next_offset();
             results.push(Ok(AppendedBatch {
                 base_offset: header.base_offset,
@@ -183,12 +194,7 @@ impl Log {
         next: Offset,
         epoch: LeaderEpoch,
     ) -> Result<Option<AppendedBatch>, AppendError> {
-        if let Some(current) = self.epochs.latest().filter(|latest| *latest > epoch) {
-            return Err(AppendError::FencedLeaderEpoch {
-                current,
-                got: epoch,
-            });
-        }
+        self.check_leader_epoch(epoch)?;
         if header.size() as u64 > self.config.segment_bytes {
             return Err(AppendError::TooLarge {
                 size: header.size() as u64,
@@ -207,7 +213,14 @@ impl Log {
         }))
     }
 
-    fn log_append_time(&self, time: Timestamp) -> Timestamp {
+    pub(super) fn check_leader_epoch(&self, got: LeaderEpoch) -> Result<(), AppendError> {
+        match self.epochs.latest() {
+            Some(current) if current > got => Err(AppendError::FencedLeaderEpoch { current, got }),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn log_append_time(&self, time: Timestamp) -> Timestamp {
         match self.config.timestamp_type {
             TimestampType::CreateTime => Timestamp::NONE,
             TimestampType::LogAppendTime => time,
@@ -216,7 +229,7 @@ impl Log {
 
     /// The batch's header in the log, and the bytes that differ from the received ones. Base offset
     /// and leader epoch aren't covered by the checksum. The append time is, so it needs a new one.
-    fn stamp(
+    pub(super) fn stamp(
         &self,
         batch: &Batch,
         base_offset: Offset,

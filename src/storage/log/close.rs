@@ -68,7 +68,7 @@ impl Log {
         let end = self.end_offset;
         let snapshot = (!self.producers.is_empty()).then(|| {
             let path = segment_path(&self.dir, end, SNAPSHOT_SUFFIX);
-            (path, self.producers.encode())
+            (path, self.producers.encode(self.active.base))
         });
         self.failure = Some("it is closed".into());
         self.compaction.0.set();

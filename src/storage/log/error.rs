@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use super::segment::OffsetPosition;
+use super::transactions::OPEN_TRANSACTIONS_MAX;
 use crate::fs::is_failed_sync;
 use crate::syncer::DiskError;
-use klamm_model::{ErrorCode, LeaderEpoch, Offset};
+use klamm_model::{ErrorCode, LeaderEpoch, Offset, ProducerIdentity};
 
 /// An error of a whole call, which then changed nothing.
 #[derive(Debug, Error)]
@@ -165,6 +166,31 @@ pub enum AppendError {
         /// The batch's epoch.
         got: i16,
     },
+    /// A marker arrived after the producer's next transaction had begun.
+    #[error("the marker for {0} is late: a transaction is already open in this epoch")]
+    LateMarker(ProducerIdentity),
+    /// A newer coordinator has already written a marker for the producer.
+    #[error("coordinator epoch {got} has ended: the log has a marker of epoch {current}")]
+    FencedCoordinator {
+        /// The epoch in the producer's last marker.
+        current: i32,
+        /// The epoch in the refused marker.
+        got: i32,
+    },
+    /// The batch isn't transactional, but its producer has an open transaction.
+    #[error(
+        "producer {producer_id} sent a batch outside of its transaction, which is open from offset \
+         {first_offset}"
+    )]
+    TransactionOpen {
+        /// The producer.
+        producer_id: i64,
+        /// The first offset of its transaction.
+        first_offset: Offset,
+    },
+    /// The batch would open one transaction too many.
+    #[error("the partition has {OPEN_TRANSACTIONS_MAX} open transactions, which is the limit")]
+    TooManyTransactions,
     /// A newer leader has already written to the log.
     #[error("leader epoch {got} has ended: the log has records of epoch {current}")]
     FencedLeaderEpoch {
@@ -198,11 +224,24 @@ pub enum AppendError {
 }
 
 impl AppendError {
+    pub(super) fn stale_epoch(producer: ProducerIdentity, current: i16) -> AppendError {
+        AppendError::InvalidProducerEpoch {
+            producer_id: producer.id,
+            current,
+            got: producer.epoch,
+        }
+    }
+
     /// The error code for the producer.
     pub fn code(&self) -> ErrorCode {
         match self {
             AppendError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
             AppendError::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
+            AppendError::LateMarker(_) => ErrorCode::InvalidProducerEpoch,
+            AppendError::FencedCoordinator { .. } => ErrorCode::TransactionCoordinatorFenced,
+            AppendError::TransactionOpen { .. } => ErrorCode::InvalidTxnState,
+            // With this code all clients send the batch again.
+            AppendError::TooManyTransactions => ErrorCode::NotEnoughReplicas,
             AppendError::FencedLeaderEpoch { .. } => ErrorCode::FencedLeaderEpoch,
             AppendError::TooLarge { .. } => ErrorCode::MessageTooLarge,
             AppendError::UnexpectedOffset { .. } => ErrorCode::UnexpectedOffset,

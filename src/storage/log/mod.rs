@@ -19,6 +19,8 @@
 //!   below `synced_offset` is on disk, including the names of its files.
 //! - Recovery never cuts anything below `synced_offset`. A wrong checksum there is reported
 //!   ([`LogError::Corrupt`]), and the batch is never served.
+//! - `start_offset <= last_stable_offset <= high_watermark`. The open and the aborted transactions
+//!   are known exactly, also after a crash or a truncation.
 //! - A failed append leaves the log unchanged. If it can't be undone, the log refuses further
 //!   appends until it is opened again.
 //! - Indexes, producer snapshots and leader epochs can be rebuilt from the batches. An index is
@@ -37,6 +39,7 @@ mod error;
 mod index;
 mod indexer;
 mod inspect;
+mod markers;
 mod preallocation;
 mod producer_snapshots;
 mod producer_state;
@@ -51,6 +54,7 @@ mod scan;
 mod segment;
 mod sync;
 mod timestamps;
+mod transactions;
 mod truncate;
 
 #[cfg(test)]
@@ -67,11 +71,16 @@ pub use compaction::{
 };
 pub use error::{AppendError, LogError};
 pub use inspect::{inspect, BadBytes, InspectedBatch};
+pub use producer_state::ActiveProducer;
 pub use read::{Extent, FirstBatch, ReadPlan, ReadableBytes};
 pub use reset::{FirstSegment, ResetJob};
 pub use retention::RemovalJob;
 pub use sync::{SyncJob, SyncPoint};
 pub use timestamps::{TimeLookup, TimestampQuery, TimestampedOffset};
+pub use transactions::{
+    AbortedTransaction, AbortedTransactions, MarkerIs, PartitionTransactions, TransactionUndo,
+    OPEN_TRANSACTIONS_MAX,
+};
 
 use self::compaction::{CancelOnDrop, Leftovers};
 use self::epochs::LeaderEpochs;
@@ -208,6 +217,8 @@ impl Log {
     /// Sets the high watermark, limited to the log's start and end.
     pub fn set_high_watermark(&mut self, offset: Offset) {
         self.high_watermark = offset.max(self.start_offset).min(self.end_offset);
+        let transactions = self.producers.transactions_mut();
+        transactions.commit_to(self.high_watermark);
     }
 
     /// The current configuration.

@@ -3,51 +3,48 @@
 //!
 //! A snapshot's name has the offset at which it was taken. Snapshots are never synced: if one is
 //! damaged or missing, the replay starts from an older one.
+//!
+//! A snapshot has only those aborted transactions whose markers are in the segment before it, so
+//! that their total size is linear. It names the marker of the one before them, which is in an
+//! earlier snapshot. If that chain is broken, the replay starts before the break, and writes the
+//! later snapshots again (ADR 0033).
 
 use std::collections::HashSet;
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 
-use super::producer_state::{written_at, ProducerState};
-use super::scan::Check;
+use super::producer_state::{written_at, ProducerState, Snapshot};
+use super::scan::{ends_too_early, Check, Scanner, Step};
 use super::segment::{base_of, segment_path, OffsetPosition, LOG_SUFFIX, SNAPSHOT_SUFFIX};
+use super::transactions::AbortedPart;
 use super::{Log, LogError};
 use crate::fs::{read_all, replace_unsynced, FileSystem};
 use klamm_model::{Offset, Timestamp};
-use klamm_record::BatchHeader;
+use klamm_record::Batch;
 
 /// Loads the producers' state at the log's end, from the newest valid snapshot and the batches
 /// after it. The caller knows that no producer wrote below `from`.
 pub(super) fn load_producers(log: &Log, from: Offset) -> Result<ProducerState, LogError> {
-    let mut producers = ProducerState::default();
     // Below the first segment the batches are gone. An older snapshot would leave a gap, and
     // producers that did nothing wrong would be refused. Unknown producers never are.
     let first = log.sealed.front().map_or(log.active.base, |s| s.base);
     let from = from.max(first);
-    let mut next = from;
-    for offset in log.snapshots()?.into_iter().rev() {
-        let path = segment_path(&log.dir, offset, SNAPSHOT_SUFFIX);
-        if offset > log.end_offset || offset < from {
-            continue;
+    let restored = log.restore_newest(from)?;
+    let (mut next, mut producers) = restored.unwrap_or((from, ProducerState::default()));
+    loop {
+        let transactions = producers.transactions_mut();
+        transactions.commit_to(log.high_watermark);
+        transactions.forget_aborted_below(log.aborted_needed_from());
+        if next >= log.end_offset {
+            return Ok(producers);
         }
-        let snapshot = read_all(&*log.fs, &path).ok();
-        if let Some(snapshot) = snapshot.as_deref().and_then(ProducerState::decode) {
-            producers = snapshot;
-            next = offset;
-            break;
+        let sealed = log.sealed_with(next).map(|sealed| sealed.base);
+        next = log.replay_segment(next, &mut producers)?;
+        if let Some(base) = sealed.filter(|_| !producers.transactions().is_empty()) {
+            log.write_snapshot(&producers, base, next);
         }
-        log::warn!(
-            "{} is damaged: replaying the log from an older snapshot",
-            path.display()
-        );
     }
-    while next < log.end_offset {
-        next = log.replay_segment(next, |header, file_written| {
-            let written = written_at(header, file_written);
-            producers.record(header, header.base_offset, written);
-        })?;
-    }
-    Ok(producers)
 }
 
 /// Removes the snapshots of earlier shutdowns: those below `end` where no segment starts.
@@ -66,13 +63,70 @@ pub(super) fn remove_superseded(fs: &dyn FileSystem, dir: &Path, end: Offset) ->
 }
 
 impl Log {
-    /// Writes a snapshot of the producers' state at `offset`, without a sync. An error only makes a
-    /// later replay longer.
-    pub(super) fn write_snapshot(&self, offset: Offset) {
-        let path = segment_path(&self.dir, offset, SNAPSHOT_SUFFIX);
-        if let Err(e) = replace_unsynced(&*self.fs, &path, &self.producers.encode()) {
+    /// Writes a snapshot of the producers' state at `end`, the end of the segment that starts at
+    /// `base`, without a sync. An error only makes a later replay longer.
+    pub(super) fn write_snapshot(&self, producers: &ProducerState, base: Offset, end: Offset) {
+        let path = segment_path(&self.dir, end, SNAPSHOT_SUFFIX);
+        if let Err(e) = replace_unsynced(&*self.fs, &path, &producers.encode(base)) {
             log::warn!("can't write {}: {e}", path.display());
         }
+    }
+
+    fn read_snapshot(&self, offset: Offset) -> Option<Snapshot> {
+        let path = segment_path(&self.dir, offset, SNAPSHOT_SUFFIX);
+        let bytes = read_all(&*self.fs, &path).ok();
+        let snapshot = bytes.as_deref().and_then(Snapshot::decode);
+        if snapshot.is_none() {
+            let path = path.display();
+            log::warn!("{path} is damaged: replaying the log from an older snapshot");
+        }
+        snapshot
+    }
+
+    /// An aborted transaction whose marker is below this offset has no batches that can be read.
+    fn aborted_needed_from(&self) -> Offset {
+        self.start_offset
+    }
+
+    /// The newest state from `from` on that the snapshots have completely, and its offset.
+    fn restore_newest(&self, from: Offset) -> Result<Option<(Offset, ProducerState)>, LogError> {
+        let offsets = self.snapshots()?;
+        let mut newest = self.end_offset;
+        for &offset in offsets.iter().rev().take_while(|offset| **offset >= from) {
+            let snapshot = (offset <= newest).then(|| self.read_snapshot(offset));
+            let Some(Snapshot { mut state, aborted }) = snapshot.flatten() else {
+                continue;
+            };
+            match self.with_earlier_parts(aborted, &offsets) {
+                Ok(parts) => {
+                    state.transactions_mut().restore_aborted(parts);
+                    return Ok(Some((offset, state)));
+                }
+                Err(marker) => newest = marker,
+            }
+        }
+        Ok(None)
+    }
+
+    /// Follows the chain of aborted transactions back through the snapshots at these offsets. Fails
+    /// with the offset of a marker that none of them has.
+    fn with_earlier_parts(
+        &self,
+        newest: AbortedPart,
+        offsets: &[Offset],
+    ) -> Result<Vec<AbortedPart>, Offset> {
+        let mut previous = newest.previous;
+        let mut parts = vec![newest];
+        while let Some(marker) = previous.filter(|marker| *marker >= self.aborted_needed_from()) {
+            let offset = offsets.get(offsets.partition_point(|offset| *offset <= marker));
+            let snapshot = offset.and_then(|offset| self.read_snapshot(*offset));
+            let mut part = snapshot.ok_or(marker)?.aborted;
+            let at = (part.transactions).binary_search_by_key(&marker, |it| it.marker_offset);
+            part.transactions.truncate(at.map_err(|_| marker)? + 1);
+            previous = part.previous;
+            parts.push(part);
+        }
+        Ok(parts)
     }
 
     /// The offsets of all snapshots, ascending.
@@ -100,13 +154,9 @@ impl Log {
         Ok(removed)
     }
 
-    /// Calls `each` with the batches from `from` on in the segment that contains it, and with the
-    /// file's modification time. Returns the next segment's base offset.
-    fn replay_segment(
-        &self,
-        from: Offset,
-        mut each: impl FnMut(&BatchHeader, Timestamp),
-    ) -> Result<Offset, LogError> {
+    /// Replays the batches from `from` on in the segment that contains it. Returns the next
+    /// segment's base offset.
+    fn replay_segment(&self, from: Offset, state: &mut ProducerState) -> Result<Offset, LogError> {
         let sealed = self.sealed_with(from);
         let (base, size, next) = match sealed {
             Some(sealed) => (sealed.base, sealed.size, sealed.next),
@@ -119,21 +169,49 @@ impl Log {
         let mut start = self.start_for(from);
         loop {
             let mut scanner = start.scanner(&*file, size, Check::Headers);
-            let scanned = scanner.scan_to(next, |_, header| {
-                if header.base_offset >= from {
-                    each(header, written)
-                }
-            });
+            let scanned = replay(&mut scanner, from..next, written, state);
             match scanned.map_err(LogError::storage("read", &path))? {
                 None => return Ok(next),
-                // The index was wrong. `each` wasn't called yet.
-                Some((position, _)) if position == start.position && position != 0 => {
+                // The index was wrong. Nothing was replayed yet.
+                Some((at, _)) if at.position == start.position && at.position != 0 => {
                     start = OffsetPosition::of_segment(base);
                 }
-                Some((_, reason)) => return Err(LogError::corrupt(path, scanner.here(), reason)),
+                Some((at, reason)) => return Err(LogError::corrupt(path, at, reason)),
             }
         }
     }
+}
+
+/// Records the batches with these offsets. Only markers are read whole, since their outcome is in
+/// their record. Returns the place and the reason if a batch is invalid.
+fn replay(
+    scanner: &mut Scanner<'_>,
+    offsets: Range<Offset>,
+    file_written: Timestamp,
+    state: &mut ProducerState,
+) -> io::Result<Option<(OffsetPosition, String)>> {
+    while scanner.expected() < offsets.end {
+        let at = scanner.here();
+        let header = match scanner.next()? {
+            Step::Batch { header, .. } if header.base_offset < offsets.start => continue,
+            Step::Batch { header, .. } => header,
+            Step::End | Step::Zeros => return Ok(Some((at, ends_too_early(offsets.end)))),
+            Step::Bad { reason, .. } => return Ok(Some((at, reason))),
+        };
+        let written = written_at(&header, file_written);
+        if !header.attributes.is_control() {
+            state.record(&header, at.offset, written);
+            continue;
+        }
+        let batch = match Batch::parse(scanner.batch(at.position, &header)?.into()) {
+            Ok(batch) => batch,
+            Err(error) => return Ok(Some((at, error.to_string()))),
+        };
+        if let Ok(Some(marker)) = batch.marker() {
+            state.record_marker(&marker, at.offset, written);
+        }
+    }
+    Ok(None)
 }
 
 #[cfg(test)]

@@ -9,14 +9,21 @@
 //!
 //! Unlike in Kafka, a producer's age counts from its last write, and not from the timestamps of its
 //! records. Otherwise a producer that writes years-old records would lose its protection at once.
+//!
+//! A producer with an open transaction is never forgotten.
+
+mod encoding;
 
 use std::collections::{HashMap, VecDeque};
 
-use bytes::{Buf, BufMut};
+pub(super) use encoding::Snapshot;
 
+use super::transactions::{
+    MarkerIs, PartitionTransactions, TransactionUndo, TransactionalProducer,
+};
 use super::AppendError;
-use klamm_model::{Offset, Timestamp};
-use klamm_record::{checksum, sequence_after, BatchHeader, TimestampType};
+use klamm_model::{Marker, Offset, ProducerIdentity, Timestamp, TransactionVersion};
+use klamm_record::{sequence_after, BatchHeader, TimestampType};
 
 /// How many batches of a producer are remembered: the most that a client may have in flight
 /// (KIP-98).
@@ -38,10 +45,21 @@ struct KeptBatch {
     timestamp: Timestamp,
 }
 
+/// The sequence with which a producer continues while none of its batches is remembered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum FirstSequence {
+    /// It hasn't written here in this epoch.
+    Zero,
+    /// It is known only from a marker or from a batch without a sequence. It may have written in
+    /// this epoch before it was forgotten.
+    Any,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Producer {
     epoch: i16,
     last_seen: Timestamp,
+    first_sequence: FirstSequence,
     /// The newest is last.
     batches: VecDeque<KeptBatch>,
 }
@@ -50,6 +68,21 @@ impl Producer {
     fn last_offset(&self) -> Offset {
         self.batches.back().map_or(Offset::NONE, |b| b.next_offset)
     }
+}
+
+/// A producer that a log remembers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ActiveProducer {
+    /// With the epoch of its last batch or marker.
+    pub producer: ProducerIdentity,
+    /// The sequence of its last record in this epoch.
+    pub last_sequence: Option<i32>,
+    /// When its last batch or marker was written.
+    pub last_timestamp: Timestamp,
+    /// The coordinator's epoch in its last marker.
+    pub coordinator_epoch: Option<i32>,
+    /// The first offset of its open transaction.
+    pub open_from: Option<Offset>,
 }
 
 /// The place of a batch that is already in the log.
@@ -65,14 +98,17 @@ pub(super) struct Duplicate {
 pub(super) struct Undo {
     producer_id: i64,
     before: Option<Producer>,
+    transaction: Option<TransactionUndo>,
     /// The producers that were forgotten to make space for this one.
-    forgotten: Vec<(i64, Producer)>,
+    forgotten: Vec<(i64, Producer, Option<TransactionalProducer>)>,
 }
 
-/// The idempotent producers of one log.
+/// The idempotent producers of one log, and their transactions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ProducerState {
     producers: HashMap<i64, Producer>,
+    /// Each of its producers is also in `producers`.
+    transactions: PartitionTransactions,
 }
 
 /// When a batch in a file was written: the leader's timestamp, or else the file's modification
@@ -89,13 +125,50 @@ fn is_idempotent(header: &BatchHeader) -> bool {
     header.producer_id >= 0 && header.base_sequence >= 0
 }
 
+/// Whether the batch has records of a transaction. Those of a group coordinator have no sequence.
+pub(super) fn is_in_transaction(header: &BatchHeader) -> bool {
+    let attributes = header.attributes;
+    attributes.is_transactional() && !attributes.is_control() && header.producer_id >= 0
+}
+
 impl ProducerState {
     pub fn is_empty(&self) -> bool {
-        self.producers.is_empty()
+        self.producers.is_empty() && self.transactions.is_empty()
     }
 
+    /// Whether the producer's next sequence is known.
     pub fn knows(&self, producer_id: i64) -> bool {
-        self.producers.contains_key(&producer_id)
+        let producer = self.producers.get(&producer_id);
+        producer.is_some_and(|producer| producer.first_sequence == FirstSequence::Zero)
+    }
+
+    pub fn epoch_of(&self, producer_id: i64) -> Option<i16> {
+        Some(self.producers.get(&producer_id)?.epoch)
+    }
+
+    pub fn transactions(&self) -> &PartitionTransactions {
+        &self.transactions
+    }
+
+    pub fn transactions_mut(&mut self) -> &mut PartitionTransactions {
+        &mut self.transactions
+    }
+
+    /// All producers, in the order of their ids.
+    pub fn describe(&self) -> Vec<ActiveProducer> {
+        let describe = |(&id, producer): (&i64, &Producer)| ActiveProducer {
+            producer: ProducerIdentity {
+                id,
+                epoch: producer.epoch,
+            },
+            last_sequence: producer.batches.back().map(|batch| batch.last_sequence),
+            last_timestamp: producer.last_seen,
+            coordinator_epoch: self.transactions.coordinator_epoch(id),
+            open_from: self.transactions.open_from(id),
+        };
+        let mut all: Vec<_> = self.producers.iter().map(describe).collect();
+        all.sort_unstable_by_key(|active| active.producer);
+        all
     }
 
     /// The base offset of each producer's last batch.
@@ -109,23 +182,49 @@ impl ProducerState {
 
     /// Checks whether a batch may be appended. `Some` if it is a duplicate.
     pub fn check(&self, header: &BatchHeader) -> Result<Option<Duplicate>, AppendError> {
-        if !is_idempotent(header) {
+        if !is_idempotent(header) && !is_in_transaction(header) {
             return Ok(None);
         }
+        if let Some(duplicate) = self.check_sequence(header)? {
+            return Ok(Some(duplicate));
+        }
+        match is_in_transaction(header) {
+            true => self.transactions.check_batch(header.producer())?,
+            false => self.transactions.check_plain_batch(header.producer_id)?,
+        }
+        Ok(None)
+    }
+
+    /// Checks whether a marker may be appended.
+    pub fn check_marker(
+        &self,
+        marker: &Marker,
+        version: TransactionVersion,
+    ) -> Result<MarkerIs, AppendError> {
+        match self.epoch_of(marker.producer.id) {
+            Some(current) if marker.producer.epoch < current => {
+                Err(AppendError::stale_epoch(marker.producer, current))
+            }
+            _ => self.transactions.check_marker(marker, version),
+        }
+    }
+
+    fn check_sequence(&self, header: &BatchHeader) -> Result<Option<Duplicate>, AppendError> {
         let Some(producer) = self.producers.get(&header.producer_id) else {
             return Ok(None);
         };
         if header.producer_epoch < producer.epoch {
-            return Err(AppendError::InvalidProducerEpoch {
-                producer_id: header.producer_id,
-                current: producer.epoch,
-                got: header.producer_epoch,
-            });
+            return Err(AppendError::stale_epoch(header.producer(), producer.epoch));
+        }
+        if !is_idempotent(header) {
+            return Ok(None);
         }
         let first = header.base_sequence;
         let last = sequence_after(first, header.last_offset_delta);
         let expected = if header.producer_epoch > producer.epoch {
             0
+        } else if producer.first_sequence == FirstSequence::Any {
+            first
         } else {
             let same = |b: &&KeptBatch| b.first_sequence == first && b.last_sequence == last;
             if let Some(kept) = producer.batches.iter().find(same) {
@@ -156,79 +255,129 @@ impl ProducerState {
         base_offset: Offset,
         now: Timestamp,
     ) -> Option<Undo> {
-        if !is_idempotent(header) {
+        if !is_idempotent(header) && !is_in_transaction(header) {
             return None;
         }
-        let is_new = !self.producers.contains_key(&header.producer_id);
-        let forgotten = match is_new && self.producers.len() >= PRODUCERS_MAX {
+        let (producer, mut undo) = self.touch(header.producer(), now);
+        if is_idempotent(header) {
+            if producer.batches.len() == BATCHES_KEPT_MAX {
+                producer.batches.pop_front();
+            }
+            producer.first_sequence = FirstSequence::Zero;
+            producer.batches.push_back(KeptBatch {
+                first_sequence: header.base_sequence,
+                last_sequence: sequence_after(header.base_sequence, header.last_offset_delta),
+                base_offset,
+                next_offset: base_offset + i64::from(header.last_offset_delta) + 1,
+                timestamp: header.max_timestamp,
+            });
+        }
+        if is_in_transaction(header) {
+            let transactions = &mut self.transactions;
+            undo.transaction = Some(transactions.record_batch(header.producer(), base_offset));
+        }
+        Some(undo)
+    }
+
+    /// Remembers a marker that is appended at `offset`.
+    pub fn record_marker(&mut self, marker: &Marker, offset: Offset, now: Timestamp) -> Undo {
+        let (_, mut undo) = self.touch(marker.producer, now);
+        undo.transaction = Some(self.transactions.record_marker(marker, offset));
+        undo
+    }
+
+    /// Records that a producer writes in this epoch. Makes space for it if it is new.
+    fn touch(&mut self, identity: ProducerIdentity, now: Timestamp) -> (&mut Producer, Undo) {
+        let before = self.producers.get(&identity.id).cloned();
+        let forgotten = match before.is_none() && self.producers.len() >= PRODUCERS_MAX {
             true => self.forget_oldest(),
             false => Vec::new(),
         };
-        let before = self.producers.get(&header.producer_id).cloned();
-        let producer = self.producers.entry(header.producer_id);
+        let producer = self.producers.entry(identity.id);
         let producer = producer.or_insert_with(|| Producer {
-            epoch: header.producer_epoch,
+            epoch: identity.epoch,
             last_seen: now,
+            first_sequence: FirstSequence::Any,
             // Many producers write a single batch.
             batches: VecDeque::with_capacity(1),
         });
-        if producer.epoch != header.producer_epoch {
-            producer.epoch = header.producer_epoch;
+        if producer.epoch != identity.epoch {
+            producer.epoch = identity.epoch;
+            producer.first_sequence = FirstSequence::Zero;
             producer.batches.clear();
         }
-        if producer.batches.len() == BATCHES_KEPT_MAX {
-            producer.batches.pop_front();
-        }
-        producer.batches.push_back(KeptBatch {
-            first_sequence: header.base_sequence,
-            last_sequence: sequence_after(header.base_sequence, header.last_offset_delta),
-            base_offset,
-            next_offset: base_offset + i64::from(header.last_offset_delta) + 1,
-            timestamp: header.max_timestamp,
-        });
         producer.last_seen = producer.last_seen.max(now);
-        Some(Undo {
-            producer_id: header.producer_id,
+        let undo = Undo {
+            producer_id: identity.id,
             before,
+            transaction: None,
             forgotten,
-        })
+        };
+        (producer, undo)
     }
 
     /// Remembers a producer whose first batch couldn't be written. The producer will send it again,
     /// and batches that follow it may already be in flight: they must not be appended before.
     pub fn expect_first_batch(&mut self, header: &BatchHeader, now: Timestamp) {
-        let is_first = is_idempotent(header) && header.base_sequence == 0;
-        if is_first && self.producers.len() < PRODUCERS_MAX {
+        if !is_idempotent(header) || header.base_sequence != 0 {
+            return;
+        }
+        if self.producers.len() < PRODUCERS_MAX {
             let producer = self.producers.entry(header.producer_id);
             producer.or_insert_with(|| Producer {
                 epoch: header.producer_epoch,
                 last_seen: now,
+                first_sequence: FirstSequence::Zero,
                 batches: VecDeque::new(),
             });
         }
+        self.expect_sequence_zero(header.producer());
     }
 
-    /// Undoes `record`. The newest call must be undone first.
+    /// Records that a producer without remembered batches hasn't written in this epoch.
+    pub fn expect_sequence_zero(&mut self, identity: ProducerIdentity) {
+        let producer = self.producers.get_mut(&identity.id);
+        if let Some(producer) = producer.filter(|producer| producer.epoch == identity.epoch) {
+            producer.first_sequence = FirstSequence::Zero;
+        }
+    }
+
+    /// Undoes `record` or `record_marker`. The newest call must be undone first.
     pub fn undo(&mut self, undo: Undo) {
         match undo.before {
             Some(before) => self.producers.insert(undo.producer_id, before),
             None => self.producers.remove(&undo.producer_id),
         };
-        self.producers.extend(undo.forgotten);
+        if let Some(transaction) = undo.transaction {
+            self.transactions.undo(transaction);
+        }
+        for (id, producer, transactional) in undo.forgotten {
+            self.producers.insert(id, producer);
+            if let Some(transactional) = transactional {
+                self.transactions.remember(id, transactional);
+            }
+        }
     }
 
     /// Forgets producers that have been idle for `expiration_ms`.
     pub fn expire(&mut self, now: Timestamp, expiration_ms: i64) {
-        self.producers
-            .retain(|_, p| now - p.last_seen < expiration_ms);
+        let transactions = &mut self.transactions;
+        self.producers.retain(|id, p| {
+            let stays = now - p.last_seen < expiration_ms || transactions.open_from(*id).is_some();
+            if !stays {
+                transactions.forget(*id);
+            }
+            stays
+        });
     }
 
     /// Forgets the tenth of the producers that has been idle for longest. Among equal times, which
     /// a replay causes, the lowest last offset decides.
-    fn forget_oldest(&mut self) -> Vec<(i64, Producer)> {
+    fn forget_oldest(&mut self) -> Vec<(i64, Producer, Option<TransactionalProducer>)> {
         let mut by_age: Vec<(Timestamp, Offset, i64)> = self
             .producers
             .iter()
+            .filter(|(id, _)| self.transactions.open_from(**id).is_none())
             .map(|(id, p)| (p.last_seen, p.last_offset(), *id))
             .collect();
         by_age.sort_unstable();
@@ -240,7 +389,13 @@ impl ProducerState {
                 by_age.len()
             );
         }
-        let forget = |(_, _, id): (_, _, i64)| Some((id, self.producers.remove(&id)?));
+        let forget = |(_, _, id): (_, _, i64)| {
+            Some((
+                id,
+                self.producers.remove(&id)?,
+                self.transactions.forget(id),
+            ))
+        };
         by_age.into_iter().filter_map(forget).collect()
     }
 
@@ -253,78 +408,7 @@ impl ProducerState {
             }
         }
     }
-
-    /// Encodes a snapshot: version, count, producers, CRC-32C of all before it.
-    pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(16 + self.producers.len() * 160);
-        bytes.put_u16(SNAPSHOT_VERSION);
-        bytes.put_u32(self.producers.len() as u32);
-        for (id, producer) in &self.producers {
-            bytes.put_i64(*id);
-            bytes.put_i16(producer.epoch);
-            bytes.put_i64(producer.last_seen.0);
-            bytes.put_u8(producer.batches.len() as u8);
-            for batch in &producer.batches {
-                bytes.put_i32(batch.first_sequence);
-                bytes.put_i32(batch.last_sequence);
-                bytes.put_i64(batch.base_offset.0);
-                bytes.put_i64(batch.next_offset.0);
-                bytes.put_i64(batch.timestamp.0);
-            }
-        }
-        let crc = checksum::crc32c(&bytes);
-        bytes.put_u32(crc);
-        bytes
-    }
-
-    /// Decodes a snapshot. `None` if it is invalid.
-    pub fn decode(bytes: &[u8]) -> Option<ProducerState> {
-        let (body, crc) = bytes.split_at_checked(bytes.len().checked_sub(4)?)?;
-        if checksum::crc32c(body) != u32::from_be_bytes(crc.try_into().ok()?) {
-            return None;
-        }
-        let mut at = body;
-        if at.remaining() < 6 || at.get_u16() != SNAPSHOT_VERSION {
-            return None;
-        }
-        let count = at.get_u32();
-        let mut producers = HashMap::new();
-        for _ in 0..count {
-            if at.remaining() < PRODUCER_BYTES {
-                return None;
-            }
-            let id = at.get_i64();
-            let epoch = at.get_i16();
-            let last_seen = Timestamp(at.get_i64());
-            let kept = usize::from(at.get_u8());
-            if kept > BATCHES_KEPT_MAX || at.remaining() < kept * KEPT_BATCH_BYTES {
-                return None;
-            }
-            let batches = (0..kept)
-                .map(|_| KeptBatch {
-                    first_sequence: at.get_i32(),
-                    last_sequence: at.get_i32(),
-                    base_offset: Offset(at.get_i64()),
-                    next_offset: Offset(at.get_i64()),
-                    timestamp: Timestamp(at.get_i64()),
-                })
-                .collect();
-            producers.insert(
-                id,
-                Producer {
-                    epoch,
-                    last_seen,
-                    batches,
-                },
-            );
-        }
-        at.is_empty().then_some(ProducerState { producers })
-    }
 }
-
-const SNAPSHOT_VERSION: u16 = 1;
-const PRODUCER_BYTES: usize = 8 + 2 + 8 + 1;
-const KEPT_BATCH_BYTES: usize = 4 + 4 + 8 + 8 + 8;
 
 #[cfg(test)]
 mod tests;

@@ -42,7 +42,10 @@ impl Log {
                 self.write(&mut staged)?;
                 self.roll(now)?;
             }
-            undo.extend(self.producers.record(&header, next, now));
+            undo.extend(match batch.marker() {
+                Ok(Some(marker)) => Some(self.producers.record_marker(&marker, next, now)),
+                _ => self.producers.record(&header, next, now),
+            });
             staged.push(header, &batch.bytes()[..STAMP_END], batch.bytes());
             next = header.next_offset();
             epoch = Some(header.leader_epoch);

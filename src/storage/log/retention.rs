@@ -157,6 +157,8 @@ impl Log {
         let mut gone = Vec::new();
         if moves {
             self.epochs.truncate_start(self.start_offset);
+            let transactions = self.producers.transactions_mut();
+            transactions.forget_aborted_below(self.start_offset);
             let count = self.sealed.partition_point(|s| s.next <= self.start_offset);
             gone = self.sealed.drain(..count).map(|s| s.base).collect();
             self.unsynced.forget_below(self.start_offset);

@@ -59,8 +59,8 @@ impl Log {
         let before = std::mem::replace(&mut self.active, active);
         let (sealed, files) = before.seal(base);
         self.unsynced.add_sealed(sealed.base, base, files);
+        self.write_snapshot(&self.producers, sealed.base, base);
         self.sealed.push_back(Arc::new(sealed));
-        self.write_snapshot(base);
         Ok(())
     }
 }

@@ -170,6 +170,11 @@ impl<'a> Scanner<'a> {
 
     /// Reads the whole batch that `next` returned last.
     pub fn batch(&mut self, position: u64, header: &BatchHeader) -> io::Result<Vec<u8>> {
+        let from = position.checked_sub(self.buffer_at);
+        let buffered = from.and_then(|from| self.buffer[..self.filled].get(from as usize..));
+        if let Some(bytes) = buffered.and_then(|rest| rest.get(..header.size())) {
+            return Ok(bytes.to_vec());
+        }
         let mut bytes = vec![0; header.size()];
         let read = self.file.read_at(&mut bytes, position)?;
         bytes.truncate(read);

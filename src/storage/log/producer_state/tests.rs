@@ -84,6 +84,7 @@ fn a_producer_that_is_known_without_batches_begins_at_0() {
     let known = Producer {
         epoch: 3,
         last_seen: Timestamp(100),
+        first_sequence: FirstSequence::Zero,
         batches: VecDeque::new(),
     };
     state.producers.insert(7, known);
@@ -169,12 +170,13 @@ fn a_snapshot_reads_back_and_a_damaged_one_does_not() {
     let mut state = ProducerState::default();
     append(&mut state, &batch(7, 0, 0, 1), 0);
     append(&mut state, &batch(8, 2, 0, 10), 1);
-    let bytes = state.encode();
-    assert_eq!(ProducerState::decode(&bytes), Some(state));
+    let bytes = state.encode(Offset::ZERO);
+    assert_eq!(bytes[..2], [0, 1], "the version without transactions");
+    assert_eq!(Snapshot::decode(&bytes).unwrap().state, state);
     for at in 0..bytes.len() {
         let mut bad = bytes.clone();
         bad[at] ^= 4;
-        assert_eq!(ProducerState::decode(&bad), None);
-        assert_eq!(ProducerState::decode(&bytes[..at]), None);
+        assert_eq!(Snapshot::decode(&bad), None);
+        assert_eq!(Snapshot::decode(&bytes[..at]), None);
     }
 }

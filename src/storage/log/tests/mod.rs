@@ -14,6 +14,7 @@ mod directory;
 mod disk_errors;
 mod epochs;
 mod full_disk;
+mod markers;
 mod power_loss;
 mod preallocation;
 mod producers;
