@@ -101,6 +101,7 @@ handlers! {
     ReadmitVoter => readmit_voter,
     RemoveRaftVoter => remove_raft_voter,
     SyncGroup => sync_group,
+    TxnOffsetCommit => txn_offset_commit,
     UnregisterBroker => unregister_broker,
     UpdateFeatures => update_features,
     #[cfg(feature = "chaos")]

@@ -74,6 +74,7 @@ mod remove_raft_voter;
 pub mod request_times;
 mod session;
 mod sync_group;
+mod txn_offset_commit;
 mod unregister_broker;
 mod update_features;
 

@@ -24,10 +24,12 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
             predates_member_epochs: request.predates_member_epochs,
             retention_ms: Some(request.retention_time_ms).filter(|ms| *ms != NO_RETENTION_TIME),
             offsets,
+            transaction: None,
         };
         let commit = group::Request::Commit(commit);
         let answer = context.groups.ask_to_write(&request.group_id, commit).await;
-        set_codes(&mut topics, answer);
+        let partitions = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+        set_codes(partitions.map(|it| &mut it.error_code), answer);
     }
     Response {
         topics,
@@ -87,15 +89,17 @@ fn name_of(context: &ApiContext, topic: &OffsetCommitRequestTopic) -> Result<Top
 }
 
 /// Sets the coordinator's error codes for the partitions without an error. They have the same order.
-fn set_codes(topics: &mut [OffsetCommitResponseTopic], answer: Result<Answer, ErrorCode>) {
+pub(crate) fn set_codes<'a>(
+    of_partitions: impl Iterator<Item = &'a mut ErrorCode>,
+    answer: Result<Answer, ErrorCode>,
+) {
     let (codes, for_all) = match answer {
         Ok(Answer::Commit(CommitAnswer(codes))) => (codes, ErrorCode::UnknownServerError),
         Ok(_) => (Vec::new(), ErrorCode::UnknownServerError),
         Err(code) => (Vec::new(), code),
     };
     let mut codes = codes.into_iter();
-    let partitions = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-    for partition in partitions.filter(|partition| partition.error_code.is_ok()) {
-        partition.error_code = codes.next().unwrap_or(for_all);
+    for code in of_partitions.filter(|code| code.is_ok()) {
+        *code = codes.next().unwrap_or(for_all);
     }
 }

@@ -1,9 +1,10 @@
-//! OffsetFetch: the committed offsets of groups. All offsets are stable, since there are no transactions.
+//! OffsetFetch: the committed offsets of groups. With `require_stable`, a partition for which a transaction is
+//! committing an offset gets UNSTABLE_OFFSET_COMMIT, and the client asks again (KIP-447).
 
 use std::sync::Arc;
 
 use super::{ApiContext, Session};
-use klamm_engine::group::{self, Answer, FetchAnswer, FetchRequest, FetchedOffset};
+use klamm_engine::group::{self, Answer, FetchAnswer, FetchRequest, FetchedOffset, Stability};
 use klamm_model::{ErrorCode, LeaderEpoch, Offset, TopicId};
 use klamm_protocol::offset_fetch::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchResponseGroup,
@@ -14,9 +15,13 @@ use klamm_protocol::offset_fetch::{
 type NamedTopic = (Option<Arc<str>>, Vec<i32>);
 
 pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+    let stability = match request.require_stable {
+        true => Stability::Required,
+        false => Stability::Any,
+    };
     let mut groups = Vec::with_capacity(request.groups.len());
     for group in request.groups {
-        groups.push(answer_group(context, group).await);
+        groups.push(answer_group(context, group, stability).await);
     }
     Response {
         groups,
@@ -27,10 +32,11 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
 async fn answer_group(
     context: &ApiContext,
     request: OffsetFetchRequestGroup,
+    stability: Stability,
 ) -> OffsetFetchResponseGroup {
     let topics = request.topics.as_ref();
     let topics = topics.map(|topics| names(context, topics));
-    let answer = ask(context, &request, topics.as_deref()).await;
+    let answer = ask(context, &request, topics.as_deref(), stability).await;
     let (topics, error_code) = match answer {
         Ok(FetchAnswer(fetched)) => {
             let requested = request.topics.zip(topics);
@@ -77,6 +83,7 @@ async fn ask(
     context: &ApiContext,
     request: &OffsetFetchRequestGroup,
     topics: Option<&[NamedTopic]>,
+    stability: Stability,
 ) -> Result<FetchAnswer, ErrorCode> {
     let known = topics.map(|topics| {
         let known = topics.iter();
@@ -88,6 +95,7 @@ async fn ask(
         member: request.member_id.as_deref().map(Into::into),
         epoch: request.member_epoch,
         partitions: known,
+        stability,
         image: context.image(),
     });
     match context.groups.ask(&request.group_id, fetch).await? {
@@ -136,7 +144,7 @@ fn partition(fetched: FetchedOffset) -> OffsetFetchResponsePartition {
         committed_offset: fetched.offset,
         committed_leader_epoch: fetched.leader_epoch,
         metadata: Some(fetched.metadata.to_string()),
-        error_code: ErrorCode::None,
+        error_code: fetched.error,
     }
 }
 

@@ -74,7 +74,6 @@ impl Session {
 
     /// Whether the request comes from a Kafka client, in a version below this one. The native listener always has the
     /// newest behaviour.
-    #[expect(dead_code)]
     pub(crate) fn predates(&self, kafka_version: i16) -> bool {
         self.listener.encoding == Encoding::Kafka && self.version < kafka_version
     }

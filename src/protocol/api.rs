@@ -233,6 +233,7 @@ apis! {
     DeleteRecords = 21, delete_records, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2;
     InitProducerId = 22, init_producer_id, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 2;
     OffsetForLeaderEpoch = 23, offset_for_leader_epoch, message_pack 0..=0, kafka 2..=4, advertised from 2, flexible from 4;
+    TxnOffsetCommit = 28, txn_offset_commit, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3;
     DescribeAcls = 29, describe_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2;
     CreateAcls = 30, create_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2;
     DeleteAcls = 31, delete_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2;

@@ -66,6 +66,7 @@ pub mod produce;
 pub mod readmit_voter;
 pub mod remove_raft_voter;
 pub mod sync_group;
+pub mod txn_offset_commit;
 pub mod unregister_broker;
 pub mod update_features;
 

@@ -77,7 +77,10 @@ fn show_fetched(fetch: &FetchAnswer) -> String {
                 true => String::new(),
                 false => format!("/{}", o.metadata),
             };
-            shown.push(format!("{topic}:{}={}{metadata}", o.partition, o.offset));
+            shown.push(match o.error {
+                ErrorCode::None => format!("{topic}:{}={}{metadata}", o.partition, o.offset),
+                error => format!("{topic}:{}={}({error})", o.partition, o.offset),
+            });
         }
     }
     format!("offsets {}", shown.join(" "))

@@ -9,12 +9,14 @@
 //! | `sync NAME member= instance= generation= protocol= assign=a-1:x,b-2:y` | |
 //! | `heartbeat member= instance= generation=` | |
 //! | `leave member,member instance=` | |
-//! | `commit member= instance= generation= t:0=5 t:1=7/metadata old-client retention=MS` | of the topics that are there now |
-//! | `fetch member= epoch= t:0,1 …`, or without any | |
+//! | `commit member= instance= generation= t:0=5 t:1=7/metadata old-client retention=MS producer=` | of the topics that are there now; with `producer=` in its transaction |
+//! | `marker commit producer=`, `marker abort producer=` | |
+//! | `fetch member= epoch= stable t:0,1 …`, or without any | |
 //! | `describe`, `consumers`, `list`, `delete`, `delete-offsets t:0 …`, `topics` | |
 //! | `forget t …` | what was committed for former topics of these names |
 //! | `advance MS` | time goes on, and each timer fires when it is due |
 //! | `hold`; `release`; `fail CODE` | writes wait; are committed; fail |
+//! | `compact` | the log keeps the last record of each key, as far as transactions have ended |
 //! | `restart` | the next coordinator, which knows the records |
 //!
 //! `NAME` is a client, and names whom an answer is for. All have `group=`, which is `g` without it.
@@ -22,16 +24,18 @@
 //! and the number of its client's joins so far.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 
+use crate::command_words::{pairs, Words};
 use crate::consumer_words::{assignment, subscription, Topics};
+use crate::group_log::GroupLog;
 use crate::group_words::{show, show_record};
-use klamm::engine::coordinator::{Core, Effect, EffectOf, Record};
+use klamm::engine::coordinator::{Core, Effect, EffectOf};
 use klamm::engine::group::*;
-use klamm::model::{ErrorCode, LeaderEpoch, Offset, Timestamp, TopicId};
+use klamm::model::{ErrorCode, LeaderEpoch, Offset, Outcome, Timestamp, TopicId};
 
 type Shard = GroupShard<String>;
-type Held = (Vec<GroupRecord>, Purpose<String>);
+/// A write, with the producer id if it is in a transaction.
+type Held = (Vec<GroupRecord>, Option<i64>, Purpose<String>);
 
 pub struct World {
     shard: Shard,
@@ -41,8 +45,7 @@ pub struct World {
     /// By client.
     joins: BTreeMap<String, usize>,
     held: Option<VecDeque<Held>>,
-    /// Keys and values that are committed.
-    log: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    log: GroupLog,
     output: Vec<String>,
 }
 
@@ -71,63 +74,10 @@ impl Default for World {
             now: Timestamp(0),
             joins: BTreeMap::new(),
             held: None,
-            log: Vec::new(),
+            log: GroupLog::default(),
             output: Vec::new(),
         }
     }
-}
-
-/// The words behind the command's name.
-struct Words<'a>(Vec<&'a str>);
-
-impl<'a> Words<'a> {
-    fn named(&self, name: &str) -> Option<&'a str> {
-        let words = self.0.iter().filter_map(|word| word.split_once('='));
-        let mut values = words
-            .filter(|(key, _)| *key == name)
-            .map(|(_, value)| value);
-        values.next()
-    }
-
-    fn number(&self, name: &str, default: i32) -> i32 {
-        self.named(name).map_or(default, |n| n.parse().unwrap())
-    }
-
-    fn has(&self, word: &str) -> bool {
-        self.0.contains(&word)
-    }
-
-    fn name(&self) -> String {
-        self.0.first().copied().unwrap_or_default().to_owned()
-    }
-
-    fn group(&self) -> GroupId {
-        self.named("group").unwrap_or("g").into()
-    }
-
-    fn member(&self) -> MemberId {
-        self.named("member").unwrap_or_default().into()
-    }
-
-    fn instance(&self) -> Option<Arc<str>> {
-        self.named("instance").map(Into::into)
-    }
-
-    /// `t:0 t:1`
-    fn places(&self) -> Vec<(Arc<str>, i32)> {
-        let words = self.0.iter().filter_map(|word| word.split_once(':'));
-        words.map(|(t, p)| (t.into(), p.parse().unwrap())).collect()
-    }
-}
-
-/// `a:x,b:y`, or with what begins with `@`, `a:@t:0,1;b:@t:2`
-fn pairs(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    let between = match text.contains('@') {
-        true => ';',
-        false => ',',
-    };
-    let pairs = text.split(between).filter(|pair| !pair.is_empty());
-    pairs.map(|pair| pair.split_once(':').unwrap_or((pair, "")))
 }
 
 impl World {
@@ -149,6 +99,15 @@ impl World {
             "fail" => {
                 let code = ErrorCode::ALL.iter().find(|c| c.name() == words.0[0]);
                 self.settle(Err(*code.unwrap()));
+            }
+            "marker" => {
+                let producer_id = words.number("producer", -1).into();
+                let outcome = Outcome::from_committed(words.has("commit"));
+                self.log.end(&mut self.shard, producer_id, outcome);
+            }
+            "compact" => {
+                let removed = self.log.compact();
+                self.output.push(format!("records removed: {removed}"));
             }
             "restart" => self.restart(),
             _ => {
@@ -316,6 +275,7 @@ impl World {
             predates_member_epochs: words.has("old-client"),
             retention_ms: words.named("retention").map(|ms| ms.parse().unwrap()),
             offsets: offsets.collect(),
+            transaction: words.transaction(),
         }
     }
 
@@ -331,6 +291,10 @@ impl World {
             member: words.named("member").map(Into::into),
             epoch: words.number("epoch", -1),
             partitions: (!asked.is_empty()).then_some(asked),
+            stability: match words.has("stable") {
+                true => Stability::Required,
+                false => Stability::Any,
+            },
             image: self.topics.image.clone(),
         }
     }
@@ -351,10 +315,7 @@ impl World {
 
     fn restart(&mut self) {
         self.shard = Shard::new(self.settings.clone());
-        for (key, value) in &self.log {
-            let record = GroupRecord::decode(key, value.as_deref()).unwrap();
-            self.shard.replay(&record.unwrap());
-        }
+        self.log.load(&mut self.shard);
         let effects = self.shard.loaded(self.now);
         self.carry_out(effects);
     }
@@ -369,26 +330,33 @@ impl World {
         for effect in effects {
             match effect {
                 Effect::Answer { to, answer } => self.tell(&to, &answer),
-                Effect::Write { records, purpose } => {
-                    for record in &records {
-                        let shown = show_record(record, &self.topics);
-                        self.output.push(format!("write {shown}"));
-                    }
-                    match &mut self.held {
-                        Some(held) => held.push_back((records, purpose)),
-                        None => self.write((records, purpose), Ok(())),
-                    }
-                }
-                _ => panic!("these scripts have no transactions"),
+                Effect::Write { records, purpose } => self.begin_write((records, None, purpose)),
+                Effect::WriteInTransaction {
+                    records,
+                    transaction,
+                    purpose,
+                } => self.begin_write((records, Some(transaction.producer.id), purpose)),
             }
         }
     }
 
-    fn write(&mut self, (records, purpose): Held, written: Result<(), ErrorCode>) {
+    fn begin_write(&mut self, write: Held) {
+        let of = write.1.map(|id| format!(" for producer {id}"));
+        let of = of.unwrap_or_default();
+        for record in &write.0 {
+            let shown = show_record(record, &self.topics);
+            self.output.push(format!("write {shown}{of}"));
+        }
+        match &mut self.held {
+            Some(held) => held.push_back(write),
+            None => self.write(write, Ok(())),
+        }
+    }
+
+    fn write(&mut self, (records, producer_id, purpose): Held, written: Result<(), ErrorCode>) {
         if written.is_ok() {
             for record in &records {
-                self.log.push((record.key(), record.value()));
-                self.shard.replay(record);
+                self.log.append(&mut self.shard, producer_id, record);
             }
         }
         let effects = self.shard.written(self.now, purpose, written);

@@ -5,7 +5,9 @@
 //! see [`group_world`]; those below it are what came of it. `KLAMM_UPDATE_GOLDENS=1 cargo test --test
 //! scripts` writes them anew: read the difference before it is committed.
 
+mod command_words;
 mod consumer_words;
+mod group_log;
 mod group_words;
 mod group_world;
 
@@ -33,6 +35,10 @@ scripts! { group:
     retention
     static_members
     time_outs
+    transaction_checks
+    transaction_deletions
+    transaction_order
+    transactions
     unread_topics
     writes
 }
@@ -49,6 +55,7 @@ scripts! { consumer:
     static_members
     subscriptions
     time_outs
+    transactions
     unread_topics
     upgrade
     upgrade_meanwhile

@@ -141,6 +141,7 @@ impl TestNode {
             member: None,
             epoch: -1,
             partitions: Some(vec![("t".into(), vec![0])]),
+            stability: Default::default(),
             image: Default::default(),
         };
         match self.ask(Request::Fetch(fetch)).await {

@@ -49,6 +49,10 @@ impl<T> GroupShard<T> {
             None => ErrorCode::GroupIdNotFound,
             Some(group) => match group.state {
                 GroupState::Dead => ErrorCode::GroupIdNotFound,
+                GroupState::Empty if group.offsets.has_in_flight_transactional() => {
+                    // The client asks again. By then the offsets are pending, and the tombstones come after them.
+                    ErrorCode::CoordinatorNotAvailable
+                }
                 GroupState::Empty => {
                     return group.delete(&mut self.context, Some(to), Vec::new());
                 }

@@ -34,7 +34,7 @@ pub(super) struct Context<T> {
     pub effects: Vec<GroupEffect<T>>,
     /// Total size of the metadata of all members, in bytes.
     pub metadata_bytes: usize,
-    /// Number of committed offsets in all groups.
+    /// Number of committed and pending offsets in all groups.
     pub offsets: usize,
     /// The latest cluster metadata received with a request.
     pub image: Arc<MetadataImage>,

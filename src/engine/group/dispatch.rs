@@ -156,8 +156,8 @@ impl<T> GroupShard<T> {
             record,
         });
         let is_empty = consumers.state.members().is_empty();
-        let is_at_rest = consumers.is_at_rest();
         let group = (self.groups.entry(id.clone())).or_insert_with(|| Group::new(id.clone()));
+        let is_at_rest = consumers.is_at_rest() && !group.offsets.has_in_flight_transactional();
         let error = match (group.state, is_empty, is_at_rest) {
             (GroupState::Dead, ..) => ErrorCode::GroupIdNotFound,
             (_, true, true) => {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::consumer::{ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, DescribedConsumerGroup};
 use super::{GroupId, MemberId};
+use crate::coordinator::Transaction;
 use crate::metadata::MetadataImage;
 use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, TopicId};
 
@@ -27,7 +28,7 @@ pub enum Request {
     Leave(LeaveRequest),
     /// ConsumerGroupHeartbeat (KIP-848). Members also use it to join and leave.
     ConsumerHeartbeat(ConsumerHeartbeatRequest),
-    /// OffsetCommit.
+    /// OffsetCommit or TxnOffsetCommit.
     Commit(CommitRequest),
     /// OffsetFetch, for one group.
     Fetch(FetchRequest),
@@ -280,7 +281,7 @@ pub struct LeaveAnswer {
     pub members: Vec<ErrorCode>,
 }
 
-/// Kafka's OffsetCommit request, without the partitions that don't exist.
+/// Kafka's OffsetCommit or TxnOffsetCommit request, without the partitions that don't exist.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CommitRequest {
     /// If the group doesn't exist, a commit from a consumer that isn't a member creates it, without members.
@@ -298,6 +299,15 @@ pub struct CommitRequest {
     pub retention_ms: Option<i64>,
     /// Each offset is accepted or refused separately.
     pub offsets: Vec<NewOffset>,
+    /// The offsets count only if this transaction commits.
+    pub transaction: Option<Transaction>,
+}
+
+impl CommitRequest {
+    /// Whether the request names no member. TxnOffsetCommit had no fields for one before KIP-447.
+    pub(super) fn is_anonymous(&self) -> bool {
+        self.generation < 0 && self.member.is_empty() && self.instance.is_none()
+    }
 }
 
 /// An offset to commit.
@@ -332,8 +342,20 @@ pub struct FetchRequest {
     pub epoch: i32,
     /// `None`: all partitions with committed offsets.
     pub partitions: Option<TopicPartitions>,
+    /// What to answer for partitions with offsets in open transactions.
+    pub stability: Stability,
     /// The current cluster metadata, used to leave out offsets committed for a deleted topic of the same name.
     pub image: Arc<MetadataImage>,
+}
+
+/// Kafka's `require_stable` (KIP-447).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Stability {
+    /// The last committed offset, even if an open transaction may replace it.
+    #[default]
+    Any,
+    /// UNSTABLE_OFFSET_COMMIT while an offset of a transaction is pending or being written.
+    Required,
 }
 
 /// All requested partitions, in the order of the request.
@@ -351,6 +373,8 @@ pub struct FetchedOffset {
     pub leader_epoch: LeaderEpoch,
     /// The client's text from the commit.
     pub metadata: Arc<str>,
+    /// With UNSTABLE_OFFSET_COMMIT, the other fields are as if no offset were committed.
+    pub error: ErrorCode,
 }
 
 /// Kafka's OffsetDelete request.

@@ -22,9 +22,10 @@
 //! When the coordinator moves to another broker, only the data in records survives: the last assigned generation and
 //! the offsets. Members that were joining at that time have to join again.
 //!
-//! Only committed offsets can be fetched or expire. For an offset whose write is still in flight, only its partition is
 //! Only committed offsets can be fetched or expire. For an offset whose write is still in flight, only its partition
-//! and topic id are tracked, so that a deletion decided in the meantime includes it.
+//! and topic id are tracked, so that a deletion decided in the meantime includes it. Offsets that are committed
+//! in a transaction wait for its marker (`pending`).
+//!
 //! Error codes match Apache Kafka 4.3.
 
 mod admin;
@@ -43,6 +44,7 @@ mod leave;
 mod member;
 mod messages;
 mod offsets;
+mod pending;
 mod rebalance;
 mod record_bytes;
 mod records;
@@ -57,6 +59,7 @@ mod sync;
 mod tests;
 
 pub use assignor::Assignor;
+pub use committed::CommitKind;
 pub use consumer::{
     ClassicMember, ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, ConsumerRecord,
     ConsumerSettings, CurrentAssignment, DescribedConsumer, DescribedConsumerGroup, GroupEpoch,
@@ -68,7 +71,7 @@ pub use messages::{
     Answer, CommitAnswer, CommitRequest, DescribedGroup, DescribedMember, FetchAnswer,
     FetchRequest, FetchedOffset, HeartbeatRequest, JoinAnswer, JoinRequest, JoinedMember,
     LeaveAnswer, LeaveRequest, LeavingMember, ListedGroup, NamedTopic, NewMembers, NewOffset,
-    OffsetDeletion, Request, SkipAssignment, SyncAnswer, SyncRequest, TopicPartitions,
+    OffsetDeletion, Request, SkipAssignment, Stability, SyncAnswer, SyncRequest, TopicPartitions,
 };
 pub use records::{partition_of, GroupRecord};
 pub use settings::GroupSettings;

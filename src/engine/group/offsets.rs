@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::committed::{fetched_offset, Place};
+use super::committed::{CommitKind, Offsets, Place};
 use super::consumer_protocol::{subscribed_topics, CONSUMER};
 use super::context::{after, write_error, Context};
 use super::rebalance::Group;
@@ -14,6 +14,7 @@ use super::{
     Answer, CommitAnswer, CommitRequest, FetchAnswer, FetchRequest, GroupId, GroupRecord,
     GroupState, NamedTopic, NewOffset, OffsetDeletion,
 };
+use crate::coordinator::Effect;
 use klamm_model::{ErrorCode, LeaderEpoch, Timestamp, TopicId};
 
 impl<T> GroupShard<T> {
@@ -21,6 +22,10 @@ impl<T> GroupShard<T> {
         let count = request.offsets.len();
         let refused = |error| Answer::Commit(CommitAnswer(vec![error; count]));
         let id = request.group.clone();
+        let is_transactional = request.transaction.is_some();
+        if is_transactional && id.is_empty() {
+            return self.context.answer(to, refused(ErrorCode::InvalidGroupId));
+        }
         if let Some(consumers) = self.consumers_of(&id) {
             if let Err(error) = consumers.check_commit(&request) {
                 return self.context.answer(to, refused(error));
@@ -36,7 +41,9 @@ impl<T> GroupShard<T> {
         }
         if !self.groups.contains_key(&id) {
             let error = match request.generation {
-                0.. if request.predates_member_epochs => ErrorCode::IllegalGeneration,
+                0.. if request.predates_member_epochs || is_transactional => {
+                    ErrorCode::IllegalGeneration
+                }
                 0.. => ErrorCode::GroupIdNotFound,
                 _ if id.as_str().len() > NAME_BYTES_MAX => ErrorCode::InvalidGroupId,
                 _ if self.groups.len() >= GROUPS_MAX => ErrorCode::PolicyViolation,
@@ -60,14 +67,14 @@ impl<T> GroupShard<T> {
     pub(super) fn committed(
         &mut self,
         group: &GroupId,
-        places: &[Option<Place>],
+        (kind, places): (CommitKind, &[Option<Place>]),
         to: T,
         codes: Vec<ErrorCode>,
         written: Result<(), ErrorCode>,
     ) {
         if let Some(group) = self.groups.get_mut(group) {
             let written = places.iter().flatten();
-            written.for_each(|place| group.offsets.end(place));
+            written.for_each(|place| group.offsets.end(kind, place));
         }
         let error = match written {
             Ok(()) => ErrorCode::None,
@@ -93,19 +100,16 @@ impl<T> GroupShard<T> {
     }
 
     fn committed_offsets(&self, request: &FetchRequest) -> FetchAnswer {
-        let offsets = self.groups.get(&request.group).map(|group| &group.offsets);
-        let image = &request.image;
+        let none = Offsets::default();
+        let offsets = (self.groups.get(&request.group)).map_or(&none, |group| &group.offsets);
+        let (image, stability) = (&request.image, request.stability);
         let Some(asked) = &request.partitions else {
-            let all = offsets.map(|offsets| offsets.all(image));
-            return FetchAnswer(all.unwrap_or_default());
+            return FetchAnswer(offsets.all(image, stability));
         };
         let fetched = asked.iter().map(|(topic, partitions)| {
             let id = image.topic_by_name(topic).map(|topic| topic.id);
-            let fetched = partitions.iter().map(|partition| {
-                let place = (topic.clone(), *partition);
-                let committed = offsets.and_then(|offsets| offsets.get(&place));
-                fetched_offset(*partition, committed.filter(|it| it.may_be_of(id)))
-            });
+            let places = partitions.iter().map(|index| (topic.clone(), *index));
+            let fetched = places.map(|place| offsets.fetch(&place, id, stability));
             (topic.clone(), fetched.collect())
         });
         FetchAnswer(fetched.collect())
@@ -145,6 +149,10 @@ impl<T> GroupShard<T> {
                 false => ErrorCode::None,
             });
             if !is_subscribed && known.contains(place) {
+                if group.is_some_and(|group| group.offsets.is_in_flight_transactional(place)) {
+                    // The client asks again. By then the offset is pending, and the tombstone comes after it.
+                    return Err(ErrorCode::CoordinatorNotAvailable);
+                }
                 records.push(tombstone(&request.group, place.clone()));
             }
         }
@@ -184,8 +192,8 @@ impl<T> GroupShard<T> {
         let ids: BTreeSet<TopicId> = topics.iter().map(|(_, id)| *id).collect();
         for group in self.groups.values() {
             let is_gone = |place: &Place| {
-                let id = group.offsets.topic_id(place);
-                names.contains(&place.0) && (id == TopicId::NONE || ids.contains(&id))
+                let is_deleted = |id| id == TopicId::NONE || ids.contains(&id);
+                names.contains(&place.0) && group.offsets.topic_ids(place).all(is_deleted)
             };
             let places = group.offsets.places().into_iter();
             let places = places.filter(is_gone).collect();
@@ -193,7 +201,7 @@ impl<T> GroupShard<T> {
         }
     }
 
-    /// The topics of all committed offsets.
+    /// The topics of all committed and pending offsets.
     pub(super) fn topics(&self) -> Vec<NamedTopic> {
         let topics = self
             .groups
@@ -226,7 +234,8 @@ pub(super) fn forget<T>(context: &mut Context<T>, group: &GroupId, places: Vec<P
 }
 
 impl<T> Group<T> {
-    /// Checks whether the client may commit. A client that isn't a member may only commit to a group without members.
+    /// Checks whether the client may commit. A client that isn't a member may only commit to a group without members,
+    /// or in a transaction, where the producer's epoch fences it.
     fn check_commit(&self, request: &CommitRequest) -> Result<(), ErrorCode> {
         if self.state == GroupState::Dead {
             return Err(ErrorCode::CoordinatorNotAvailable);
@@ -234,23 +243,36 @@ impl<T> Group<T> {
         if request.generation < 0 && self.state == GroupState::Empty {
             return Ok(());
         }
-        let is_anonymous =
-            request.generation < 0 && request.member.is_empty() && request.instance.is_none();
-        if is_anonymous {
-            return Err(ErrorCode::UnknownMemberId);
+        let is_transactional = request.transaction.is_some();
+        if request.is_anonymous() {
+            return match is_transactional {
+                true => Ok(()),
+                false => Err(ErrorCode::UnknownMemberId),
+            };
         }
         self.check_member(&request.member, request.instance.as_ref())?;
         if request.generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
+        // Producers don't handle REBALANCE_IN_PROGRESS. A partition's next owner waits until the offset is stable.
         match self.state {
-            GroupState::CompletingRebalance => Err(ErrorCode::RebalanceInProgress),
+            GroupState::CompletingRebalance if !is_transactional => {
+                Err(ErrorCode::RebalanceInProgress)
+            }
             _ => Ok(()),
         }
     }
 
     fn commit(&mut self, context: &mut Context<T>, now: Timestamp, request: CommitRequest, to: T) {
-        self.hear(context, now, &request.member);
+        let kind = match &request.transaction {
+            Some(transaction) => CommitKind::Transactional {
+                producer_id: transaction.producer.id,
+            },
+            None => {
+                self.hear(context, now, &request.member);
+                CommitKind::Plain
+            }
+        };
         let metadata_max = context.settings.offset_metadata_max_bytes;
         let expires = request.retention_ms.map(|ms| after(now, ms));
         let mut codes = Vec::with_capacity(request.offsets.len());
@@ -264,10 +286,10 @@ impl<T> Group<T> {
             let place = (new.topic.clone(), new.partition);
             let code = if new.metadata.len() > metadata_max {
                 ErrorCode::OffsetMetadataTooLarge
-            } else if !self.offsets.has_room_for(&place, context.offsets) {
+            } else if !self.offsets.has_room_for(kind, &place, context.offsets) {
                 ErrorCode::InvalidCommitOffsetSize
             } else {
-                self.offsets.begin(&place, new.topic_id);
+                self.offsets.begin(kind, &place, new.topic_id);
                 records.push(self.offset_record(now, expires, new));
                 ErrorCode::None
             };
@@ -279,11 +301,19 @@ impl<T> Group<T> {
         }
         let purpose = Purpose::Commit {
             group: self.id.clone(),
+            kind,
             places,
             to,
             codes,
         };
-        context.write(records, purpose);
+        match request.transaction {
+            None => context.write(records, purpose),
+            Some(transaction) => context.effects.push(Effect::WriteInTransaction {
+                records,
+                transaction,
+                purpose,
+            }),
+        }
     }
 
     fn offset_record(

@@ -4,7 +4,7 @@ use super::consumer::ConsumerSettings;
 
 /// Maximum number of groups per partition of `__consumer_offsets`.
 pub const GROUPS_MAX: usize = 50_000;
-/// Maximum number of committed offsets per group.
+/// Maximum number of committed and pending offsets per group.
 pub const OFFSETS_OF_A_GROUP_MAX: usize = 200_000;
 /// Maximum length of the name of a group, an instance or a protocol, in bytes.
 pub const NAME_BYTES_MAX: usize = 1_024;
@@ -15,7 +15,7 @@ pub const METADATA_BYTES_MAX: usize = 1024 * 1024;
 /// Maximum total size of the metadata of all members in one partition of `__consumer_offsets`, in bytes. The record of
 /// a group is always much smaller than this.
 pub const ALL_METADATA_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Maximum number of committed offsets per partition of `__consumer_offsets`.
+/// Maximum number of committed and pending offsets per partition of `__consumer_offsets`.
 pub const OFFSETS_MAX: usize = 2_000_000;
 /// Session timeout of a new member that waits for its first generation, in milliseconds. Its client can't send
 /// heartbeats while it waits for the JoinGroup response.

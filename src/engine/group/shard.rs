@@ -1,14 +1,14 @@
 //! The groups of one partition of `__consumer_offsets`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::committed::Place;
+use super::committed::{CommitKind, Offsets, Place};
 use super::consumer::{ConsumerGroup, ConsumerRecord, ConsumerState};
 use super::context::{write_error, Context, Timer};
 use super::rebalance::Group;
 use super::{Answer, GroupId, GroupRecord, GroupSettings, JoinAnswer, MemberId, Request};
 use crate::coordinator::{Core, Effect};
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Outcome, Timestamp};
 
 /// `T` identifies the client to answer.
 pub struct GroupShard<T> {
@@ -16,6 +16,8 @@ pub struct GroupShard<T> {
     pub(super) groups: BTreeMap<GroupId, Group<T>>,
     /// The groups of the consumer protocol, including those whose creation isn't committed yet.
     pub(super) consumers: BTreeMap<GroupId, ConsumerGroup<T>>,
+    /// The partitions with pending offsets, by producer id, from a transaction's first offset until its marker.
+    pub(super) transactions: BTreeMap<i64, BTreeSet<(GroupId, Place)>>,
     pub(super) context: Context<T>,
 }
 
@@ -28,6 +30,8 @@ pub enum Purpose<T> {
     Commit {
         /// The group that commits.
         group: GroupId,
+        /// Whether the offsets belong to a transaction.
+        kind: CommitKind,
         /// For each offset, the partition that is being written.
         places: Vec<Option<Place>>,
         /// The client that waits for the codes.
@@ -87,6 +91,7 @@ impl<T> GroupShard<T> {
         GroupShard {
             groups: BTreeMap::new(),
             consumers: BTreeMap::new(),
+            transactions: BTreeMap::new(),
             context: Context {
                 settings,
                 timers: Default::default(),
@@ -107,6 +112,16 @@ impl<T> GroupShard<T> {
     fn group(&mut self, id: &GroupId) -> &mut Group<T> {
         let new = || Group::new(id.clone());
         self.groups.entry(id.clone()).or_insert_with(new)
+    }
+
+    /// Changes a group's offsets, and keeps count of them.
+    pub(super) fn change_offsets(&mut self, id: &GroupId, change: impl FnOnce(&mut Offsets)) {
+        let offsets = &mut self.group(id).offsets;
+        let before = offsets.len();
+        change(offsets);
+        let after = offsets.len();
+        self.context.offsets = self.context.offsets + after - before;
+        self.forget_if_vacant(id);
     }
 
     fn take_effects(&mut self) -> Vec<GroupEffect<T>> {
@@ -207,20 +222,30 @@ impl<T: Send + Unpin + 'static> Core for GroupShard<T> {
                 topic,
                 partition,
                 offset,
-            } => {
-                let offsets = &mut self.group(&group).offsets;
-                let before = offsets.len();
-                offsets.replay((topic, partition), offset);
-                let after = offsets.len();
-                self.context.offsets = self.context.offsets + after - before;
-                self.forget_if_vacant(&group);
-            }
+            } => self.replay_offset(&group, (topic, partition), offset),
             GroupRecord::Group { group, stored } => {
                 self.group(&group).stored = stored;
                 self.forget_if_vacant(&group);
             }
             GroupRecord::Consumer { group, record } => self.replay_consumers(group, &record),
         }
+    }
+
+    /// Transactions write only offsets, and no tombstones.
+    fn replay_pending(&mut self, producer_id: i64, record: &GroupRecord) {
+        if let GroupRecord::Offset {
+            group,
+            topic,
+            partition,
+            offset: Some(offset),
+        } = record.clone()
+        {
+            self.replay_pending_offset(producer_id, &group, (topic, partition), offset);
+        }
+    }
+
+    fn replay_marker(&mut self, producer_id: i64, outcome: Outcome) {
+        self.end_transaction(producer_id, outcome);
     }
 
     fn loaded(&mut self, now: Timestamp) -> Vec<GroupEffect<T>> {
@@ -249,10 +274,11 @@ impl<T: Send + Unpin + 'static> Core for GroupShard<T> {
         match purpose {
             Purpose::Commit {
                 group,
+                kind,
                 places,
                 to,
                 codes,
-            } => self.committed(&group, &places, to, codes, written),
+            } => self.committed(&group, (kind, &places), to, codes, written),
             Purpose::Assigned { group, generation } => {
                 // A group that is being converted ignores this outcome. Its members are answered when the conversion is
                 // committed or fails.

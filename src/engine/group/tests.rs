@@ -3,10 +3,13 @@
 
 use proptest::prelude::*;
 
-use super::settings::{ALL_METADATA_BYTES_MAX, METADATA_BYTES_MAX};
-use crate::coordinator::{Core, Effect, EffectOf, Record};
+use super::settings::{ALL_METADATA_BYTES_MAX, METADATA_BYTES_MAX, OFFSETS_MAX};
+use crate::coordinator::{Core, Effect, EffectOf, Record, Transaction};
 use crate::group::*;
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, Timestamp, TopicId};
+use klamm_model::{
+    ErrorCode, LeaderEpoch, Offset, Outcome, ProducerIdentity, Timestamp, TopicId,
+    TransactionVersion,
+};
 
 fn settings() -> GroupSettings {
     GroupSettings {
@@ -260,4 +263,65 @@ proptest! {
         let value = value.map(|value| [&[0, version][..], &value].concat());
         let _ = GroupRecord::decode(&key, value.as_deref());
     }
+}
+
+/// The code for one offset of `t`, in a transaction of this producer. `None`: it is written.
+fn commit_in_transaction(
+    shard: &mut GroupShard<u32>,
+    producer_id: i64,
+    partition: i32,
+) -> Option<ErrorCode> {
+    let request = Request::Commit(CommitRequest {
+        group: "g".into(),
+        generation: -1,
+        offsets: vec![NewOffset {
+            topic: "t".into(),
+            topic_id: TopicId::NONE,
+            partition,
+            offset: Offset(1),
+            leader_epoch: LeaderEpoch::NONE,
+            metadata: "".into(),
+        }],
+        transaction: Some(Transaction {
+            transactional_id: "p".into(),
+            producer: ProducerIdentity {
+                id: producer_id,
+                epoch: 0,
+            },
+            version: TransactionVersion::V2,
+        }),
+        ..CommitRequest::default()
+    });
+    match shard.handle(Timestamp(0), request, 0).remove(0) {
+        Effect::Answer {
+            answer: Answer::Commit(CommitAnswer(codes)),
+            ..
+        } => Some(codes[0]),
+        Effect::WriteInTransaction {
+            records, purpose, ..
+        } => {
+            shard.replay_pending(producer_id, &records[0]);
+            shard.written(Timestamp(0), purpose, Ok(()));
+            None
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn pending_offsets_count_in_the_limit_until_their_marker() {
+    let mut shard: GroupShard<u32> = GroupShard::new(settings());
+    // As if other groups had the rest.
+    shard.context.offsets = OFFSETS_MAX - 2;
+    let full = Some(ErrorCode::InvalidCommitOffsetSize);
+    assert_eq!(commit_in_transaction(&mut shard, 7, 0), None);
+    assert_eq!(commit_in_transaction(&mut shard, 8, 0), None);
+    assert_eq!(commit_in_transaction(&mut shard, 9, 0), full);
+    assert_eq!(commit_in_transaction(&mut shard, 7, 1), full);
+    assert_eq!(commit_in_transaction(&mut shard, 7, 0), None);
+    shard.replay_marker(7, Outcome::Commit);
+    assert_eq!(shard.context.offsets, OFFSETS_MAX);
+    shard.replay_marker(8, Outcome::Abort);
+    assert_eq!(shard.context.offsets, OFFSETS_MAX - 1);
+    assert!(shard.transactions.is_empty());
 }

@@ -115,6 +115,7 @@ async fn committed_offsets(context: &ApiContext) -> Vec<GroupOffsets> {
                 member: None,
                 epoch: -1,
                 partitions: None,
+                stability: Default::default(),
                 image: context.images.borrow().clone(),
             });
             if let Ok(Answer::Fetch(offsets)) = ask(request).await {

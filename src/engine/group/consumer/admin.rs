@@ -31,7 +31,11 @@ impl<T> ConsumerGroup<T> {
     /// A member that is being removed can't commit any more. The same write may assign its partitions to another
     /// member, which then fetches their offsets.
     pub fn check_commit(&self, request: &CommitRequest) -> Result<(), ErrorCode> {
-        self.state.check_commit(request)?;
+        match (self.state.check_commit(request), &request.transaction) {
+            // Producers only know the errors of generations.
+            (Err(ErrorCode::StaleMemberEpoch), Some(_)) => Err(ErrorCode::IllegalGeneration),
+            (checked, _) => checked,
+        }?;
         let is_member = |state: &ConsumerState| state.member(request.member.as_str()).is_some();
         let next = self.next.as_ref().filter(|next| !next.is_absent());
         match next.is_some_and(|next| is_member(&self.state) && !is_member(next)) {
@@ -42,10 +46,13 @@ impl<T> ConsumerGroup<T> {
 }
 
 impl ConsumerState {
-    /// A client that isn't a member may only commit to a group without members. A member may also finish a commit that
-    /// it started in an earlier epoch, if it has owned the partitions since then.
+    /// A client that isn't a member may only commit to a group without members, or in a transaction. A member may also
+    /// finish a commit that it started in an earlier epoch, if it has owned the partitions since then.
     fn check_commit(&self, request: &CommitRequest) -> Result<(), ErrorCode> {
         if request.generation < 0 && self.members().is_empty() {
+            return Ok(());
+        }
+        if request.transaction.is_some() && request.is_anonymous() {
             return Ok(());
         }
         let member = self.member(request.member.as_str());
