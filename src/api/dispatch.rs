@@ -79,6 +79,7 @@ handlers! {
     DescribeConfigs => describe_configs,
     DescribeGroups => describe_groups,
     DescribeLogDirs => describe_log_dirs,
+    DescribeProducers => describe_producers,
     DescribeQuorum => describe_quorum,
     DescribeTopicPartitions => describe_topic_partitions,
     DescribeUserScramCredentials => describe_user_scram_credentials,

@@ -19,9 +19,9 @@ use klamm_actors::partition::{
 use klamm_engine::fetch_session::{
     FetchKey, PartitionFetch, PartitionResult, SessionRequest, NO_SESSION,
 };
-use klamm_model::{BrokerId, ErrorCode, Offset, Refusal, TopicId, TopicName};
+use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, Refusal, TopicId, TopicName};
 use klamm_protocol::fetch::{
-    FetchPartition, FetchableTopicResponse, PartitionData, Request, Response,
+    AbortedTransaction, FetchPartition, FetchableTopicResponse, PartitionData, Request, Response,
 };
 use klamm_protocol::Records;
 use klamm_record::BatchHeader;
@@ -58,7 +58,7 @@ pub async fn answer(
         }
     };
     let fetch_id = (fetching.session_id, fetching.kind);
-    let isolation = Isolation::from_level(request.isolation_level);
+    let isolation = isolation_of(request.isolation_level);
     let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0);
     let bytes_max = bytes_max.min(session.listener.fetch_bytes_max);
     let wanted = resolve(context, session, fetch_id.0, fetching.wanted);
@@ -138,9 +138,10 @@ async fn wait(
         name: name.into(),
         listener: session.listener.name,
     });
+    let isolation = isolation_of(request.isolation_level);
     loop {
         let more = Arc::new(Notify::new());
-        let found = plan_all(context, session, wanted, &rack, &more).await;
+        let found = plan_all(context, session, wanted, isolation, &rack, &more).await;
         if is_enough(&found, bytes_min).await {
             return found;
         }
@@ -252,27 +253,16 @@ fn partition_result(data: &PartitionData) -> PartitionResult {
     PartitionResult {
         error_code: data.error_code,
         high_watermark: data.high_watermark,
+        last_stable_offset: data.last_stable_offset,
         log_start_offset: data.log_start_offset,
         has_records: !data.records.0.is_empty(),
         has_preferred_replica: data.preferred_read_replica != BrokerId::NONE,
     }
 }
 
-/// The `isolation.level` of a consumer.
-#[derive(Clone, Copy, PartialEq)]
-enum Isolation {
-    ReadUncommitted,
-    ReadCommitted,
-}
-
-impl Isolation {
-    /// Decodes a request's `isolation_level`. As in Kafka, all values except 0 have the meaning of 1.
-    fn from_level(level: i8) -> Isolation {
-        match level {
-            0 => Isolation::ReadUncommitted,
-            _ => Isolation::ReadCommitted,
-        }
-    }
+/// Decodes a request's `isolation_level`. As in Kafka, all values except 0 have the meaning of 1.
+pub(super) fn isolation_of(level: i8) -> Isolation {
+    Isolation::from_code(level).unwrap_or(Isolation::ReadCommitted)
 }
 
 /// Checks that the request comes from a consumer, and is meant for this cluster. Klamm's followers don't fetch, so a
@@ -338,6 +328,7 @@ async fn plan_all(
     context: &ApiContext,
     session: &Session,
     wanted: &[RequestedPartition],
+    isolation: Isolation,
     rack: &Option<Rack>,
     more: &Arc<Notify>,
 ) -> Vec<PlanResult> {
@@ -350,6 +341,7 @@ async fn plan_all(
             offset: wanted.ask.fetch_offset,
             bytes_max: bytes_max.min(session.listener.fetch_bytes_max),
             first: FirstBatch::Always,
+            isolation,
             rack: rack.clone(),
             reader: Some(Reader::new(more)),
         };
@@ -406,8 +398,7 @@ async fn read(
 ) -> PartitionData {
     let mut data = PartitionData {
         high_watermark: reply.high_watermark,
-        // There are no transactions.
-        last_stable_offset: reply.high_watermark,
+        last_stable_offset: reply.last_stable_offset,
         aborted_transactions: (isolation == Isolation::ReadCommitted).then(Vec::new),
         log_start_offset: reply.log_start_offset,
         ..refused(wanted.key.partition, ErrorCode::None)
@@ -424,6 +415,14 @@ async fn read(
     match read {
         Ok(bytes) => data.records = Records(bytes),
         Err(refusal) => data.error_code = refusal.code,
+    }
+    if let Some(aborted) = reply.aborted {
+        let aborted = aborted.in_batches(&data.records.0).into_iter();
+        let aborted = aborted.map(|aborted| AbortedTransaction {
+            producer_id: aborted.producer_id,
+            first_offset: aborted.first_offset,
+        });
+        data.aborted_transactions = Some(aborted.collect());
     }
     if !data.records.0.is_empty() {
         limit.bytes_left = limit.bytes_left.saturating_sub(data.records.0.len());

@@ -1,8 +1,9 @@
 //! ListOffsets: the first and last offset of a partition, or the offset for a timestamp.
 
+use super::fetch::isolation_of;
 use super::{ApiContext, SeenPartitions, Session};
 use klamm_actors::partition::{FindOffset, TimestampedOffset};
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp};
+use klamm_model::{ErrorCode, Isolation, LeaderEpoch, Offset, Refusal, Timestamp};
 use klamm_protocol::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsTopic, ListOffsetsTopicResponse,
     Request, Response,
@@ -10,6 +11,7 @@ use klamm_protocol::list_offsets::{
 
 pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
     let mut topics = Vec::with_capacity(request.topics.len());
+    let isolation = isolation_of(request.isolation_level);
     let mut repeated = repeated(&request.topics);
     for topic in request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
@@ -17,7 +19,7 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
         for requested in topic.partitions {
             let found = match repeated.contains(&requested.partition_index) {
                 true => Err(ErrorCode::InvalidRequest.into()),
-                false => find(context, &topic.name, &requested).await,
+                false => find(context, &topic.name, &requested, isolation).await,
             };
             partitions.push(result(requested.partition_index, found));
         }
@@ -51,10 +53,12 @@ async fn find(
     context: &ApiContext,
     topic: &str,
     requested: &ListOffsetsPartition,
+    isolation: Isolation,
 ) -> Result<TimestampedOffset, Refusal> {
     let find = FindOffset {
         current_leader_epoch: requested.current_leader_epoch,
         timestamp: requested.timestamp,
+        isolation,
     };
     let replica = context.replica(topic, requested.partition_index)?;
     replica.find_offset(find).await

@@ -71,6 +71,8 @@ pub struct PartitionResult {
     /// Reported if it has changed since the last response.
     pub high_watermark: Offset,
     /// Reported if it has changed since the last response.
+    pub last_stable_offset: Offset,
+    /// Reported if it has changed since the last response.
     pub log_start_offset: Offset,
     /// If there are records, the partition moves to the end of the session's order.
     pub has_records: bool,
@@ -142,7 +144,7 @@ struct Partition {
     key: FetchKey,
     ask: PartitionFetch,
     /// The high watermark and log start that were last sent to the client.
-    reported: Option<(Offset, Offset)>,
+    reported: Option<[Offset; 3]>,
 }
 
 impl SessionRequest {
@@ -339,7 +341,11 @@ impl Open {
         let Some(mut partition) = self.partitions.remove(&place) else {
             return true;
         };
-        let now = (reported.high_watermark, reported.log_start_offset);
+        let now = [
+            reported.high_watermark,
+            reported.last_stable_offset,
+            reported.log_start_offset,
+        ];
         let is_error = !reported.error_code.is_ok();
         let is_new = is_error
             || reported.has_records

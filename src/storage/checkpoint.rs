@@ -30,6 +30,7 @@
 use std::fmt::Write as _;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::fs::{parent_of, read_all, remove_if_there, replace_file, FileSystem, RemovedFile};
@@ -234,6 +235,22 @@ pub struct CheckpointOrder {
     written: Mutex<u64>,
     /// Never locked during I/O.
     removals: Mutex<Vec<Removal>>,
+    clean_to: AtomicI64,
+}
+
+impl CheckpointOrder {
+    /// For a log whose checkpoint on disk has this [`LogCheckpoint::clean_to`].
+    pub(crate) fn new(clean_to: Offset) -> CheckpointOrder {
+        CheckpointOrder {
+            clean_to: AtomicI64::new(clean_to.0),
+            ..CheckpointOrder::default()
+        }
+    }
+
+    /// The offset below which the log is compacted, by the checkpoint on disk.
+    pub(crate) fn clean_to(&self) -> Offset {
+        Offset(self.clean_to.load(Ordering::Acquire))
+    }
 }
 
 /// Files that can be removed once a checkpoint with the log's new start is on disk.
@@ -356,6 +373,7 @@ impl CheckpointJob {
         }
         let text = self.checkpoint.encode();
         replace_file(&*self.fs, &self.path(), text.as_bytes())?;
+        (self.order.clean_to).store(self.checkpoint.clean_to.0, Ordering::Release);
         if let Some(marker) = &self.first {
             marker.write(&*self.fs)?;
         }

@@ -9,7 +9,7 @@ use super::HostedCore;
 use crate::partition::PartitionHandle;
 use crate::partition::{FindEpochEnd, FindOffset, FirstBatch, Read, ReadFrom, Reader};
 use klamm_engine::coordinator::Record;
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal};
+use klamm_model::{ErrorCode, Isolation, LeaderEpoch, Offset, Refusal};
 use klamm_protocol::list_offsets::EARLIEST_TIMESTAMP;
 use klamm_record::{Batch, BatchHeader, RecordError};
 
@@ -33,6 +33,7 @@ pub(super) async fn load<C: HostedCore>(
     let start = partition.find_offset(FindOffset {
         current_leader_epoch: epoch,
         timestamp: EARLIEST_TIMESTAMP,
+        isolation: Isolation::ReadUncommitted,
     });
     let mut next = start.await?.offset;
     while next < end {
@@ -42,6 +43,7 @@ pub(super) async fn load<C: HostedCore>(
             offset: next,
             bytes_max: READ_BYTES,
             first: FirstBatch::Always,
+            isolation: Isolation::ReadUncommitted,
             rack: None,
             reader: Some(Reader::new(&more)),
         });

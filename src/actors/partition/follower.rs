@@ -8,9 +8,10 @@ use std::sync::Arc;
 use actix::prelude::*;
 use bytes::Bytes;
 
+use super::isolation::{readable_to, StableReaders};
 use super::log_epochs::LogEpochs;
 use super::log_keeper::{close, refusal, Cleaning, LogActor, LogKeeper, Synced};
-use super::messages::{Close, Read, ReadFrom, ReadReply, Reader, Update};
+use super::messages::{Close, ListProducers, Read, ReadFrom, ReadReply, Reader, Update};
 use super::planned_read::PlannedRead;
 use super::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
 use crate::exit_guard::ExitGuard;
@@ -19,7 +20,7 @@ use crate::replication::{AckMessage, FollowerReply, PushMessage};
 use crate::status::ActorStatus;
 use klamm_engine::replica::{self, CommitRule, FollowerReplica, LogEnds, PushOutcome, Readers};
 use klamm_engine::supervision::Assignment;
-use klamm_model::{Offset, PartitionId, Refusal, Timestamp};
+use klamm_model::{Isolation, Offset, PartitionId, Refusal, Timestamp};
 use klamm_protocol::peer::{encode_body, Kind};
 use klamm_record::{Batch, BatchHeader, RecordError};
 use klamm_storage::log::LogError;
@@ -34,6 +35,7 @@ pub struct PartitionFollower {
     /// The connection on which the last push came.
     leader: Option<Arc<Session>>,
     readers: Readers<Reader>,
+    stable_readers: StableReaders,
     gauges: Arc<PartitionGauges>,
     status: Arc<ActorStatus>,
     exit_guard: ExitGuard,
@@ -59,7 +61,8 @@ struct Appending {
 }
 
 impl PartitionFollower {
-    pub fn new(keeper: LogKeeper, assignment: &Assignment, replica: ReplicaContext) -> Self {
+    pub fn new(mut keeper: LogKeeper, assignment: &Assignment, replica: ReplicaContext) -> Self {
+        keeper.assign(assignment);
         let high_watermark = keeper.log.high_watermark();
         let follower = PartitionFollower {
             id: replica.id,
@@ -68,6 +71,7 @@ impl PartitionFollower {
             assignment: assignment.clone(),
             leader: None,
             readers: Readers::default(),
+            stable_readers: StableReaders::default(),
             gauges: replica.gauges,
             status: replica.status,
             exit_guard: replica.exit_guard,
@@ -147,15 +151,23 @@ impl PartitionFollower {
 
     fn carry_out(&mut self, appending: Appending, context: &mut Context<Self>) {
         let Appending {
-            cut,
-            batches,
+            mut cut,
+            mut batches,
             start,
         } = appending;
+        let log = &self.keeper.log;
+        let first = batches.first();
+        let first = first.filter(|first| cut == Some(first.header().base_offset));
+        if let Some(rest) = first.and_then(|first| log.rest_of_empty_batch(first)) {
+            cut = Some(rest.header().base_offset).filter(|cut| *cut < log.end_offset());
+            batches[0] = rest;
+        }
         if let Err(error) = self.append(cut, &batches, context) {
             return self.failed(&error, context);
         }
         self.update_high_watermark();
         self.keeper.start_at(start);
+        self.stable_readers.wake_if_moved(&self.keeper.log);
         let waits = !batches.is_empty() && self.keeper.settings.commit_rule == CommitRule::Synced;
         if !waits {
             self.acknowledge();
@@ -222,12 +234,13 @@ impl PartitionFollower {
         }
     }
 
-    /// Up to the high watermark that this replica knows.
+    /// Up to the high watermark or the last stable offset that this replica knows.
     fn plan_read(&self, read: &Read) -> Result<PlannedRead, Refusal> {
         let (epoch, offset) = (read.current_leader_epoch, read.offset);
         self.replica.check_read(epoch, offset, self.log_ends())?;
         let log = &self.keeper.log;
-        let plan = log.plan_read(offset, log.high_watermark(), read.bytes_max, read.first);
+        let upper = readable_to(log, read.isolation);
+        let plan = log.plan_read(offset, upper, read.bytes_max, read.first);
         plan.map(|plan| PlannedRead::new(plan, &self.corruption).for_client(&self.gauges))
             .map_err(|error| {
                 self.corruption.report_if_corrupt(&error);
@@ -294,6 +307,7 @@ impl LogActor for PartitionFollower {
     }
 
     fn log_start_moved(&mut self) {
+        self.stable_readers.wake_if_moved(&self.keeper.log);
         self.update_gauges();
     }
 
@@ -347,15 +361,23 @@ impl Handler<Read> for PartitionFollower {
     type Result = MessageResult<Read>;
 
     fn handle(&mut self, read: Read, _: &mut Self::Context) -> Self::Result {
-        let reply = ReadReply {
-            high_watermark: self.keeper.log.high_watermark(),
-            log_start_offset: self.keeper.log.start_offset(),
-            found: self.plan_read(&read).map(ReadFrom::Here),
-        };
-        if let Some(reader) = read.reader {
-            self.readers.wait(reader);
+        let found = self.plan_read(&read).map(ReadFrom::Here);
+        let log = &self.keeper.log;
+        let reply = ReadReply::new(log, read.isolation, found);
+        match (read.reader, read.isolation) {
+            (Some(reader), Isolation::ReadUncommitted) => self.readers.wait(reader),
+            (Some(reader), Isolation::ReadCommitted) => self.stable_readers.wait(reader, log),
+            (None, _) => {}
         }
         MessageResult(reply)
+    }
+}
+
+impl Handler<ListProducers> for PartitionFollower {
+    type Result = MessageResult<ListProducers>;
+
+    fn handle(&mut self, _: ListProducers, _: &mut Self::Context) -> Self::Result {
+        MessageResult(self.keeper.log.active_producers())
     }
 }
 
@@ -366,7 +388,9 @@ impl Handler<Update> for PartitionFollower {
         if assignment.epoch() > self.replica.epoch() {
             // Their fetches have to learn of the new leader.
             self.readers.take_all().into_iter().for_each(Reader::wake);
+            self.stable_readers.wake();
         }
+        self.keeper.assign(&assignment);
         self.replica.assign(assignment.epoch());
         self.assignment = assignment;
         self.keeper.log.set_config(log);

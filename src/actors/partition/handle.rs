@@ -10,8 +10,8 @@ use super::follower::{PartitionFollower, Pushed};
 use super::leader::{DeleteRecords, Deleted, FollowerReplied, PartitionLeader};
 use super::log_leases::{LogLease, LogLeases};
 use super::messages::{
-    Append, AppendItem, AppendTicket, Close, Closing, EpochEnd, FindEpochEnd, FindOffset, Read,
-    ReadReply, Update,
+    Append, AppendItem, AppendTicket, Close, Closing, EpochEnd, FindEpochEnd, FindOffset,
+    ListProducers, Read, ReadReply, Update,
 };
 use super::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
 use super::traffic::NodeTraffic;
@@ -22,7 +22,7 @@ use crate::replication::{FollowerReply, LinkEvent, PushMessage};
 use crate::status::{ActorStatus, Kind, Registration, Registry};
 use klamm_engine::supervision::Role;
 use klamm_model::{ErrorCode, PartitionId, Refusal, TopicName};
-use klamm_storage::log::TimestampedOffset;
+use klamm_storage::log::{ActiveProducer, TimestampedOffset};
 
 /// The answers of an overloaded partition, which has done nothing: clients send the same request again. With
 /// THROTTLING_QUOTA_EXCEEDED, which they don't expect here, librdkafka would fail the record and Java's consumer throw.
@@ -114,6 +114,15 @@ impl PartitionHandle {
     pub async fn find_epoch_end(&self, ask: FindEpochEnd) -> Result<Option<EpochEnd>, Refusal> {
         let found = self.leader.ask(ask).await;
         found.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
+    }
+
+    /// The producers that this replica remembers, in either role.
+    pub async fn producers(&self) -> Result<Vec<ActiveProducer>, Refusal> {
+        let listed = match self.role() {
+            Some(Role::Follower) => self.follower.ask(ListProducers).await,
+            _ => self.leader.ask(ListProducers).await,
+        };
+        listed.map_err(|why| self.refusal(why, RETRY_READ))
     }
 
     /// Returns when the leader has deleted them. [`Deleted`] waits for the other replicas.

@@ -19,6 +19,7 @@ use super::messages::Closing;
 use crate::log_limiter::LogLimiter;
 use crate::status::ActorStatus;
 use klamm_engine::replica::CommitRule;
+use klamm_engine::supervision::Assignment;
 use klamm_model::{ErrorCode, Offset, Refusal, Timestamp};
 use klamm_storage::cleaner::{Cleaner, LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, Log, LogError, RemovalJob, Replacement, SyncPoint};
@@ -60,6 +61,8 @@ pub struct LogKeeper {
     sync_retry: SyncRetry,
     checkpoint: Checkpoint,
     compaction: CompactionState,
+    /// Whether a replica isn't in sync, and may still need old markers.
+    has_lagging_replica: bool,
     status: Arc<ActorStatus>,
 }
 
@@ -191,8 +194,15 @@ impl LogKeeper {
             sync_retry: SyncRetry::Off,
             checkpoint: Checkpoint::UpToDate,
             compaction: CompactionState::Idle,
+            has_lagging_replica: true,
             status,
         }
+    }
+
+    /// To be called with the first assignment, and with each change.
+    pub fn assign(&mut self, assignment: &Assignment) {
+        let partition = &assignment.partition;
+        self.has_lagging_replica = partition.isr.len() < partition.replicas.len();
     }
 
     /// Syncs what isn't on disk yet, and schedules retention and compaction. To be called when the actor has started.
@@ -216,7 +226,10 @@ impl LogKeeper {
         let map_bytes = self.workers.cleaner.map_bytes();
         match self.log.plan_compaction(Timestamp::now(), map_bytes) {
             Ok(None) => {}
-            Ok(Some(compaction)) => {
+            Ok(Some(mut compaction)) => {
+                if self.has_lagging_replica {
+                    compaction.keep_markers();
+                }
                 self.compaction = CompactionState::Running;
                 let owner = Owner {
                     actor: context.address(),

@@ -9,9 +9,9 @@ use tokio::sync::Notify;
 use super::planned_read::{FirstBatch, PlannedRead};
 use klamm_engine::replica::{Acks, Waiter};
 use klamm_engine::supervision::Assignment;
-use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp};
+use klamm_model::{BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, Refusal, Timestamp};
 use klamm_record::{Batch, RefusedRecord};
-use klamm_storage::log::{LogConfig, TimestampedOffset};
+use klamm_storage::log::{AbortedTransactions, ActiveProducer, LogConfig, TimestampedOffset};
 
 /// The metadata of the partition have changed.
 #[derive(Clone, Message)]
@@ -157,8 +157,8 @@ impl Drop for AppendTicket {
     }
 }
 
-/// A fetch that waits until the high watermark advances. Dropping it wakes the fetch too: when the replica ends, the
-/// fetch asks the next one.
+/// A fetch that waits until there is more to read. Dropping it wakes the fetch too: when the replica ends, the fetch
+/// asks the next one.
 pub struct Reader(std::sync::Weak<Notify>);
 
 impl Reader {
@@ -187,7 +187,7 @@ impl Drop for Reader {
     }
 }
 
-/// Plans a read of committed records.
+/// Plans a read below the high watermark.
 #[derive(Message)]
 #[rtype(result = "ReadReply")]
 pub struct Read {
@@ -199,9 +199,11 @@ pub struct Read {
     pub bytes_max: usize,
     /// Whether the first batch may exceed `bytes_max`.
     pub first: FirstBatch,
+    /// Whether to stop at the last stable offset.
+    pub isolation: Isolation,
     /// The reader's rack. With one, it may read from a follower, or be sent to one nearby.
     pub rack: Option<Rack>,
-    /// Woken when the high watermark advances.
+    /// Woken when the limit of its isolation advances: the high watermark, or the last stable offset.
     pub reader: Option<Reader>,
 }
 
@@ -218,8 +220,12 @@ pub struct Rack {
 pub struct ReadReply {
     /// As the replica knows it.
     pub high_watermark: Offset,
+    /// All transactions below it are decided.
+    pub last_stable_offset: Offset,
     /// The first offset that can be read.
     pub log_start_offset: Offset,
+    /// Those of the whole log. `None` if there are none, or if the reader wants all records.
+    pub aborted: Option<AbortedTransactions>,
     /// Where to read, or why not.
     pub found: Result<ReadFrom, Refusal>,
 }
@@ -240,7 +246,14 @@ pub struct FindOffset {
     pub current_leader_epoch: LeaderEpoch,
     /// As in [`klamm_protocol::list_offsets`].
     pub timestamp: Timestamp,
+    /// Whether the log ends at the last stable offset.
+    pub isolation: Isolation,
 }
+
+/// Lists the producers that the log remembers.
+#[derive(Message)]
+#[rtype(result = "Vec<ActiveProducer>")]
+pub struct ListProducers;
 
 /// Finds the end of a leader epoch. `None` if the log doesn't know the epoch.
 #[derive(Message)]

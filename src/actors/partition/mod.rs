@@ -9,6 +9,7 @@
 //! | `follower` | the actor that follows |
 //! | `replica` | what both are started with |
 //! | `log_keeper` | what both do with their log: syncs, checkpoints, retention, compaction |
+//! | `isolation` | what both do for readers of committed records |
 //! | `log_leases` | one user of a log at a time |
 //! | `planned_read` | a read that the requester carries out |
 //! | `receiver` | hands messages from other nodes to replicas |
@@ -17,6 +18,7 @@
 mod directory;
 mod follower;
 mod handle;
+mod isolation;
 pub(crate) mod leader;
 mod log_epochs;
 mod log_keeper;
@@ -29,7 +31,7 @@ mod traffic;
 
 pub use directory::{Directory, LocalTopic, Partitions};
 pub use handle::PartitionHandle;
-pub use klamm_storage::log::TimestampedOffset;
+pub use klamm_storage::log::{ActiveProducer, TimestampedOffset};
 pub use leader::{DeleteRecords, Deleted};
 pub use log_keeper::{LogKeeperSettings, LogWorkers};
 pub use log_leases::LogLeases;

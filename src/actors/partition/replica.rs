@@ -46,6 +46,7 @@ pub struct PartitionGauges {
     log_end: AtomicI64,
     synced: AtomicI64,
     high_watermark: AtomicI64,
+    last_stable: AtomicI64,
     size_bytes: AtomicU64,
     /// Of the topic, and of all replicas of the node.
     traffic: [Arc<Traffic>; 2],
@@ -111,6 +112,7 @@ impl PartitionGauges {
         self.log_end.store(log.end_offset().0, Relaxed);
         self.synced.store(log.synced_offset().0, Relaxed);
         self.high_watermark.store(high_watermark.0, Relaxed);
+        self.last_stable.store(log.last_stable_offset().0, Relaxed);
         self.size_bytes.store(log.size_bytes(), Relaxed);
     }
 
@@ -122,6 +124,11 @@ impl PartitionGauges {
     /// Consumers read up to here.
     pub fn high_watermark(&self) -> Offset {
         Offset(self.high_watermark.load(Relaxed))
+    }
+
+    /// How many offsets below the high watermark readers of committed records can't read yet.
+    pub fn last_stable_offset_lag(&self) -> i64 {
+        (self.high_watermark() - Offset(self.last_stable.load(Relaxed))).max(0)
     }
 
     /// Of all segments.

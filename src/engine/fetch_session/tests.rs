@@ -34,6 +34,7 @@ fn partition_result(high_watermark: i64, has_records: bool) -> PartitionResult {
     PartitionResult {
         error_code: ErrorCode::None,
         high_watermark: Offset(high_watermark),
+        last_stable_offset: Offset(0),
         log_start_offset: Offset(0),
         has_records,
         has_preferred_replica: false,
@@ -95,6 +96,11 @@ fn requests_and_answers_contain_only_changes() {
     };
     assert!(!must_report(1, trimmed));
     assert!(must_report(1, elsewhere), "where to read is");
+    let stable = PartitionResult {
+        last_stable_offset: Offset(4),
+        ..trimmed
+    };
+    assert!(must_report(1, stable), "the last stable offset is");
 }
 
 #[test]

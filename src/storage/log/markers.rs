@@ -80,6 +80,12 @@ impl Log {
         transactions.last_stable_offset(self.start_offset, self.high_watermark)
     }
 
+    /// The offset below which each transaction has a marker, committed or not.
+    pub(super) fn decided_offset(&self) -> Offset {
+        let first_open = self.producers.transactions().first_open_offset();
+        first_open.unwrap_or(self.end_offset)
+    }
+
     /// The aborted transactions that may have batches in the log.
     pub fn aborted_transactions(&self) -> &AbortedTransactions {
         self.producers.transactions().aborted()

@@ -173,6 +173,8 @@ pub struct Log {
     start_offset: Offset,
     end_offset: Offset,
     synced_offset: Offset,
+    /// Each transaction that starts below this offset has its marker on disk.
+    decided_on_disk: Offset,
     high_watermark: Offset,
     epochs: LeaderEpochs,
     producers: ProducerState,

@@ -32,19 +32,18 @@ pub(super) fn load_producers(log: &Log, from: Offset) -> Result<ProducerState, L
     let from = from.max(first);
     let restored = log.restore_newest(from)?;
     let (mut next, mut producers) = restored.unwrap_or((from, ProducerState::default()));
-    loop {
-        let transactions = producers.transactions_mut();
-        transactions.commit_to(log.high_watermark);
-        transactions.forget_aborted_below(log.aborted_needed_from());
-        if next >= log.end_offset {
-            return Ok(producers);
-        }
+    while next < log.end_offset {
         let sealed = log.sealed_with(next).map(|sealed| sealed.base);
         next = log.replay_segment(next, &mut producers)?;
-        if let Some(base) = sealed.filter(|_| !producers.transactions().is_empty()) {
+        log.drop_settled(&mut producers);
+        // Above the high watermark, each snapshot would repeat all uncommitted markers before it.
+        let is_wanted = next <= log.high_watermark && !producers.transactions().is_empty();
+        if let Some(base) = sealed.filter(|_| is_wanted) {
             log.write_snapshot(&producers, base, next);
         }
     }
+    log.drop_settled(&mut producers);
+    Ok(producers)
 }
 
 /// Removes the snapshots of earlier shutdowns: those below `end` where no segment starts.
@@ -85,7 +84,14 @@ impl Log {
 
     /// An aborted transaction whose marker is below this offset has no batches that can be read.
     fn aborted_needed_from(&self) -> Offset {
-        self.start_offset
+        self.start_offset.max(self.clean_to)
+    }
+
+    /// Drops the transactions that readers no longer need to know.
+    fn drop_settled(&self, producers: &mut ProducerState) {
+        let transactions = producers.transactions_mut();
+        transactions.commit_to(self.high_watermark);
+        transactions.forget_aborted_below(self.aborted_needed_from());
     }
 
     /// The newest state from `from` on that the snapshots have completely, and its offset.
@@ -97,6 +103,10 @@ impl Log {
             let Some(Snapshot { mut state, aborted }) = snapshot.flatten() else {
                 continue;
             };
+            if offset < self.clean_to && state.transactions().first_open_offset().is_some() {
+                // Compaction may have removed the transaction's marker.
+                continue;
+            }
             match self.with_earlier_parts(aborted, &offsets) {
                 Ok(parts) => {
                     state.transactions_mut().restore_aborted(parts);
@@ -150,6 +160,21 @@ impl Log {
                 .remove(&path)
                 .map_err(LogError::storage("remove", &path))?;
             removed = true;
+        }
+        Ok(removed)
+    }
+
+    /// Removes the snapshots that have transactions. Returns whether there were any. Without a
+    /// checkpoint it isn't known which of their markers compaction has removed.
+    pub(super) fn remove_snapshots_with_transactions(&self) -> Result<bool, LogError> {
+        let mut removed = false;
+        for offset in self.snapshots()? {
+            let snapshot = self.read_snapshot(offset);
+            if snapshot.is_none_or(|snapshot| snapshot.has_transactions()) {
+                let path = segment_path(&self.dir, offset, SNAPSHOT_SUFFIX);
+                (self.fs.remove(&path)).map_err(LogError::storage("remove", &path))?;
+                removed = true;
+            }
         }
         Ok(removed)
     }

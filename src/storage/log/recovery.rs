@@ -31,7 +31,9 @@ use super::reset::remove_all_segments;
 use super::segment::{base_of, segment_path, ActiveSegment, SealedSegment, LOG_SUFFIX};
 use super::sync::Unsynced;
 use super::{bounded, Log, LogConfig, LogError, Shutdown};
-use crate::checkpoint::{LoadedCheckpoint, LogCheckpoint, Producers, Segments, CHECKPOINT_FILE};
+use crate::checkpoint::{
+    CheckpointOrder, LoadedCheckpoint, LogCheckpoint, Producers, Segments, CHECKPOINT_FILE,
+};
 use crate::fs::{File, FileSystem};
 use crate::lease::Lease;
 use crate::log_marker::{LogLocation, LogMarker};
@@ -340,12 +342,19 @@ impl Recovery {
         let had_checkpoint = self.checkpoint.is_some();
         let scanned_from = self.recovery_point;
         let mut log = self.into_log(sealed, scanned.active, scanned.end);
-        if log.remove_snapshots_beyond(log.end_offset)? || names_changed {
+        let removed = log.remove_snapshots_beyond(log.end_offset)?;
+        let distrusted = !had_checkpoint && log.remove_snapshots_with_transactions()?;
+        if removed || distrusted || names_changed {
             log.fs
                 .sync_dir(&log.dir)
                 .map_err(LogError::storage("sync", &log.dir))?;
         }
         log.producers = load_producers(&log, producers_from)?;
+        log.decided_on_disk = log.decided_offset();
+        if log.clean_to < log.checkpoint_order.clean_to() {
+            // A truncation was interrupted. The next records must not count as compacted.
+            log.write_checkpoint(log.end_offset)?;
+        }
         // The last run may have created a segment without a sync of its name. The next sync covers
         // it.
         log.unsynced.mark_names_changed();
@@ -390,6 +399,7 @@ impl Recovery {
             start_offset: start,
             end_offset: end,
             synced_offset: end,
+            decided_on_disk: start,
             high_watermark: high_watermark.max(start).min(end),
             epochs: self.epochs,
             producers: ProducerState::default(),
@@ -397,7 +407,7 @@ impl Recovery {
             truncations: 0,
             hints: Arc::default(),
             last_read: RefCell::new(None),
-            checkpoint_order: Arc::default(),
+            checkpoint_order: Arc::new(CheckpointOrder::new(clean_to)),
             checkpoint_number: Cell::new(0),
             clean_to: clean_to.min(end),
             compaction: CancelOnDrop::default(),

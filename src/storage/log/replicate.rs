@@ -4,7 +4,7 @@ use super::append::{StagedBatches, STAMP_END};
 use super::producer_state::Undo;
 use super::{Log, LogError};
 use klamm_model::{Offset, Timestamp};
-use klamm_record::Batch;
+use klamm_record::{Batch, EmptyBatch, ProducerStamp};
 
 impl Log {
     /// Appends batches unchanged, and returns the log's new end.
@@ -17,6 +17,29 @@ impl Log {
         now: Timestamp,
     ) -> Result<Offset, LogError> {
         self.all_or_nothing(|log, undo| log.replicate(batches, now, undo))
+    }
+
+    /// The rest of the leader's empty batch, if this log has the first of its offsets from the same
+    /// leader epoch.
+    ///
+    /// Appending only the rest spares a truncation to the batch's start. That could remove a marker
+    /// which the leader's compaction has dropped, while this log still has the transaction's batches.
+    pub fn rest_of_empty_batch(&self, batch: &Batch) -> Option<Batch> {
+        let header = batch.header();
+        let epoch = header.leader_epoch;
+        let (_, common_end) = self.end_offset_of_epoch(epoch)?;
+        let is_common = self.epoch_of(common_end + -1) == Some(epoch);
+        let is_within = header.base_offset < common_end && common_end < header.next_offset();
+        if header.record_count != 0 || !is_common || !is_within {
+            return None;
+        }
+        let rest = EmptyBatch {
+            base_offset: common_end,
+            last_offset: header.last_offset(),
+            leader_epoch: epoch,
+            stamp: ProducerStamp::NONE,
+        };
+        Batch::parse(rest.encode()).ok()
     }
 
     fn replicate(

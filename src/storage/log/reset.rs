@@ -125,6 +125,7 @@ impl Log {
         self.start_offset = offset;
         self.end_offset = offset;
         self.synced_offset = offset;
+        self.decided_on_disk = offset;
         self.high_watermark = offset;
         self.clean_to = Offset::ZERO;
         self.epochs = LeaderEpochs::default();

@@ -16,6 +16,8 @@ use klamm_model::Offset;
 pub struct SyncPoint {
     /// Everything below this offset is on disk.
     pub offset: Offset,
+    /// Each transaction that starts below this offset has its marker below `offset`.
+    decided: Offset,
     /// The log's number of truncations when the job was created. After another one, the job covers
     /// nothing.
     truncations: u64,
@@ -190,6 +192,7 @@ impl Log {
             first_checkpoint: self.unsynced.new_log.then(|| self.checkpoint()),
             covers: SyncPoint {
                 offset: self.end_offset,
+                decided: self.decided_offset(),
                 truncations: self.truncations,
                 names: self.unsynced.names_made,
             },
@@ -205,5 +208,6 @@ impl Log {
         self.unsynced.covered(covered);
         self.active.record_sync();
         self.synced_offset = self.synced_offset.max(covered.offset);
+        self.decided_on_disk = self.decided_on_disk.max(covered.decided);
     }
 }

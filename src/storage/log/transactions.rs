@@ -264,6 +264,12 @@ impl PartitionTransactions {
         self.aborted.forget_below(offset);
     }
 
+    /// The offset of each producer's last marker.
+    pub(super) fn last_markers(&self) -> impl Iterator<Item = Offset> + '_ {
+        let producers = self.producers.values();
+        producers.filter_map(|producer| Some(producer.last_marker?.offset))
+    }
+
     /// Forgets a producer, which must have no open transaction.
     pub(super) fn forget(&mut self, producer_id: i64) -> Option<TransactionalProducer> {
         debug_assert_eq!(self.open_from(producer_id), None);

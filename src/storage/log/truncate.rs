@@ -106,11 +106,17 @@ impl Log {
         }
         self.active.find_first_timestamp()?;
         self.end_offset = end;
-        self.clean_to = self.clean_to.min(end);
+        self.decided_on_disk = self.decided_on_disk.min(end);
         self.synced_offset = self.synced_offset.min(end);
         self.high_watermark = self.high_watermark.min(end);
         self.epochs.truncate_end(end);
         self.unsynced.truncate(end);
+        if end < self.clean_to {
+            // Otherwise the next records would count as compacted after a crash, and their aborted
+            // transactions would be forgotten.
+            self.clean_to = end;
+            self.write_checkpoint(self.unsynced.recovery_point(self.synced_offset))?;
+        }
         Ok(())
     }
 
@@ -119,6 +125,7 @@ impl Log {
         let mut producers = load_producers(self, Offset::ZERO)?;
         producers.copy_last_seen_from(&self.producers);
         self.producers = producers;
+        self.decided_on_disk = self.decided_on_disk.min(self.decided_offset());
         Ok(())
     }
 

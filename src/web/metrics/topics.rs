@@ -29,6 +29,10 @@ pub fn of_partitions(context: &ApiContext) -> Vec<Series> {
         |name: &str, help| Series::gauge(&format!("kafka_topic_partition_{name}"), help);
     let mut end = of_partition("current_offset", "The next offset that consumers will read");
     let mut start = of_partition("oldest_offset", "The first offset that consumers can read");
+    let mut unstable = of_partition(
+        "last_stable_offset_lag",
+        "Offsets that open transactions hold back from consumers of committed records",
+    );
     let mut in_sync = of_partition("in_sync_replica", "Replicas that are in sync");
     let mut leader = of_partition("leader", "The id of the leading broker, or -1");
     let mut is_preferred = of_partition("leader_is_preferred", "Whether the first replica leads");
@@ -55,6 +59,7 @@ pub fn of_partitions(context: &ApiContext) -> Vec<Series> {
             if let Some(replica) = replica.filter(|replica| is_led && replica.role().is_some()) {
                 end.add(&labels, replica.gauges().high_watermark().0);
                 start.add(&labels, replica.gauges().log_start().0);
+                unstable.add(&labels, replica.gauges().last_stable_offset_lag());
             }
             in_sync.add(&labels, partition.isr.len());
             leader.add(&labels, partition.leader.0);
@@ -67,6 +72,7 @@ pub fn of_partitions(context: &ApiContext) -> Vec<Series> {
     vec![
         end,
         start,
+        unstable,
         in_sync,
         leader,
         is_preferred,

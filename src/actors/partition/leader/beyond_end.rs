@@ -67,7 +67,7 @@ mod tests {
     use crate::partition::FirstBatch;
     use klamm_engine::metadata::change::{Change, Decided};
     use klamm_engine::metadata::MetadataImage;
-    use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset};
+    use klamm_model::{BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset};
 
     /// A controller that can't be reached at first.
     struct Unreachable {
@@ -105,6 +105,7 @@ mod tests {
                 offset,
                 bytes_max: 1 << 20,
                 first: FirstBatch::Always,
+                isolation: Isolation::ReadUncommitted,
                 rack: None,
                 reader: None,
             };

@@ -68,7 +68,7 @@ impl PartitionLeader {
             .log
             .delete_records_before(before)
             .map_err(|error| self.refusal("delete records", &error))?;
-        self.update_gauges();
+        self.update_high_watermark();
         Ok(removed)
     }
 

@@ -3,6 +3,7 @@
 use actix::prelude::*;
 
 use super::PartitionLeader;
+use crate::partition::isolation::readable_to;
 use crate::partition::log_keeper::refusal;
 use crate::partition::messages::{EpochEnd, FindEpochEnd, FindOffset};
 use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp};
@@ -23,7 +24,7 @@ impl PartitionLeader {
     /// Answers at once where no records have to be read, and else plans a lookup.
     fn find_offset(&self, ask: &FindOffset) -> Result<Located, Refusal> {
         self.replica.check_epoch(ask.current_leader_epoch)?;
-        let upper = self.replica.high_watermark();
+        let upper = readable_to(&self.keeper.log, ask.isolation);
         let at = |offset, leader_epoch| {
             Located::At(TimestampedOffset {
                 offset,

@@ -20,8 +20,11 @@ use std::sync::Arc;
 
 use actix::prelude::*;
 
+use super::isolation::{readable_to, StableReaders};
 use super::log_keeper::{close, refusal, Cleaning, LogActor, LogKeeper, Synced};
-use super::messages::{AppendTicket, Close, Read, ReadFrom, ReadReply, Reader, Update};
+use super::messages::{
+    AppendTicket, Close, ListProducers, Read, ReadFrom, ReadReply, Reader, Update,
+};
 use super::planned_read::PlannedRead;
 use super::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
 use crate::exit_guard::ExitGuard;
@@ -32,7 +35,7 @@ use klamm_engine::replica::{
     ReplicaSelector,
 };
 use klamm_engine::supervision::Assignment;
-use klamm_model::{BrokerId, ErrorCode, Refusal, Timestamp};
+use klamm_model::{BrokerId, ErrorCode, Isolation, Refusal, Timestamp};
 use klamm_storage::log::LogError;
 
 use append::{Expiry, Waiting};
@@ -51,6 +54,7 @@ pub struct PartitionLeader {
     selector: ReplicaSelector,
     keeper: LogKeeper,
     replica: LeaderReplica<Waiting, Reader>,
+    stable_readers: StableReaders,
     beyond_end: ReadsBeyondEnd,
     deletions: Vec<Deletion>,
     expiry: Expiry,
@@ -88,6 +92,7 @@ impl PartitionLeader {
             selector,
             keeper,
             replica,
+            stable_readers: StableReaders::default(),
             beyond_end: ReadsBeyondEnd::default(),
             deletions: Vec::new(),
             expiry: Expiry::Off,
@@ -97,6 +102,7 @@ impl PartitionLeader {
             corruption: context.corruption,
             appends_fail_since: None,
         };
+        leader.keeper.assign(assignment);
         leader.update_high_watermark();
         leader
     }
@@ -122,6 +128,7 @@ impl PartitionLeader {
         // This drops the waiting tickets and readers: producers learn that the leader has changed, and fetches ask
         // again.
         self.replica = LeaderReplica::new(start, membership(assignment), Timestamp::now());
+        self.stable_readers.wake();
         self.beyond_end = ReadsBeyondEnd::default();
         self.update_high_watermark();
     }
@@ -129,6 +136,7 @@ impl PartitionLeader {
     fn update_high_watermark(&mut self) {
         let high_watermark = self.replica.high_watermark();
         self.keeper.log.set_high_watermark(high_watermark);
+        self.stable_readers.wake_if_moved(&self.keeper.log);
         self.update_gauges();
     }
 
@@ -159,10 +167,7 @@ impl PartitionLeader {
     fn plan_read(&self, read: &Read) -> Result<PlannedRead, Refusal> {
         // A new leader may not know yet up to where its predecessor has committed. A reader that is already there
         // waits.
-        let upper = self
-            .replica
-            .high_watermark()
-            .max(self.keeper.log.start_offset());
+        let upper = readable_to(&self.keeper.log, read.isolation);
         self.keeper
             .log
             .plan_read(read.offset, upper, read.bytes_max, read.first)
@@ -223,7 +228,7 @@ impl LogActor for PartitionLeader {
     }
 
     fn log_start_moved(&mut self) {
-        self.update_gauges();
+        self.update_high_watermark();
     }
 
     fn log_closed(&mut self) {
@@ -255,17 +260,26 @@ impl Handler<Read> for PartitionLeader {
     type Result = MessageResult<Read>;
 
     fn handle(&mut self, read: Read, context: &mut Self::Context) -> Self::Result {
-        let reply = ReadReply {
-            high_watermark: self.replica.high_watermark(),
-            log_start_offset: self.keeper.log.start_offset(),
-            found: self.find_read(&read, context),
-        };
+        let found = self.find_read(&read, context);
+        let reply = ReadReply::new(&self.keeper.log, read.isolation, found);
         self.gauges
             .fetched(!matches!(&reply.found, Err(refusal) if !is_failure(refusal.code)));
-        if let Some(reader) = read.reader {
-            self.replica.wait_for_advance(reader);
+        match (read.reader, read.isolation) {
+            (Some(reader), Isolation::ReadUncommitted) => self.replica.wait_for_advance(reader),
+            (Some(reader), Isolation::ReadCommitted) => {
+                self.stable_readers.wait(reader, &self.keeper.log)
+            }
+            (None, _) => {}
         }
         MessageResult(reply)
+    }
+}
+
+impl Handler<ListProducers> for PartitionLeader {
+    type Result = MessageResult<ListProducers>;
+
+    fn handle(&mut self, _: ListProducers, _: &mut Self::Context) -> Self::Result {
+        MessageResult(self.keeper.log.active_producers())
     }
 }
 
@@ -288,6 +302,7 @@ impl Handler<Update> for PartitionLeader {
     fn handle(&mut self, update: Update, context: &mut Self::Context) {
         let Update { assignment, log } = update;
         self.keeper.log.set_config(log);
+        self.keeper.assign(&assignment);
         self.pushing.configure(&assignment.config);
         if assignment.epoch() > self.replica.epoch() {
             self.begin_epoch(&assignment);

@@ -272,6 +272,7 @@ async fn a_lookup_by_timestamp_does_not_block_the_arbiter() {
             let ask = FindOffset {
                 current_leader_epoch: LeaderEpoch::NONE,
                 timestamp,
+                isolation: Isolation::ReadUncommitted,
             };
             async move { leader.find_offset(ask).await }
         };
@@ -401,6 +402,7 @@ async fn a_new_leader_answers_no_question_about_the_end_before_it_knows_the_high
         let ask = FindOffset {
             current_leader_epoch: LeaderEpoch::NONE,
             timestamp,
+            isolation: Isolation::ReadUncommitted,
         };
         let found = leader.find_offset(ask).await;
         found

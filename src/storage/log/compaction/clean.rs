@@ -11,6 +11,7 @@ use super::super::segment::{segment_path, OffsetPosition, SealedSegment, LOG_SUF
 use super::super::LogError;
 use super::offset_map::OffsetMap;
 use super::output::{remove_temporary, CleanedSegment, SegmentWriter};
+use super::transactions::{Batches, Transactions};
 use super::{Cancel, Compaction, ReplacedSegments, Replacement};
 use crate::fs::File;
 use crate::lease::Lease;
@@ -26,6 +27,11 @@ const SLICE: Duration = Duration::from_micros(500);
 const PAUSE: Duration = Duration::from_micros(200);
 
 impl Compaction {
+    /// Leaves all markers of transactions in the log, for a replica that may not have them yet.
+    pub fn keep_markers(&mut self) {
+        self.transactions.markers_go_below = Offset::ZERO;
+    }
+
     /// Runs the compaction and waits for the disk. `replace` must have the log's owner call
     /// [`Log::replace`].
     ///
@@ -83,11 +89,14 @@ impl Compaction {
         let dirty_from = self.dirty_from;
         let mut to = dirty_from;
         let mut room = Ok(());
+        let transactions = self.transactions.begin(self.cleanable_to);
         for sealed in self.segments.iter().filter(|s| s.next > dirty_from) {
             self.each_batch(sealed, |batch| {
                 let next = batch.header().next_offset();
                 if room.is_ok() && next > dirty_from {
-                    room = add_keys(&mut map, batch, dirty_from);
+                    if !transactions.is_aborted(batch.header()) {
+                        room = add_keys(&mut map, batch, dirty_from);
+                    }
                     to = room.err().map_or(next, |Full { at }| at);
                 }
                 Ok(())
@@ -100,6 +109,7 @@ impl Compaction {
             map,
             to,
             older: OlderRecords::Read,
+            transactions,
         })
     }
 
@@ -196,13 +206,39 @@ impl Compaction {
         fits.then(|| self.segments.pop_front()).flatten()
     }
 
-    /// Removes superseded records from a batch. Control batches stay. So do transactions, whose
-    /// outcome isn't known here, and batches that can't be read or rewritten.
+    /// What is left of a batch.
     fn filtered(&self, known: &mut LastRecords, batch: &Batch) -> Filtered {
         let header = batch.header();
-        if header.base_offset >= known.to || header.attributes.is_control() {
+        if header.base_offset >= known.to {
             return Filtered::All;
         }
+        if header.attributes.is_control() {
+            return (self.filtered_marker(known, batch)).unwrap_or(Filtered::All);
+        }
+        let filtered = match known.transactions.is_aborted(header) {
+            true => Filtered::Nothing,
+            false => self.without_superseded(known, batch),
+        };
+        let became = match filtered {
+            Filtered::Nothing => Batches::Removed,
+            _ => Batches::Kept,
+        };
+        known.transactions.note(header, became);
+        filtered
+    }
+
+    /// `None` for a control batch that isn't a marker.
+    fn filtered_marker(&self, known: &mut LastRecords, batch: &Batch) -> Option<Filtered> {
+        batch.marker().ok()??;
+        let batches = known.transactions.finish(batch.header());
+        let retention = (self.transactions).retention_of(batch.header(), batches, self.now);
+        let records = batch.records(RECORDS_BYTES_MAX).ok()?;
+        filter(batch, &records, self.delete_horizon, |_| retention).ok()
+    }
+
+    /// Removes superseded records from a batch. One that can't be read or rewritten stays.
+    fn without_superseded(&self, known: &mut LastRecords, batch: &Batch) -> Filtered {
+        let header = batch.header();
         let horizon_passed =
             header.attributes.has_delete_horizon() && header.base_timestamp < self.now;
         let tombstones_go = horizon_passed && known.older == OlderRecords::Read;
@@ -291,6 +327,7 @@ struct LastRecords {
     /// The map has no records from this offset on.
     to: Offset,
     older: OlderRecords,
+    transactions: Transactions,
 }
 
 /// Whether all records before the current batch could be read.
@@ -352,7 +389,8 @@ enum Rewritten {
 /// The records of a batch that may be compacted. `None` if one of them can't be read.
 fn readable(batch: &Batch) -> Option<BatchRecords> {
     let attributes = batch.header().attributes;
-    if attributes.is_control() || attributes.is_transactional() {
+    // A transactional batch without a producer has no outcome.
+    if attributes.is_control() || attributes.is_transactional() && batch.header().producer_id < 0 {
         return None;
     }
     let records = batch.records(RECORDS_BYTES_MAX).ok()?;

@@ -5,7 +5,8 @@
 //! A log has a clean part at its start, and a dirty rest. When enough of it is dirty, a cleaner
 //! maps each key of the dirty part to its last offset, as far as its memory allows. It then
 //! rewrites all segments up to there without the superseded records, and merges small segments.
-//! Offsets never change. The active segment, uncommitted records and unsynced data aren't touched.
+//! Offsets never change. The active segment, unsynced data and everything from the last stable
+//! offset on aren't touched. `transactions` has the rules for aborted batches and for markers.
 //!
 //! # No gaps
 //!
@@ -31,6 +32,7 @@
 mod clean;
 mod offset_map;
 mod output;
+mod transactions;
 
 #[cfg(test)]
 mod tests;
@@ -44,6 +46,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub use clean::CompactionOutcome;
 
 use self::output::{remove_temporary, temporary_path, CleanedSegment, SUFFIXES};
+use self::transactions::PlannedTransactions;
 use super::index::{Entry, OffsetEntry, TimeEntry};
 use super::scan::{Check, Step};
 use super::segment::{
@@ -145,6 +148,7 @@ pub struct Compaction {
     delete_horizon: Timestamp,
     /// The base offset of the last batch of each remembered producer.
     last_of_producers: HashMap<i64, Offset>,
+    transactions: PlannedTransactions,
     cancelled: Cancel,
     /// Those of an earlier compaction that was interrupted.
     leftovers: Leftovers,
@@ -279,6 +283,7 @@ impl Log {
             now,
             delete_horizon: Timestamp(now.0.saturating_add(config.delete_retention_ms)),
             last_of_producers: self.producers.last_batches(),
+            transactions: PlannedTransactions::of(self),
             cancelled: self.compaction.0.clone(),
             leftovers: self.leftovers.clone(),
             lease: self.lease.downgrade(),
@@ -286,14 +291,17 @@ impl Log {
     }
 
     /// The segments that may be cleaned, from the first one on: synced with their indexes,
-    /// committed, and old enough.
+    /// committed, with decided transactions, and old enough.
     fn cleanable_segments(
         &self,
         config: CompactionConfig,
         now: Timestamp,
     ) -> Result<VecDeque<Arc<SealedSegment>>, LogError> {
         let on_disk = self.unsynced.recovery_point(self.synced_offset);
-        let limit = self.high_watermark.min(on_disk);
+        // If a commit marker were lost, its transaction could be aborted after it has superseded
+        // older records.
+        let on_disk = on_disk.min(self.decided_on_disk);
+        let limit = self.last_stable_offset().min(on_disk);
         let mut cleanable = VecDeque::new();
         for sealed in self.sealed.iter().filter(|s| s.next > self.start_offset) {
             if sealed.next > limit {
@@ -421,6 +429,8 @@ impl Log {
     pub fn complete_compaction(&mut self, compacted: &CompactionOutcome) {
         if !compacted.cancelled.is_set() {
             self.clean_to = self.clean_to.max(compacted.clean_to.min(self.end_offset));
+            let transactions = self.producers.transactions_mut();
+            transactions.forget_aborted_below(self.clean_to);
         }
     }
 }

@@ -52,6 +52,10 @@ impl ProducerState {
 }
 
 impl Snapshot {
+    pub fn has_transactions(&self) -> bool {
+        !self.state.transactions.is_empty() || self.aborted != AbortedPart::default()
+    }
+
     /// `None` if the bytes are invalid.
     pub fn decode(bytes: &[u8]) -> Option<Snapshot> {
         let (body, crc) = bytes.split_at_checked(bytes.len().checked_sub(4)?)?;

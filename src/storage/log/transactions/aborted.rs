@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use klamm_model::Offset;
+use klamm_record::BatchHeader;
 
 /// How many transactions share an allocation. It is also the most that a change copies.
 const CHUNK_LEN: usize = 256;
@@ -95,6 +96,17 @@ impl AbortedTransactions {
         }
         found.sort_unstable_by_key(|aborted: &AbortedTransaction| aborted.first_offset);
         found
+    }
+
+    /// Those that a reader of these whole batches must know, sorted by their first offsets.
+    pub fn in_batches(&self, mut batches: &[u8]) -> Vec<AbortedTransaction> {
+        let (mut from, mut to) = (None, Offset::ZERO);
+        while let Ok(header) = BatchHeader::decode(batches) {
+            from.get_or_insert(header.base_offset);
+            to = header.next_offset();
+            batches = batches.get(header.size()..).unwrap_or_default();
+        }
+        self.overlapping(from.unwrap_or(to), to)
     }
 
     /// Those whose markers aren't below `offset`.

@@ -19,6 +19,7 @@ mod log_changes;
 mod random;
 mod retention;
 mod tombstones;
+mod transactions;
 
 const EPOCH: LeaderEpoch = LeaderEpoch(0);
 const MAP_BYTES: usize = 1 << 20;
@@ -111,7 +112,7 @@ fn oddly_named(records: &[Record]) -> Batch {
     })
 }
 
-/// Records that a cleaner doesn't read: of a transaction, of which it doesn't know how it ended.
+/// Records that a cleaner doesn't read: transactional ones without a producer.
 fn unread(records: &[Record]) -> Batch {
     const ATTRIBUTES_AT: usize = 22;
     const TRANSACTIONAL: u8 = 1 << 4;
