@@ -8,6 +8,7 @@ pub mod coordinator;
 pub mod fetch_session;
 pub mod group;
 pub mod metadata;
+pub mod pattern;
 pub mod replica;
 pub mod supervision;
 

@@ -5,7 +5,7 @@
 
 use bytes::{Buf, BufMut, Bytes};
 
-use super::record_bytes::put_string;
+use crate::coordinator::fields::put_string;
 
 /// The protocol type of Kafka's consumers.
 pub(super) const CONSUMER: &str = "consumer";

@@ -36,7 +36,6 @@ mod consumer_protocol;
 mod context;
 mod dispatch;
 mod expiry;
-mod flexible;
 mod heartbeat;
 mod ids;
 mod join;
@@ -46,7 +45,6 @@ mod messages;
 mod offsets;
 mod pending;
 mod rebalance;
-mod record_bytes;
 mod records;
 mod settings;
 mod shard;
@@ -73,7 +71,9 @@ pub use messages::{
     LeaveAnswer, LeaveRequest, LeavingMember, ListedGroup, NamedTopic, NewMembers, NewOffset,
     OffsetDeletion, Request, SkipAssignment, Stability, SyncAnswer, SyncRequest, TopicPartitions,
 };
-pub use records::{partition_of, GroupRecord};
+pub use records::GroupRecord;
+
+pub use crate::coordinator::partition_of;
 pub use settings::GroupSettings;
 pub use shard::{GroupShard, Purpose};
 pub use state::{ConsumerGroupState, GroupProtocol, GroupState};

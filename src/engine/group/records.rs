@@ -7,10 +7,10 @@ use std::sync::Arc;
 use bytes::BufMut;
 
 use super::consumer::ConsumerRecord;
-use super::flexible::{put_compact, put_tagged};
-use super::record_bytes::{put_bytes, put_nullable, put_string, Reader};
 use super::stored::{CommittedOffset, StoredGroup, StoredMember};
 use super::{GroupId, MemberId};
+use crate::coordinator::fields::{put_bytes, put_nullable, put_string, Reader};
+use crate::coordinator::flexible::{put_compact, put_tagged};
 use crate::coordinator::Record;
 use klamm_model::{LeaderEpoch, Offset, Timestamp, TopicId};
 
@@ -53,16 +53,6 @@ pub enum GroupRecord {
         /// The record's kind and value.
         record: ConsumerRecord,
     },
-}
-
-/// The partition of `__consumer_offsets` that holds a group's records. Computed from Java's `String.hashCode`, as in
-/// Kafka's tools.
-pub fn partition_of(group: &str, partitions: i32) -> i32 {
-    let hash = group.encode_utf16().fold(0i32, |hash, unit| {
-        hash.wrapping_mul(31).wrapping_add(i32::from(unit))
-    });
-    // `i32::MIN` has no positive counterpart.
-    hash.checked_abs().unwrap_or(0) % partitions.max(1)
 }
 
 impl Record for GroupRecord {

@@ -34,6 +34,7 @@ mod heartbeat;
 mod membership;
 mod messages;
 mod migration;
+mod partition_fields;
 mod partitions;
 mod reconcile;
 mod records;

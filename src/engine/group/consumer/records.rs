@@ -7,17 +7,17 @@ use std::sync::Arc;
 
 use bytes::BufMut;
 
-use super::super::flexible::{
-    put_array, put_compact, put_compact_bytes, put_compact_nullable, put_partitions,
-    put_partitions_since, put_tagged,
-};
-use super::super::record_bytes::{put_string, Reader};
 use super::super::MemberId;
+use super::partition_fields::{put_partitions, put_partitions_since};
 use super::stored::{
     AssignmentEpochs, ClassicMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata,
     MemberState, ResolvedRegex, TargetEpoch,
 };
 use super::Partitions;
+use crate::coordinator::fields::{put_string, Reader};
+use crate::coordinator::flexible::{
+    put_array, put_compact, put_compact_bytes, put_compact_nullable, put_tagged,
+};
 use klamm_model::Timestamp;
 
 /// The kinds of keys. Kafka 4.0 and older stored more data about the topics in kind 4, which is skipped.

@@ -1,29 +1,29 @@
-//! Field encoding for the records of `__consumer_offsets`: Kafka's message format with fixed-size lengths.
+//! Field encoding for coordinators' records: Kafka's message format with fixed-size lengths.
 
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes};
 
 /// The length always fits: names arrive with a 16-bit length.
-pub(super) fn put_string(out: &mut Vec<u8>, text: &str) {
+pub(crate) fn put_string(out: &mut Vec<u8>, text: &str) {
     out.put_i16(text.len() as i16);
     out.put_slice(text.as_bytes());
 }
 
-pub(super) fn put_nullable(out: &mut Vec<u8>, text: Option<&str>) {
+pub(crate) fn put_nullable(out: &mut Vec<u8>, text: Option<&str>) {
     match text {
         Some(text) => put_string(out, text),
         None => out.put_i16(-1),
     }
 }
 
-pub(super) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.put_i32(bytes.len() as i32);
     out.put_slice(bytes);
 }
 
 /// Errors name the missing field.
-pub(super) struct Reader<'a>(pub &'a [u8]);
+pub(crate) struct Reader<'a>(pub &'a [u8]);
 
 macro_rules! numbers {
     ($($number:ident $get:ident)*) => {$(

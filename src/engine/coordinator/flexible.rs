@@ -1,17 +1,15 @@
 //! Field encoding for Kafka's flexible message versions (KIP-482): compact lengths, and tagged fields after each
 //! struct.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes};
 use uuid::Uuid;
 
-use super::consumer::{AssignmentEpochs, Partitions};
-use super::record_bytes::Reader;
+use super::fields::Reader;
 use klamm_model::TopicId;
 
-pub(super) fn put_varint(out: &mut Vec<u8>, mut value: u32) {
+pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u32) {
     while value >= 0x80 {
         out.put_u8(value as u8 | 0x80);
         value >>= 7;
@@ -24,23 +22,23 @@ fn put_length(out: &mut Vec<u8>, length: usize) {
     put_varint(out, length as u32 + 1);
 }
 
-pub(super) fn put_compact(out: &mut Vec<u8>, text: &str) {
+pub(crate) fn put_compact(out: &mut Vec<u8>, text: &str) {
     put_compact_bytes(out, text.as_bytes());
 }
 
-pub(super) fn put_compact_nullable(out: &mut Vec<u8>, text: Option<&str>) {
+pub(crate) fn put_compact_nullable(out: &mut Vec<u8>, text: Option<&str>) {
     match text {
         Some(text) => put_compact(out, text),
         None => put_varint(out, 0),
     }
 }
 
-pub(super) fn put_compact_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+pub(crate) fn put_compact_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_length(out, bytes.len());
     out.put_slice(bytes);
 }
 
-pub(super) fn put_array<E>(
+pub(crate) fn put_array<E>(
     out: &mut Vec<u8>,
     elements: impl ExactSizeIterator<Item = E>,
     mut put: impl FnMut(&mut Vec<u8>, E),
@@ -50,42 +48,13 @@ pub(super) fn put_array<E>(
 }
 
 /// Writes tagged fields. Takes their encoded content, in the order of the tags.
-pub(super) fn put_tagged(out: &mut Vec<u8>, fields: &[(u32, Vec<u8>)]) {
+pub(crate) fn put_tagged(out: &mut Vec<u8>, fields: &[(u32, Vec<u8>)]) {
     put_varint(out, fields.len() as u32);
     for (tag, bytes) in fields {
         put_varint(out, *tag);
         put_varint(out, bytes.len() as u32);
         out.put_slice(bytes);
     }
-}
-
-/// Tag of the field with the assignment epoch of each partition.
-const ASSIGNMENT_EPOCHS_TAG: u32 = 0;
-
-/// Writes topics with their partitions.
-pub(super) fn put_partitions(out: &mut Vec<u8>, partitions: &Partitions) {
-    put_array(out, partitions.by_topic(), |out, (topic, numbers)| {
-        out.put_slice(topic.0.as_bytes());
-        put_array(out, numbers.iter(), |out, number| out.put_i32(*number));
-        put_tagged(out, &[]);
-    });
-}
-
-/// Like `put_partitions`, but with the assignment epoch of each partition.
-pub(super) fn put_partitions_since(
-    out: &mut Vec<u8>,
-    partitions: &Partitions,
-    since: &AssignmentEpochs,
-) {
-    put_array(out, partitions.by_topic(), |out, (topic, numbers)| {
-        out.put_slice(topic.0.as_bytes());
-        put_array(out, numbers.iter(), |out, number| out.put_i32(*number));
-        let mut epochs = Vec::new();
-        put_array(&mut epochs, numbers.iter(), |out, number| {
-            out.put_i32(since.get(&(topic, *number)).copied().unwrap_or(0));
-        });
-        put_tagged(out, &[(ASSIGNMENT_EPOCHS_TAG, epochs)]);
-    });
 }
 
 impl Reader<'_> {
@@ -106,7 +75,7 @@ impl Reader<'_> {
         Ok((self.varint(field)? as usize).checked_sub(1))
     }
 
-    pub(super) fn compact_nullable(&mut self, field: &str) -> Result<Option<Arc<str>>, String> {
+    pub(crate) fn compact_nullable(&mut self, field: &str) -> Result<Option<Arc<str>>, String> {
         let Some(length) = self.length(field)? else {
             return Ok(None);
         };
@@ -115,19 +84,19 @@ impl Reader<'_> {
             .map_err(|_| format!("{field} isn't UTF-8"))
     }
 
-    pub(super) fn compact(&mut self, field: &str) -> Result<Arc<str>, String> {
+    pub(crate) fn compact(&mut self, field: &str) -> Result<Arc<str>, String> {
         let text = self.compact_nullable(field)?;
         text.ok_or_else(|| format!("{field} can't be null"))
     }
 
-    pub(super) fn compact_bytes(&mut self, field: &str) -> Result<Bytes, String> {
+    pub(crate) fn compact_bytes(&mut self, field: &str) -> Result<Bytes, String> {
         let length = self.length(field)?.unwrap_or_default();
         Ok(Bytes::copy_from_slice(self.take(length, field)?))
     }
 
     /// Reads an array; null counts as empty. The vector grows with the elements read, not with the length that the
     /// input claims.
-    pub(super) fn array<E>(
+    pub(crate) fn array<E>(
         &mut self,
         field: &str,
         mut element: impl FnMut(&mut Self) -> Result<E, String>,
@@ -137,7 +106,7 @@ impl Reader<'_> {
     }
 
     /// Calls `read` with the tag and the content of each tagged field that is present.
-    pub(super) fn tagged(
+    pub(crate) fn tagged(
         &mut self,
         mut read: impl FnMut(u32, &mut Reader<'_>) -> Result<(), String>,
     ) -> Result<(), String> {
@@ -149,40 +118,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    pub(super) fn topic_id(&mut self, field: &str) -> Result<TopicId, String> {
+    pub(crate) fn topic_id(&mut self, field: &str) -> Result<TopicId, String> {
         let id = Uuid::from_slice(self.take(16, field)?);
         id.map(TopicId).map_err(|e| format!("{field}: {e}"))
-    }
-
-    pub(super) fn partitions(&mut self, field: &str) -> Result<Partitions, String> {
-        self.partitions_since(field, 0, &mut BTreeMap::new())
-    }
-
-    /// Reads partitions with their assignment epochs. Partitions written without an epoch get `epoch`.
-    pub(super) fn partitions_since(
-        &mut self,
-        field: &str,
-        epoch: i32,
-        since: &mut AssignmentEpochs,
-    ) -> Result<Partitions, String> {
-        let mut partitions = Partitions::default();
-        self.array(field, |input| {
-            let id = input.topic_id(field)?;
-            let numbers = input.array(field, |input| input.i32(field))?;
-            let mut epochs = Vec::new();
-            input.tagged(|tag, value| {
-                if tag == ASSIGNMENT_EPOCHS_TAG {
-                    epochs = value.array("assignment_epochs", |value| value.i32("an epoch"))?;
-                }
-                Ok(())
-            })?;
-            for (index, number) in numbers.into_iter().enumerate() {
-                partitions.insert(id, number);
-                let epoch = epochs.get(index).copied().unwrap_or(epoch);
-                since.insert((id, number), epoch);
-            }
-            Ok(())
-        })?;
-        Ok(partitions)
     }
 }

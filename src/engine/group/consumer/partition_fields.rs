@@ -1,0 +1,72 @@
+//! The encoding of assigned partitions in the records of consumer groups.
+
+use std::collections::BTreeMap;
+
+use bytes::BufMut;
+
+use super::{AssignmentEpochs, Partitions};
+use crate::coordinator::fields::Reader;
+use crate::coordinator::flexible::{put_array, put_tagged};
+
+/// Tag of the field with the assignment epoch of each partition.
+const ASSIGNMENT_EPOCHS_TAG: u32 = 0;
+
+/// Writes topics with their partitions.
+pub(super) fn put_partitions(out: &mut Vec<u8>, partitions: &Partitions) {
+    put_array(out, partitions.by_topic(), |out, (topic, numbers)| {
+        out.put_slice(topic.0.as_bytes());
+        put_array(out, numbers.iter(), |out, number| out.put_i32(*number));
+        put_tagged(out, &[]);
+    });
+}
+
+/// Like `put_partitions`, but with the assignment epoch of each partition.
+pub(super) fn put_partitions_since(
+    out: &mut Vec<u8>,
+    partitions: &Partitions,
+    since: &AssignmentEpochs,
+) {
+    put_array(out, partitions.by_topic(), |out, (topic, numbers)| {
+        out.put_slice(topic.0.as_bytes());
+        put_array(out, numbers.iter(), |out, number| out.put_i32(*number));
+        let mut epochs = Vec::new();
+        put_array(&mut epochs, numbers.iter(), |out, number| {
+            out.put_i32(since.get(&(topic, *number)).copied().unwrap_or(0));
+        });
+        put_tagged(out, &[(ASSIGNMENT_EPOCHS_TAG, epochs)]);
+    });
+}
+
+impl Reader<'_> {
+    pub(super) fn partitions(&mut self, field: &str) -> Result<Partitions, String> {
+        self.partitions_since(field, 0, &mut BTreeMap::new())
+    }
+
+    /// Reads partitions with their assignment epochs. Partitions written without an epoch get `epoch`.
+    pub(super) fn partitions_since(
+        &mut self,
+        field: &str,
+        epoch: i32,
+        since: &mut AssignmentEpochs,
+    ) -> Result<Partitions, String> {
+        let mut partitions = Partitions::default();
+        self.array(field, |input| {
+            let id = input.topic_id(field)?;
+            let numbers = input.array(field, |input| input.i32(field))?;
+            let mut epochs = Vec::new();
+            input.tagged(|tag, value| {
+                if tag == ASSIGNMENT_EPOCHS_TAG {
+                    epochs = value.array("assignment_epochs", |value| value.i32("an epoch"))?;
+                }
+                Ok(())
+            })?;
+            for (index, number) in numbers.into_iter().enumerate() {
+                partitions.insert(id, number);
+                let epoch = epochs.get(index).copied().unwrap_or(epoch);
+                since.insert((id, number), epoch);
+            }
+            Ok(())
+        })?;
+        Ok(partitions)
+    }
+}
