@@ -11,10 +11,16 @@ use tokio_util::sync::CancellationToken;
 use super::coordinator::{Coordinators, Ticket};
 use klamm_engine::group::{partition_of, Answer, GroupShard, NamedTopic, Request};
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::transaction::TRANSACTIONS_TOPIC;
 use klamm_model::{ErrorCode, TopicId};
 
 /// The topic of groups and committed offsets, as in Kafka.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+
+/// Whether only coordinators write to this topic.
+pub fn is_internal_topic(name: &str) -> bool {
+    name == OFFSETS_TOPIC || name == TRANSACTIONS_TOPIC
+}
 
 /// Kafka's `offsets.commit.timeout.ms`. The offsets may still be committed later.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -66,11 +72,7 @@ impl GroupCoordinators {
 
     /// Asks all coordinators of this node.
     pub async fn ask_all(&self, request: Request) -> Vec<Result<Answer, ErrorCode>> {
-        let partitions = self.coordinators.partitions();
-        let asked = partitions
-            .into_iter()
-            .map(|partition| self.coordinators.ask(partition, request.clone()));
-        futures_util::future::join_all(asked).await
+        self.coordinators.ask_all(request).await
     }
 
     async fn remove_offsets(&self, topics: BTreeSet<NamedTopic>) {

@@ -7,12 +7,14 @@
 //! | [`partition`] follower | partition followed by this node | the log |
 //! | [`peer`] link | link to or from another node | messages under way, and requests that wait for an answer |
 //! | [`group_coordinator`] | partition of `__consumer_offsets` led by this node | its groups, and requests that wait |
+//! | [`transactions`] coordinator | partition of `__transaction_state` led by this node | its transactional ids, and requests that wait |
 //! | [`controller`] | node | none: it decides on the metadata, and proposes to the quorum |
 //! | [`supervisor`] | node | which replicas run, and which must be restarted |
 //!
 //! Callers don't hold an actor's `Addr` but a [`handle::Handle`], which stays valid when the actor is restarted.
 //! Mailboxes are bounded, and a full one is an error for the caller. Requests flow in one direction, connection →
-//! coordinator → partition, so no two actors wait for each other.
+//! coordinator → partition, so no two actors wait for each other. Where a partition's leader needs a word from a
+//! transaction coordinator, it holds the batch and goes on.
 //!
 //! The supervisor knows the actors that it restarts. They don't know the supervisor: an [`exit_guard::ExitGuard`]
 //! reports their end.
@@ -31,6 +33,7 @@ pub mod replication;
 pub mod socket;
 pub mod status;
 pub mod supervisor;
+pub mod transactions;
 
 #[cfg(feature = "chaos")]
 pub mod chaos;

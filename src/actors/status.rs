@@ -33,6 +33,8 @@ pub enum Kind {
     PeerConnection,
     /// A connection that this node opens to another one, again and again.
     PeerLink,
+    /// Of transactional ids.
+    TransactionCoordinator,
 }
 
 impl Kind {
@@ -49,6 +51,7 @@ impl Kind {
             Kind::PartitionLeader => "partition_leader",
             Kind::PeerConnection => "peer_connection",
             Kind::PeerLink => "peer_link",
+            Kind::TransactionCoordinator => "transaction_coordinator",
         }
     }
 }

@@ -6,16 +6,17 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::produce::SchemaValidator;
-use super::{Checkers, FetchSessions, OffsetsTopic, ProducerIds};
+use super::{Checkers, FetchSessions, InternalTopic, ProducerIds};
 use klamm_actors::controller::ControllerHandle;
 use klamm_actors::group_coordinator::GroupCoordinators;
 use klamm_actors::log_dir::LogDir;
 use klamm_actors::partition::{PartitionHandle, Partitions};
 use klamm_actors::peer::Peers;
 use klamm_actors::status::Registry;
+use klamm_actors::transactions::Transactions;
 use klamm_engine::group;
 use klamm_engine::metadata::broker_configs::StaticConfig;
-use klamm_engine::metadata::{BrokerDefaults, MetadataImage};
+use klamm_engine::metadata::{BrokerDefaults, MetadataImage, VERSION_OF_TRANSACTIONS};
 use klamm_model::{BrokerId, ClusterId, ErrorCode, Refusal, Timestamp, TopicId, TopicName};
 
 /// The parts of the broker that requests use. All connections share it.
@@ -37,7 +38,11 @@ pub struct ApiContext {
     /// The group coordinators on this broker.
     pub groups: GroupCoordinators,
     /// The settings with which `__consumer_offsets` is created.
-    pub offsets_topic: OffsetsTopic,
+    pub offsets_topic: InternalTopic,
+    /// The transaction coordinators on this broker, and the way to those on others.
+    pub transactions: Transactions,
+    /// The settings with which `__transaction_state` is created.
+    pub transactions_topic: InternalTopic,
     /// The links to the other nodes. `None` for a single node.
     pub peers: Option<Peers>,
     /// The block of producer ids that this broker assigns from.
@@ -74,6 +79,15 @@ impl ApiContext {
     /// The current metadata.
     pub(crate) fn image(&self) -> Arc<MetadataImage> {
         self.images.borrow().clone()
+    }
+
+    /// Fails until all nodes have agreed that logs may have transactions, which the creation of `__transaction_state`
+    /// brings about.
+    pub(crate) fn check_transactions_enabled(&self) -> Result<(), Refusal> {
+        match self.image().metadata_version() >= VERSION_OF_TRANSACTIONS {
+            true => Ok(()),
+            false => Err(ErrorCode::NotCoordinator.into()),
+        }
     }
 
     /// The name of the topic with this id. Fails if the request also has a name, and it differs. `None` if the request

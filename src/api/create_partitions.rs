@@ -3,7 +3,7 @@
 
 use super::create_topics::await_leaders;
 use super::{change_valid, outcome, ApiContext, Session};
-use klamm_actors::group_coordinator::OFFSETS_TOPIC;
+use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::create_partitions::NewPartitions;
 use klamm_model::{ErrorCode, Refusal};
@@ -29,9 +29,10 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
 }
 
 fn more_partitions(topic: CreatePartitionsTopic) -> Result<NewPartitions, Refusal> {
-    if topic.name == OFFSETS_TOPIC {
+    if is_internal_topic(&topic.name) {
         let message = format!(
-            "The number of partitions of {OFFSETS_TOPIC} can't change: groups are stored by it."
+            "The number of partitions of {} can't change: coordinators are found by it.",
+            topic.name
         );
         return Err(Refusal::new(ErrorCode::InvalidPartitions, message));
     }

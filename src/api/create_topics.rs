@@ -9,6 +9,7 @@ use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::create_topics::NewTopic;
 use klamm_engine::metadata::SCHEMAS_TOPIC;
 use klamm_engine::metadata::{MetadataCommand, TopicConfig};
+use klamm_engine::transaction::TRANSACTIONS_TOPIC;
 use klamm_model::{ErrorCode, Refusal, TopicId};
 use klamm_protocol::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, Request, Response,
@@ -39,6 +40,7 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
 pub async fn auto_create(context: &ApiContext, names: &[&str]) {
     let topics = names.iter().map(|name| match *name {
         OFFSETS_TOPIC => context.offsets_topic.new_topic(),
+        TRANSACTIONS_TOPIC => context.transactions_topic.new_topic(),
         name => with_defaults(name),
     });
     let decided = create(context, topics.collect(), Intent::Apply).await;

@@ -4,7 +4,7 @@
 use tokio::time::Instant;
 
 use super::{wait_time, ApiContext, Session};
-use klamm_actors::group_coordinator::OFFSETS_TOPIC;
+use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_actors::partition::{DeleteRecords, PartitionHandle};
 use klamm_engine::metadata::CleanupPolicy;
 use klamm_model::{ErrorCode, Offset, Refusal};
@@ -65,7 +65,7 @@ fn deletable(
 ) -> Result<PartitionHandle, Refusal> {
     let image = context.image();
     let is_there = (image.topic_by_name(topic)).is_some_and(|it| it.partition(partition).is_some());
-    if is_there && topic == OFFSETS_TOPIC {
+    if is_there && is_internal_topic(topic) {
         let message = format!("Records of the internal topic {topic} can't be deleted.");
         return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
     }

@@ -56,6 +56,8 @@ macro_rules! handlers {
 }
 
 handlers! {
+    AddOffsetsToTxn => add_offsets_to_txn,
+    AddPartitionsToTxn => add_partitions_to_txn,
     AddRaftVoter => add_raft_voter,
     AlterClientQuotas => alter_client_quotas,
     AlterConfigs => alter_configs,
@@ -82,8 +84,10 @@ handlers! {
     DescribeProducers => describe_producers,
     DescribeQuorum => describe_quorum,
     DescribeTopicPartitions => describe_topic_partitions,
+    DescribeTransactions => describe_transactions,
     DescribeUserScramCredentials => describe_user_scram_credentials,
     ElectLeaders => elect_leaders,
+    EndTxn => end_txn,
     FindCoordinator => find_coordinator,
     Heartbeat => heartbeat,
     IncrementalAlterConfigs => incremental_alter_configs,
@@ -94,6 +98,7 @@ handlers! {
     ListGroups => list_groups,
     ListOffsets => list_offsets,
     ListPartitionReassignments => list_partition_reassignments,
+    ListTransactions => list_transactions,
     Metadata => metadata,
     OffsetCommit => offset_commit,
     OffsetDelete => offset_delete,
@@ -105,6 +110,7 @@ handlers! {
     TxnOffsetCommit => txn_offset_commit,
     UnregisterBroker => unregister_broker,
     UpdateFeatures => update_features,
+    WriteTxnMarkers => write_txn_markers,
     #[cfg(feature = "chaos")]
     InjectFault => inject_fault,
 }

@@ -1,5 +1,5 @@
 //! The cluster's features and their levels (KIP-584), by which Kafka's clients and tools know what a cluster supports.
-//! A feature that isn't listed is disabled, such as `transaction.version`.
+//! A feature that isn't listed is disabled, such as `share.version`.
 
 use std::ops::RangeInclusive;
 
@@ -10,12 +10,14 @@ use klamm_model::BrokerId;
 const RELEASE_LEVEL: i16 = 30;
 
 /// Kafka's features that are always enabled. Each has only one level.
-const KAFKA_FEATURES: [(&str, i16); 3] = [
+const KAFKA_FEATURES: [(&str, i16); 4] = [
     // Replicas outside of the ISR that can become leader without loss (KIP-966).
     ("eligible.leader.replicas.version", 1),
     // The consumer group protocol (KIP-848).
     ("group.version", 1),
     ("metadata.version", RELEASE_LEVEL),
+    // Each transaction has its own epoch, and the broker adds partitions to it (KIP-890).
+    ("transaction.version", 2),
 ];
 
 /// Klamm's own feature, which determines the records that may be written to the metadata.

@@ -1,38 +1,29 @@
-//! FindCoordinator: the leader of the group's partition of `__consumer_offsets`.
+//! FindCoordinator: the leader of the group's partition of `__consumer_offsets`, or of the transactional id's partition
+//! of `__transaction_state`.
 //!
-//! Requests for the coordinator of a transaction fail with an error that isn't retriable, since transactions aren't
-//! supported. Older versions of librdkafka only use lz4 if the broker supports version 0 of this API.
+//! Older versions of librdkafka only use lz4 if the broker supports version 0 of this API.
 
 use std::collections::BTreeSet;
 
-use super::{offsets_topic, ApiContext, Session};
-use klamm_actors::group_coordinator::OFFSETS_TOPIC;
-use klamm_engine::group::partition_of;
+use super::{ApiContext, Session};
+use klamm_engine::coordinator::partition_of;
 use klamm_model::{BrokerId, ErrorCode, Refusal};
 use klamm_protocol::find_coordinator::{
     Coordinator, Request, Response, KEY_GROUP, KEY_SHARE, KEY_TRANSACTION,
 };
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
-    let refusal = match request.key_type {
-        KEY_GROUP => offsets_topic::ensure(context).await.err(),
-        KEY_TRANSACTION => Some(invalid("transactions aren't supported")),
-        KEY_SHARE => Some(invalid("share groups aren't supported")),
-        _ => Some(invalid("the type of coordinator is unknown")),
-    };
-    let refusal = refusal.map(|refusal| match refusal.code {
+    let topic = topic_of(context, request.key_type).await;
+    let topic = topic.map_err(|refusal| match refusal.code {
         ErrorCode::InvalidRequest => refusal,
         _ => Refusal::new(ErrorCode::CoordinatorNotAvailable, refusal.to_string()),
     });
-    let lost = match refusal {
-        Some(_) => BTreeSet::new(),
-        None => context.lost_brokers().await,
+    let lost = match topic {
+        Ok(_) => context.lost_brokers().await,
+        Err(_) => BTreeSet::new(),
     };
     let find = |key: String| {
-        let found = match &refusal {
-            Some(refusal) => Err(refusal.clone()),
-            None => find(context, session, &lost, &key),
-        };
+        let found = (topic.clone()).and_then(|topic| find(context, session, &lost, topic, &key));
         found.unwrap_or_else(|refusal| Coordinator {
             key,
             node_id: BrokerId::NONE,
@@ -48,6 +39,24 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
     }
 }
 
+/// The name of the topic of such coordinators, which is created if it doesn't exist.
+async fn topic_of(context: &ApiContext, key_type: i8) -> Result<&'static str, Refusal> {
+    let topic = match key_type {
+        KEY_GROUP => &context.offsets_topic,
+        KEY_TRANSACTION => &context.transactions_topic,
+        KEY_SHARE => return Err(invalid("share groups aren't supported")),
+        _ => return Err(invalid("the type of coordinator is unknown")),
+    };
+    topic.ensure(context).await?;
+    let exists = context.image().topic_by_name(topic.name()).is_some();
+    if key_type == KEY_TRANSACTION && exists && context.check_transactions_enabled().is_err() {
+        return Err(invalid(
+            "an ordinary topic named __transaction_state prevents transactions: delete it",
+        ));
+    }
+    Ok(topic.name())
+}
+
 fn invalid(message: &str) -> Refusal {
     Refusal::new(ErrorCode::InvalidRequest, message)
 }
@@ -56,24 +65,24 @@ fn find(
     context: &ApiContext,
     session: &Session,
     lost: &BTreeSet<BrokerId>,
-    group: &str,
+    name: &str,
+    key: &str,
 ) -> Result<Coordinator, Refusal> {
-    let not_available = |message: &str| Refusal::new(ErrorCode::CoordinatorNotAvailable, message);
+    let not_available = |message: String| Refusal::new(ErrorCode::CoordinatorNotAvailable, message);
     let image = context.image();
-    let topic = image.topic_by_name(OFFSETS_TOPIC);
+    let topic = image.topic_by_name(name);
     let topic =
-        topic.ok_or_else(|| not_available("this broker doesn't know __consumer_offsets yet"))?;
+        topic.ok_or_else(|| not_available(format!("this broker doesn't know {name} yet")))?;
     let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-    let partition = topic.partition(partition_of(group, partitions));
+    let partition = topic.partition(partition_of(key, partitions));
     let leader = partition.map_or(BrokerId::NONE, |partition| partition.leader);
     let broker = image.broker(leader);
     let broker = broker.filter(|it| !it.is_fenced() && !lost.contains(&leader));
     let endpoint = broker.and_then(|broker| broker.endpoint(session.listener.name));
-    let endpoint = endpoint.ok_or_else(|| {
-        not_available("the group's partition of __consumer_offsets has no leader")
-    })?;
+    let endpoint = endpoint
+        .ok_or_else(|| not_available(format!("the key's partition of {name} has no leader")))?;
     Ok(Coordinator {
-        key: group.to_owned(),
+        key: key.to_owned(),
         node_id: leader,
         host: endpoint.host.clone(),
         port: endpoint.port.into(),

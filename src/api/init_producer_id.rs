@@ -1,62 +1,66 @@
-//! InitProducerId: assigns an id to an idempotent producer, from a block that the controller has allocated to this
-//! broker (KIP-730).
+//! InitProducerId. An idempotent producer gets a new id from any broker. A transactional one gets its next epoch from its
+//! coordinator, when the transaction of its predecessor is aborted.
 
-use std::ops::Range;
-
-use tokio::sync::Mutex;
-
-use super::{ApiContext, Session};
-use klamm_engine::metadata::change::Change;
-use klamm_engine::metadata::producer_ids::allocated;
-use klamm_model::{ErrorCode, Refusal};
+use super::transaction_errors::code_for_client;
+use super::{producer_ids, ApiContext, Session};
+use klamm_engine::transaction::{self, Answer, Init, TransactionalId};
+use klamm_model::{ErrorCode, ProducerIdentity, Refusal};
 use klamm_protocol::init_producer_id::{Request, Response};
 
-/// The rest of this broker's block of producer ids.
-#[derive(Default)]
-pub struct ProducerIds(Mutex<Range<i64>>);
+/// First version with PRODUCER_FENCED.
+const FENCED_VERSION: i16 = 4;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
-    match next_id(context, &request).await {
-        Ok(producer_id) => Response {
-            error_code: ErrorCode::None,
-            producer_id,
-            producer_epoch: 0,
-            ..Default::default()
-        },
-        Err(refusal) => {
-            log::debug!("can't assign a producer id: {refusal}");
-            Response {
-                error_code: refusal.code,
-                producer_id: -1,
-                producer_epoch: -1,
-                ..Default::default()
-            }
-        }
-    }
-}
-
-async fn next_id(context: &ApiContext, request: &Request) -> Result<i64, Refusal> {
-    if request.transactional_id.is_some() {
-        return Err(Refusal::new(
-            ErrorCode::InvalidRequest,
-            "transactions aren't supported",
-        ));
-    }
-    let mut ids = context.producer_ids.0.lock().await;
-    if ids.is_empty() {
-        *ids = next_block(context).await?;
-    }
-    ids.next()
-        .ok_or_else(|| ErrorCode::UnknownServerError.into())
-}
-
-async fn next_block(context: &ApiContext) -> Result<Range<i64>, Refusal> {
-    let broker = context.node;
-    let registered = context.image().broker(broker).map(|broker| broker.epoch);
-    let change = Change::AllocateProducerIds {
-        broker,
-        broker_epoch: registered.unwrap_or_default(),
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    let producer = match &request.transactional_id {
+        Some(id) => init_transactions(context, id.as_str().into(), &request, session).await,
+        None => (producer_ids::next_id(context).await).map(|id| ProducerIdentity { id, epoch: 0 }),
     };
-    let commands = context.controller.change_one(change).await?;
-    allocated(&commands).ok_or_else(|| ErrorCode::UnknownServerError.into())
+    let (error_code, producer) = match producer {
+        Ok(producer) => (ErrorCode::None, producer),
+        Err(refusal) => {
+            // The response has no place for the reason.
+            let level = match refusal.code {
+                ErrorCode::InvalidTransactionTimeout => log::Level::Info,
+                _ => log::Level::Debug,
+            };
+            log::log!(level, "can't initialise a producer: {refusal}");
+            (
+                code_for_client(&refusal, session, FENCED_VERSION),
+                ProducerIdentity::NONE,
+            )
+        }
+    };
+    Response {
+        error_code,
+        producer_id: producer.id,
+        producer_epoch: producer.epoch,
+        ..Default::default()
+    }
+}
+
+async fn init_transactions(
+    context: &ApiContext,
+    id: TransactionalId,
+    request: &Request,
+    session: &Session,
+) -> Result<ProducerIdentity, Refusal> {
+    let current = match (request.producer_id, request.producer_epoch) {
+        (-1, -1) => None,
+        (-1, _) | (_, -1) => return Err(ErrorCode::InvalidRequest.into()),
+        (id, epoch) => Some(ProducerIdentity { id, epoch }),
+    };
+    context.check_transactions_enabled()?;
+    let init = Init {
+        timeout_ms: request.transaction_timeout_ms,
+        current,
+        unused_producer_id: producer_ids::next_id_for_coordinator(context).await?,
+    };
+    let request_for_id = transaction::Request::Init(id.clone(), init);
+    let Answer::Producer(producer) = context.transactions.ask(request_for_id).await? else {
+        return Err(ErrorCode::UnknownServerError.into());
+    };
+    if request.ends_with_connection {
+        session.temporary_ids.add(id);
+    }
+    Ok(producer)
 }

@@ -6,6 +6,8 @@
 //! [`produce`] isn't asynchronous: the connection's actor stores the pending requests, and sends each partition the
 //! batches of several requests in one message. All other requests are handled by [`answer`], in a task.
 
+mod add_offsets_to_txn;
+mod add_partitions_to_txn;
 mod add_raft_voter;
 mod alter_client_quotas;
 mod alter_configs;
@@ -38,10 +40,12 @@ mod describe_log_dirs;
 mod describe_producers;
 mod describe_quorum;
 mod describe_topic_partitions;
+mod describe_transactions;
 mod describe_user_scram_credentials;
 mod described_config;
 mod dispatch;
 mod elect_leaders;
+mod end_txn;
 mod features;
 mod fetch;
 mod fetch_sessions;
@@ -52,6 +56,7 @@ mod incremental_alter_configs;
 mod init_producer_id;
 #[cfg(feature = "chaos")]
 mod inject_fault;
+mod internal_topics;
 mod join_group;
 mod leave_group;
 mod limits;
@@ -59,15 +64,16 @@ mod list_config_resources;
 mod list_groups;
 mod list_offsets;
 mod list_partition_reassignments;
+mod list_transactions;
 mod lost_brokers;
 mod metadata;
 mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
-mod offsets_topic;
 mod partition_name;
 pub mod produce;
+mod producer_ids;
 mod quota_entities;
 mod raft_voters;
 mod readmit_voter;
@@ -75,17 +81,20 @@ mod remove_raft_voter;
 pub mod request_times;
 mod session;
 mod sync_group;
+mod temporary_ids;
+mod transaction_errors;
 mod txn_offset_commit;
 mod unregister_broker;
 mod update_features;
+mod write_txn_markers;
 
 pub use checkers::Checkers;
 pub use context::{ApiContext, ApiSettings};
 pub use create_topics::is_topic_created;
 pub use dispatch::{answer, Answer};
 pub use fetch_sessions::FetchSessions;
-pub use init_producer_id::ProducerIds;
-pub use offsets_topic::OffsetsTopic;
+pub use internal_topics::InternalTopic;
+pub use producer_ids::ProducerIds;
 pub use session::{ListenerSettings, Session};
 
 use changes::{change_valid, outcome};

@@ -9,7 +9,7 @@ use std::collections::{BTreeSet, HashSet};
 use super::authorized_operations::{CLUSTER_OPERATIONS, TOPIC_OPERATIONS};
 use super::create_topics::auto_create;
 use super::{ApiContext, Session};
-use klamm_actors::group_coordinator::OFFSETS_TOPIC;
+use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_engine::metadata::{MetadataImage, Topic};
 use klamm_model::{BrokerId, ErrorCode, TopicId};
 use klamm_protocol::metadata::{
@@ -160,7 +160,7 @@ pub fn describe(
         error_code: ErrorCode::None,
         name: Some(topic.name.to_string()),
         topic_id: TopicId(topic.id.0),
-        is_internal: topic.name.as_str() == OFFSETS_TOPIC,
+        is_internal: is_internal_topic(topic.name.as_str()),
         partitions: partitions.collect(),
         ..Default::default()
     }

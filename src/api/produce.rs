@@ -15,13 +15,13 @@ use std::sync::Arc;
 
 use super::current_leaders::CurrentLeaders;
 use super::{wait_time, ApiContext, Session};
-use klamm_actors::group_coordinator::OFFSETS_TOPIC;
+use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_actors::partition::{
     AppendKey, AppendRefusal, AppendReplies, AppendResult, AppendTicket, Directory, LocalTopic,
     PartitionHandle,
 };
 use klamm_engine::replica::Acks;
-use klamm_model::{ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName};
+use klamm_model::{ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName, TransactionVersion};
 use klamm_protocol::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, Request, Response,
     TopicProduceData, TopicProduceResponse,
@@ -36,6 +36,9 @@ pub(crate) use unconfirmed::UnconfirmedBatches;
 use appends::{report_refusal, Item};
 use rules::{refusal, BatchRules, Stage};
 use unconfirmed::Sequenced;
+
+/// First version that adds a partition to the transaction, without AddPartitionsToTxn (KIP-890).
+const ADDS_PARTITIONS_VERSION: i16 = 12;
 
 fn record_error(record: &RefusedRecord) -> BatchIndexAndErrorMessage {
     BatchIndexAndErrorMessage {
@@ -105,6 +108,12 @@ pub fn begin(
         waiting_for: 0,
         unconfirmed: session.unconfirmed.clone(),
     };
+    let version = match session.predates(ADDS_PARTITIONS_VERSION) {
+        true => TransactionVersion::V1,
+        false => TransactionVersion::V2,
+    };
+    let verifier =
+        (request.transactional_id).map(|id| context.transactions.verifier_for(id.into(), version));
     let directory = context.partitions.current();
     for topic in request.topic_data {
         let target = Target::find(context, &directory, &topic, now);
@@ -125,6 +134,7 @@ pub fn begin(
                         rules: prepared.rules,
                         expected_offset,
                         needs_known_producer,
+                        verifier: verifier.clone(),
                         acks: prepared.acks,
                         deadline,
                         ticket: AppendTicket::new(replies.clone(), key),
@@ -153,11 +163,11 @@ impl Target<'_> {
         now: Timestamp,
     ) -> Result<Target<'a>, Refusal> {
         let name = context.topic_of_id(&topic.name, topic.topic_id)?;
-        if name.as_ref().map_or(topic.name.as_str(), TopicName::as_str) == OFFSETS_TOPIC {
+        let topic_name = name.as_ref().map_or(&*topic.name, TopicName::as_str);
+        if is_internal_topic(topic_name) {
             let message = "clients can't write to an internal topic";
             return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
         }
-        let topic_name = name.as_ref().map_or(&*topic.name, TopicName::as_str);
         let local = directory.topic_of(&context.image(), topic_name);
         let rules = |config| BatchRules::new(context, topic_name, config, now);
         let local = local.map(|local| (local, rules(&local.config)));

@@ -3,17 +3,23 @@
 use std::cell::RefCell;
 use std::net::IpAddr;
 use std::rc::Rc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::produce::UnconfirmedBatches;
+use super::temporary_ids::TemporaryIds;
 use super::{ApiContext, ConnectionFetchSession};
+use klamm_engine::transaction::ConnectionId;
 use klamm_protocol::Encoding;
 
 /// The maximum number of responses to a client that are being prepared or sent, except those to Produce and Fetch. One
 /// response, such as the metadata of all topics, can have a megabyte.
 const RESPONSES_MAX: usize = 16;
+
+/// The number of connections that this process has had.
+static CONNECTIONS: AtomicU64 = AtomicU64::new(0);
 
 /// The settings for requests that depend on the listener.
 pub struct ListenerSettings {
@@ -33,6 +39,8 @@ pub struct Session {
     pub(crate) limits: ResponseLimits,
     pub(crate) fetch_session: Rc<ConnectionFetchSession>,
     pub(crate) unconfirmed: Rc<UnconfirmedBatches>,
+    pub(crate) temporary_ids: Rc<TemporaryIds>,
+    pub(crate) connection: ConnectionId,
     /// From the last request.
     client_id: Rc<RefCell<Arc<str>>>,
     address: IpAddr,
@@ -53,6 +61,8 @@ impl Session {
             limits: ResponseLimits::new(record_bytes_max),
             fetch_session: Rc::new(ConnectionFetchSession::new(context.fetch_sessions.clone())),
             unconfirmed: Rc::default(),
+            temporary_ids: Rc::new(TemporaryIds::new(context)),
+            connection: ConnectionId(CONNECTIONS.fetch_add(1, Relaxed)),
             client_id: Rc::default(),
             address,
             version: i16::MAX,
@@ -90,9 +100,10 @@ impl Session {
         self.client_id.borrow().clone()
     }
 
-    /// Ends all waiting for the limits, since the connection has ended.
+    /// The connection has ended, and with it all waiting for the limits, and its temporary transactional ids.
     pub fn close(&self) {
         self.limits.close();
+        self.temporary_ids.release();
     }
 
     /// The client's address in the format of Kafka's tools.

@@ -7,8 +7,8 @@ use super::ConfigError;
 
 pub use klamm_model::MigrationPolicy;
 
-/// Each partition of `__consumer_offsets` is a log that stays open.
-const OFFSETS_PARTITIONS_MAX: i32 = 1_000;
+/// Each partition of an internal topic is a log that stays open.
+pub(super) const INTERNAL_PARTITIONS_MAX: i32 = 1_000;
 /// The length of a string in a record is a signed 16-bit number.
 const OFFSET_METADATA_BYTES_MAX: u16 = i16::MAX as u16;
 /// A rebalance answers all members of a group at once.
@@ -163,7 +163,7 @@ fn validate_offsets(groups: &Groups) -> Result<(), ConfigError> {
     let partitions = groups.offsets_topic_num_partitions;
     let key = "groups.offsets_topic_num_partitions";
     at_least(key, partitions, 1)?;
-    at_most(key, partitions, OFFSETS_PARTITIONS_MAX)?;
+    at_most(key, partitions, INTERNAL_PARTITIONS_MAX)?;
     at_least(
         "groups.offsets_topic_replication_factor",
         groups.offsets_topic_replication_factor,

@@ -24,6 +24,7 @@ pub use listeners::{
 };
 pub use load::ConfigError;
 pub use log::{FlushPolicy, Log, TimestampType};
+pub use transactions::Transactions;
 
 /// Declares a section with the default of each key.
 macro_rules! section {
@@ -49,6 +50,7 @@ mod listeners;
 mod load;
 mod log;
 pub mod text_file;
+mod transactions;
 mod validate;
 
 section! {
@@ -66,6 +68,8 @@ section! {
         topics: Topics = Topics::default(),
         /// Consumer groups.
         groups: Groups = Groups::default(),
+        /// Transactions.
+        transactions: Transactions = Transactions::default(),
         /// The Raft quorum.
         metadata: Metadata = Metadata::default(),
         /// Threads and mailboxes.

@@ -2,7 +2,8 @@
 
 use super::checks::{at_least, at_most, interval, require, TIMEOUT_MS_MAX};
 use super::{
-    cluster, groups, listeners, log, Actors, Config, ConfigError, Metadata, Node, Shutdown, Topics,
+    cluster, groups, listeners, log, transactions, Actors, Config, ConfigError, Metadata, Node,
+    Shutdown, Topics,
 };
 
 /// actix's default of 16 makes messages between threads 12 times as expensive.
@@ -24,6 +25,7 @@ impl Config {
         log::validate(&self.log)?;
         validate_topics(&self.topics)?;
         groups::validate(&self.groups)?;
+        transactions::validate(&self.transactions)?;
         validate_metadata(&self.metadata)?;
         validate_actors(&self.actors)?;
         validate_shutdown(&self.shutdown)

@@ -11,6 +11,7 @@ pub mod metadata;
 pub mod pattern;
 pub mod replica;
 pub mod supervision;
+pub mod transaction;
 
 #[cfg(test)]
 mod golden;

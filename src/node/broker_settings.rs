@@ -254,6 +254,36 @@ const SETTINGS: &[Setting] = &[
         value: |c| text(c.listeners.kafka.frame_bytes_max),
         doc: "The maximum size of a request.",
     },
+    Setting {
+        name: "transaction.max.timeout.ms",
+        kind: ConfigKind::Int,
+        value: |c| text(c.transactions.max_timeout_ms),
+        doc: "The longest transaction timeout that a producer may ask for.",
+    },
+    Setting {
+        name: "transaction.state.log.min.isr",
+        kind: ConfigKind::Int,
+        value: |c| text(c.transactions.state_log_min_isr),
+        doc: "The min.insync.replicas with which __transaction_state is created.",
+    },
+    Setting {
+        name: "transaction.state.log.num.partitions",
+        kind: ConfigKind::Int,
+        value: |c| text(c.transactions.state_log_num_partitions),
+        doc: "The number of partitions with which __transaction_state is created.",
+    },
+    Setting {
+        name: "transaction.state.log.replication.factor",
+        kind: ConfigKind::Short,
+        value: |c| text(c.transactions.state_log_replication_factor),
+        doc: "The number of replicas with which __transaction_state is created. It is lower if there are fewer nodes.",
+    },
+    Setting {
+        name: "transactional.id.expiration.ms",
+        kind: ConfigKind::Int,
+        value: |c| text(c.transactions.id_expiration_ms),
+        doc: "The time after which an unused transactional id is forgotten.",
+    },
 ];
 
 fn text(value: impl Display) -> Option<String> {

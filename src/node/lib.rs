@@ -4,9 +4,9 @@
 //! flight, closes the logs, and stops Raft. Only if all logs are closed, it marks the data directory as clean.
 
 mod broker_settings;
+mod coordinators;
 mod disk_watch;
 mod error;
-mod groups;
 mod listeners;
 mod membership;
 mod process;

@@ -8,8 +8,8 @@ use actix::{Arbiter, ArbiterHandle};
 use tokio_util::sync::CancellationToken;
 
 use super::broker_settings::broker_defaults;
+use super::coordinators::{offsets_topic, start_coordinators, transactions_topic};
 use super::disk_watch::{watch_disk, DiskUsers};
-use super::groups::{offsets_topic, start_groups};
 use super::listeners::BoundListener;
 use super::membership::{
     await_unfenced, join_cluster, previous_run, start_raft, unless_faulty, Links,
@@ -248,11 +248,14 @@ impl Member {
         Ok(resources)
     }
 
-    /// Creates the context for requests. Also starts the group coordinators, which belong to it.
+    /// Creates the context for requests. Also starts the coordinators, which belong to it.
     fn api_context(&self, resources: &NodeResources) -> Result<ApiContext, NodeError> {
         let config = &self.config;
         let stopping = CancellationToken::new();
-        let groups = start_groups(&config.groups, resources, stopping.clone());
+        let (groups, transactions) = start_coordinators(config, resources, self.peers(), &stopping);
+        if let Some(links) = &self.links {
+            transactions.serve(&links.services);
+        }
         let nodes = config.cluster.nodes.0.len().max(1);
         Ok(ApiContext {
             node: config.node.id,
@@ -264,6 +267,8 @@ impl Member {
             controller: resources.controller.clone(),
             groups,
             offsets_topic: offsets_topic(&config.groups, nodes),
+            transactions,
+            transactions_topic: transactions_topic(&config.transactions, nodes),
             peers: self.peers(),
             producer_ids: ProducerIds::default(),
             fetch_sessions: Arc::default(),

@@ -233,6 +233,10 @@ apis! {
     DeleteRecords = 21, delete_records, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2;
     InitProducerId = 22, init_producer_id, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 2;
     OffsetForLeaderEpoch = 23, offset_for_leader_epoch, message_pack 0..=0, kafka 2..=4, advertised from 2, flexible from 4;
+    AddPartitionsToTxn = 24, add_partitions_to_txn, message_pack 0..=0, kafka 0..=3, advertised from 0, flexible from 3;
+    AddOffsetsToTxn = 25, add_offsets_to_txn, message_pack 0..=0, kafka 0..=4, advertised from 0, flexible from 3;
+    EndTxn = 26, end_txn, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3;
+    WriteTxnMarkers = 27, write_txn_markers, message_pack 0..=0, kafka 1..=2, advertised from 1, flexible from 1;
     TxnOffsetCommit = 28, txn_offset_commit, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3;
     DescribeAcls = 29, describe_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2;
     CreateAcls = 30, create_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2;
@@ -257,6 +261,8 @@ apis! {
     DescribeCluster = 60, describe_cluster, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 0;
     DescribeProducers = 61, describe_producers, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
     UnregisterBroker = 64, unregister_broker, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
+    DescribeTransactions = 65, describe_transactions, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
+    ListTransactions = 66, list_transactions, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 0;
     ConsumerGroupHeartbeat = 68, consumer_group_heartbeat, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0;
     ConsumerGroupDescribe = 69, consumer_group_describe, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0;
     ListConfigResources = 74, list_config_resources, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0;

@@ -1,4 +1,4 @@
-//! InitProducerId: returns an ID for an idempotent producer (KIP-98).
+//! InitProducerId: returns an ID and an epoch for an idempotent or a transactional producer (KIP-98).
 
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
@@ -11,9 +11,10 @@ pub struct Api;
 /// The body of the request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Request {
-    /// Must be nil: transactions aren't supported yet.
+    /// Nil for an idempotent producer. Otherwise the request goes to this ID's coordinator, and fences its earlier
+    /// producers.
     pub transactional_id: Option<String>,
-    /// Not used.
+    /// After this time an open transaction is aborted.
     pub transaction_timeout_ms: i32,
     /// The producer's present ID, if it requests only a new epoch; else -1 (KIP-360).
     #[kafka("3+", default = -1)]
@@ -21,6 +22,10 @@ pub struct Request {
     /// The producer's epoch.
     #[kafka("3+", default = -1)]
     pub producer_epoch: i16,
+    /// May be left out: when this connection is closed, abort the open transaction and let the transactional ID expire.
+    #[kafka(none)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ends_with_connection: bool,
 }
 
 /// The body of the response.

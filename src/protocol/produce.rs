@@ -13,7 +13,7 @@ pub struct Api;
 /// The body of the request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Request {
-    /// Must be nil: transactions aren't supported yet.
+    /// The producer's `transactional.id` if the batches are transactional, else nil.
     pub transactional_id: Option<String>,
     /// 0: no response; 1: respond when the leader has appended the batches; -1 ("all"): respond when
     /// every in-sync replica has them on disk.

@@ -65,8 +65,8 @@ pub enum RecordError {
     /// The topic's configuration doesn't allow some of the records.
     #[error("{0}")]
     Refused(RefusedRecords),
-    /// Transactions aren't supported.
-    #[error("the batch is transactional, but transactions aren't supported")]
+    /// A transactional batch has come without a transactional id.
+    #[error("the batch is transactional, but the request names no transactional id")]
     Transactional,
     /// The batch is larger than its topic or its length field allows.
     #[error("the batch has {size} bytes, but at most {size_max} are allowed")]

@@ -287,8 +287,8 @@ fn check_header(header: &BatchHeader) -> Result<(), RecordError> {
     if attributes.is_control() {
         return invalid("clients may not send control batches".into());
     }
-    if attributes.is_transactional() {
-        return Err(RecordError::Transactional);
+    if attributes.is_transactional() && header.producer_id < 0 {
+        return invalid("the batch is transactional, but has no producer id".into());
     }
     if attributes.has_delete_horizon() {
         return invalid("only the broker may set a delete horizon".into());

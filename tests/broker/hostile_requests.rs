@@ -4,9 +4,7 @@ use bytes::Bytes;
 use klamm::model::{ErrorCode, LeaderEpoch, Offset, Timestamp, TopicId};
 use klamm::protocol::describe_configs::{DescribeConfigsResource, RESOURCE_BROKER};
 use klamm::protocol::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
-use klamm::protocol::{
-    describe_configs, fetch, init_producer_id, list_offsets, metadata, produce, Records,
-};
+use klamm::protocol::{describe_configs, fetch, list_offsets, metadata, produce, Records};
 use klamm::record::{BatchHeader, Codec};
 use klamm_harness::batches::{
     batch, split, timed, with_bytes_at, zeros, ATTRIBUTES_AT, BATCH_LENGTH_AT,
@@ -309,19 +307,6 @@ fn numbers_below_zero_are_no_sizes() {
             assert_eq!(code, ErrorCode::UnsupportedVersion, "{timestamp}");
         }
     }
-}
-
-#[test]
-fn transactions_are_refused_since_there_are_none() {
-    let broker = Setup::new().start();
-    let response = broker
-        .connect()
-        .call::<init_producer_id::Api>(&init_producer_id::Request {
-            transactional_id: Some("t".into()),
-            transaction_timeout_ms: 1_000,
-            ..Default::default()
-        });
-    assert_eq!(response.error_code, ErrorCode::InvalidRequest);
 }
 
 /// A few bytes of a request can ask for a long answer. Repeated many times in one request, they must

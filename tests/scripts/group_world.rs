@@ -329,6 +329,7 @@ impl World {
     fn carry_out(&mut self, effects: Vec<EffectOf<Shard>>) {
         for effect in effects {
             match effect {
+                Effect::WriteMarkers { .. } => panic!("groups write no markers"),
                 Effect::Answer { to, answer } => self.tell(&to, &answer),
                 Effect::Write { records, purpose } => self.begin_write((records, None, purpose)),
                 Effect::WriteInTransaction {

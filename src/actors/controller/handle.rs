@@ -120,6 +120,30 @@ impl ControllerHandle {
         self.images.borrow().clone()
     }
 
+    /// The metadata, once this node has all that the active controller has now.
+    pub async fn current_image(&self) -> Result<Arc<MetadataImage>, Refusal> {
+        let caught_up = timeout(CATCH_UP_TIMEOUT, self.catch_up()).await;
+        let caught_up = caught_up.ok().flatten();
+        caught_up.ok_or_else(|| no_controller("the active controller can't be reached"))?;
+        Ok(self.latest_image())
+    }
+
+    async fn catch_up(&self) -> Option<()> {
+        match self.active(Instant::now() + CATCH_UP_TIMEOUT).await.ok()? {
+            ActiveController::Local => self.raft.barrier().await.ok().map(drop),
+            ActiveController::Remote(broker) => {
+                // The answer to any change has the version of the controller's metadata.
+                let (peer, nothing) = (self.peer(broker)?, Change::CreateTopics(Vec::new()));
+                let answer =
+                    change_remotely(&peer, &nothing, Intent::ValidateOnly, CATCH_UP_TIMEOUT);
+                let (_, version) = answer.await.ok()?;
+                let mut images = self.images.clone();
+                let caught_up = images.wait_for(|image| image.version() >= version).await;
+                caught_up.ok().map(drop)
+            }
+        }
+    }
+
     /// Makes a change that has only one part.
     pub async fn change_one(&self, change: Change) -> Decided {
         let decided = self.change(change, Intent::Apply).await?.pop();

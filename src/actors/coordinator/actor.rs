@@ -8,16 +8,13 @@ use actix::prelude::*;
 use tokio::sync::watch;
 
 use super::load::load;
-use super::{Clock, HostedCore, Ticket};
+use super::writes::Write;
+use super::{Clock, HostedCore, Participants, Ticket};
 use crate::exit_guard::ExitGuard;
-use crate::partition::{
-    AppendItem, AppendKey, AppendReplies, AppendResult, AppendTicket, PartitionHandle,
-};
+use crate::partition::PartitionHandle;
 use crate::status::{values_in_words, ActorStatus, Gauges};
-use klamm_engine::coordinator::{Effect, EffectOf, Record};
-use klamm_engine::replica::Acks;
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp};
-use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp, RecordError};
+use klamm_engine::coordinator::{Effect, EffectOf, LoadedPartition, Markers};
+use klamm_model::{ErrorCode, LeaderEpoch, Refusal, Timestamp};
 
 /// How often the gauges are updated.
 const GAUGES_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,35 +26,30 @@ pub(super) struct CoordinatedPartition {
     pub epoch: LeaderEpoch,
     /// The topic's `max.message.bytes`.
     pub batch_bytes_max: usize,
+    pub participants: Arc<dyn Participants>,
 }
 
-enum Phase<C> {
+pub(super) enum Phase<C> {
     Loading,
     Active(C),
     /// The actor is about to end.
     Stopping,
 }
 
-/// Records that aren't committed yet.
-struct Write<C: HostedCore> {
-    records: Vec<C::Record>,
-    purpose: C::Purpose,
-}
-
 /// The actor.
 pub struct Coordinator<C: HostedCore> {
-    partition: CoordinatedPartition,
-    phase: Phase<C>,
+    pub(super) partition: CoordinatedPartition,
+    pub(super) phase: Phase<C>,
     /// The core before the records are replayed.
     empty_core: Option<C>,
-    writes: HashMap<u64, Write<C>>,
-    next_write: u64,
+    pub(super) writes: HashMap<u64, Write<C>>,
+    pub(super) next_write: u64,
     clock: Clock,
     /// The next [`tick`](klamm_engine::coordinator::Core::tick) of the core.
     timer: Option<(Timestamp, SpawnHandle)>,
     /// Notified when the records are replayed.
     loaded: watch::Sender<()>,
-    status: Arc<ActorStatus>,
+    pub(super) status: Arc<ActorStatus>,
     gauges: Arc<CoordinatorGauges>,
     _exit_guard: ExitGuard,
 }
@@ -88,7 +80,7 @@ impl<C: HostedCore> Coordinator<C> {
     }
 
     /// Calls the core, and carries out its effects.
-    fn decide(
+    pub(super) fn decide(
         &mut self,
         context: &mut Context<Self>,
         decide: impl FnOnce(&mut C, Timestamp) -> Vec<EffectOf<C>>,
@@ -104,26 +96,32 @@ impl<C: HostedCore> Coordinator<C> {
         let mut effects = VecDeque::from(effects);
         let mut items = Vec::new();
         while let Some(effect) = effects.pop_front() {
-            match effect {
-                // An error means that nobody waits for the answer any more.
-                Effect::Answer { to, answer } => drop(to.send(Ok(answer))),
-                Effect::WriteInTransaction { purpose, .. } => {
-                    let refused = Err(ErrorCode::InvalidTxnState);
+            let (records, transaction, purpose) = match effect {
+                Effect::Answer { to, answer } => {
+                    // An error means that nobody waits for the answer any more.
+                    drop(to.send(Ok(answer)));
+                    continue;
+                }
+                Effect::WriteMarkers { markers, purpose } => {
+                    self.write_markers(markers, purpose, context);
+                    continue;
+                }
+                Effect::Write { records, purpose } => (records, None, purpose),
+                Effect::WriteInTransaction {
+                    records,
+                    transaction,
+                    purpose,
+                } => (records, Some(transaction), purpose),
+            };
+            match self.batch(&records, transaction.as_ref()) {
+                Ok(batch) => items.push(self.item(batch, records, transaction, purpose, context)),
+                Err(error) => {
+                    let name = self.status.name();
+                    log::error!("coordinator of {name}: can't write records: {error}");
                     if let Phase::Active(core) = &mut self.phase {
-                        effects.extend(core.written(self.clock.now(), purpose, refused));
+                        effects.extend(core.written(self.clock.now(), purpose, Err(error.code())));
                     }
                 }
-                Effect::Write { records, purpose } => match self.batch(&records) {
-                    Ok(batch) => items.push(self.item(batch, Write { records, purpose }, context)),
-                    Err(error) => {
-                        let name = self.status.name();
-                        log::error!("coordinator of {name}: can't write records: {error}");
-                        let now = self.clock.now();
-                        if let Phase::Active(core) = &mut self.phase {
-                            effects.extend(core.written(now, purpose, Err(error.code())));
-                        }
-                    }
-                },
             }
         }
         if !items.is_empty() {
@@ -132,62 +130,17 @@ impl<C: HostedCore> Coordinator<C> {
         self.set_timer(context);
     }
 
-    fn batch(&self, records: &[C::Record]) -> Result<Batch, RecordError> {
-        let now = Timestamp::now();
-        let mut builder = BatchBuilder::default();
-        for record in records {
-            builder.append(now, Some(&record.key()), record.value().as_deref(), &[]);
-        }
-        let (size, size_max) = (builder.size(), self.partition.batch_bytes_max);
-        if size > size_max {
-            return Err(RecordError::TooLarge { size, size_max });
-        }
-        Batch::parse(builder.build(Codec::None, ProducerStamp::NONE)?)
-    }
-
-    /// Without a deadline: the request isn't answered before the outcome is known.
-    fn item(&mut self, batch: Batch, write: Write<C>, context: &mut Context<Self>) -> AppendItem {
-        let number = self.next_write;
-        self.next_write += 1;
-        self.writes.insert(number, write);
-        let replies = Replies {
-            coordinator: context.address(),
-            status: self.status.clone(),
-        };
-        let key = AppendKey {
-            request: number,
-            batch: 0,
-        };
-        AppendItem {
-            batch,
-            acks: Acks::All,
-            leader_epoch: self.partition.epoch,
-            expected_offset: Offset::NONE,
-            needs_known_producer: false,
-            deadline: Timestamp(i64::MAX),
-            ticket: AppendTicket::new(Arc::new(replies), key),
-        }
-    }
-
-    fn written(&mut self, number: u64, result: AppendResult, context: &mut Context<Self>) {
-        let Some(Write { records, purpose }) = self.writes.remove(&number) else {
-            return;
-        };
-        let written = match result.map_err(|refused| refused.refusal) {
-            Ok(_) => Ok(()),
-            Err(refusal) if is_not_appended(refusal.code) => Err(refusal.code),
-            Err(refusal) => return self.stop(&refusal, context),
-        };
-        self.decide(context, |core, now| {
-            if written.is_ok() {
-                records.iter().for_each(|record| core.replay(record));
-            }
-            core.written(now, purpose, written)
-        });
+    /// The attempts end with this actor.
+    fn write_markers(&self, markers: Markers, purpose: C::Purpose, context: &mut Context<Self>) {
+        let participants = self.partition.participants.clone();
+        let written = async move { participants.write_markers(markers).await };
+        context.spawn(written.into_actor(self).map(|(), coordinator, context| {
+            coordinator.decide(context, |core, now| core.written(now, purpose, Ok(())));
+        }));
     }
 
     /// Ends without using its state any more, which may differ from the committed records.
-    fn stop(&mut self, reason: &Refusal, context: &mut Context<Self>) {
+    pub(super) fn stop(&mut self, reason: &Refusal, context: &mut Context<Self>) {
         let (name, epoch) = (self.status.name(), self.partition.epoch);
         log::debug!("coordinator of {name} in epoch {epoch} ends: {reason}");
         self.phase = Phase::Stopping;
@@ -230,14 +183,6 @@ impl<C: HostedCore> Coordinator<C> {
     }
 }
 
-/// Whether the records are certainly not in the log. After any other error they may be.
-fn is_not_appended(code: ErrorCode) -> bool {
-    matches!(
-        code,
-        ErrorCode::NotEnoughReplicas | ErrorCode::MessageTooLarge
-    )
-}
-
 impl<C: HostedCore> Actor for Coordinator<C> {
     type Context = Context<Self>;
 
@@ -250,7 +195,17 @@ impl<C: HostedCore> Actor for Coordinator<C> {
         let loaded = load(self.partition.handle.clone(), self.partition.epoch, core);
         let loaded = loaded.into_actor(self);
         context.spawn(loaded.map(|loaded, coordinator, context| match loaded {
-            Ok(core) => {
+            Ok((mut core, end)) => {
+                let CoordinatedPartition {
+                    epoch,
+                    batch_bytes_max,
+                    ..
+                } = coordinator.partition;
+                core.set_partition(LoadedPartition {
+                    epoch,
+                    end,
+                    batch_bytes_max,
+                });
                 coordinator.phase = Phase::Active(core);
                 coordinator.decide(context, C::loaded);
                 coordinator.update_gauges();
@@ -283,35 +238,6 @@ impl<C: HostedCore> Handler<Ask<C>> for Coordinator<C> {
             Phase::Loading => drop(to.send(Err(ErrorCode::CoordinatorLoadInProgress))),
             Phase::Stopping => drop(to),
         }
-    }
-}
-
-/// The results of writes.
-#[derive(Message)]
-#[rtype(result = "()")]
-struct Appended(Vec<(AppendKey, AppendResult)>);
-
-impl<C: HostedCore> Handler<Appended> for Coordinator<C> {
-    type Result = ();
-
-    fn handle(&mut self, Appended(results): Appended, context: &mut Self::Context) {
-        self.status.message_handled();
-        for (key, result) in results {
-            self.written(key.request, result, context);
-        }
-    }
-}
-
-/// Delivers the results of writes, whatever the mailbox holds: there is at most one for each write.
-struct Replies<C: HostedCore> {
-    coordinator: Addr<Coordinator<C>>,
-    status: Arc<ActorStatus>,
-}
-
-impl<C: HostedCore> AppendReplies for Replies<C> {
-    fn deliver(&self, results: Vec<(AppendKey, AppendResult)>) {
-        self.status.message_sent();
-        self.coordinator.do_send(Appended(results));
     }
 }
 

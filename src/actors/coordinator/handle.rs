@@ -3,12 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use actix::{Actor, Context, Handler, Message};
 use arc_swap::ArcSwap;
+use futures_util::future::join_all;
 use tokio::sync::{oneshot, watch};
 
 use super::actor::{Ask, Coordinator};
-use super::HostedCore;
+use super::writes::WriteMarker;
+use super::{HostedCore, Ticket};
 use crate::handle::{Handle, Unavailable};
+use crate::partition::MarkerRequest;
 use klamm_model::ErrorCode;
 
 /// By partition number.
@@ -52,10 +56,40 @@ impl<C: HostedCore> Coordinators<C> {
     /// Asks a partition's coordinator. NOT_COORDINATOR and COORDINATOR_LOAD_IN_PROGRESS may also mean that it ended
     /// before it could answer, and that the request was carried out.
     pub async fn ask(&self, partition: i32, request: C::Request) -> Result<C::Answer, ErrorCode> {
+        self.send(partition, |to| Ask { request, to }).await
+    }
+
+    /// Asks all coordinators of this node.
+    pub async fn ask_all(&self, request: C::Request) -> Vec<Result<C::Answer, ErrorCode>>
+    where
+        C::Request: Clone,
+    {
+        let partitions = self.partitions().into_iter();
+        join_all(partitions.map(|partition| self.ask(partition, request.clone()))).await
+    }
+
+    /// Appends a transaction's marker to a coordinator's partition. Returns when it is committed and replayed.
+    pub async fn write_marker(&self, request: MarkerRequest) -> Result<(), ErrorCode> {
+        self.send(request.partition.partition, |to| WriteMarker {
+            request,
+            to,
+        })
+        .await
+    }
+
+    async fn send<M, A>(
+        &self,
+        partition: i32,
+        message: impl FnOnce(Ticket<A>) -> M,
+    ) -> Result<A, ErrorCode>
+    where
+        M: Message<Result = ()> + Send + 'static,
+        Coordinator<C>: Handler<M> + Actor<Context = Context<Coordinator<C>>>,
+    {
         let coordinator = self.shared.table.load().get(&partition).cloned();
         let coordinator = coordinator.ok_or(ErrorCode::NotCoordinator)?;
         let (to, answer) = oneshot::channel();
-        if let Err((_, why)) = coordinator.post(Ask { request, to }) {
+        if let Err((_, why)) = coordinator.post(message(to)) {
             return Err(match why {
                 Unavailable::Overloaded => ErrorCode::CoordinatorNotAvailable,
                 Unavailable::Absent | Unavailable::Lost => self.ended(partition),

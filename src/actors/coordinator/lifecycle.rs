@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::actor::{Close, CoordinatedPartition, Coordinator, CoordinatorGauges};
 use super::handle::{Coordinators, Table};
-use super::HostedCore;
+use super::{HostedCore, Participants};
 use crate::exit_guard::ExitGuard;
 use crate::handle::Handle;
 use crate::partition::{PartitionHandle, Partitions};
@@ -39,6 +39,8 @@ pub struct CoordinatorSettings<C> {
     pub mailbox_capacity: usize,
     /// The replicas of this node.
     pub partitions: Partitions,
+    /// For transactions.
+    pub participants: Arc<dyn Participants>,
     /// The metadata.
     pub images: watch::Receiver<Arc<MetadataImage>>,
     /// The threads that they run on.
@@ -180,6 +182,7 @@ impl<C: HostedCore> Lifecycle<C> {
                 handle,
                 epoch: slot.epoch,
                 batch_bytes_max: usize::try_from(config.max_message_bytes).unwrap_or(0),
+                participants: self.settings.participants.clone(),
             };
             let coordinator = Coordinator::new(
                 partition,

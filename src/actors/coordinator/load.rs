@@ -19,12 +19,13 @@ const READ_BYTES: usize = 1024 * 1024;
 const BATCH_RECORDS_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Replays all records that the log held when the epoch began, and waits until they are committed. Some of them were
-/// acknowledged by the former leader, and this one may not know yet that they are committed.
+/// acknowledged by the former leader, and this one may not know yet that they are committed. Returns the core
+/// and the offset after these records.
 pub(super) async fn load<C: HostedCore>(
     partition: PartitionHandle,
     epoch: LeaderEpoch,
     mut core: C,
-) -> Result<C, Refusal> {
+) -> Result<(C, Offset), Refusal> {
     let end = partition.find_epoch_end(FindEpochEnd {
         current_leader_epoch: epoch,
         leader_epoch: epoch,
@@ -60,7 +61,7 @@ pub(super) async fn load<C: HostedCore>(
         // Lets the other actors of this arbiter run.
         tokio::task::yield_now().await;
     }
-    Ok(core)
+    Ok((core, end))
 }
 
 /// Replays whole batches, and returns the next offset.
@@ -76,7 +77,9 @@ fn replay<C: HostedCore>(core: &mut C, mut bytes: Bytes, name: &str) -> Result<O
         }
         let batch = Batch::parse(bytes.split_to(size)).map_err(|e| corrupt(&e))?;
         next = batch.header().next_offset();
-        if !batch.header().attributes.is_control() {
+        if let Some(marker) = batch.marker().map_err(|e| corrupt(&e))? {
+            core.replay_marker(marker.producer.id, marker.outcome);
+        } else if !batch.header().attributes.is_control() {
             replay_batch(core, &batch, name)?;
         }
     }
@@ -93,6 +96,9 @@ fn replay_batch<C: HostedCore>(core: &mut C, batch: &Batch, name: &str) -> Resul
             continue;
         };
         match C::Record::decode(key, record.value) {
+            Ok(Some(known)) if batch.header().attributes.is_transactional() => {
+                core.replay_pending(batch.header().producer_id, &known);
+            }
             Ok(Some(known)) => core.replay(&known),
             Ok(None) => {
                 log::warn!(

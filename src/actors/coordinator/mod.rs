@@ -12,6 +12,7 @@
 //! | File | Contents |
 //! |---|---|
 //! | `actor.rs` | the actor, which carries out the effects of the core |
+//! | `writes.rs` | appends records and markers, and replays them when they are committed |
 //! | `load.rs` | replays the partition's records |
 //! | `lifecycle.rs` | starts and ends coordinators as the leadership of partitions changes |
 //! | `handle.rs` | finds the coordinator of a partition |
@@ -22,15 +23,19 @@ mod actor;
 mod handle;
 mod lifecycle;
 mod load;
+mod writes;
 
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
 use std::time::Instant;
 
+use async_trait::async_trait;
 use tokio::sync::oneshot;
 
-use klamm_engine::coordinator::Core;
+use crate::partition::TransactionVerifier;
+use klamm_engine::coordinator::{Core, Markers, Transaction};
 use klamm_model::{ErrorCode, Timestamp};
 
 pub use actor::Coordinator;
@@ -39,6 +44,16 @@ pub use lifecycle::{run_coordinators, CoordinatorSettings};
 
 /// The obligation to answer one request. Dropped without an answer, it gives NOT_COORDINATOR.
 pub type Ticket<A> = oneshot::Sender<Result<A, ErrorCode>>;
+
+/// How coordinators reach the other parties of a transaction, on whichever node.
+#[async_trait]
+pub trait Participants: Send + Sync {
+    /// For a batch of this transaction.
+    fn verifier(&self, transaction: &Transaction) -> Arc<dyn TransactionVerifier>;
+
+    /// Returns when the marker is committed in all of the partitions that still exist, however long that takes.
+    async fn write_markers(&self, markers: Markers);
+}
 
 /// A core that can run here: its tickets are [`Ticket`]s.
 pub trait HostedCore:

@@ -15,8 +15,10 @@ use crate::group_coordinator::{
     forget_deleted_topics, GroupCoordinators, GroupCore, OFFSETS_TOPIC,
 };
 use crate::partition::leader::tests::{dirty_log, empty_log, lead_by, RecordingSyncer, NODE};
+use crate::partition::TransactionVerifier;
 use crate::partition::{Directory, LocalTopic, PartitionHandle, Partitions, Update};
 use crate::status::{Kind, Registry};
+use klamm_engine::coordinator::{Markers, Transaction};
 use klamm_engine::group::{
     Answer, CommitAnswer, CommitRequest, ConsumerSettings, FetchRequest, GroupSettings, NewOffset,
     Request,
@@ -56,6 +58,19 @@ fn settings() -> GroupSettings {
 fn config() -> Arc<TopicConfig> {
     let defaults = BrokerDefaults::new([] as [(&str, String); 0]).unwrap();
     Arc::new(TopicConfig::resolve(&BTreeMap::new(), &defaults))
+}
+
+struct NoTransactions;
+
+#[async_trait::async_trait]
+impl super::Participants for NoTransactions {
+    fn verifier(&self, transaction: &Transaction) -> Arc<dyn TransactionVerifier> {
+        panic!("unexpected: {transaction:?}")
+    }
+
+    async fn write_markers(&self, markers: Markers) {
+        panic!("unexpected: {markers:?}")
+    }
 }
 
 fn file_system() -> FaultyFs {
@@ -105,6 +120,7 @@ impl TestNode {
             new_core: Box::new(|| GroupCore::new(settings())),
             mailbox_capacity: 256,
             partitions,
+            participants: Arc::new(NoTransactions),
             images: seen,
             arbiters: vec![Arbiter::current()],
             registry: Registry::default(),

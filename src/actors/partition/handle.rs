@@ -7,7 +7,7 @@ use actix::prelude::*;
 use tokio::sync::OwnedMutexGuard;
 
 use super::follower::{PartitionFollower, Pushed};
-use super::leader::{DeleteRecords, Deleted, FollowerReplied, PartitionLeader};
+use super::leader::{AppendMarker, DeleteRecords, Deleted, FollowerReplied, PartitionLeader};
 use super::log_leases::{LogLease, LogLeases};
 use super::messages::{
     Append, AppendItem, AppendTicket, Close, Closing, EpochEnd, FindEpochEnd, FindOffset,
@@ -91,6 +91,14 @@ impl PartitionHandle {
             let refusal = self.refusal(why, RETRY_APPEND);
             let tickets = append.items.into_iter().map(|item| item.ticket);
             AppendTicket::answer_all(tickets.map(|ticket| (ticket, Err(refusal.clone().into()))));
+        }
+    }
+
+    /// Appends a transaction's marker. The ticket is answered when it is committed.
+    pub fn append_marker(&self, append: AppendMarker) {
+        if let Err((append, why)) = self.leader.post(append) {
+            let refusal = self.refusal(why, RETRY_APPEND);
+            AppendTicket::answer_all([(append.ticket, Err(refusal.into()))]);
         }
     }
 

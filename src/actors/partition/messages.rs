@@ -6,6 +6,7 @@ use std::time::Instant;
 use actix::prelude::*;
 use tokio::sync::Notify;
 
+use super::leader::TransactionVerifier;
 use super::planned_read::{FirstBatch, PlannedRead};
 use klamm_engine::replica::{Acks, Waiter};
 use klamm_engine::supervision::Assignment;
@@ -55,6 +56,8 @@ pub struct AppendItem {
     pub expected_offset: Offset,
     /// Whether to refuse it if its producer is unknown, because the batch before it may have failed.
     pub needs_known_producer: bool,
+    /// Needed for a transactional batch.
+    pub verifier: Option<Arc<dyn TransactionVerifier>>,
     /// Until when to wait for the in-sync replicas.
     pub deadline: Timestamp,
     /// Gets the result.

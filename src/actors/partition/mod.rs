@@ -32,7 +32,7 @@ mod traffic;
 pub use directory::{Directory, LocalTopic, Partitions};
 pub use handle::PartitionHandle;
 pub use klamm_storage::log::{ActiveProducer, TimestampedOffset};
-pub use leader::{DeleteRecords, Deleted};
+pub use leader::{AppendMarker, DeleteRecords, Deleted, MarkerRequest, TransactionVerifier};
 pub use log_keeper::{LogKeeperSettings, LogWorkers};
 pub use log_leases::LogLeases;
 pub use messages::{

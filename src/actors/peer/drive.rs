@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::services::{PeerReceiver, Services};
-use super::session::{NextWrite, Received, Session};
+use super::session::{NextWrite, Received, Session, CALLS_MAX};
 use klamm_protocol::frame::FRAME_LENGTH_BYTES;
 use klamm_protocol::peer::{
     CallError, CallErrorCode, FrameReader, FrameWriter, Kind, Lane, Message, Outgoing,
@@ -24,8 +24,9 @@ use klamm_protocol::peer::{
 };
 use klamm_protocol::Segments;
 
-/// Requests of one kind from one peer that are handled at the same time. More are refused.
-const CONCURRENT_REQUESTS_MAX: usize = 64;
+/// Requests of one kind on one control link that are handled at the same time. More are refused. A data link takes as
+/// many as its peer can send.
+const CONTROL_REQUESTS_MAX: usize = 64;
 /// The size of a read. It grows while reads fill it.
 const READ_BYTES_MIN: usize = 8 * 1024;
 const READ_BYTES_MAX: usize = 256 * 1024;
@@ -224,7 +225,7 @@ impl Reader<'_> {
             reply.outcome = Some(Err(CallError::new(CallErrorCode::NotServed, message)));
             return;
         };
-        let Some(permit) = self.requests.permit(kind) else {
+        let Some(permit) = self.requests.permit(kind, self.session.lane()) else {
             reply.outcome = Some(Err(CallError::new(CallErrorCode::Overloaded, "")));
             return;
         };
@@ -305,10 +306,14 @@ struct Permit {
 }
 
 impl Requests {
-    fn permit(&self, kind: Kind) -> Option<Permit> {
+    fn permit(&self, kind: Kind, lane: Lane) -> Option<Permit> {
+        let count_max = match lane {
+            Lane::Control => CONTROL_REQUESTS_MAX,
+            Lane::Data => CALLS_MAX,
+        };
         let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let count = counts.entry(kind).or_default();
-        if *count >= CONCURRENT_REQUESTS_MAX {
+        if *count >= count_max {
             return None;
         }
         *count += 1;

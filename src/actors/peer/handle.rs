@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use super::connection::accept_all;
 use super::hub::{Hub, Links};
 use super::services::Services;
-use super::session::PushError;
+use super::session::{PushError, Session};
 use super::state::{Down, LinkState};
 use super::PeerSettings;
 use crate::status::Registry;
@@ -171,15 +171,17 @@ impl PeerHandle {
         body: Segments,
         timeout: Duration,
     ) -> Result<Bytes, PeerError> {
-        let session = self.links.control.session();
-        let session = session.ok_or(PeerError::NotSent(PushError::Down))?;
-        let mut call = session.call(kind, body).map_err(PeerError::NotSent)?;
-        match tokio::time::timeout(timeout, call.answer()).await {
-            Ok(Some(Ok(body))) => Ok(body),
-            Ok(Some(Err(error))) => Err(PeerError::Refused(error)),
-            Ok(None) => Err(PeerError::Lost),
-            Err(_) => Err(PeerError::TimedOut(timeout)),
-        }
+        call(self.links.control.session(), kind, body, timeout).await
+    }
+
+    /// The same over the data link, for requests that are too frequent for the control links' thread.
+    pub async fn call_over_data_link(
+        &self,
+        kind: Kind,
+        body: Segments,
+        timeout: Duration,
+    ) -> Result<Bytes, PeerError> {
+        call(self.links.data.session(), kind, body, timeout).await
     }
 
     /// Queues a one-way message for the data link. Messages arrive in order. When the link goes down, some may be lost.
@@ -230,5 +232,21 @@ impl PeerHandle {
     /// The state of the data link. After each `Up`, earlier messages may have been lost.
     pub fn data(&self) -> watch::Receiver<LinkState> {
         self.links.data.state()
+    }
+}
+
+async fn call(
+    session: Option<Arc<Session>>,
+    kind: Kind,
+    body: Segments,
+    timeout: Duration,
+) -> Result<Bytes, PeerError> {
+    let session = session.ok_or(PeerError::NotSent(PushError::Down))?;
+    let mut call = session.call(kind, body).map_err(PeerError::NotSent)?;
+    match tokio::time::timeout(timeout, call.answer()).await {
+        Ok(Some(Ok(body))) => Ok(body),
+        Ok(Some(Err(error))) => Err(PeerError::Refused(error)),
+        Ok(None) => Err(PeerError::Lost),
+        Err(_) => Err(PeerError::TimedOut(timeout)),
     }
 }

@@ -2,9 +2,9 @@
 //!
 //! Each node opens two links to each other node. The *control* link carries requests and their answers: Raft,
 //! heartbeats, and changes for the active controller. It runs on a thread of its own, which a busy data plane can't
-//! delay. The *data* link carries records to followers and their acknowledgements back, and runs on an arbiter. Only
-//! the node that has opened a link sends requests and pushes on it. So two nodes have four connections, and an
-//! acknowledgement never waits behind the records that its sender pushes itself.
+//! delay. The *data* link carries records to followers and their acknowledgements back, and the requests of transactions.
+//! It runs on an arbiter. Only the node that has opened a link sends requests and pushes on it. So two nodes have four
+//! connections, and an acknowledgement never waits behind the records that its sender pushes itself.
 //!
 //! | File | Contents |
 //! |---|---|

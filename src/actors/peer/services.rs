@@ -15,7 +15,7 @@ use klamm_protocol::Segments;
 /// Answers requests of one kind, several at the same time.
 #[async_trait]
 pub trait PeerService: Send + Sync + 'static {
-    /// Runs on the thread of the control links: it may await, but not block or compute for long.
+    /// Runs on the thread of the link: it may await, but not block or compute for long.
     async fn call(&self, from: PeerIdentity, body: Bytes) -> Result<Segments, CallError>;
 }
 

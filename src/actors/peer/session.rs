@@ -19,7 +19,7 @@ use klamm_protocol::peer::{CallError, Kind, Lane, Outgoing, Refusal};
 use klamm_protocol::Segments;
 
 /// Requests of one connection that wait for an answer.
-const CALLS_MAX: usize = 1024;
+pub(super) const CALLS_MAX: usize = 1024;
 /// One write collects messages up to this size. They count as in flight until all of them are written.
 const WRITE_BYTES_MAX: usize = 256 * 1024;
 /// The size of a frame without its body, at most.

@@ -1,12 +1,15 @@
 //! The batches of one read of a connection, before they are sent to their partitions.
 
 use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::rules::{refusal, BatchRules, Stage};
 use super::SchemaValidator;
 use crate::ApiContext;
-use klamm_actors::partition::{AppendItem, AppendRefusal, AppendTicket, PartitionHandle};
+use klamm_actors::partition::{
+    AppendItem, AppendRefusal, AppendTicket, PartitionHandle, TransactionVerifier,
+};
 use klamm_engine::replica::Acks;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Timestamp};
 use klamm_record::Checked;
@@ -32,6 +35,7 @@ pub(super) struct Item {
     pub rules: BatchRules,
     pub expected_offset: Offset,
     pub needs_known_producer: bool,
+    pub verifier: Option<Arc<dyn TransactionVerifier>>,
     pub acks: Acks,
     pub deadline: Timestamp,
     pub ticket: AppendTicket,
@@ -161,6 +165,7 @@ impl Item {
                 leader_epoch: LeaderEpoch::NONE,
                 expected_offset: self.expected_offset,
                 needs_known_producer: self.needs_known_producer,
+                verifier: self.verifier,
                 deadline: self.deadline,
                 ticket: self.ticket,
             }),

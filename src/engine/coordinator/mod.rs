@@ -7,7 +7,7 @@
 //! the write, and gets it back when the record is committed or can't be written.
 //!
 //! The runtime (`actors::coordinator`) appends records, waits for the commit, keeps the time and delivers the answers.
-//! There are two cores: consumer groups ([`super::group`]) and transactions.
+//! There are two cores: consumer groups ([`super::group`]) and transactions ([`super::transaction`]).
 
 pub(crate) mod fields;
 pub(crate) mod flexible;
@@ -15,7 +15,10 @@ pub(crate) mod flexible;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use klamm_model::{ErrorCode, Outcome, ProducerIdentity, Timestamp, TransactionVersion};
+use klamm_model::{
+    ErrorCode, LeaderEpoch, Marker, Offset, Outcome, ProducerIdentity, Timestamp, TopicPartition,
+    TransactionVersion,
+};
 
 /// An action for the runtime: answer a request, or write records. Effects are carried out in order.
 #[derive(Debug, PartialEq)]
@@ -46,6 +49,38 @@ pub enum Effect<T, A, R, P> {
         /// Passed back to [`Core::written`].
         purpose: P,
     },
+    /// Append a marker to other partitions, wherever their leaders are. Try until it is committed in all that exist,
+    /// then call [`Core::written`].
+    WriteMarkers {
+        /// The marker and its partitions.
+        markers: Markers,
+        /// Passed back to [`Core::written`].
+        purpose: P,
+    },
+}
+
+/// The markers that end one transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Markers {
+    /// The same in all partitions.
+    pub marker: Marker,
+    /// The protocol by which the transaction was ended.
+    pub version: TransactionVersion,
+    /// The coordinator's position when it had decided: see [`crate::replica::FencingToken`].
+    pub position: Offset,
+    /// The partitions of the transaction.
+    pub partitions: Vec<TopicPartition>,
+}
+
+/// A coordinator's own partition when it has loaded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LoadedPartition {
+    /// The coordinator ends with this leader epoch.
+    pub epoch: LeaderEpoch,
+    /// The offset of the next record.
+    pub end: Offset,
+    /// The largest batch that can be written.
+    pub batch_bytes_max: usize,
 }
 
 /// A producer's current transaction, as its requests name it.
@@ -85,6 +120,9 @@ pub trait Core: Sized {
 
     /// Applies a committed marker, which ends the producer's transaction if it has one.
     fn replay_marker(&mut self, _producer_id: i64, _outcome: Outcome) {}
+
+    /// Called before [`Core::loaded`].
+    fn set_partition(&mut self, _partition: LoadedPartition) {}
 
     /// All existing records have been replayed: from now on the core makes decisions.
     fn loaded(&mut self, now: Timestamp) -> Vec<EffectOf<Self>>;

@@ -25,6 +25,7 @@
 //! | 5 | `SetBrokerConfigs` |
 //! | 6 | topic configs that earlier builds refuse |
 //! | 7 | topic configs for schema validation |
+//! | 8 | the topic `__transaction_state`, and with it transactions in all logs |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,13 +34,14 @@ use serde::{Deserialize, Serialize};
 use super::config_catalogue::is_new_to_earlier_builds;
 use super::schema_configs::is_schema_config;
 use super::{BrokerEpoch, BrokerState, Endpoint};
+use crate::transaction::TRANSACTIONS_TOPIC;
 use klamm_model::{
     BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
     TopicId, TopicName,
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 7;
+pub const METADATA_VERSION: u16 = 8;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
@@ -47,6 +49,8 @@ const VERSION_OF_UNREGISTRATION: u16 = 4;
 const VERSION_OF_BROKER_CONFIGS: u16 = 5;
 const VERSION_OF_ALL_TOPIC_CONFIGS: u16 = 6;
 const VERSION_OF_SCHEMA_VALIDATION: u16 = 7;
+/// The first version in which logs may have transactions. Earlier builds would take aborted records for committed.
+pub const VERSION_OF_TRANSACTIONS: u16 = 8;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -184,6 +188,9 @@ impl MetadataCommand {
             MetadataCommand::BootstrapCluster {
                 metadata_version, ..
             } => *metadata_version,
+            MetadataCommand::CreateTopic { name, .. } if name.as_str() == TRANSACTIONS_TOPIC => {
+                VERSION_OF_TRANSACTIONS
+            }
             MetadataCommand::CreateTopic { configs: set, .. }
             | MetadataCommand::SetTopicConfigs { set, .. } => {
                 let needed = set

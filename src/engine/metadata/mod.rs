@@ -48,7 +48,7 @@ mod valid_value;
 #[cfg(test)]
 mod tests;
 
-pub use command::{MetadataCommand, PartitionChange, METADATA_VERSION};
+pub use command::{MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_TRANSACTIONS};
 pub use config_catalogue::{ConfigKey, BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS};
 pub use image::{Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, Partition, Topic};
 pub use limits::MetadataLimits;

@@ -37,6 +37,7 @@ mod progress;
 mod readers;
 mod throttle;
 mod turns;
+mod verification;
 
 use serde::{Deserialize, Serialize};
 
@@ -51,6 +52,7 @@ pub use nearest::{nearest, reachable_rack, ReadableReplica, ReplicaSelector};
 pub use readers::{Readers, Waiter};
 pub use throttle::{Reservation, Throttle, ThrottleRates, ThrottledPush};
 pub use turns::{pause_after, CatchUpTurns, CATCH_UP_PUSHES_MAX, CATCH_UP_PUSH_BYTES_MAX};
+pub use verification::{FencingToken, Verifications};
 
 /// A partition's replicas, according to the metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -66,7 +66,7 @@ pub const VERSIONS: RangeInclusive<u16> = 1..=2;
 pub enum Lane {
     /// Small and urgent messages: Raft, heartbeats, requests to the controller.
     Control = 0,
-    /// Records for followers, and their acknowledgements.
+    /// Records for followers, their acknowledgements, and the requests of transactions.
     Data = 1,
 }
 
@@ -104,6 +104,10 @@ impl Kind {
     pub const QUORUM: Kind = Kind(4);
     /// Checks whether a node responds. No node serves it: the error response is enough.
     pub const PING: Kind = Kind(5);
+    /// A partition's leader asks a transaction coordinator to confirm a transaction. On the data lane.
+    pub const VERIFY_TRANSACTION: Kind = Kind(6);
+    /// Transaction markers for the partitions that a node leads. On the data lane.
+    pub const WRITE_MARKERS: Kind = Kind(7);
     /// Records for a follower. One-way.
     pub const PUSH: Kind = Kind(16);
     /// A follower's acknowledgement of records. One-way.
@@ -118,6 +122,8 @@ impl fmt::Display for Kind {
             Kind::HEARTBEAT => f.write_str("heartbeat"),
             Kind::QUORUM => f.write_str("quorum"),
             Kind::PING => f.write_str("ping"),
+            Kind::VERIFY_TRANSACTION => f.write_str("verify transaction"),
+            Kind::WRITE_MARKERS => f.write_str("write markers"),
             Kind::PUSH => f.write_str("push"),
             Kind::ACK => f.write_str("ack"),
             Kind(other) => write!(f, "kind {other}"),

@@ -126,8 +126,8 @@ fn attributes_that_only_brokers_write_are_refused() {
     assert_eq!(attributes(1 << 5), ErrorCode::InvalidRecord, "control");
     assert_eq!(
         attributes(1 << 4),
-        ErrorCode::InvalidTxnState,
-        "transactional"
+        ErrorCode::InvalidRecord,
+        "transactional without a producer"
     );
     assert_eq!(
         attributes(1 << 6),

@@ -13,7 +13,7 @@ use klamm_harness::Setup;
 use super::ask;
 
 #[test]
-fn a_group_has_a_coordinator_and_a_transaction_has_none_in_each_version() {
+fn groups_and_transactions_have_coordinators_in_each_version() {
     let broker = Setup::new().start();
     let mut wire = broker.connect_kafka();
     for version in 0..=6 {
@@ -35,8 +35,7 @@ fn a_group_has_a_coordinator_and_a_transaction_has_none_in_each_version() {
         assert_eq!(returned.error_message, None);
         if version >= 1 {
             let returned = ask(KEY_TRANSACTION);
-            assert_eq!(returned.error_code, ErrorCode::InvalidRequest);
-            assert!(returned.error_message.is_some(), "version {version}");
+            assert_eq!(returned.node_id, BrokerId(1), "version {version}");
         }
     }
     // The topic of offsets is there by now, and is the broker's own.

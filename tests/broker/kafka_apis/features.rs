@@ -32,7 +32,7 @@ fn features_have_kafkas_levels() {
         level(&mut wire, "eligible.leader.replicas.version"),
         Some(1)
     );
-    assert_eq!(level(&mut wire, "transaction.version"), None);
+    assert_eq!(level(&mut wire, "transaction.version"), Some(2));
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn features_can_only_be_set_to_their_current_levels() {
             "Local controller 1 only supports versions 30",
         ),
         (
-            ("transaction.version", 2, UPGRADE),
+            ("share.version", 1, UPGRADE),
             "Local controller 1 does not support this feature.",
         ),
         (

@@ -43,13 +43,16 @@ impl Handler<Append> for PartitionLeader {
     fn handle(&mut self, message: Append, context: &mut Self::Context) {
         self.status.message_handled();
         MAILBOX_WAIT.observe(message.sent.elapsed());
-        self.append(message.items, context);
+        let items = self.hold_unverified(message.items, context);
+        if !items.is_empty() {
+            self.append(items, context);
+        }
     }
 }
 
 impl PartitionLeader {
     /// Writes the batches, and answers those that needn't wait for the commit.
-    fn append(&mut self, items: Vec<AppendItem>, context: &mut Context<Self>) {
+    pub(super) fn append(&mut self, items: Vec<AppendItem>, context: &mut Context<Self>) {
         let now = Timestamp::now();
         let mut answers = Vec::new();
         let mut failed = 0;
@@ -106,6 +109,11 @@ impl PartitionLeader {
         self.gauges.appended(appended);
         AppendTicket::answer_all(answers);
         self.release(released);
+        self.commit_appended(context);
+    }
+
+    /// Starts to sync and to replicate what was appended.
+    pub(super) fn commit_appended(&mut self, context: &mut Context<Self>) {
         self.keeper.appended(context);
         self.push_all(context);
         self.schedule_expiry(context);
@@ -129,7 +137,7 @@ impl PartitionLeader {
     }
 
     /// Returns the answer for a batch that is in the log, unless it has to wait for the commit.
-    fn settle(
+    pub(super) fn settle(
         &mut self,
         acks: Acks,
         deadline: Timestamp,

@@ -15,6 +15,7 @@ mod locate;
 mod replicate;
 #[cfg(test)]
 pub(crate) mod tests;
+mod transactions;
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ use actix::prelude::*;
 use super::isolation::{readable_to, StableReaders};
 use super::log_keeper::{close, refusal, Cleaning, LogActor, LogKeeper, Synced};
 use super::messages::{
-    AppendTicket, Close, ListProducers, Read, ReadFrom, ReadReply, Reader, Update,
+    AppendItem, AppendTicket, Close, ListProducers, Read, ReadFrom, ReadReply, Reader, Update,
 };
 use super::planned_read::PlannedRead;
 use super::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
@@ -32,7 +33,7 @@ use crate::replication::Replicator;
 use crate::status::ActorStatus;
 use klamm_engine::replica::{
     nearest, reachable_rack, LeaderReplica, LeaderStart, Membership, ReadsBeyondEnd, Released,
-    ReplicaSelector,
+    ReplicaSelector, Verifications,
 };
 use klamm_engine::supervision::Assignment;
 use klamm_model::{BrokerId, ErrorCode, Isolation, Refusal, Timestamp};
@@ -45,6 +46,7 @@ use replicate::Pushing;
 pub use delete_records::{DeleteRecords, Deleted};
 pub use isr::IsrProposer;
 pub use replicate::FollowerReplied;
+pub use transactions::{AppendMarker, MarkerRequest, TransactionVerifier};
 
 /// The actor.
 pub struct PartitionLeader {
@@ -57,6 +59,7 @@ pub struct PartitionLeader {
     stable_readers: StableReaders,
     beyond_end: ReadsBeyondEnd,
     deletions: Vec<Deletion>,
+    verifications: Verifications<AppendItem>,
     expiry: Expiry,
     gauges: Arc<PartitionGauges>,
     status: Arc<ActorStatus>,
@@ -95,6 +98,7 @@ impl PartitionLeader {
             stable_readers: StableReaders::default(),
             beyond_end: ReadsBeyondEnd::default(),
             deletions: Vec::new(),
+            verifications: Verifications::default(),
             expiry: Expiry::Off,
             gauges: context.gauges,
             status: context.status,
@@ -130,6 +134,7 @@ impl PartitionLeader {
         self.replica = LeaderReplica::new(start, membership(assignment), Timestamp::now());
         self.stable_readers.wake();
         self.beyond_end = ReadsBeyondEnd::default();
+        self.verifications = Verifications::default();
         self.update_high_watermark();
     }
 

@@ -310,6 +310,7 @@ async fn try_append(leader: &PartitionHandle) -> AppendResult {
         leader_epoch: LeaderEpoch::NONE,
         expected_offset: Offset::NONE,
         needs_known_producer: false,
+        verifier: None,
         deadline: Timestamp(i64::MAX),
         ticket: AppendTicket::new(Arc::new(Results(sender)), key),
     }]);

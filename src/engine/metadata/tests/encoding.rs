@@ -144,6 +144,10 @@ fn versioned_config_commands() -> Vec<Named> {
                 removed: BTreeSet::new(),
             },
         ),
+        (
+            "CreateTransactionsTopic",
+            create("__transaction_state", 3, &[&[1, 2]]),
+        ),
     ]
 }
 

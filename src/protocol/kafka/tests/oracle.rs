@@ -22,7 +22,9 @@ fn request_version_of_oracle(api: ApiKey, version: i16) -> Option<i16> {
         (ApiKey::Fetch, 18) => Some(17),
         (ApiKey::ListOffsets, 11) => Some(10),
         (ApiKey::DescribeLogDirs, 5) => Some(4),
-        (ApiKey::OffsetCommit | ApiKey::OffsetFetch, 10) | (ApiKey::AddRaftVoter, 1) => None,
+        (ApiKey::OffsetCommit | ApiKey::OffsetFetch, 10)
+        | (ApiKey::AddRaftVoter, 1)
+        | (ApiKey::WriteTxnMarkers, 2) => None,
         _ => Some(version),
     }
 }
@@ -33,6 +35,7 @@ fn response_version_of_oracle(api: ApiKey, version: i16) -> Option<i16> {
         (ApiKey::Fetch, 18) => Some(17),
         (ApiKey::ListOffsets, 11) => Some(10),
         (ApiKey::AddRaftVoter, 1) => Some(0),
+        (ApiKey::WriteTxnMarkers, 2) => Some(1),
         (ApiKey::DescribeLogDirs, 5) => None,
         _ => Some(version),
     }

@@ -1,0 +1,145 @@
+//! The transaction coordinators of this node, and the traffic between coordinators and the leaders of partitions.
+//!
+//! There is one coordinator for each partition of `__transaction_state` that this node leads, with the state machine in
+//! [`engine::transaction`](klamm_engine::transaction).
+//!
+//! | File | Contents |
+//! |---|---|
+//! | `verify` | a partition's leader asks a coordinator to confirm a transaction |
+//! | `markers` | a coordinator has leaders append its markers |
+//! | `remote` | both between nodes, over the data links |
+
+mod markers;
+mod remote;
+mod verify;
+
+use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use tokio::sync::watch;
+
+use crate::controller::ControllerHandle;
+use crate::coordinator::{Coordinators, Participants, Ticket};
+use crate::group_coordinator::GroupCoordinators;
+use crate::partition::{Partitions, TransactionVerifier};
+use crate::peer::Peers;
+use klamm_engine::coordinator::{partition_of, Markers, Transaction};
+use klamm_engine::metadata::MetadataImage;
+use klamm_engine::transaction::{
+    Answer, Request, TransactionShard, TransactionalId, TRANSACTIONS_TOPIC,
+};
+use klamm_model::{BrokerId, ErrorCode, Refusal, TransactionVersion};
+
+/// How long a request waits for its coordinator's write, which may still be committed later.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The state machine of one partition's transactional ids.
+pub type TransactionCore = TransactionShard<Ticket<Answer>>;
+
+/// The parts of a node that transactions use.
+pub struct TransactionResources {
+    /// This broker.
+    pub node: BrokerId,
+    /// The metadata.
+    pub images: watch::Receiver<Arc<MetadataImage>>,
+    /// Asked when outdated metadata could do harm.
+    pub controller: ControllerHandle,
+    /// The replicas of this node.
+    pub partitions: Partitions,
+    /// They get the markers for `__consumer_offsets`.
+    pub groups: GroupCoordinators,
+    /// `None` for a single node.
+    pub peers: Option<Peers>,
+}
+
+/// Reaches the coordinators and the partitions of transactions. Clones share them.
+#[derive(Clone)]
+pub struct Transactions {
+    coordinators: Coordinators<TransactionCore>,
+    resources: Arc<TransactionResources>,
+}
+
+impl Transactions {
+    /// Without a coordinator yet.
+    pub fn new(resources: TransactionResources) -> Transactions {
+        Transactions {
+            coordinators: Coordinators::default(),
+            resources: Arc::new(resources),
+        }
+    }
+
+    /// This node's, by partition.
+    pub fn coordinators(&self) -> Coordinators<TransactionCore> {
+        self.coordinators.clone()
+    }
+
+    /// Asks the coordinator of the request's transactional id, which has to be on this node. The answer is never
+    /// [`Answer::Refused`].
+    pub async fn ask(&self, request: Request) -> Result<Answer, Refusal> {
+        let id = request
+            .transactional_id()
+            .ok_or(ErrorCode::InvalidRequest)?;
+        let partition = state_partition(&self.image(), id).ok_or(ErrorCode::NotCoordinator)?;
+        let answer = tokio::time::timeout(WRITE_TIMEOUT, self.coordinators.ask(partition, request));
+        match answer
+            .await
+            .unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))?
+        {
+            Answer::Refused(refusal) => Err(refusal),
+            answer => Ok(answer),
+        }
+    }
+
+    /// For the batches of a request with this transactional id.
+    pub fn verifier_for(
+        &self,
+        transactional_id: TransactionalId,
+        version: TransactionVersion,
+    ) -> Arc<dyn TransactionVerifier> {
+        Arc::new(verify::Verifier {
+            transactions: self.clone(),
+            transactional_id,
+            version,
+        })
+    }
+
+    fn image(&self) -> Arc<MetadataImage> {
+        self.resources.images.borrow().clone()
+    }
+
+    /// Runs `work` unless the metadata get to a state in which it is pointless.
+    async fn unless<T>(
+        &self,
+        is_outdated: impl Fn(&MetadataImage) -> bool,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        let mut images = self.resources.images.clone();
+        tokio::select! {
+            biased;
+            done = work => Some(done),
+            true = async { images.wait_for(|image| is_outdated(image)).await.is_ok() } => None,
+        }
+    }
+}
+
+#[async_trait]
+impl Participants for Transactions {
+    fn verifier(&self, transaction: &Transaction) -> Arc<dyn TransactionVerifier> {
+        self.verifier_for(transaction.transactional_id.clone(), transaction.version)
+    }
+
+    async fn write_markers(&self, markers: Markers) {
+        markers::write_all(self, markers).await;
+    }
+}
+
+/// The partition of `__transaction_state` that an id belongs to. `None` if the topic doesn't exist yet.
+fn state_partition(image: &MetadataImage, transactional_id: &str) -> Option<i32> {
+    let partitions = image.topic_by_name(TRANSACTIONS_TOPIC)?.partitions.len();
+    Some(partition_of(
+        transactional_id,
+        i32::try_from(partitions).ok()?,
+    ))
+}

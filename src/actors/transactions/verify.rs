@@ -1,0 +1,173 @@
+//! Asks a transaction's coordinator whether a partition may accept the transaction's batches (KIP-890).
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
+use tokio::time::{sleep, Instant};
+
+use super::{state_partition, Transactions};
+use crate::partition::TransactionVerifier;
+use klamm_engine::metadata::MetadataImage;
+use klamm_engine::replica::FencingToken;
+use klamm_engine::transaction::{
+    AddPartitions, Answer, Request, TransactionalId, TRANSACTIONS_TOPIC,
+};
+use klamm_model::{
+    BrokerId, ErrorCode, LeaderEpoch, PartitionId, ProducerIdentity, Refusal, TopicPartition,
+    TransactionVersion,
+};
+use klamm_protocol::peer::Kind;
+
+/// How long a batch waits for a coordinator that is moving or loading. That is faster than the producer's backoff.
+const FAILOVER_WAIT: Duration = Duration::from_millis(500);
+const RETRY_INTERVAL: Duration = Duration::from_millis(5);
+
+/// A leader's question to a coordinator.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct VerifyRequest {
+    transactional_id: TransactionalId,
+    producer: ProducerIdentity,
+    partition: TopicPartition,
+    /// With the second, the coordinator adds the partition if it is missing.
+    version: TransactionVersion,
+}
+
+pub(super) type Verified = Result<FencingToken, Refusal>;
+
+pub(super) struct Verifier {
+    pub transactions: Transactions,
+    pub transactional_id: TransactionalId,
+    pub version: TransactionVersion,
+}
+
+#[async_trait]
+impl TransactionVerifier for Verifier {
+    async fn verify(&self, producer: ProducerIdentity, partition: PartitionId) -> Verified {
+        let deadline = Instant::now() + FAILOVER_WAIT;
+        loop {
+            let refusal = match self.attempt(producer, partition).await {
+                Ok(token) => return Ok(token),
+                Err(refusal) => refusal,
+            };
+            if !refusal.code.is_retriable() || Instant::now() >= deadline {
+                return Err(self.for_producer(refusal));
+            }
+            sleep(RETRY_INTERVAL).await;
+        }
+    }
+}
+
+impl Verifier {
+    async fn attempt(&self, producer: ProducerIdentity, partition: PartitionId) -> Verified {
+        let image = self.transactions.image();
+        let topic = image
+            .topic(partition.topic_id)
+            .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let request = VerifyRequest {
+            transactional_id: self.transactional_id.clone(),
+            producer,
+            partition: TopicPartition {
+                topic: topic.name.clone(),
+                partition: partition.partition,
+            },
+            version: self.version,
+        };
+        let asked = self.coordinator(&image);
+        let has_moved = |image: &MetadataImage| self.coordinator(image) != asked;
+        let answer = match asked {
+            Some((node, _)) => {
+                self.transactions
+                    .unless(has_moved, self.ask(node, request))
+                    .await
+            }
+            None => Some(Err(ErrorCode::InvalidProducerIdMapping.into())),
+        };
+        match answer.ok_or(ErrorCode::NotCoordinator)? {
+            // A coordinator that was replaced doesn't know the producer's latest requests, and its refusal would end an
+            // innocent producer.
+            Err(refusal) if !refusal.code.is_retriable() => {
+                let image = self
+                    .transactions
+                    .resources
+                    .controller
+                    .current_image()
+                    .await?;
+                Err(if has_moved(&image) {
+                    ErrorCode::NotCoordinator.into()
+                } else {
+                    refusal
+                })
+            }
+            answer => answer,
+        }
+    }
+
+    /// `None` if there are no transactions in the cluster yet.
+    fn coordinator(&self, image: &MetadataImage) -> Option<(BrokerId, LeaderEpoch)> {
+        let number = state_partition(image, &self.transactional_id)?;
+        let partition = image.topic_by_name(TRANSACTIONS_TOPIC)?.partition(number)?;
+        Some((partition.leader, partition.leader_epoch))
+    }
+
+    async fn ask(&self, node: BrokerId, request: VerifyRequest) -> Verified {
+        match node == self.transactions.resources.node {
+            true => self.transactions.verify_here(request).await,
+            false => {
+                self.transactions
+                    .call(node, Kind::VERIFY_TRANSACTION, &request)
+                    .await?
+            }
+        }
+    }
+
+    /// Translates the coordinator's refusal into a code that producers expect from a partition.
+    fn for_producer(&self, refusal: Refusal) -> Refusal {
+        use TransactionVersion::{V1, V2};
+        let code = match (refusal.code, self.version) {
+            (ErrorCode::ProducerFenced, _) => ErrorCode::InvalidProducerEpoch,
+            (ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable, V1) => {
+                ErrorCode::InvalidTxnState
+            }
+            (ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable, V2) => {
+                ErrorCode::TransactionAbortable
+            }
+            (ErrorCode::InvalidProducerIdMapping, _) | (ErrorCode::ConcurrentTransactions, V2) => {
+                refusal.code
+            }
+            // With this code all clients send the batch again.
+            _ => ErrorCode::NotEnoughReplicas,
+        };
+        Refusal::new(
+            code,
+            format!("the coordinator hasn't confirmed the transaction: {refusal}"),
+        )
+    }
+}
+
+impl Transactions {
+    /// Asks a coordinator on this node.
+    pub(super) async fn verify_here(&self, request: VerifyRequest) -> Verified {
+        let VerifyRequest {
+            transactional_id: id,
+            producer,
+            partition,
+            version,
+        } = request;
+        let request = match version {
+            TransactionVersion::V1 => Request::Verify(id, producer, partition),
+            TransactionVersion::V2 => Request::AddPartitions(
+                id,
+                AddPartitions {
+                    producer,
+                    partitions: vec![partition],
+                    connection: None,
+                },
+            ),
+        };
+        match self.ask(request).await? {
+            Answer::Verified(token) => Ok(token),
+            _ => Err(ErrorCode::UnknownServerError.into()),
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! EndTxn. The response is sent when the coordinator has committed the outcome. The markers follow.
+
+use super::transaction_errors::{code_for_client, FENCED_VERSION};
+use super::{producer_ids, ApiContext, Session};
+use klamm_engine::transaction::{self, Answer, End, EPOCH_MAX};
+use klamm_model::{ErrorCode, Outcome, ProducerIdentity, Refusal, TransactionVersion};
+use klamm_protocol::end_txn::{Request, Response};
+use klamm_protocol::Encoding;
+
+/// First version that returns a new epoch (KIP-890).
+const NEW_EPOCH_VERSION: i16 = 5;
+
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    let is_kafkas = session.listener.encoding == Encoding::Kafka;
+    let (error_code, next) = match end(context, request, session).await {
+        Ok(next) => (ErrorCode::None, next),
+        // The transaction has timed out. Kafka Streams recovers from this code, and from no other.
+        Err(refusal) if refusal.code == ErrorCode::TransactionAbortable && is_kafkas => {
+            (ErrorCode::ProducerFenced, ProducerIdentity::NONE)
+        }
+        Err(refusal) => (
+            code_for_client(&refusal, session, FENCED_VERSION),
+            ProducerIdentity::NONE,
+        ),
+    };
+    Response {
+        error_code,
+        producer_id: next.id,
+        producer_epoch: next.epoch,
+        ..Default::default()
+    }
+}
+
+/// Returns the identity for the next transaction.
+async fn end(
+    context: &ApiContext,
+    request: Request,
+    session: &Session,
+) -> Result<ProducerIdentity, Refusal> {
+    let version = match session.predates(NEW_EPOCH_VERSION) {
+        true => TransactionVersion::V1,
+        false => TransactionVersion::V2,
+    };
+    let end = End {
+        producer: ProducerIdentity {
+            id: request.producer_id,
+            epoch: request.producer_epoch,
+        },
+        outcome: Outcome::from_committed(request.committed),
+        version,
+        unused_producer_id: match request.producer_epoch == EPOCH_MAX {
+            true => Some(producer_ids::next_id_for_coordinator(context).await?),
+            false => None,
+        },
+        connection: session.connection,
+    };
+    let request = transaction::Request::End(request.transactional_id.into(), end);
+    match context.transactions.ask(request).await? {
+        Answer::Producer(next) => Ok(next),
+        _ => Err(ErrorCode::UnknownServerError.into()),
+    }
+}

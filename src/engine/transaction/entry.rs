@@ -1,0 +1,368 @@
+//! One transactional id: its committed state, its write, and the requests that wait for it.
+
+use std::collections::VecDeque;
+
+use super::connections::Connections;
+use super::decide::{self, Decided, Decision};
+use super::records::{partitions_size_max, size_max};
+use super::shard::{Context, Purpose};
+use super::{
+    Answer, Replaced, Request, TransactionMetadata, TransactionRecord, TransactionState,
+    TransactionalId, PARTITIONS_MAX, WAIT_MS_MAX,
+};
+use crate::coordinator::{Effect, Markers};
+use klamm_model::{
+    ErrorCode, Marker, Outcome, Refusal, Timestamp, TopicPartition, TransactionVersion,
+};
+
+/// The most requests that wait for one id. Each partition of a transaction may send one.
+const WAITING_MAX: usize = 4_096;
+/// How long the record of a complete transaction is put off, since that of the next transaction can replace it.
+const COMPLETION_DELAY_MS: i64 = 200;
+/// The pause after a failed write, before the coordinator writes again on its own.
+const RETRY_DELAY_MS: i64 = 100;
+/// How long an id outlives the connection that it ends with. The producer may still ask for its last outcome.
+const DISCONNECTED_EXPIRATION_MS: i64 = 5 * 60 * 1000;
+
+struct Waiting<T> {
+    request: Request,
+    to: T,
+    until: Timestamp,
+}
+
+/// A write that isn't committed yet.
+struct Write<T> {
+    /// Get the new identity.
+    producers: Vec<T>,
+    /// Have added partitions.
+    adders: Vec<T>,
+}
+
+impl<T> Default for Write<T> {
+    fn default() -> Self {
+        Write {
+            producers: Vec::new(),
+            adders: Vec::new(),
+        }
+    }
+}
+
+pub(super) struct Entry<T> {
+    id: TransactionalId,
+    /// As committed, except that a transaction is complete as soon as its markers are committed.
+    pub metadata: Option<TransactionMetadata>,
+    write: Option<Write<T>>,
+    waiting: VecDeque<Waiting<T>>,
+    /// When to write the record of the complete transaction.
+    completion_due: Option<Timestamp>,
+    /// The coordinator writes nothing on its own before this time.
+    retry_at: Timestamp,
+    is_writing_markers: bool,
+    is_disconnected: bool,
+    connections: Connections,
+}
+
+impl<T> Entry<T> {
+    pub fn new(id: TransactionalId) -> Self {
+        Entry {
+            id,
+            metadata: None,
+            write: None,
+            waiting: VecDeque::new(),
+            completion_due: None,
+            retry_at: Timestamp::NONE,
+            is_writing_markers: false,
+            is_disconnected: false,
+            connections: Connections::default(),
+        }
+    }
+
+    pub fn replay(&mut self, metadata: Option<TransactionMetadata>) {
+        self.metadata = metadata;
+        self.completion_due = None;
+        if self.state() != Some(TransactionState::Ongoing) {
+            self.connections.clear();
+        }
+    }
+
+    pub fn state(&self) -> Option<TransactionState> {
+        self.metadata.as_ref().map(|metadata| metadata.state)
+    }
+
+    /// Whether nothing is stored or under way.
+    pub fn is_vacant(&self) -> bool {
+        self.metadata.is_none() && self.write.is_none() && self.waiting.is_empty()
+    }
+
+    /// Decides a request now or later.
+    pub fn request(&mut self, context: &mut Context<T>, request: Request, to: T) {
+        self.is_disconnected = matches!(request, Request::Disconnect(_));
+        let waiting = Waiting {
+            request,
+            to,
+            until: Timestamp(context.now.0 + WAIT_MS_MAX),
+        };
+        self.decide_all(context, [waiting]);
+    }
+
+    /// The write is committed and replayed, or it has failed.
+    pub fn written(&mut self, context: &mut Context<T>, written: Result<(), ErrorCode>) {
+        let write = self.write.take().unwrap_or_default();
+        let (producer, verified) = match (written, &self.metadata) {
+            (Ok(()), Some(metadata)) => (Answer::Producer(metadata.current()), context.verified()),
+            (Ok(()), None) => (Answer::Done, Answer::Done),
+            (Err(code), _) => {
+                self.retry_at = Timestamp(context.now.0 + RETRY_DELAY_MS);
+                let message = format!("the coordinator can't write: {code}");
+                let refused =
+                    Answer::Refused(Refusal::new(ErrorCode::CoordinatorNotAvailable, message));
+                // They would cause the same write again at once.
+                context.answer_all(self.waiting.drain(..).map(|it| it.to), &refused);
+                (refused.clone(), refused)
+            }
+        };
+        context.answer_all(write.producers, &producer);
+        context.answer_all(write.adders, &verified);
+        self.advance(context);
+    }
+
+    /// All markers of the transaction are committed.
+    pub fn markers_written(&mut self, context: &mut Context<T>) {
+        self.is_writing_markers = false;
+        if let Some(metadata) = &mut self.metadata {
+            metadata.complete();
+            self.completion_due = Some(Timestamp(context.now.0 + COMPLETION_DELAY_MS));
+        }
+        self.advance(context);
+    }
+
+    /// Does everything that is due or has become possible.
+    pub fn advance(&mut self, context: &mut Context<T>) {
+        self.write_markers(context);
+        if self.timeout_due().is_some_and(|at| at <= context.now) {
+            let aborted = |open: &TransactionMetadata| {
+                open.prepared_with_next_epoch(Outcome::Abort, Some(Replaced::ByTimeout))
+            };
+            self.begin_write(
+                context,
+                self.metadata.as_ref().map(aborted),
+                Write::default(),
+            );
+            context.timeouts += 1;
+        }
+        let waiting = std::mem::take(&mut self.waiting);
+        self.decide_all(context, waiting);
+        if self
+            .own_write_due(self.completion_due)
+            .is_some_and(|at| at <= context.now)
+        {
+            self.begin_write(context, self.metadata.clone(), Write::default());
+        }
+    }
+
+    /// When to call [`Entry::advance`].
+    pub fn deadline(&self) -> Option<Timestamp> {
+        let waiting = self.waiting.front().map(|waiting| waiting.until);
+        let completion = self.own_write_due(self.completion_due);
+        [waiting, completion, self.timeout_due()]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// When the id expires. `None` while it is in use.
+    pub fn expiry(&self, expiration_ms: i64) -> Option<Timestamp> {
+        let idle = self.metadata.as_ref().filter(|it| !it.state.is_running())?;
+        let expiration_ms = match self.is_disconnected {
+            true => expiration_ms.min(DISCONNECTED_EXPIRATION_MS),
+            false => expiration_ms,
+        };
+        self.own_write_due(Some(Timestamp(
+            idle.updated.0.saturating_add(expiration_ms),
+        )))
+    }
+
+    /// Writes the id's tombstone. It must have an [`Entry::expiry`].
+    pub fn remove(&mut self, context: &mut Context<T>) {
+        self.begin_write(context, None, Write::default());
+    }
+
+    fn timeout_due(&self) -> Option<Timestamp> {
+        let open = self
+            .metadata
+            .as_ref()
+            .filter(|it| it.state == TransactionState::Ongoing)?;
+        self.own_write_due(Some(Timestamp(open.started.0 + i64::from(open.timeout_ms))))
+    }
+
+    /// When a write that no request asks for can begin, if it is wanted at this time.
+    fn own_write_due(&self, wanted: Option<Timestamp>) -> Option<Timestamp> {
+        let wanted = wanted.filter(|_| self.write.is_none());
+        wanted.map(|at| at.max(self.retry_at))
+    }
+
+    /// Decides requests in their order. All that add partitions share one write.
+    fn decide_all(
+        &mut self,
+        context: &mut Context<T>,
+        requests: impl IntoIterator<Item = Waiting<T>>,
+    ) {
+        let mut addition = None;
+        for waiting in requests {
+            let decision = self.decide(&waiting.request);
+            let may_write = self.write.is_none() && addition.is_none();
+            match (decision, &waiting.request) {
+                (Err(refusal), _) => context.answer(waiting.to, Answer::Refused(refusal)),
+                (Ok(Decision::Answer(answer)), _) => context.answer(waiting.to, answer),
+                (Ok(Decision::Verified), _) => context.answer(waiting.to, context.verified()),
+                (Ok(Decision::Add), Request::AddPartitions(_, add)) if self.write.is_none() => {
+                    self.add(context, &mut addition, &add.partitions, waiting.to);
+                }
+                (Ok(Decision::Write(next)), _) if may_write => {
+                    let write = Write {
+                        producers: vec![waiting.to],
+                        ..Write::default()
+                    };
+                    self.begin_write(context, Some(next), write);
+                }
+                (Ok(Decision::WriteFirst(next)), _) if may_write => {
+                    self.begin_write(context, Some(next), Write::default());
+                    self.wait(context, waiting);
+                }
+                (Ok(_), _) => self.wait(context, waiting),
+            }
+        }
+        if let Some(Addition { next, adders, .. }) = addition {
+            self.begin_write(
+                context,
+                Some(next),
+                Write {
+                    adders,
+                    ..Write::default()
+                },
+            );
+        }
+    }
+
+    fn decide(&mut self, request: &Request) -> Decided {
+        let known = self.metadata.as_ref();
+        match request {
+            Request::Init(_, init) => decide::init(known, init),
+            Request::AddPartitions(_, add) => {
+                let decision = decide::add_partitions(known, add)?;
+                if let (Some(connection), Decision::Add | Decision::Verified) =
+                    (add.connection, &decision)
+                {
+                    self.connections.note(connection);
+                }
+                Ok(decision)
+            }
+            Request::Verify(_, producer, partition) => decide::verify(known, *producer, partition),
+            Request::End(_, end) => {
+                let decision = decide::end(known, end)?;
+                let may_be_late =
+                    end.version == TransactionVersion::V1 && matches!(decision, Decision::Write(_));
+                match may_be_late && !self.connections.note(end.connection) {
+                    true => Err(ErrorCode::ConcurrentTransactions.into()),
+                    false => Ok(decision),
+                }
+            }
+            Request::Disconnect(_) => Ok(decide::disconnect(known)),
+            Request::Describe(_) | Request::List => unreachable!("the shard answers these"),
+        }
+    }
+
+    /// Adds a request's partitions to the next write, unless the transaction would become too large.
+    fn add(
+        &self,
+        context: &mut Context<T>,
+        addition: &mut Option<Addition<T>>,
+        partitions: &[TopicPartition],
+        to: T,
+    ) {
+        let Some(known) = &self.metadata else { return };
+        let (before, bytes) = match addition {
+            Some(addition) => (&addition.next, addition.bytes),
+            None => (known, size_max(&self.id, &known.partitions)),
+        };
+        let new = partitions
+            .iter()
+            .filter(|it| !before.partitions.contains(it));
+        let count = before.partitions.len() + new.clone().count();
+        let bytes = bytes + partitions_size_max(new);
+        if count > PARTITIONS_MAX || bytes > context.partition.batch_bytes_max {
+            let message = format!("a transaction can't have {count} partitions with these names");
+            let refusal = Refusal::new(ErrorCode::TransactionAbortable, message);
+            return context.answer(to, Answer::Refused(refusal));
+        }
+        let addition = addition.get_or_insert_with(|| Addition {
+            next: known.clone(),
+            bytes,
+            adders: Vec::new(),
+        });
+        addition.next.add(partitions, context.now);
+        addition.bytes = bytes;
+        addition.adders.push(to);
+    }
+
+    fn wait(&mut self, context: &mut Context<T>, waiting: Waiting<T>) {
+        if waiting.until <= context.now || self.waiting.len() == WAITING_MAX {
+            let refused = Answer::Refused(ErrorCode::ConcurrentTransactions.into());
+            return context.answer(waiting.to, refused);
+        }
+        self.waiting.push_back(waiting);
+    }
+
+    fn begin_write(
+        &mut self,
+        context: &mut Context<T>,
+        metadata: Option<TransactionMetadata>,
+        write: Write<T>,
+    ) {
+        self.write = Some(write);
+        let metadata = metadata.map(|next| TransactionMetadata {
+            updated: context.now,
+            ..next
+        });
+        context.effects.push(Effect::Write {
+            records: vec![TransactionRecord {
+                transactional_id: self.id.clone(),
+                metadata,
+            }],
+            purpose: Purpose::State(self.id.clone()),
+        });
+    }
+
+    /// Sends the markers of a decided transaction, once.
+    fn write_markers(&mut self, context: &mut Context<T>) {
+        let Some(metadata) = self.metadata.as_ref().filter(|_| !self.is_writing_markers) else {
+            return;
+        };
+        let TransactionState::Prepare(outcome) = metadata.state else {
+            return;
+        };
+        self.is_writing_markers = true;
+        let markers = Markers {
+            marker: Marker {
+                producer: metadata.producer,
+                outcome,
+                coordinator_epoch: context.partition.epoch.0,
+            },
+            version: metadata.version,
+            position: context.partition.end,
+            partitions: metadata.partitions.iter().cloned().collect(),
+        };
+        let purpose = Purpose::Markers(self.id.clone());
+        context
+            .effects
+            .push(Effect::WriteMarkers { markers, purpose });
+    }
+}
+
+/// The partitions that several requests add with one write.
+struct Addition<T> {
+    next: TransactionMetadata,
+    /// The most that a batch with `next` can have.
+    bytes: usize,
+    adders: Vec<T>,
+}

@@ -1,0 +1,132 @@
+//! Starts the coordinators of consumer groups and of transactions.
+
+use std::sync::Arc;
+
+use tokio_util::sync::CancellationToken;
+
+use klamm_actors::coordinator::{run_coordinators, CoordinatorSettings};
+use klamm_actors::group_coordinator::{
+    forget_deleted_topics, GroupCoordinators, GroupCore, OFFSETS_TOPIC,
+};
+use klamm_actors::peer::Peers;
+use klamm_actors::status::Kind;
+use klamm_actors::supervisor::NodeResources;
+use klamm_actors::transactions::{TransactionCore, TransactionResources, Transactions};
+use klamm_api::InternalTopic;
+use klamm_config::{self as config, Config, ConsumerAssignor};
+use klamm_engine::group::{Assignor, ConsumerSettings, GroupSettings};
+use klamm_engine::transaction::{TransactionSettings, TRANSACTIONS_TOPIC};
+
+/// Starts a coordinator for each partition of an internal topic that this broker leads, until the node stops.
+pub fn start_coordinators(
+    config: &Config,
+    resources: &NodeResources,
+    peers: Option<Peers>,
+    stopping: &CancellationToken,
+) -> (GroupCoordinators, Transactions) {
+    let groups = GroupCoordinators::new(resources.raft.image());
+    let transactions = Transactions::new(TransactionResources {
+        node: resources.node,
+        images: resources.raft.image(),
+        controller: resources.controller.clone(),
+        partitions: resources.partitions.clone(),
+        groups: groups.clone(),
+        peers,
+    });
+    let host = Host {
+        resources,
+        transactions: &transactions,
+        stopping,
+    };
+
+    let settings = group_settings(&config.groups);
+    let new_core = move || GroupCore::new(settings.clone());
+    let hosted = host.settings(Kind::GroupCoordinator, OFFSETS_TOPIC, new_core);
+    actix_rt::spawn(run_coordinators(hosted, groups.coordinators()));
+    actix_rt::spawn(forget_deleted_topics(groups.clone(), stopping.clone()));
+
+    let settings = TransactionSettings {
+        max_timeout_ms: config.transactions.max_timeout_ms,
+        id_expiration_ms: config.transactions.id_expiration_ms.into(),
+    };
+    let new_core = move || TransactionCore::new(settings);
+    let hosted = host.settings(Kind::TransactionCoordinator, TRANSACTIONS_TOPIC, new_core);
+    actix_rt::spawn(run_coordinators(hosted, transactions.coordinators()));
+    (groups, transactions)
+}
+
+/// What the coordinators of both kinds share.
+struct Host<'a> {
+    resources: &'a NodeResources,
+    transactions: &'a Transactions,
+    stopping: &'a CancellationToken,
+}
+
+impl Host<'_> {
+    fn settings<C>(
+        &self,
+        kind: Kind,
+        topic: &'static str,
+        new_core: impl Fn() -> C + Send + 'static,
+    ) -> CoordinatorSettings<C> {
+        let resources = self.resources;
+        CoordinatorSettings {
+            node: resources.node,
+            kind,
+            topic,
+            new_core: Box::new(new_core),
+            mailbox_capacity: resources.settings.mailbox_capacity,
+            partitions: resources.partitions.clone(),
+            participants: Arc::new(self.transactions.clone()),
+            images: resources.raft.image(),
+            arbiters: resources.arbiters.clone(),
+            registry: resources.registry.clone(),
+            stopping: self.stopping.clone(),
+        }
+    }
+}
+
+/// The settings with which `__consumer_offsets` is created in a cluster with this number of nodes.
+pub fn offsets_topic(config: &config::Groups, nodes: usize) -> InternalTopic {
+    let (partitions, replicas) = (
+        config.offsets_topic_num_partitions,
+        config.offsets_topic_replication_factor,
+    );
+    InternalTopic::new(OFFSETS_TOPIC, partitions, replicas, nodes)
+}
+
+/// The same for `__transaction_state`.
+pub fn transactions_topic(config: &config::Transactions, nodes: usize) -> InternalTopic {
+    let (partitions, replicas) = (
+        config.state_log_num_partitions,
+        config.state_log_replication_factor,
+    );
+    InternalTopic::new(TRANSACTIONS_TOPIC, partitions, replicas, nodes)
+        .with_min_in_sync(config.state_log_min_isr)
+}
+
+fn group_settings(config: &config::Groups) -> GroupSettings {
+    GroupSettings {
+        min_session_timeout_ms: config.min_session_timeout_ms,
+        max_session_timeout_ms: config.max_session_timeout_ms,
+        max_size: config.max_size,
+        initial_rebalance_delay_ms: config.initial_rebalance_delay_ms.into(),
+        offset_metadata_max_bytes: config.offset_metadata_max_bytes.into(),
+        offsets_retention_ms: i64::from(config.offsets_retention_minutes) * 60_000,
+        offsets_retention_check_interval_ms: config.offsets_retention_check_interval_ms.into(),
+        consumer: ConsumerSettings {
+            session_timeout_ms: config.consumer_session_timeout_ms,
+            heartbeat_interval_ms: config.consumer_heartbeat_interval_ms,
+            max_size: config.consumer_max_size,
+            assignors: config.consumer_assignors.iter().map(assignor).collect(),
+            migration: config.consumer_migration_policy,
+        },
+    }
+}
+
+fn assignor(config: ConsumerAssignor) -> Assignor {
+    match config {
+        ConsumerAssignor::Uniform => Assignor::Uniform,
+        ConsumerAssignor::Range => Assignor::Range,
+    }
+}
