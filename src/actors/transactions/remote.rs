@@ -8,6 +8,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::Serialize;
 
+use super::verify::VerifyAnswer;
 use super::{Transactions, WRITE_TIMEOUT};
 use crate::partition::MarkerRequest;
 use crate::peer::{PeerIdentity, PeerService, Services};
@@ -58,7 +59,8 @@ struct VerifyService(Transactions);
 #[async_trait]
 impl PeerService for VerifyService {
     async fn call(&self, _: PeerIdentity, body: Bytes) -> Result<Segments, CallError> {
-        encode(&self.0.verify_here(decode(&body)?).await)
+        let verified = self.0.verify_here(decode(&body)?).await;
+        encode(&VerifyAnswer::from(verified))
     }
 }
 

@@ -35,6 +35,29 @@ pub(super) struct VerifyRequest {
 
 pub(super) type Verified = Result<FencingToken, Refusal>;
 
+/// [`Verified`] between nodes, whose messages can't have enums with fields.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct VerifyAnswer {
+    token: Option<FencingToken>,
+    refusal: Option<Refusal>,
+}
+
+impl From<Verified> for VerifyAnswer {
+    fn from(verified: Verified) -> VerifyAnswer {
+        VerifyAnswer {
+            token: verified.as_ref().ok().copied(),
+            refusal: verified.err(),
+        }
+    }
+}
+
+impl From<VerifyAnswer> for Verified {
+    fn from(answer: VerifyAnswer) -> Verified {
+        let unexplained = || ErrorCode::UnknownServerError.into();
+        (answer.token).ok_or_else(|| answer.refusal.unwrap_or_else(unexplained))
+    }
+}
+
 pub(super) struct Verifier {
     pub transactions: Transactions,
     pub transactional_id: TransactionalId,
@@ -114,9 +137,10 @@ impl Verifier {
         match node == self.transactions.resources.node {
             true => self.transactions.verify_here(request).await,
             false => {
-                self.transactions
+                let answer: VerifyAnswer = (self.transactions)
                     .call(node, Kind::VERIFY_TRANSACTION, &request)
-                    .await?
+                    .await?;
+                answer.into()
             }
         }
     }
