@@ -1,4 +1,4 @@
-//! Administration: topics, configs, partitions, consumer groups and brokers.
+//! Administration: topics, configs, partitions, consumer groups, transactions and brokers.
 
 #[cfg(feature = "chaos")]
 mod chaos;
@@ -9,12 +9,13 @@ mod members;
 mod offsets;
 mod placement;
 mod topics;
+mod transactions;
 
 use std::time::Duration;
 
 use super::connection::Purpose;
 use super::{Client, ClientError};
-use klamm_model::{BrokerId, ErrorCode};
+use klamm_model::{BrokerId, ErrorCode, Isolation};
 use klamm_protocol::Api;
 
 pub use configs::{ConfigChange, Resource};
@@ -22,6 +23,7 @@ pub use lag::PartitionLag;
 pub use members::{GroupMember, GroupMembers};
 pub use placement::{Election, PartitionOutcome, PartitionTarget, Reassigning};
 pub use topics::NewTopic;
+pub use transactions::{OpenTransaction, TransactionDescription};
 
 /// How long the controller may take for a change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -33,11 +35,23 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug)]
 pub struct Admin {
     pub(super) client: Client,
+    /// Decides where partitions end.
+    isolation: Isolation,
 }
 
 impl Admin {
     pub(super) fn new(client: Client) -> Admin {
-        Admin { client }
+        Admin {
+            client,
+            isolation: Isolation::ReadUncommitted,
+        }
+    }
+
+    /// Chooses where partitions end for [`Admin::list_offsets`] and its like: at the high watermark, which is the
+    /// default, or with [`Isolation::ReadCommitted`] at the last stable offset.
+    #[must_use]
+    pub fn with_isolation(self, isolation: Isolation) -> Admin {
+        Admin { isolation, ..self }
     }
 
     /// Sends a request to this broker, or to any broker if it is `None`.
@@ -112,6 +126,6 @@ pub(super) fn only_result<T>(results: Vec<T>, api: &'static str) -> Result<T, Cl
     results.into_iter().next().ok_or_else(missing)
 }
 
-fn millis(duration: Duration) -> i32 {
+pub(super) fn millis(duration: Duration) -> i32 {
     i32::try_from(duration.as_millis()).unwrap_or(i32::MAX)
 }

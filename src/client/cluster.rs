@@ -1,22 +1,25 @@
 //! The client: its connections to the brokers, and the choice of a broker for each request.
 
+mod config;
 mod topics;
 
-use std::collections::hash_map::RandomState;
 use std::collections::HashMap;
-use std::hash::BuildHasher;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::{sleep_until, timeout, Instant};
 
+pub use config::ClientConfig;
 pub(super) use topics::{is_stale_metadata, leader_in, TOPIC_PROPAGATION};
 
 use super::connection::{Connection, Purpose};
 use super::metadata::{BrokerAddress, Cache};
-use super::{Admin, Appender, ClientError, Consumer, ConsumerConfig, Producer, ProducerConfig};
-use klamm_model::BrokerId;
+use super::{
+    Admin, Appender, ClientError, Consumer, ConsumerConfig, Producer, ProducerConfig,
+    TransactionConfig,
+};
+use klamm_model::{BrokerId, Isolation};
 use klamm_protocol::{metadata, Api};
 
 /// How long the first broker has to answer before the next one is asked.
@@ -32,52 +35,6 @@ pub(super) const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The upper limit for all durations in configs. Adding it to an `Instant` doesn't overflow.
 pub(super) const FOREVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
-
-/// How a client reaches its cluster. Can be made from a bootstrap string, with defaults for the rest.
-#[derive(Clone, Debug)]
-pub struct ClientConfig {
-    /// `host:port` of one or more brokers, separated by commas. One that answers is enough.
-    pub bootstrap: String,
-    /// The client's name in the broker's logs, at most 255 bytes.
-    pub client_id: String,
-    /// How long to wait for a response, in addition to the time that the request itself lets the broker wait.
-    pub request_timeout: Duration,
-    /// How long to wait for a connection, and then for its handshake.
-    pub connect_timeout: Duration,
-    /// The pause before the first retry. It doubles with each further one.
-    pub retry_backoff: Duration,
-    /// The longest pause between two retries.
-    pub retry_backoff_max: Duration,
-    /// The maximum number of requests in flight on a connection.
-    pub in_flight_max: usize,
-    /// How long a topic's metadata is used before it is refreshed. So long it may take until a producer uses new
-    /// partitions, and until a consumer notices that its broker was replaced as the leader without an error.
-    pub metadata_age_max: Duration,
-}
-
-impl Default for ClientConfig {
-    fn default() -> Self {
-        ClientConfig {
-            bootstrap: "127.0.0.1:7070".into(),
-            client_id: "klamm-rust".into(),
-            request_timeout: Duration::from_secs(30),
-            connect_timeout: Duration::from_secs(5),
-            retry_backoff: Duration::from_millis(50),
-            retry_backoff_max: Duration::from_secs(1),
-            in_flight_max: 1024,
-            metadata_age_max: Duration::from_secs(60),
-        }
-    }
-}
-
-impl From<&str> for ClientConfig {
-    fn from(bootstrap: &str) -> Self {
-        ClientConfig {
-            bootstrap: bootstrap.into(),
-            ..ClientConfig::default()
-        }
-    }
-}
 
 /// A client of one cluster. Clones share connections and metadata.
 #[derive(Clone, Debug)]
@@ -122,26 +79,6 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl ClientConfig {
-    /// Limits all durations, so that adding them to an `Instant` doesn't overflow.
-    fn bounded(self) -> ClientConfig {
-        ClientConfig {
-            request_timeout: self.request_timeout.min(FOREVER),
-            connect_timeout: self.connect_timeout.min(FOREVER),
-            retry_backoff: self.retry_backoff.min(FOREVER),
-            ..self
-        }
-    }
-
-    /// The pause after this many failures in a row. It doubles each time, and is up to a fifth shorter at random,
-    /// so that clients don't retry in step.
-    pub(super) fn backoff(&self, failures: u32) -> Duration {
-        let doubled = self.retry_backoff * 2u32.saturating_pow(failures.saturating_sub(1).min(16));
-        let chance = RandomState::new().hash_one(failures) % 200;
-        doubled.min(self.retry_backoff_max) * (1000 - chance as u32) / 1000
-    }
-}
-
 impl Client {
     /// Connects to a cluster, trying each bootstrap address. A bootstrap string is enough as the config.
     pub async fn connect(config: impl Into<ClientConfig>) -> Result<Client, ClientError> {
@@ -174,7 +111,7 @@ impl Client {
 
     /// Creates a producer on this client's connections.
     pub fn producer(&self, config: ProducerConfig) -> Producer {
-        Producer::new(self.clone(), config)
+        self.transactional_producer(config, TransactionConfig::default())
     }
 
     /// Appends to a partition only at an expected offset.
@@ -182,9 +119,9 @@ impl Client {
         Appender::new(self.clone(), topic, partition)
     }
 
-    /// Creates a consumer, which reads nothing until it has partitions or a group.
+    /// Creates a consumer of committed records, which reads nothing until it has partitions or a group.
     pub fn consumer(&self, config: ConsumerConfig) -> Consumer {
-        Consumer::new(self.clone(), config)
+        self.consumer_with_isolation(config, Isolation::ReadCommitted)
     }
 
     /// The administration API.
@@ -207,12 +144,34 @@ impl Client {
         id: BrokerId,
         purpose: Purpose,
     ) -> Result<Arc<Connection>, ClientError> {
+        self.connection(&self.address_of(id)?, purpose).await
+    }
+
+    /// A new connection to a broker, which is closed when the caller drops it.
+    pub(super) async fn unshared_connection(
+        &self,
+        id: BrokerId,
+    ) -> Result<Arc<Connection>, ClientError> {
+        let address = self.address_of(id)?;
+        let connection = Connection::open(&address, &self.inner.config).await?;
+        self.check_cluster(&address, connection)
+    }
+
+    /// Refreshes the list of brokers if it lacks this one.
+    pub(super) async fn learn_of(&self, id: BrokerId) -> Result<(), ClientError> {
+        match self.address_of(id) {
+            Ok(_) => Ok(()),
+            Err(_) => self.refresh_cluster().await,
+        }
+    }
+
+    fn address_of(&self, id: BrokerId) -> Result<String, ClientError> {
         let address = lock(&self.inner.cache)
             .brokers
             .get(&id)
             .map(BrokerAddress::to_string);
         match address {
-            Some(address) => self.connection(&address, purpose).await,
+            Some(address) => Ok(address),
             None => Err(ClientError::NoBroker {
                 addresses: format!("id {id}"),
                 reason: "the cluster has no broker with this id".into(),

@@ -1,15 +1,18 @@
-//! Calls to a group's coordinator, which is the leader of the group's partition and moves with it.
+//! Calls to the coordinator of a group or of a transactional id, which is the leader of a partition of an internal topic
+//! and moves with it.
 
-use std::sync::{Mutex, PoisonError};
+use std::future::Future;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout, Instant};
 
 use super::admin::only_result;
-use super::connection::Purpose;
+use super::cluster::LEADER_CHECK_INTERVAL;
+use super::connection::{Call, Connection, Purpose};
 use super::{Client, ClientError};
 use klamm_model::{BrokerId, ErrorCode};
-use klamm_protocol::find_coordinator::KEY_GROUP;
+use klamm_protocol::find_coordinator::{KEY_GROUP, KEY_TRANSACTION};
 use klamm_protocol::{find_coordinator, Api};
 
 /// After this time without an answer the coordinator is looked up again: it may hang, and the group may have moved.
@@ -25,7 +28,7 @@ pub(super) fn has_moved(code: ErrorCode) -> bool {
     )
 }
 
-/// The error for a request that the coordinator refused.
+/// The error for a request that the coordinator of a group refused.
 pub(super) fn refused(group: &str, api: &'static str, code: ErrorCode) -> ClientError {
     ClientError::Refused {
         address: format!("the coordinator of group {group}"),
@@ -35,11 +38,12 @@ pub(super) fn refused(group: &str, api: &'static str, code: ErrorCode) -> Client
     }
 }
 
-/// Calls the coordinator of one group, and looks it up if it isn't known.
+/// Calls the coordinator of one group or transactional id, and looks it up if it isn't known.
 #[derive(Debug)]
 pub(super) struct Coordinator {
     client: Client,
-    group: String,
+    key_type: i8,
+    key: String,
     known: Mutex<Option<BrokerId>>,
 }
 
@@ -47,13 +51,22 @@ impl Coordinator {
     pub(super) fn new(client: Client, group: &str) -> Coordinator {
         Coordinator {
             client,
-            group: group.to_owned(),
+            key_type: KEY_GROUP,
+            key: group.to_owned(),
             known: Mutex::new(None),
         }
     }
 
-    pub(super) fn group(&self) -> &str {
-        &self.group
+    pub(super) fn of_transactions(client: Client, transactional_id: &str) -> Coordinator {
+        Coordinator {
+            key_type: KEY_TRANSACTION,
+            ..Coordinator::new(client, transactional_id)
+        }
+    }
+
+    /// The group, or the transactional id.
+    pub(super) fn key(&self) -> &str {
+        &self.key
     }
 
     /// Calls the coordinator once. After an error, or a response whose `code` says that the group has moved, the
@@ -64,38 +77,99 @@ impl Coordinator {
         extra: Duration,
         code: impl Fn(&A::Response) -> Option<ErrorCode>,
     ) -> Result<A::Response, ClientError> {
-        let answer = self.call_once::<A>(request, extra).await;
-        let is_wrong = match &answer {
-            Ok(response) => code(response).is_some_and(has_moved),
-            Err(_) => true,
-        };
-        if is_wrong {
+        let (broker, connection) = self.connect().await?;
+        let call = self.forget_if_failed(connection.begin::<A>(request, extra).await)?;
+        let response = self.answer(broker, call).await?;
+        if code(&response).is_some_and(has_moved) {
             self.remember(None);
         }
-        answer
+        Ok(response)
     }
 
-    async fn call_once<A: Api>(
+    /// The coordinator, and the client's connection to it.
+    pub(super) async fn connect(&self) -> Result<(BrokerId, Arc<Connection>), ClientError> {
+        let broker = self.broker().await?;
+        let connection = self.client.broker(broker, Purpose::Control).await;
+        Ok((broker, self.forget_if_failed(connection)?))
+    }
+
+    /// The coordinator, and a new connection to it that nobody else uses.
+    pub(super) async fn connect_alone(&self) -> Result<(BrokerId, Arc<Connection>), ClientError> {
+        let broker = self.broker().await?;
+        let connection = self.client.unshared_connection(broker).await;
+        Ok((broker, self.forget_if_failed(connection)?))
+    }
+
+    /// Waits for the answer of `broker`, as long as that is the coordinator.
+    pub(super) async fn answer<A: Api>(
         &self,
-        request: &A::Request,
-        extra: Duration,
+        broker: BrokerId,
+        mut call: Call<A>,
     ) -> Result<A::Response, ClientError> {
-        let known = *self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let broker = match known {
-            Some(broker) => broker,
-            None => self.look_up().await?,
+        // Unlike that of a group, the coordinator of transactions lets no request wait for long.
+        let interval = match self.key_type {
+            KEY_TRANSACTION => LEADER_CHECK_INTERVAL,
+            _ => LOOKUP_INTERVAL,
         };
-        let connection = self.client.broker(broker, Purpose::Control).await?;
-        let mut call = connection.begin::<A>(request, extra).await?;
         loop {
-            if let Ok(answer) = timeout(LOOKUP_INTERVAL, call.answer()).await {
-                return answer;
+            if let Ok(answer) = timeout(interval, call.answer()).await {
+                return self.forget_if_failed(answer);
             }
-            let coordinator = timeout(LOOKUP_INTERVAL, self.look_up()).await;
-            if matches!(coordinator, Ok(Ok(coordinator)) if coordinator != broker) {
-                let code = ErrorCode::NotCoordinator;
-                return Err(refused(&self.group, A::KEY.name(), code));
+            let coordinator = tokio::select! {
+                answer = call.answer() => return self.forget_if_failed(answer),
+                coordinator = self.look_up() => coordinator,
+            };
+            if coordinator.is_ok_and(|coordinator| coordinator != broker) {
+                return Err(self.refused(A::KEY.name(), ErrorCode::NotCoordinator));
             }
+        }
+    }
+
+    /// Turns the code of a response into an error. If the coordinator has moved, the next call looks it up again.
+    pub(super) fn check(&self, api: &'static str, code: ErrorCode) -> Result<(), ClientError> {
+        if has_moved(code) {
+            self.remember(None);
+        }
+        match code {
+            ErrorCode::None => Ok(()),
+            code => Err(self.refused(api, code)),
+        }
+    }
+
+    fn refused(&self, api: &'static str, code: ErrorCode) -> ClientError {
+        ClientError::Refused {
+            address: self.description(),
+            api,
+            code,
+            message: String::new(),
+        }
+    }
+
+    pub(super) fn timed_out(&self, api: &'static str, after: Duration) -> ClientError {
+        let address = self.description();
+        ClientError::Timeout {
+            address,
+            api,
+            after,
+        }
+    }
+
+    fn description(&self) -> String {
+        match self.key_type {
+            KEY_TRANSACTION => format!("the coordinator of transactional id {}", self.key),
+            _ => format!("the coordinator of group {}", self.key),
+        }
+    }
+
+    /// The coordinator as of the last call, unless that has failed.
+    pub(super) fn known(&self) -> Option<BrokerId> {
+        *self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn broker(&self) -> Result<BrokerId, ClientError> {
+        match self.known() {
+            Some(broker) => Ok(broker),
+            None => self.look_up().await,
         }
     }
 
@@ -103,10 +177,14 @@ impl Coordinator {
         *self.known.lock().unwrap_or_else(PoisonError::into_inner) = broker;
     }
 
+    fn forget_if_failed<T>(&self, result: Result<T, ClientError>) -> Result<T, ClientError> {
+        result.inspect_err(|_| self.remember(None))
+    }
+
     async fn look_up(&self) -> Result<BrokerId, ClientError> {
         let request = find_coordinator::Request {
-            key_type: KEY_GROUP,
-            coordinator_keys: vec![self.group.clone()],
+            key_type: self.key_type,
+            coordinator_keys: vec![self.key.clone()],
             ..Default::default()
         };
         let response = self
@@ -116,6 +194,7 @@ impl Coordinator {
         let coordinator = only_result(response.coordinators, "FindCoordinator")?;
         match coordinator.error_code {
             ErrorCode::None => {
+                self.client.learn_of(coordinator.node_id).await?;
                 self.remember(Some(coordinator.node_id));
                 Ok(coordinator.node_id)
             }
@@ -126,5 +205,46 @@ impl Coordinator {
                 message: coordinator.error_message.unwrap_or_default(),
             }),
         }
+    }
+}
+
+/// The attempts of a request about transactions, with short pauses.
+pub(super) struct Retries<'a> {
+    client: &'a Client,
+    deadline: Instant,
+    failures: u32,
+}
+
+impl Retries<'_> {
+    pub(super) fn new(client: &Client, timeout: Duration) -> Retries<'_> {
+        Retries {
+            client,
+            deadline: Instant::now() + timeout,
+            failures: 0,
+        }
+    }
+
+    /// Repeats the attempt until it succeeds or there is to be no other.
+    pub(super) async fn run<T, F>(mut self, attempt: impl Fn() -> F) -> Result<T, ClientError>
+    where
+        F: Future<Output = Result<T, ClientError>>,
+    {
+        loop {
+            match attempt().await {
+                Ok(result) => return Ok(result),
+                Err(error) => self.pause_after(error).await?,
+            }
+        }
+    }
+
+    /// Waits for the next attempt, or returns the error if there is to be none.
+    pub(super) async fn pause_after(&mut self, error: ClientError) -> Result<(), ClientError> {
+        self.failures += 1;
+        let pause = self.client.config().quick_backoff(self.failures);
+        if !error.is_retriable() || Instant::now() + pause >= self.deadline {
+            return Err(error);
+        }
+        sleep(pause).await;
+        Ok(())
     }
 }

@@ -7,6 +7,7 @@ mod connection;
 mod fetch;
 mod log;
 mod metadata;
+mod transactions;
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -19,11 +20,12 @@ use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, TopicId};
 use klamm_protocol::produce;
 
 pub use log::FakeLog;
+use transactions::FakeCoordinator;
 
 /// The only topic that it has.
 pub const TOPIC: &str = "t";
 
-/// The fault to inject into a Produce request.
+/// The fault to inject into a Produce or EndTxn request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     None,
@@ -46,6 +48,7 @@ type Script = Box<dyn FnMut(&produce::PartitionProduceData) -> Fault + Send>;
 pub struct State {
     pub logs: Vec<FakeLog>,
     pub script: Script,
+    pub coordinator: FakeCoordinator,
     pub fetch_error: Option<ErrorCode>,
     /// If not, new connections get no answer.
     pub completes_handshake: bool,
@@ -114,6 +117,7 @@ impl FakeBroker {
         let state = Arc::new(Mutex::new(State {
             logs: (0..partitions).map(|_| FakeLog::default()).collect(),
             script: Box::new(|_| Fault::None),
+            coordinator: FakeCoordinator::default(),
             fetch_error: None,
             completes_handshake: true,
             connections: 0,

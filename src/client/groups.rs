@@ -1,5 +1,7 @@
 //! Administration of consumer groups: their list, members and committed offsets.
 
+mod in_transaction;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -13,6 +15,8 @@ use klamm_protocol::{
     consumer_group_describe, delete_groups, describe_groups, list_groups, offset_commit,
     offset_fetch, Api,
 };
+
+pub(super) use in_transaction::TransactionStamp;
 
 /// Committed offsets by topic and partition. Each is the offset of the next record to be read.
 pub type GroupOffsets = BTreeMap<(String, i32), Offset>;
@@ -63,8 +67,13 @@ pub(super) fn offset_fetch_request(
     }
 }
 
+/// The error of the group, or else of the first partition that has one.
 pub(super) fn offset_fetch_code(response: &offset_fetch::Response) -> Option<ErrorCode> {
-    response.groups.first().map(|group| group.error_code)
+    let group = response.groups.first()?;
+    let partitions = group.topics.iter().flat_map(|topic| &topic.partitions);
+    let codes = partitions.map(|partition| partition.error_code);
+    let mut codes = [group.error_code].into_iter().chain(codes);
+    codes.find(|code| !code.is_ok())
 }
 
 /// The committed offsets in a response. Partitions without one are left out.
@@ -155,11 +164,32 @@ impl Admin {
         only_result(response.await?.groups, "ConsumerGroupDescribe")
     }
 
-    /// All offsets that the group has committed.
+    /// All offsets that the group has committed. Waits a few seconds for transactions that have offsets of the group,
+    /// and then errs with UNSTABLE_OFFSET_COMMIT.
     pub async fn group_offsets(&self, group: &str) -> Result<GroupOffsets, ClientError> {
-        let request = offset_fetch_request(group, None);
+        self.fetch_offsets(group, &offset_fetch_request(group, None))
+            .await
+    }
+
+    /// Like [`Admin::group_offsets`], but doesn't wait for transactions, whose offsets may replace these.
+    pub(super) async fn group_offsets_so_far(
+        &self,
+        group: &str,
+    ) -> Result<GroupOffsets, ClientError> {
+        let request = offset_fetch::Request {
+            require_stable: false,
+            ..offset_fetch_request(group, None)
+        };
+        self.fetch_offsets(group, &request).await
+    }
+
+    async fn fetch_offsets(
+        &self,
+        group: &str,
+        request: &offset_fetch::Request,
+    ) -> Result<GroupOffsets, ClientError> {
         let response =
-            self.call_coordinator::<offset_fetch::Api>(group, &request, offset_fetch_code);
+            self.call_coordinator::<offset_fetch::Api>(group, request, offset_fetch_code);
         committed_offsets(group, response.await?)
     }
 
@@ -199,8 +229,8 @@ impl Admin {
         }
     }
 
-    /// Calls the group's coordinator. Retries while the coordinator moves or loads, which `code` reads from the
-    /// response.
+    /// Calls the group's coordinator. Retries while the coordinator moves or loads, or offsets are unstable, which
+    /// `code` reads from the response.
     async fn call_coordinator<A: Api>(
         &self,
         group: &str,
@@ -211,11 +241,12 @@ impl Admin {
         let mut attempt = 1;
         loop {
             let answer = coordinator.call::<A>(request, Duration::ZERO, &code).await;
-            let moved = match &answer {
-                Ok(response) => code(response).is_some_and(has_moved),
+            let is_transient = match &answer {
+                Ok(response) => code(response)
+                    .is_some_and(|code| has_moved(code) || code == ErrorCode::UnstableOffsetCommit),
                 Err(error) => error.is_retriable(),
             };
-            if !moved || attempt == ATTEMPTS_MAX {
+            if !is_transient || attempt == ATTEMPTS_MAX {
                 return answer;
             }
             attempt += 1;

@@ -55,9 +55,35 @@
 //! # }
 //! ```
 //!
+//! A [`Transaction`] commits records together with a consumer's offsets, so that each record is processed exactly once.
+//! Consumers return only the records of committed transactions.
+//!
+//! ```no_run
+//! # mod klamm { pub mod client { pub use klamm_client::*; } }
+//! use klamm::client::{Client, Commits, ConsumerConfig, GroupConfig, ProducerConfig, ProducerRecord};
+//! use std::time::Duration;
+//!
+//! # async fn run(client: Client) -> Result<(), Box<dyn std::error::Error>> {
+//! let producer = client.producer(ProducerConfig::default());
+//! let mut consumer = client.consumer(ConsumerConfig::default());
+//! let group = GroupConfig { commits: Commits::Explicit, ..GroupConfig::from("cashiers") };
+//! consumer.subscribe(["orders"], group)?;
+//! loop {
+//!     let batches = consumer.poll(Duration::from_secs(1)).await?;
+//!     let transaction = producer.begin().await?;
+//!     for order in batches.iter().flat_map(|batch| batch.records()) {
+//!         transaction.send(ProducerRecord::to("bills").value(order.value.unwrap_or_default())).await?;
+//!     }
+//!     transaction.send_offsets(&consumer).await?;
+//!     transaction.commit().await?;
+//! }
+//! # }
+//! ```
+//!
 //! The client runs on any tokio runtime with I/O and time enabled. Build `klamm` with `default-features = false` to
 //! leave out the broker.
 
+mod aborted;
 mod admin;
 mod cluster;
 mod connection;
@@ -76,8 +102,8 @@ mod fake_broker;
 mod tests;
 
 pub use admin::{
-    Admin, ConfigChange, Election, GroupMember, GroupMembers, NewTopic, PartitionLag,
-    PartitionOutcome, PartitionTarget, Reassigning, Resource,
+    Admin, ConfigChange, Election, GroupMember, GroupMembers, NewTopic, OpenTransaction,
+    PartitionLag, PartitionOutcome, PartitionTarget, Reassigning, Resource, TransactionDescription,
 };
 pub use cluster::{Client, ClientConfig};
 pub use consumer::{
@@ -86,9 +112,11 @@ pub use consumer::{
 };
 pub use error::{ClientError, ProduceError};
 pub use groups::GroupOffsets;
+pub use klamm_model::Isolation;
 pub use metadata::{BrokerAddress, PartitionMetadata, TopicMetadata};
 pub use partitioner::{murmur2, partition_of_key};
 pub use producer::{
     Acks, Appender, BatchOutcome, Delivery, DeliveryFuture, DeliveryListener, Idempotence,
-    Producer, ProducerConfig, ProducerRecord, ProducerStats,
+    Producer, ProducerConfig, ProducerRecord, ProducerStats, Transaction, TransactionConfig,
+    TransactionError,
 };

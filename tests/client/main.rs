@@ -5,6 +5,7 @@
 mod appender;
 mod group_commits;
 mod groups;
+mod transactions;
 
 use std::time::Duration;
 

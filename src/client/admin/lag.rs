@@ -8,17 +8,22 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use super::{check_partition, only_result, Admin, GroupMembers};
+use crate::aborted::AbortedTransactions;
 use crate::connection::Purpose;
 use crate::{ClientError, TopicPartition};
-use klamm_model::{LeaderEpoch, Offset, Timestamp};
+use klamm_model::{Isolation, LeaderEpoch, Offset, Timestamp};
 use klamm_protocol::fetch;
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use klamm_record::{Batch, BatchHeader, RecordError};
 
 /// How many partitions are read at the same time, since each response has a whole batch.
 const RECORDS_AT_ONCE_MAX: usize = 16;
-/// How many batches are searched for a record. Compaction may leave empty ones.
-const BATCHES_MAX: usize = 16;
+/// How many fetches search for a record, among markers, aborted batches and the empty ones that compaction leaves.
+const FETCHES_MAX: usize = 16;
+/// The size of each of them but the first, which asks for one batch.
+const FETCH_BYTES: i32 = 1024 * 1024;
+/// The age of a record from this millisecond or from the future. Zero means that there is none.
+const AGE_MIN: Duration = Duration::from_nanos(1);
 /// The largest batch that is decompressed, in bytes.
 const RECORDS_BYTES_MAX: usize = 128 * 1024 * 1024;
 
@@ -35,17 +40,29 @@ pub struct PartitionLag {
     pub committed: Option<Offset>,
     /// The partition's high watermark, or why it isn't known.
     pub end: Result<Offset, ClientError>,
-    /// The age of the first unprocessed record, by its timestamp and the local clock. Zero if there is none; `None`
-    /// if it isn't known.
+    /// The age of the first unprocessed record, by its timestamp and the local clock. Zero only if there is none, not
+    /// counting markers and aborted records; `None` if it isn't known.
     pub behind: Option<Duration>,
 }
 
 impl PartitionLag {
-    /// The number of offsets between the committed one and the end. `None` if either isn't known.
+    /// The number of offsets between the committed one and the end, or 0 if only markers and aborted records are there.
+    /// `None` if either isn't known.
     pub fn records(&self) -> Option<i64> {
         let end = self.end.as_ref().ok()?;
-        Some(end.0.saturating_sub(self.committed?.0).max(0))
+        let offsets = end.0.saturating_sub(self.committed?.0).max(0);
+        Some(match self.behind {
+            Some(Duration::ZERO) => 0,
+            _ => offsets,
+        })
     }
+}
+
+/// What a consumer gets next.
+enum Next {
+    Record(Timestamp),
+    /// It is at the end.
+    Nothing,
 }
 
 impl Admin {
@@ -53,8 +70,9 @@ impl Admin {
     /// and reads one batch of each partition in which the group is behind.
     pub async fn group_lag(&self, group: &GroupMembers) -> Result<Vec<PartitionLag>, ClientError> {
         let owners = owners(group);
-        let committed = self.group_offsets(&group.group_id).await?.into_iter();
+        let committed = self.group_offsets_so_far(&group.group_id).await?;
         let committed: BTreeMap<TopicPartition, Offset> = committed
+            .into_iter()
             .map(|((topic, partition), offset)| ((topic.into(), partition), offset))
             .collect();
         let all: BTreeSet<&TopicPartition> = owners.keys().chain(committed.keys()).collect();
@@ -64,12 +82,17 @@ impl Admin {
             let (end, committed) = (end.as_ref().ok()?, committed.get(key)?);
             (committed < end).then_some((key, *committed))
         });
-        let times = self.timestamps_at(behind.collect()).await;
+        let next = self.next_records(behind.collect()).await;
         let now = Timestamp::now();
         let lags = ends.iter().map(|(key, end)| {
             let committed = committed.get(key).copied();
             let is_done = matches!((end, committed), (Ok(end), Some(it)) if it >= *end);
-            let since = |time: &Timestamp| Duration::from_millis((now.0 - time.0).max(0) as u64);
+            let age = |next: &Next| match next {
+                Next::Record(time) => {
+                    Duration::from_millis(now.0.saturating_sub(time.0).max(0) as u64).max(AGE_MIN)
+                }
+                Next::Nothing => Duration::ZERO,
+            };
             PartitionLag {
                 topic: key.0.clone(),
                 partition: key.1,
@@ -78,18 +101,18 @@ impl Admin {
                 end: end.clone(),
                 behind: match is_done {
                     true => Some(Duration::ZERO),
-                    false => times.get(key).map(since),
+                    false => next.get(key).map(age),
                 },
             }
         });
         Ok(lags.collect())
     }
 
-    /// The timestamp of the first record at or after each offset, where it can be read.
-    async fn timestamps_at(
+    /// The first record at or after each offset, where it can be read.
+    async fn next_records(
         &self,
         offsets: BTreeMap<&TopicPartition, Offset>,
-    ) -> BTreeMap<TopicPartition, Timestamp> {
+    ) -> BTreeMap<TopicPartition, Next> {
         let starts = offsets
             .keys()
             .map(|key| ((*key).clone(), EARLIEST_TIMESTAMP));
@@ -104,68 +127,69 @@ impl Admin {
             let (from, admin, permits) = (start.max(*committed), self.clone(), permits.clone());
             call.spawn(async move {
                 let _permit = permits.acquire().await;
-                let time = admin.timestamp_at(&key, from).await;
-                if let Err(error) = &time {
+                let next = admin.next_record(&key, from).await;
+                if let Err(error) = &next {
                     log::debug!(
                         "can't read the record at offset {from} of partition {}-{}: {error}",
                         key.0,
                         key.1
                     );
                 }
-                Some((key, time.ok()??))
+                Some((key, next.ok()??))
             });
         }
         call.join_all().await.into_iter().flatten().collect()
     }
 
-    async fn timestamp_at(
+    /// `None` if it is too far away. A record behind the last stable offset counts, as it isn't known to be aborted.
+    async fn next_record(
         &self,
         key: &TopicPartition,
         mut from: Offset,
-    ) -> Result<Option<Timestamp>, ClientError> {
-        for _ in 0..BATCHES_MAX {
-            let Some(batch) = self.batch_at(key, from).await? else {
-                return Ok(None);
-            };
-            let corrupt = |error: RecordError| ClientError::Corrupt {
+    ) -> Result<Option<Next>, ClientError> {
+        // The first batch always comes whole.
+        let (mut bytes_max, mut isolation) = (1, Isolation::ReadCommitted);
+        for _ in 0..FETCHES_MAX {
+            let data = self.fetch_at(key, from, bytes_max, isolation).await?;
+            if from >= data.high_watermark {
+                return Ok(Some(Next::Nothing));
+            }
+            if data.records.0.is_empty() {
+                isolation = Isolation::ReadUncommitted;
+                continue;
+            }
+            let found = first_timestamp(&data, &mut from).map_err(|error| ClientError::Corrupt {
                 topic: key.0.to_string(),
                 partition: key.1,
                 offset: from,
                 next_offset: Offset(from.0.saturating_add(1)),
                 error,
-            };
-            if !batch.header().attributes.is_control() {
-                for record in &batch.records(RECORDS_BYTES_MAX).map_err(corrupt)? {
-                    let record = record.map_err(corrupt)?;
-                    if record.offset >= from {
-                        return Ok(Some(record.timestamp));
-                    }
-                }
+            });
+            if let Some(timestamp) = found? {
+                return Ok(Some(Next::Record(timestamp)));
             }
-            from = batch
-                .header()
-                .next_offset()
-                .max(Offset(from.0.saturating_add(1)));
+            bytes_max = FETCH_BYTES;
         }
         Ok(None)
     }
 
-    /// The batch that contains this offset, or the next one; `None` at the end.
-    async fn batch_at(
+    async fn fetch_at(
         &self,
         (topic, partition): &TopicPartition,
         from: Offset,
-    ) -> Result<Option<Batch>, ClientError> {
+        bytes_max: i32,
+        isolation: Isolation,
+    ) -> Result<fetch::PartitionData, ClientError> {
         let request = fetch::Request {
-            // The first batch always comes whole.
-            max_bytes: 1,
+            max_bytes: bytes_max,
+            isolation_level: isolation.code(),
             topics: vec![fetch::FetchTopic {
                 topic: topic.to_string(),
                 partitions: vec![fetch::FetchPartition {
                     partition: *partition,
                     current_leader_epoch: LeaderEpoch::NONE,
                     fetch_offset: from,
-                    partition_max_bytes: 1,
+                    partition_max_bytes: bytes_max,
                     ..Default::default()
                 }],
                 ..Default::default()
@@ -178,23 +202,34 @@ impl Admin {
         let result = only_result(call.await?.responses, "Fetch")?;
         let result = only_result(result.partitions, "Fetch")?;
         check_partition(topic, *partition, result.error_code, None)?;
-        let bytes = result.records.0;
-        if bytes.is_empty() {
-            return Ok(None);
-        }
-        let batch = BatchHeader::decode(&bytes).and_then(|header| {
-            let end = header.size().min(bytes.len());
-            Batch::parse(bytes.slice(..end))
-        });
-        let batch = batch.map_err(|error| ClientError::Corrupt {
-            topic: topic.to_string(),
-            partition: *partition,
-            offset: from,
-            next_offset: Offset(from.0.saturating_add(1)),
-            error,
-        });
-        batch.map(Some)
+        Ok(result)
     }
+}
+
+/// The timestamp of the first record from `from` on that a consumer gets. Moves `from` past the batches without one.
+fn first_timestamp(
+    data: &fetch::PartitionData,
+    from: &mut Offset,
+) -> Result<Option<Timestamp>, RecordError> {
+    let mut aborted = AbortedTransactions::of(data);
+    let mut rest = data.records.0.clone();
+    // A broker may cut the last batch off.
+    while let Some(header) = BatchHeader::decode(&rest)
+        .ok()
+        .filter(|it| it.size() <= rest.len())
+    {
+        let batch = Batch::parse(rest.split_to(header.size()))?;
+        if !aborted.skips(&header) {
+            for record in &batch.records(RECORDS_BYTES_MAX)? {
+                let record = record?;
+                if record.offset >= *from {
+                    return Ok(Some(record.timestamp));
+                }
+            }
+        }
+        *from = header.next_offset().max(*from);
+    }
+    Ok(None)
 }
 
 /// The member that owns each partition.

@@ -124,6 +124,7 @@ impl Admin {
 
     async fn ask_leader(&self, leader: BrokerId, partitions: PartitionTimestamps) -> FoundOffsets {
         let request = list_offsets::Request {
+            isolation_level: self.isolation.code(),
             topics: topics(&partitions),
             ..Default::default()
         };

@@ -1,6 +1,7 @@
-//! The fetched bytes of one partition. Only the headers are read when they arrive, to find the next offset. Each
-//! batch is decoded when it is polled.
+//! The fetched bytes of one partition. Only the headers are read when they arrive, to find the next offset and the
+//! batches to skip: markers and aborted transactions. Each batch is decoded when it is polled.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
@@ -8,6 +9,7 @@ use bytes::{Buf, Bytes};
 use super::budget::Reservation;
 use super::state::Key;
 use super::FetchedBatch;
+use crate::aborted::AbortedTransactions;
 use klamm_model::Offset;
 use klamm_record::{Batch, BatchHeader, RecordError};
 
@@ -17,6 +19,8 @@ pub(super) struct Fetched {
     /// The next offset for `poll`. The first batch may have earlier records.
     pub from: Offset,
     rest: Bytes,
+    /// The base offsets of the batches to skip, in order.
+    skipped: VecDeque<Offset>,
     /// Shared by all partitions of a response, which is in memory as long as one of them needs it.
     _reservation: Arc<Reservation>,
 }
@@ -26,6 +30,8 @@ pub(super) struct Fetched {
 pub(super) struct Scan {
     /// Whole batches, without those below the requested offset.
     pub batches: Bytes,
+    /// The base offsets of the batches to skip, in order.
+    pub skipped: VecDeque<Offset>,
     /// The next offset to fetch.
     pub next: Offset,
     /// Why the remaining bytes can't be read.
@@ -40,11 +46,13 @@ pub(super) struct RawBatch {
     pub from: Offset,
     /// The offset after the batch.
     pub next: Offset,
+    /// Whether it is a marker, or aborted.
+    is_skipped: bool,
     bytes: Bytes,
 }
 
-/// The size of the first batch, and the offset after it.
-fn measure(bytes: &[u8]) -> Result<(usize, Offset), RecordError> {
+/// The header of the first batch, and the offset after it.
+fn measure(bytes: &[u8]) -> Result<(BatchHeader, Offset), RecordError> {
     let header = BatchHeader::decode(bytes)?;
     if header.size() > bytes.len() {
         return Err(RecordError::Length {
@@ -62,7 +70,7 @@ fn measure(bytes: &[u8]) -> Result<(usize, Offset), RecordError> {
             "invalid offsets: the base is {base}, the last offset delta {delta}"
         ))
     })?;
-    Ok((header.size(), Offset(next)))
+    Ok((header, Offset(next)))
 }
 
 fn is_cut_off(error: &RecordError) -> bool {
@@ -78,14 +86,18 @@ fn is_cut_off(error: &RecordError) -> bool {
 /// A truncated last batch is ignored if there is a complete one before it, since a broker may cut its response at
 /// the size limit. It is an error if all batches lie below the requested offset, as the next fetch would return the
 /// same.
-pub(super) fn scan(records: &Bytes, from: Offset) -> Scan {
+pub(super) fn scan(records: &Bytes, from: Offset, mut aborted: AbortedTransactions) -> Scan {
+    let mut skipped = VecDeque::new();
     let mut next = from;
     let (mut start, mut end) = (0, 0);
     let mut error = None;
     while end < records.len() {
         match measure(&records[end..]) {
-            Ok((size, after)) => {
-                end += size;
+            Ok((header, after)) => {
+                end += header.size();
+                if aborted.skips(&header) && (after > from || next > from) {
+                    skipped.push_back(header.base_offset);
+                }
                 match after > next {
                     true => next = after,
                     false if next == from => start = end,
@@ -105,35 +117,41 @@ pub(super) fn scan(records: &Bytes, from: Offset) -> Scan {
     }
     Scan {
         batches: records.slice(start..end),
+        skipped,
         next,
         error,
     }
 }
 
 impl Fetched {
-    pub(super) fn new(from: Offset, batches: Bytes, reservation: Arc<Reservation>) -> Fetched {
+    pub(super) fn new(from: Offset, scan: Scan, reservation: Arc<Reservation>) -> Fetched {
         Fetched {
             from,
-            rest: batches,
+            rest: scan.batches,
+            skipped: scan.skipped,
             _reservation: reservation,
         }
     }
 
     /// The first batch. It stays until [`Fetched::take`].
     pub(super) fn front(&self, key: &Key, generation: u64) -> Option<RawBatch> {
-        let (size, next) = measure(&self.rest).ok()?;
+        let (header, next) = measure(&self.rest).ok()?;
         Some(RawBatch {
             key: key.clone(),
             generation,
             from: self.from,
             next: next.max(self.from),
-            bytes: self.rest.slice(..size),
+            is_skipped: self.skipped.front() == Some(&header.base_offset),
+            bytes: self.rest.slice(..header.size()),
         })
     }
 
     pub(super) fn take(&mut self, raw: &RawBatch) {
         self.rest.advance(raw.bytes.len());
         self.from = raw.next;
+        if raw.is_skipped {
+            self.skipped.pop_front();
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -142,20 +160,28 @@ impl Fetched {
 }
 
 impl RawBatch {
-    /// Decompresses the batch, up to `records_bytes_max`, and checks all its records.
-    pub(super) fn read(&self, records_bytes_max: usize) -> Result<FetchedBatch, RecordError> {
+    /// Decompresses the batch, up to `records_bytes_max`, and checks all its records. `None` if it has no records
+    /// for the application.
+    pub(super) fn read(
+        &self,
+        records_bytes_max: usize,
+    ) -> Result<Option<FetchedBatch>, RecordError> {
+        // The checksum also covers the attributes, by which a batch is skipped.
         let batch = Batch::parse(self.bytes.clone())?;
+        if self.is_skipped {
+            return Ok(None);
+        }
         let records = batch.records(records_bytes_max)?;
         let mut len = 0;
         for record in &records {
             len += usize::from(record?.offset >= self.from);
         }
-        Ok(FetchedBatch {
+        Ok((len > 0).then(|| FetchedBatch {
             topic: self.key.0.clone(),
             partition: self.key.1,
             records,
             from: self.from,
             len,
-        })
+        }))
     }
 }

@@ -12,6 +12,8 @@
 //! A leader may redirect a consumer with a rack to a replica in that rack (KIP-392). The consumer reads from this
 //! replica until it fails, or for as long as metadata is valid.
 
+mod request;
+
 use std::collections::{BTreeSet, HashMap};
 use std::future::Future;
 use std::sync::Arc;
@@ -22,24 +24,19 @@ use tokio::time::{sleep_until, Instant};
 
 use super::budget::Reservation;
 use super::fetched::scan;
-use super::state::{out_of_range, Needs, PartitionRequest};
-use super::{ConsumerConfig, OffsetReset, Shared};
+use super::state::{out_of_range, Ends, Needs, PartitionRequest};
+use super::{OffsetReset, Shared};
+use crate::aborted::AbortedTransactions;
 use crate::cluster::{leader_in, FOREVER, LATE_AFTER, LEADER_CHECK_INTERVAL};
 use crate::connection::Purpose;
 use crate::ClientError;
-use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, TopicId};
+use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, TopicId};
 use klamm_protocol::fetch;
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
+use request::{fetch_request, FetchKind};
 
 /// One of each [`FetchKind`].
 const FETCHES_PER_BROKER_MAX: usize = 2;
-
-/// Whether a fetch waits for new records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum FetchKind {
-    LongPoll,
-    Immediate,
-}
 
 /// Starts requests and keeps track of them.
 struct Driver {
@@ -184,7 +181,7 @@ impl Driver {
             let Some(reservation) = self.shared.budget.reserve(bytes_max) else {
                 return;
             };
-            let fetch_request = fetch_request(&group, kind, bytes_max, &self.shared.config);
+            let fetch_request = fetch_request(&group, kind, bytes_max, &self.shared);
             let fetch = fetch(
                 self.shared.clone(),
                 leader,
@@ -204,51 +201,6 @@ enum Step {
     FindLeader(Instant),
     Reset,
     Fail(ClientError),
-}
-
-/// A fetch request for partitions of one broker. Their order counts: the broker fills its response with the first
-/// ones.
-fn fetch_request(
-    requests: &[PartitionRequest],
-    kind: FetchKind,
-    bytes_max: usize,
-    config: &ConsumerConfig,
-) -> fetch::Request {
-    let bytes_max = i32::try_from(bytes_max).unwrap_or(i32::MAX);
-    let mut topics: Vec<fetch::FetchTopic> = Vec::new();
-    for request in requests {
-        let (topic, partition) = &request.key;
-        let is_it =
-            |it: &fetch::FetchTopic| *it.topic == **topic && it.topic_id == request.topic_id;
-        if !topics.last().is_some_and(is_it) {
-            topics.push(fetch::FetchTopic {
-                topic: topic.to_string(),
-                topic_id: request.topic_id,
-                partitions: Vec::new(),
-            });
-        }
-        let partition = fetch::FetchPartition {
-            partition: *partition,
-            current_leader_epoch: LeaderEpoch::NONE,
-            fetch_offset: request.from,
-            partition_max_bytes: config.partition_bytes_max.min(bytes_max),
-            ..Default::default()
-        };
-        if let Some(last) = topics.last_mut() {
-            last.partitions.push(partition);
-        }
-    }
-    fetch::Request {
-        max_wait_ms: match kind {
-            FetchKind::LongPoll => i32::try_from(config.max_wait.as_millis()).unwrap_or(i32::MAX),
-            FetchKind::Immediate => 0,
-        },
-        min_bytes: 1,
-        max_bytes: bytes_max,
-        topics,
-        rack_id: config.client_rack.clone().unwrap_or_default(),
-        ..Default::default()
-    }
 }
 
 async fn fetch(
@@ -375,15 +327,26 @@ fn handle_partition(
             shared.state().return_to_leader(request);
         }
         ErrorCode::None => {
-            let scan = scan(&data.records.0, request.from);
-            let mut state = shared.state();
-            state.add_fetched(request, data.high_watermark, scan, reservation);
+            let scan = scan(&data.records.0, request.from, AbortedTransactions::of(data));
+            let ends = ends(data, shared.isolation);
+            shared.state().add_fetched(request, ends, scan, reservation);
         }
         ErrorCode::OffsetOutOfRange if shared.config.offset_reset == OffsetReset::Error => {
             shared.state().halt(request, out_of_range(request));
         }
         ErrorCode::OffsetOutOfRange => shared.state().out_of_range(request),
         code => shared.failed(request, partition_error(request, code)),
+    }
+}
+
+fn ends(data: &fetch::PartitionData, isolation: Isolation) -> Ends {
+    let is_known = data.last_stable_offset >= Offset::ZERO;
+    Ends {
+        high_watermark: data.high_watermark,
+        readable: match isolation {
+            Isolation::ReadCommitted if is_known => data.last_stable_offset,
+            _ => data.high_watermark,
+        },
     }
 }
 
@@ -428,7 +391,7 @@ async fn reset(shared: Arc<Shared>, request: PartitionRequest) {
         OffsetReset::Latest => LATEST_TIMESTAMP,
         OffsetReset::Earliest | OffsetReset::Error => EARLIEST_TIMESTAMP,
     };
-    let admin = shared.client.admin();
+    let admin = shared.client.admin().with_isolation(shared.isolation);
     match admin.list_offset(topic, *partition, timestamp).await {
         Ok(offset) => {
             let retry_at = Instant::now() + shared.client.config().backoff(1);

@@ -6,10 +6,13 @@
 //! after the other, from each partition in turn, up to [`ConsumerConfig::poll_bytes_max`]. A seek changes the
 //! partition's generation, and responses for the old one are dropped.
 //!
+//! Markers and the batches of aborted transactions move the position like any others, but aren't returned.
+//!
 //! Partitions are assigned by the application or by a [group](Consumer::subscribe).
 
 mod batches;
 mod budget;
+mod config;
 mod failures;
 mod fetched;
 mod fetcher;
@@ -27,13 +30,15 @@ use tokio::task::JoinHandle;
 use tokio::time::{timeout_at, Instant};
 
 pub use batches::{Batches, FetchedBatch, FetchedRecords};
+pub use config::{ConsumerConfig, OffsetReset};
+pub(crate) use group::SentOffsets;
 pub use group::{Assignor, Commits, GroupConfig, RebalanceListener};
 
 use super::cluster::FOREVER;
 use super::{Client, ClientError};
 use budget::FetchBudget;
 use group::Group;
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{Isolation, Offset, Timestamp};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use state::{Key, PartitionRequest, Ready, State};
 
@@ -45,7 +50,8 @@ pub type TopicPartition = (Arc<str>, i32);
 pub enum StartAt {
     /// The first available record.
     Beginning,
-    /// The end of the partition: only new records are read.
+    /// The end of the partition: only new records are read. For a consumer of committed records it is the last
+    /// stable offset, so it gets all of a transaction that is open now.
     End,
     /// This offset.
     Offset(Offset),
@@ -53,82 +59,10 @@ pub enum StartAt {
     Time(Timestamp),
 }
 
-/// What to do when an offset is out of range, for example because its records were deleted, or the topic was
-/// recreated.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum OffsetReset {
-    /// [`Consumer::poll`] returns [`ClientError::OffsetOutOfRange`], or [`ClientError::NoCommittedOffset`] if a
-    /// group has none. The partition isn't read until a seek.
-    #[default]
-    Error,
-    /// Continue at the first available record.
-    Earliest,
-    /// Continue at the end.
-    Latest,
-}
-
-/// How a consumer behaves.
-#[derive(Clone, Debug)]
-pub struct ConsumerConfig {
-    /// What to do when an offset is out of range, or a group has committed none.
-    pub offset_reset: OffsetReset,
-    /// The consumer's rack. With `cluster.replica_selector = "rack-aware"` it reads from a replica in this rack
-    /// (KIP-392).
-    pub client_rack: Option<String>,
-    /// How long a broker waits for new records before it returns an empty response. An empty partition that was
-    /// just assigned or moved by a seek may take this long to join the long poll of the others.
-    pub max_wait: Duration,
-    /// The maximum size of a fetch response. The first batch is returned even if it is larger; that also holds for
-    /// the next two limits.
-    pub fetch_bytes_max: i32,
-    /// The maximum size of a partition's records in a fetch response.
-    pub partition_bytes_max: i32,
-    /// The maximum size of all batches that are requested or wait for a poll, as sent: compressed. A single fetch
-    /// may use half of it, divided by the number of brokers.
-    pub buffer_bytes: usize,
-    /// The maximum size of the records that a poll returns, decompressed. A larger batch is returned alone.
-    pub poll_bytes_max: usize,
-    /// The maximum size of a batch's records when they are decompressed.
-    pub records_bytes_max: usize,
-    /// How long an unknown topic or partition is retried before `poll` returns the error: not every broker knows a
-    /// new one at once.
-    pub unknown_topic_timeout: Duration,
-    /// How long any other retriable error is retried before `poll` returns it. If a broker accepts requests and
-    /// never answers, the first error takes `max_wait` plus
-    /// [`ClientConfig::request_timeout`](crate::ClientConfig::request_timeout).
-    pub retry_timeout: Duration,
-}
-
-impl Default for ConsumerConfig {
-    fn default() -> Self {
-        ConsumerConfig {
-            offset_reset: OffsetReset::Error,
-            client_rack: None,
-            max_wait: Duration::from_millis(500),
-            fetch_bytes_max: 8 * 1024 * 1024,
-            partition_bytes_max: 1024 * 1024,
-            buffer_bytes: 16 * 1024 * 1024,
-            poll_bytes_max: 16 * 1024 * 1024,
-            records_bytes_max: 128 * 1024 * 1024,
-            unknown_topic_timeout: Duration::from_secs(5),
-            retry_timeout: Duration::from_secs(30),
-        }
-    }
-}
-
-impl ConsumerConfig {
-    /// Limits all durations, so that adding them to an `Instant` doesn't overflow.
-    fn bounded(self) -> ConsumerConfig {
-        ConsumerConfig {
-            max_wait: self.max_wait.min(FOREVER),
-            unknown_topic_timeout: self.unknown_topic_timeout.min(FOREVER),
-            retry_timeout: self.retry_timeout.min(FOREVER),
-            ..self
-        }
-    }
-}
-
 /// Reads records from assigned partitions, or as a member of a group.
+///
+/// It returns the records of a transaction once that is committed, and later records of the partition wait behind
+/// them. [`Client::consumer_with_isolation`] creates one that also returns those of open and aborted transactions.
 #[derive(Debug)]
 pub struct Consumer {
     shared: Arc<Shared>,
@@ -140,6 +74,7 @@ pub struct Consumer {
 struct Shared {
     client: Client,
     config: ConsumerConfig,
+    isolation: Isolation,
     state: Mutex<State>,
     budget: Arc<FetchBudget>,
     /// Wakes the driver when a request may be due.
@@ -161,8 +96,9 @@ impl Shared {
         state.failed(request, error, Instant::now(), self.client.config());
     }
 
-    /// Takes batches of each partition in turn. An error is returned alone.
-    fn poll(&self) -> Result<Vec<FetchedBatch>, ClientError> {
+    /// Takes batches of each partition in turn. An error is returned alone. Sets `has_skipped` if a position moves
+    /// past a batch without records for the application.
+    fn poll(&self, has_skipped: &mut bool) -> Result<Vec<FetchedBatch>, ClientError> {
         let mut polled: Vec<FetchedBatch> = Vec::new();
         let mut left = self.config.poll_bytes_max;
         while left > 0 || polled.is_empty() {
@@ -186,12 +122,14 @@ impl Shared {
             };
             // Not under the lock, since decompression takes time.
             match raw.read(bytes_max) {
-                Ok(batch) => {
-                    self.state().polled(&raw);
-                    if !batch.is_empty() {
-                        left = left.saturating_sub(batch.size());
-                        polled.push(batch);
-                    }
+                Ok(Some(batch)) => {
+                    self.state().polled(&raw, batch.len());
+                    left = left.saturating_sub(batch.size());
+                    polled.push(batch);
+                }
+                Ok(None) => {
+                    self.state().polled(&raw, 0);
+                    *has_skipped = true;
                 }
                 Err(error) if polled.is_empty() => return Err(self.state().reject(&raw, error)),
                 // The batch may only be too large for the remaining bytes.
@@ -213,13 +151,25 @@ impl Drop for Consumer {
     }
 }
 
+impl Client {
+    /// Like [`Client::consumer`], whose consumers have [`Isolation::ReadCommitted`].
+    pub fn consumer_with_isolation(
+        &self,
+        config: ConsumerConfig,
+        isolation: Isolation,
+    ) -> Consumer {
+        Consumer::new(self.clone(), config, isolation)
+    }
+}
+
 impl Consumer {
-    pub(super) fn new(client: Client, config: ConsumerConfig) -> Consumer {
+    fn new(client: Client, config: ConsumerConfig, isolation: Isolation) -> Consumer {
         Consumer {
             shared: Arc::new(Shared {
                 client,
                 budget: FetchBudget::new(config.buffer_bytes),
                 config: config.bounded(),
+                isolation,
                 state: Mutex::default(),
                 wake_driver: Notify::new(),
                 wake_poll: Notify::new(),
@@ -316,7 +266,9 @@ impl Consumer {
         Ok(())
     }
 
-    /// Returns fetched records, after waiting up to `timeout` for some. Empty if none arrive.
+    /// Returns fetched records, after waiting up to `timeout` for some. Empty if none arrive. Also empty,
+    /// and sooner, if the consumer gets to the end of all its partitions by skipping markers or aborted records: so a
+    /// loop that polls until [`Consumer::position`] is at the end doesn't wait for nothing.
     ///
     /// An error concerns one partition and comes after all its fetched records. The other partitions continue with
     /// the next poll. After a [retriable](ClientError::is_retriable) error so does this one, and `poll` repeats the
@@ -329,16 +281,18 @@ impl Consumer {
         let deadline = Instant::now() + timeout.min(FOREVER);
         let _poll = self.group.as_ref().map(Group::poll);
         self.shared.state().complete_poll();
+        let mut has_skipped = false;
         loop {
             let arrived = self.shared.wake_poll.notified();
             if let Some(group) = &mut self.group {
                 group.serve(&self.shared)?;
             }
-            let polled = self.shared.poll();
+            let polled = self.shared.poll(&mut has_skipped);
             // The polled batches have freed some of the budget.
             self.shared.wake_driver.notify_one();
             let batches = polled?;
-            if !batches.is_empty() || timeout_at(deadline, arrived).await.is_err() {
+            let is_done = !batches.is_empty() || (has_skipped && self.shared.state().is_read());
+            if is_done || timeout_at(deadline, arrived).await.is_err() {
                 return Ok(Batches { batches });
             }
         }
@@ -352,9 +306,15 @@ impl Consumer {
 
     /// The partition's high watermark as of the last fetch. A position equal to it means that everything was read.
     pub fn high_watermark(&self, topic: &str, partition: i32) -> Option<Offset> {
-        self.shared
-            .state()
-            .high_watermark(&(topic.into(), partition))
+        let ends = self.shared.state().ends(&(topic.into(), partition));
+        ends.map(|ends| ends.high_watermark)
+    }
+
+    /// How far this consumer could read the partition at the last fetch. While a transaction is open, that is below the
+    /// high watermark for a consumer of committed records: the last stable offset.
+    pub fn end_offset(&self, topic: &str, partition: i32) -> Option<Offset> {
+        let ends = self.shared.state().ends(&(topic.into(), partition));
+        ends.map(|ends| ends.readable)
     }
 
     /// The offset that this start position means now.
@@ -390,7 +350,8 @@ impl Consumer {
         timestamp: Timestamp,
     ) -> Result<Offset, ClientError> {
         let client = &self.shared.client;
-        let (admin, leader_timeout) = (client.admin(), client.config().request_timeout);
+        let admin = client.admin().with_isolation(self.shared.isolation);
+        let leader_timeout = client.config().request_timeout;
         let asked = admin.list_offset_within(topic, partition, timestamp, leader_timeout);
         asked.await
     }

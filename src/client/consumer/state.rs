@@ -24,8 +24,8 @@ use crate::{ClientConfig, ClientError};
 use klamm_model::{BrokerId, ErrorCode, Offset, TopicId};
 use klamm_record::RecordError;
 
-pub(super) use partition::Needs;
 use partition::{Assigned, Phase};
+pub(super) use partition::{Ends, Needs};
 use progress::Progress;
 pub(super) use progress::UpTo;
 
@@ -38,6 +38,8 @@ pub(super) struct State {
     ready: VecDeque<Key>,
     /// Partitions that were polled since the last [`State::complete_poll`].
     handed_out: Vec<Key>,
+    /// Whether a partition was removed with records that [await a commit](Progress::awaits_commit).
+    has_lost_records: bool,
     last_generation: u64,
     fetch_count: u64,
 }
@@ -72,7 +74,7 @@ impl State {
             fetch_from: from,
             progress: Progress::at(from),
             topic_id: TopicId::NONE,
-            high_watermark: None,
+            ends: None,
             phase: Phase::Idle,
             needs: Needs::Records,
             preferred_replica: None,
@@ -100,8 +102,13 @@ impl State {
         Some(position).filter(|position| *position >= Offset::ZERO)
     }
 
-    pub(super) fn high_watermark(&self, key: &Key) -> Option<Offset> {
-        self.partitions.get(key)?.high_watermark
+    pub(super) fn ends(&self, key: &Key) -> Option<Ends> {
+        self.partitions.get(key)?.ends
+    }
+
+    /// Whether `poll` has returned all that could be read at the last fetches.
+    pub(super) fn is_read(&self) -> bool {
+        self.partitions.values().all(Assigned::is_read)
     }
 
     /// The partitions that need a request now, those that have waited longest first.
@@ -155,8 +162,8 @@ impl State {
     pub(super) fn add_fetched(
         &mut self,
         request: &PartitionRequest,
-        high_watermark: Offset,
-        scan: Scan,
+        ends: Ends,
+        mut scan: Scan,
         reservation: &Arc<Reservation>,
     ) {
         let last_fetched = self.fetch_count + 1;
@@ -165,11 +172,12 @@ impl State {
         };
         assigned.failures = None;
         assigned.topic_id = request.topic_id;
-        assigned.high_watermark = Some(high_watermark);
+        assigned.ends = Some(ends);
         assigned.fetch_from = scan.next;
         // Also clears a retriable error that wasn't polled yet, as it is resolved.
         assigned.error = scan
             .error
+            .take()
             .map(|error| corrupt(&request.key, scan.next, Offset::NONE, error));
         let is_empty = scan.batches.is_empty();
         assigned.phase = match (&assigned.error, is_empty) {
@@ -179,7 +187,7 @@ impl State {
         };
         if !is_empty {
             assigned.last_fetched = last_fetched;
-            let fetched = Fetched::new(request.from, scan.batches, reservation.clone());
+            let fetched = Fetched::new(request.from, scan, reservation.clone());
             assigned.fetched.push_back(fetched);
             self.fetch_count = last_fetched;
         }
@@ -342,8 +350,8 @@ impl State {
         }
     }
 
-    /// Moves the position behind a batch that was read.
-    pub(super) fn polled(&mut self, raw: &RawBatch) {
+    /// Moves the position behind a batch of which the application gets this many records.
+    pub(super) fn polled(&mut self, raw: &RawBatch, records: usize) {
         let assigned = self.partitions.get_mut(&raw.key);
         let Some(assigned) = assigned.filter(|it| it.generation == raw.generation) else {
             return;
@@ -354,6 +362,7 @@ impl State {
                 assigned.fetched.pop_front();
             }
         }
+        assigned.progress.awaits_commit |= records > 0;
         if self.handed_out.last() != Some(&raw.key) {
             self.handed_out.push(raw.key.clone());
         }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::group::Group;
-use super::{Consumer, GroupConfig, RebalanceListener};
+use super::{Consumer, GroupConfig, RebalanceListener, SentOffsets};
+use crate::groups::TransactionStamp;
 use crate::{ClientError, GroupOffsets};
 
 #[cfg(doc)]
@@ -84,6 +85,25 @@ impl Consumer {
     /// see [`Consumer::commit`].
     pub async fn commit_offsets(&mut self, offsets: &GroupOffsets) -> Result<(), ClientError> {
         self.in_group()?.commit_offsets(offsets).await
+    }
+
+    /// Moves each partition back to its committed offset, or else to where this consumer began to read it, so that
+    /// `poll` returns the uncommitted records again. Call it after a [transaction](crate::Transaction) with polled records
+    /// has failed or was aborted.
+    ///
+    /// It waits for the outcome of transactions that have offsets of these partitions, up to
+    /// [`GroupConfig::max_poll_interval`]. So it also continues at the right place after a commit with an unknown outcome.
+    pub async fn rewind(&mut self) -> Result<(), ClientError> {
+        self.in_group()?.rewind().await
+    }
+
+    /// Sends these offsets, or else the positions, to a transaction.
+    pub(crate) async fn commit_in(
+        &self,
+        transaction: &TransactionStamp,
+        chosen: Option<&GroupOffsets>,
+    ) -> Result<SentOffsets, ClientError> {
+        self.in_group()?.commit_in(transaction, chosen).await
     }
 
     fn in_group(&self) -> Result<&Group, ClientError> {

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use super::fetch::fetch;
 use super::log::produce;
 use super::metadata::metadata;
-use super::State;
+use super::{transactions, State};
 use klamm_model::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm_protocol::*;
 
@@ -114,7 +114,13 @@ fn handle_now(state: &mut State, request: Request) -> Reply {
             }
             metadata(state, request).into()
         }
-        Request::InitProducerId(_) => {
+        Request::FindCoordinator(request) => transactions::find(request).into(),
+        Request::EndTxn(request) => return transactions::end(state, &request),
+        Request::InitProducerId(request) => {
+            if request.transactional_id.is_some() {
+                state.coordinator.registrations.push(request);
+                state.coordinator.outcomes.clear();
+            }
             state.next_producer_id += 1;
             init_producer_id::Response {
                 error_code: ErrorCode::None,

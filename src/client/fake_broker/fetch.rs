@@ -103,6 +103,7 @@ fn fetch_partition(
         error_code,
         high_watermark: Offset(log.end),
         log_start_offset: Offset(log.start),
+        aborted_transactions: Some(log.aborted_from(wanted.fetch_offset)),
         records: Records(records.freeze()),
         ..missing
     }

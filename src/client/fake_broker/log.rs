@@ -6,7 +6,8 @@ use bytes::{Bytes, BytesMut};
 
 use super::connection::Reply;
 use super::{Fault, State};
-use klamm_model::{ErrorCode, Offset, Timestamp};
+use klamm_model::{ErrorCode, Offset, ProducerIdentity, Timestamp};
+use klamm_protocol::fetch::AbortedTransaction;
 use klamm_protocol::{produce, Response};
 use klamm_record::{validate, Batch, KeyRule, Limits, TimestampRule};
 
@@ -20,11 +21,21 @@ pub struct FakeLog {
     pub fetch_error: Option<ErrorCode>,
     /// Whether Metadata names no leader for it.
     pub leaderless: bool,
-    /// By producer id: the next sequence number, and the offsets of the last batches by base sequence.
-    producers: HashMap<i64, (i32, VecDeque<(i32, i64)>)>,
+    /// Each with the offset of its marker.
+    pub aborted: Vec<(AbortedTransaction, Offset)>,
+    /// By producer id and epoch: the next sequence number, and the offsets of the last batches by base sequence.
+    producers: HashMap<ProducerIdentity, Sequences>,
 }
 
+type Sequences = (i32, VecDeque<(i32, i64)>);
+
 impl FakeLog {
+    /// The aborted transactions that a fetch from this offset is told.
+    pub fn aborted_from(&self, from: Offset) -> Vec<AbortedTransaction> {
+        let later = self.aborted.iter().filter(|(_, marker)| *marker >= from);
+        later.map(|(aborted, _)| aborted.clone()).collect()
+    }
+
     /// As after a long time without writes.
     pub fn forget_producers(&mut self) {
         self.producers.clear();
@@ -43,8 +54,12 @@ impl FakeLog {
             BytesMut::from(&validate(bytes, &limits).map_err(|e| e.code())?.bytes()[..]);
         let header = *Batch::parse(bytes.clone().freeze()).unwrap().header();
         if header.producer_id >= 0 {
-            let known = self.producers.entry(header.producer_id);
-            let (next, last) = known.or_insert((header.base_sequence, Default::default()));
+            let known = self.producers.entry(header.producer());
+            let first = match header.attributes.is_transactional() {
+                true => 0,
+                false => header.base_sequence,
+            };
+            let (next, last) = known.or_insert((first, Default::default()));
             if let Some((_, offset)) = last.iter().find(|(seq, _)| *seq == header.base_sequence) {
                 return Ok(*offset);
             }

@@ -130,6 +130,7 @@ pub(super) async fn transmit(
     shared: &Shared,
     partition: &Partition,
     batch: &Bytes,
+    transactional_id: Option<&str>,
 ) -> Result<(BrokerId, Option<Call<produce::Api>>), ClientError> {
     let leader = shared
         .client
@@ -138,7 +139,7 @@ pub(super) async fn transmit(
     tokio::select! {
         // Usually the first future is ready at once, and no check is needed.
         biased;
-        call = transmit_to(leader, shared, partition, batch) => call.map(|call| (leader, call)),
+        call = transmit_to(leader, shared, partition, batch, transactional_id) => call.map(|call| (leader, call)),
         () = await_new_leader(shared, partition, leader, Instant::now()) => Err(ClientError::Partition {
             topic: partition.topic.to_string(),
             partition: partition.index,
@@ -153,10 +154,12 @@ async fn transmit_to(
     shared: &Shared,
     partition: &Partition,
     batch: &Bytes,
+    transactional_id: Option<&str>,
 ) -> Result<Option<Call<produce::Api>>, ClientError> {
     let config = &shared.config;
     let connection = shared.client.broker(leader, Purpose::Produce).await?;
     let request = produce::Request {
+        transactional_id: transactional_id.map(str::to_owned),
         acks: config.acks.code(),
         timeout_ms: i32::try_from(config.replication_timeout.as_millis()).unwrap_or(i32::MAX),
         topic_data: vec![produce::TopicProduceData {
@@ -168,7 +171,6 @@ async fn transmit_to(
             }],
             ..Default::default()
         }],
-        ..Default::default()
     };
     if config.acks == Acks::None {
         connection.send_one_way::<produce::Api>(&request).await?;

@@ -92,6 +92,11 @@ impl Partition {
         })
     }
 
+    /// Another buffer for the same partition.
+    pub(super) fn empty_copy(&self) -> Arc<Partition> {
+        Partition::new(self.topic.clone(), self.index)
+    }
+
     fn lock(&self) -> MutexGuard<'_, Buffer> {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -4,7 +4,7 @@
 //! Each partition has a buffer, into which [`Producer::send`] encodes its records, and a sender: a task that takes
 //! batches from the buffer, sends them, and reports their outcomes in order. The partitions share only the limit of
 //! buffered bytes, the counters, and the producer's identity, by which the broker recognises resent batches
-//! (KIP-98).
+//! (KIP-98). A [`Transaction`] has buffers and senders of its own.
 
 mod appender;
 mod attempt;
@@ -16,6 +16,7 @@ mod sender;
 #[cfg(test)]
 mod tests;
 mod topic;
+mod transaction;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -28,6 +29,7 @@ use tokio::time::Instant;
 pub use appender::Appender;
 pub use config::{Acks, Idempotence, ProducerConfig};
 pub use record::{BatchOutcome, Delivery, DeliveryFuture, DeliveryListener, ProducerRecord};
+pub use transaction::{Transaction, TransactionConfig, TransactionError};
 
 use super::connection::Purpose;
 use super::{Client, ClientError, ProduceError, TopicMetadata};
@@ -38,6 +40,7 @@ use klamm_protocol::metadata;
 use klamm_record::BatchBuilder;
 use sender::Sender;
 use topic::Topic;
+use transaction::{Progress, Session};
 
 /// Counters since the producer was created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -65,6 +68,7 @@ pub struct Producer {
 struct Inner {
     shared: Arc<Shared>,
     topics: RwLock<HashMap<Arc<str>, Arc<Topic>>>,
+    session: Arc<Session>,
 }
 
 /// State that is shared by the senders of all partitions.
@@ -93,13 +97,15 @@ struct Counters {
 }
 
 impl Producer {
-    pub(super) fn new(client: Client, config: ProducerConfig) -> Producer {
+    fn new(client: Client, config: ProducerConfig, transactions: TransactionConfig) -> Producer {
+        let config = config.bounded();
+        let session = Session::new(client.clone(), transactions, config.delivery_timeout);
         let buffer_space = config.buffer_bytes.min(Semaphore::MAX_PERMITS);
         Producer {
             inner: Arc::new(Inner {
                 shared: Arc::new(Shared {
                     client,
-                    config: config.bounded(),
+                    config,
                     buffer_space: Semaphore::new(buffer_space),
                     identity: OnceCell::new(),
                     counters: Counters::default(),
@@ -108,6 +114,7 @@ impl Producer {
                     closed: AtomicBool::new(false),
                 }),
                 topics: RwLock::default(),
+                session: Arc::new(session),
             }),
         }
     }
@@ -117,6 +124,15 @@ impl Producer {
     ///
     /// If it fails or is cancelled, the record won't be sent.
     pub async fn send(&self, record: ProducerRecord<'_>) -> Result<DeliveryFuture, ProduceError> {
+        self.send_in(None, record).await
+    }
+
+    #[inline]
+    async fn send_in(
+        &self,
+        transaction: Option<&Arc<Progress>>,
+        record: ProducerRecord<'_>,
+    ) -> Result<DeliveryFuture, ProduceError> {
         let shared = &self.inner.shared;
         // Yields here and not when the batch is full: a caller that cancels the call would resend a record that is
         // already taken.
@@ -132,6 +148,11 @@ impl Producer {
         let partition = match topic.choose(&record) {
             Some(partition) => partition,
             None => self.fetch_partition(&topic, &record).await?,
+        };
+        let partition = match transaction {
+            None => partition,
+            Some(_) if shared.closed.load(Ordering::SeqCst) => return Err(ProduceError::Closed),
+            Some(transaction) => transaction.partition(shared, &topic, &partition),
         };
 
         let reserved = BatchBuilder::record_size_max(record.key, record.value, record.headers);
@@ -188,11 +209,12 @@ impl Producer {
         }
     }
 
-    /// Refuses further records, and flushes.
+    /// Refuses further records, and flushes. Also waits for the abort of a [`Transaction`] that was dropped.
     pub async fn close(&self) {
         self.inner.shared.closed.store(true, Ordering::SeqCst);
         self.inner.close_partitions();
         self.flush().await;
+        self.inner.session.close().await;
     }
 
     /// The current counters.
@@ -208,7 +230,7 @@ impl Producer {
         }
     }
 
-    /// The first error of any batch, for callers that don't await each record.
+    /// The first error of any batch, for callers that don't await each record. A [`Transaction`] reports its own.
     pub fn first_error(&self) -> Option<ProduceError> {
         let first = &self.inner.shared.first_error;
         first.lock().unwrap_or_else(PoisonError::into_inner).clone()

@@ -20,6 +20,7 @@
 mod identity;
 mod outcomes;
 mod recovery;
+mod transaction;
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -33,6 +34,7 @@ use tokio::time::{sleep_until, timeout_at, Instant};
 use super::attempt::{await_new_leader, outcome, transmit, Failure, SentBatch};
 use super::buffer::{Batch, Partition, Take};
 use super::record::Appended;
+use super::transaction::Progress;
 use super::{Acks, Identity, Shared};
 use crate::{ClientError, ProduceError};
 use identity::IdentitySource;
@@ -53,6 +55,8 @@ pub(super) struct Sender {
     next_sequence: i32,
     identity_source: IdentitySource,
     sequence_check: SequenceCheck,
+    /// The transaction that all its batches belong to.
+    transaction: Option<Arc<Progress>>,
 }
 
 /// Whether the partition refuses a sequence gap, which it does once it knows this producer's identity.
@@ -86,6 +90,7 @@ impl Sender {
             next_sequence: 0,
             identity_source: IdentitySource::Shared,
             sequence_check: SequenceCheck::Unconfirmed,
+            transaction: None,
         }
     }
 
@@ -104,6 +109,10 @@ impl Sender {
 
     /// Runs until the producer is closed and the outcome of every batch is known.
     pub(super) async fn run(mut self) {
+        self.send_all().await;
+    }
+
+    async fn send_all(&mut self) {
         loop {
             let mut send_at = None;
             while self.sent.len() < self.window() {
@@ -174,7 +183,12 @@ impl Sender {
             Ok(stamp) => stamp,
             Err(error) => return self.resolve_unsent(sent, error).await,
         };
-        match batch.builder.build(self.shared.config.codec, stamp) {
+        let codec = self.shared.config.codec;
+        let built = match self.transaction {
+            Some(_) => batch.builder.build_transactional(codec, stamp),
+            None => batch.builder.build(codec, stamp),
+        };
+        match built {
             Ok(bytes) => sent.bytes = bytes,
             Err(error) => {
                 self.next_sequence = first_sequence;
@@ -190,9 +204,11 @@ impl Sender {
     }
 
     /// Fails a batch that can't be sent, but only after the earlier ones have their outcomes:
-    /// [`Producer::flush`](crate::Producer::flush) relies on that order.
+    /// [`Producer::flush`](crate::Producer::flush) relies on that order. In a transaction they fail with it.
     async fn resolve_unsent(&mut self, unsent: SentBatch, error: ProduceError) {
-        self.await_all().await;
+        if self.transaction.is_none() {
+            self.await_all().await;
+        }
         self.resolve(unsent, Err(error));
     }
 
@@ -202,7 +218,11 @@ impl Sender {
         let Some(sent) = self.sent.get_mut(at) else {
             return Transmitted::Yes;
         };
-        let transmitted = transmit(&self.shared, &self.partition, &sent.bytes);
+        let transactional_id = self
+            .transaction
+            .as_ref()
+            .map(|it| &*it.stamp.transactional_id);
+        let transmitted = transmit(&self.shared, &self.partition, &sent.bytes, transactional_id);
         match timeout_at(sent.opened_at + timeout, transmitted).await {
             Ok(Ok((leader, call))) => {
                 sent.failure = None;

@@ -16,7 +16,7 @@ pub(super) struct Topic {
     /// Every partition that the topic has ever had, each with its sender.
     partitions: RwLock<Vec<Arc<Partition>>>,
     /// The current number of partitions. It falls if the topic is deleted and recreated with fewer.
-    count: Arc<AtomicUsize>,
+    pub count: Arc<AtomicUsize>,
     /// The partition for records without key and partition, and how many bytes it has got since the last change.
     sticky: AtomicUsize,
     sticky_bytes: AtomicUsize,

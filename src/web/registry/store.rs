@@ -10,7 +10,7 @@ use actix_rt::task::spawn_blocking;
 use klamm_api::{is_topic_created, ApiContext};
 use klamm_client::{Batches, Client, Consumer, ConsumerConfig, StartAt};
 use klamm_engine::metadata::{BrokerDefaults, CleanupPolicy, MetadataImage, TopicConfig};
-use klamm_model::{BrokerId, Offset, TopicId};
+use klamm_model::{BrokerId, Isolation, Offset, TopicId};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_record::RecordView;
 use klamm_registry::{ApiError, ParsedRecord, Registry, Settings};
@@ -91,7 +91,8 @@ impl Store {
                 "can't read {TOPIC}: it has no leader"
             )));
         }
-        let admin = self.client.admin();
+        // The consumer gets no further than the last stable offset.
+        let admin = self.client.admin().with_isolation(Isolation::ReadCommitted);
         let end = admin.list_offset(TOPIC, 0, LATEST_TIMESTAMP).await;
         end.map_err(unreadable)
     }

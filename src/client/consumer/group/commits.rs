@@ -13,7 +13,7 @@ use super::{GroupConfig, TopicPartition};
 use crate::consumer::state::State;
 use crate::consumer::Shared;
 use crate::coordinator::{refused, Coordinator};
-use crate::groups::{first_error, offset_commit_topics};
+use crate::groups::{first_error, offset_commit_topics, TransactionStamp};
 use crate::ClientError;
 use klamm_model::{ErrorCode, Offset};
 use klamm_protocol::offset_commit;
@@ -23,6 +23,13 @@ const PAUSE_MAX: Duration = Duration::from_millis(250);
 
 /// The offsets of the next records to be read.
 pub(super) type Offsets = BTreeMap<TopicPartition, Offset>;
+
+/// Whether offsets count at once, or with a transaction.
+#[derive(Clone, Copy)]
+pub(super) enum Destination<'a> {
+    Group,
+    Transaction(&'a TransactionStamp),
+}
 
 #[derive(Debug)]
 pub(super) struct Committer {
@@ -57,6 +64,18 @@ impl Committer {
         timeout: Duration,
         offsets_to_commit: impl Fn(&State) -> Result<Offsets, ClientError>,
     ) -> Result<(), ClientError> {
+        let committed = self.commit_to(Destination::Group, epoch, timeout, offsets_to_commit);
+        committed.await.map(drop)
+    }
+
+    /// Like [`Committer::commit`]. Returns the offsets of the last attempt.
+    pub async fn commit_to(
+        &self,
+        to: Destination<'_>,
+        epoch: OwnershipEpoch,
+        timeout: Duration,
+        offsets_to_commit: impl Fn(&State) -> Result<Offsets, ClientError>,
+    ) -> Result<Offsets, ClientError> {
         let _lock = self.lock.lock().await;
         let deadline = Instant::now() + timeout;
         let mut failures = 0;
@@ -65,18 +84,18 @@ impl Committer {
             let status = self.channel.status();
             let offsets = offsets_to_commit(&self.shared.state())?;
             if offsets.is_empty() {
-                return Ok(());
+                return Ok(offsets);
             }
             if self.channel.has_ended(epoch) {
-                return Err(self.refused(ErrorCode::UnknownMemberId));
+                return Err(self.refused(to, ErrorCode::UnknownMemberId));
             }
             let error = match status.identity {
-                Some(identity) => match self.commit_once(&identity, offsets).await {
-                    Ok(()) => return Ok(()),
+                Some(identity) => match self.commit_once(to, &identity, &offsets).await {
+                    Ok(()) => return Ok(offsets),
                     Err(error) => self.check_retriable(&identity, error)?,
                 },
                 None => {
-                    let error = self.refused(ErrorCode::UnknownMemberId);
+                    let error = self.refused(to, ErrorCode::UnknownMemberId);
                     match status.is_joining {
                         true => error,
                         false => return Err(error),
@@ -84,7 +103,11 @@ impl Committer {
                 }
             };
             failures += 1;
-            let pause = self.shared.client.config().backoff(failures).min(PAUSE_MAX);
+            let config = self.shared.client.config();
+            let pause = PAUSE_MAX.min(match to {
+                Destination::Group => config.backoff(failures),
+                Destination::Transaction(_) => config.quick_backoff(failures),
+            });
             if Instant::now() + pause > deadline {
                 return Err(error);
             }
@@ -92,7 +115,12 @@ impl Committer {
         }
     }
 
-    async fn commit_once(&self, identity: &Identity, offsets: Offsets) -> Result<(), ClientError> {
+    async fn commit_once(
+        &self,
+        to: Destination<'_>,
+        identity: &Identity,
+        offsets: &Offsets,
+    ) -> Result<(), ClientError> {
         let named = offsets.iter().map(|((t, p), offset)| (&**t, *p, *offset));
         let request = offset_commit::Request {
             group_id: self.config.group_id.clone(),
@@ -102,6 +130,14 @@ impl Committer {
             topics: offset_commit_topics(named),
             ..Default::default()
         };
+        if let Destination::Transaction(transaction) = to {
+            transaction.commit_once(&self.coordinator, request).await?;
+            let mut state = self.shared.state();
+            offsets
+                .iter()
+                .for_each(|(key, offset)| state.offset_sent(key, *offset));
+            return Ok(());
+        }
         let answer =
             self.coordinator
                 .call::<offset_commit::Api>(&request, Duration::ZERO, first_error);
@@ -109,20 +145,21 @@ impl Committer {
         self.mark_committed(offsets, &response);
         match first_error(&response) {
             None => Ok(()),
-            Some(code) => Err(self.refused(code)),
+            Some(code) => Err(self.refused(to, code)),
         }
     }
 
     /// Some partitions may have succeeded although others failed.
-    fn mark_committed(&self, mut offsets: Offsets, response: &offset_commit::Response) {
+    fn mark_committed(&self, offsets: &Offsets, response: &offset_commit::Response) {
         let mut state = self.shared.state();
         for topic in &response.topics {
             let name: Arc<str> = topic.name.as_str().into();
             let done = topic.partitions.iter().filter(|it| it.error_code.is_ok());
             for partition in done {
                 let key = (name.clone(), partition.partition_index);
-                if let Some(offset) = offsets.remove(&key) {
-                    state.committed(&key, offset);
+                if let Some(offset) = offsets.get(&key) {
+                    state.offset_sent(&key, *offset);
+                    state.committed(&key, *offset);
                 }
             }
         }
@@ -159,7 +196,11 @@ impl Committer {
         }
     }
 
-    fn refused(&self, code: ErrorCode) -> ClientError {
-        refused(&self.config.group_id, "OffsetCommit", code)
+    fn refused(&self, to: Destination<'_>, code: ErrorCode) -> ClientError {
+        let api = match to {
+            Destination::Group => "OffsetCommit",
+            Destination::Transaction(_) => "TxnOffsetCommit",
+        };
+        refused(&self.config.group_id, api, code)
     }
 }

@@ -11,6 +11,7 @@ mod assignor;
 mod channel;
 mod commits;
 mod config;
+mod in_transaction;
 mod membership;
 mod requests;
 mod task;
@@ -23,6 +24,7 @@ use tokio::task::JoinHandle;
 
 pub use assignor::Assignor;
 pub use config::{Commits, GroupConfig, RebalanceListener};
+pub(crate) use in_transaction::SentOffsets;
 
 use super::state::{State, UpTo};
 use super::{OffsetReset, Shared, TopicPartition};
@@ -178,21 +180,8 @@ impl Group {
 
     /// Commits these offsets of assigned partitions.
     pub(super) async fn commit_offsets(&self, offsets: &GroupOffsets) -> Result<(), ClientError> {
-        let named = offsets.iter();
-        let offsets: Offsets = named
-            .map(|((topic, partition), offset)| ((topic.as_str().into(), *partition), *offset))
-            .collect();
         let timeout = self.committer.shared.client.config().request_timeout;
-        let offsets_to_commit = |state: &State| {
-            for ((topic, partition), offset) in &offsets {
-                let key = (topic.clone(), *partition);
-                if !state.is_assigned(&key) || *offset < Offset::ZERO {
-                    let message = format!("can't commit offset {offset} of partition {topic}-{partition}: it is negative, or the partition is not assigned to this consumer");
-                    return Err(ClientError::Invalid(message));
-                }
-            }
-            Ok(offsets.clone())
-        };
+        let offsets_to_commit = |state: &State| assigned_offsets(state, offsets);
         self.commit_with(timeout, offsets_to_commit).await
     }
 
@@ -236,11 +225,24 @@ impl Group {
     }
 }
 
+/// The offsets, if they can be committed.
+fn assigned_offsets(state: &State, offsets: &GroupOffsets) -> Result<Offsets, ClientError> {
+    let checked = offsets.iter().map(|((topic, partition), offset)| {
+        let key = (topic.as_str().into(), *partition);
+        if !state.is_assigned(&key) || *offset < Offset::ZERO {
+            let message = format!("can't commit offset {offset} of partition {topic}-{partition}: it is negative, or the partition is not assigned to this consumer");
+            return Err(ClientError::Invalid(message));
+        }
+        Ok((key, *offset))
+    });
+    checked.collect()
+}
+
 /// Stops reading partitions, and returns those that were assigned.
 fn remove(shared: &Shared, partitions: BTreeSet<TopicPartition>) -> Vec<TopicPartition> {
     let mut state = shared.state();
     let mut removed: Vec<TopicPartition> = partitions.into_iter().collect();
     removed.retain(|key| state.is_assigned(key));
-    removed.iter().for_each(|key| state.remove(key));
+    removed.iter().for_each(|key| state.give_up(key));
     removed
 }

@@ -13,7 +13,7 @@ use super::TopicPartition;
 use crate::consumer_protocol::{
     decode_assignment, encode_assignment, Subscription, NO_GENERATION, PROTOCOL_TYPE,
 };
-use crate::coordinator::refused;
+use crate::coordinator::{refused, Coordinator};
 use crate::groups::{committed_offsets, offset_fetch_code, offset_fetch_request};
 use crate::{Client, ClientError};
 use klamm_model::ErrorCode;
@@ -175,31 +175,6 @@ impl GroupRequests {
         Ok(answer.await?.error_code)
     }
 
-    pub async fn fetch_offsets(
-        &self,
-        partitions: BTreeSet<TopicPartition>,
-    ) -> Result<Offsets, ClientError> {
-        let mut topics: BTreeMap<Arc<str>, Vec<i32>> = BTreeMap::new();
-        for (topic, partition) in partitions {
-            topics.entry(topic).or_default().push(partition);
-        }
-        let topics = topics.into_iter().map(|(name, partition_indexes)| {
-            offset_fetch::OffsetFetchRequestTopic {
-                name: name.to_string(),
-                partition_indexes,
-                ..Default::default()
-            }
-        });
-        let group = self.committer.coordinator.group();
-        let request = offset_fetch_request(group, Some(topics.collect()));
-        let coordinator = &self.committer.coordinator;
-        let answer =
-            coordinator.call::<offset_fetch::Api>(&request, Duration::ZERO, offset_fetch_code);
-        let answer = committed_offsets(group, answer.await?)?.into_iter();
-        let named = answer.map(|((topic, partition), offset)| ((topic.into(), partition), offset));
-        Ok(named.collect())
-    }
-
     /// Leaves the group. Retries for a while.
     pub async fn leave(&self, member_id: String) {
         let config = &self.committer.config;
@@ -237,6 +212,31 @@ impl GroupRequests {
             );
         }
     }
+}
+
+/// The committed offsets of these partitions. Errs with UNSTABLE_OFFSET_COMMIT while a transaction has some of them.
+pub(super) async fn fetch_offsets(
+    coordinator: &Coordinator,
+    partitions: BTreeSet<TopicPartition>,
+) -> Result<Offsets, ClientError> {
+    let mut topics: BTreeMap<Arc<str>, Vec<i32>> = BTreeMap::new();
+    for (topic, partition) in partitions {
+        topics.entry(topic).or_default().push(partition);
+    }
+    let topics =
+        topics.into_iter().map(
+            |(name, partition_indexes)| offset_fetch::OffsetFetchRequestTopic {
+                name: name.to_string(),
+                partition_indexes,
+                ..Default::default()
+            },
+        );
+    let group = coordinator.key();
+    let request = offset_fetch_request(group, Some(topics.collect()));
+    let answer = coordinator.call::<offset_fetch::Api>(&request, Duration::ZERO, offset_fetch_code);
+    let answer = committed_offsets(group, answer.await?)?.into_iter();
+    let named = answer.map(|((topic, partition), offset)| ((topic.into(), partition), offset));
+    Ok(named.collect())
 }
 
 /// A member with an invalid subscription gets no partitions.

@@ -11,7 +11,7 @@ use super::assignor::PartitionCounts;
 use super::channel::{MemberStatus, PollState};
 use super::commits::{Committer, Offsets};
 use super::membership::{Effect, Event, Identity, MemberConfig, Membership};
-use super::requests::{count_partitions, GroupRequests, SyncAnswer};
+use super::requests::{count_partitions, fetch_offsets, GroupRequests, SyncAnswer};
 use super::{Commits, UpTo, LAST_COMMIT_TIMEOUT};
 use crate::cluster::FOREVER;
 use crate::consumer::state::State;
@@ -191,7 +191,8 @@ impl Member {
                 partitions,
             } => {
                 self.calls.spawn(async move {
-                    Outcome::OffsetsFetched(request_id, requests.fetch_offsets(partitions).await)
+                    let offsets = fetch_offsets(&requests.committer.coordinator, partitions);
+                    Outcome::OffsetsFetched(request_id, offsets.await)
                 });
             }
             Effect::Leave { member_id } => {

@@ -22,7 +22,8 @@ pub(super) struct Assigned {
     pub progress: Progress,
     /// The topic that the offsets belong to, once a broker has answered for it. A recreated topic has another id.
     pub topic_id: TopicId,
-    pub high_watermark: Option<Offset>,
+    /// As of the last fetch.
+    pub ends: Option<Ends>,
     pub phase: Phase,
     pub needs: Needs,
     /// The replica that the leader has redirected to, and until when to use it.
@@ -35,6 +36,14 @@ pub(super) struct Assigned {
     pub error: Option<ClientError>,
     /// Whether the partition is in the queue for the next polls.
     pub is_queued: bool,
+}
+
+/// Where a partition ends.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::consumer) struct Ends {
+    pub high_watermark: Offset,
+    /// The last stable offset for a consumer of committed records, else the high watermark.
+    pub readable: Offset,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,6 +74,12 @@ impl Assigned {
     pub fn position(&self) -> Offset {
         let requested = self.fetched.front();
         requested.map_or(self.fetch_from, |fetched| fetched.from)
+    }
+
+    /// Whether `poll` has returned all that could be read at the last fetch.
+    pub fn is_read(&self) -> bool {
+        let is_at_end = |ends: Ends| self.position() >= ends.readable;
+        self.phase == Phase::Halted || self.ends.is_some_and(is_at_end)
     }
 
     pub fn preferred_replica_at(&self, now: Instant) -> Option<BrokerId> {

@@ -15,6 +15,10 @@ pub(super) struct Progress {
     done: Offset,
     /// The last committed offset, from this consumer or the partition's previous owner.
     committed: Option<Offset>,
+    /// Where this consumer began to read. [`Offset::NONE`] until it is known.
+    start: Offset,
+    /// Whether `poll` has returned records since the partition's offset was last committed or sent to a transaction.
+    pub awaits_commit: bool,
 }
 
 /// Which records count as processed.
@@ -31,6 +35,8 @@ impl Progress {
         Progress {
             done: start,
             committed: None,
+            start,
+            awaits_commit: false,
         }
     }
 
@@ -38,6 +44,7 @@ impl Progress {
     pub fn begin(&mut self, start: Offset) {
         if self.done == Offset::NONE {
             self.done = start;
+            self.start = start;
         }
     }
 }
@@ -112,6 +119,40 @@ impl State {
     pub fn committed(&mut self, key: &Key, offset: Offset) {
         if let Some(assigned) = self.partitions.get_mut(key) {
             assigned.progress.committed = Some(offset);
+        }
+    }
+
+    /// Records that the coordinator has this offset, which may replace the committed one.
+    pub fn offset_sent(&mut self, key: &Key, offset: Offset) {
+        if let Some(assigned) = self.partitions.get_mut(key) {
+            assigned.progress.awaits_commit &= offset < assigned.position();
+            assigned.progress.committed = None;
+        }
+    }
+
+    /// Stops reading a partition that goes to another member.
+    pub fn give_up(&mut self, key: &Key) {
+        let assigned = self.partitions.get(key);
+        self.has_lost_records |= assigned.is_some_and(|it| it.progress.awaits_commit);
+        self.remove(key);
+    }
+
+    /// Whether another member gets records again that `poll` has returned since the last call or rewind.
+    pub fn take_lost_records(&mut self) -> bool {
+        std::mem::take(&mut self.has_lost_records)
+    }
+
+    /// Reads each partition again from its committed offset on, or else from where this consumer began.
+    pub fn rewind(&mut self, committed: &BTreeMap<Key, Offset>) {
+        self.has_lost_records = false;
+        let starts = self.partitions.iter();
+        let starts = starts.map(|(key, assigned)| (key.clone(), assigned.progress.start));
+        for (key, start) in starts.collect::<Vec<_>>() {
+            match committed.get(&key) {
+                Some(offset) => self.start_at_committed(key, *offset),
+                None if start != Offset::NONE => self.start_at(key, start),
+                None => {}
+            }
         }
     }
 }

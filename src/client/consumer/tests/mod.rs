@@ -14,6 +14,7 @@ mod errors;
 mod fetching;
 mod limits;
 mod offsets;
+mod transactions;
 
 /// How long a test waits for anything before it fails.
 const TIMEOUT: Duration = Duration::from_secs(10);

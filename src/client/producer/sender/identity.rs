@@ -4,6 +4,7 @@ use tokio::time::{sleep, timeout_at, Instant};
 
 use super::{Sender, SequenceCheck};
 use crate::producer::identity::Identity;
+use crate::producer::transaction::Progress;
 use crate::ProduceError;
 use klamm_model::ErrorCode;
 use klamm_record::{restamp, sequence_after, ProducerStamp};
@@ -29,6 +30,16 @@ impl Sender {
             return Err(
                 self.timed_out("it was never sent, as earlier batches took too long".into())
             );
+        }
+        if let Some(transaction) = &self.transaction {
+            if transaction.has_failed() || !transaction.stamp.try_use() {
+                return Err(Progress::undelivered(&self.partition));
+            }
+            let identity = Identity {
+                producer_id: transaction.stamp.producer.id,
+                producer_epoch: transaction.stamp.producer.epoch,
+            };
+            return Ok(self.stamp(identity, records));
         }
         if !self.shared.config.is_idempotent() {
             return Ok(ProducerStamp::NONE);

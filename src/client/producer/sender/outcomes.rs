@@ -7,7 +7,7 @@ use super::{Sender, SequenceCheck};
 use crate::producer::attempt::SentBatch;
 use crate::producer::buffer::Take;
 use crate::producer::record::{Appended, BatchOutcome};
-use crate::ProduceError;
+use crate::{ProduceError, TransactionError};
 use klamm_model::ErrorCode;
 
 impl Sender {
@@ -49,7 +49,7 @@ impl Sender {
     }
 
     /// Fails all batches, sent or not.
-    fn fail_all(&mut self, error: &ProduceError) {
+    pub(super) fn fail_all(&mut self, error: &ProduceError) {
         while let Some(sent) = self.sent.pop_front() {
             let outcome = sent.appended.ok_or_else(|| error.clone());
             self.resolve(sent, outcome);
@@ -79,6 +79,16 @@ impl Sender {
         }
     }
 
+    /// Keeps the first error: of the transaction, which fails with it, or else of the producer.
+    fn keep_error(&self, error: &ProduceError) {
+        if let Some(transaction) = &self.transaction {
+            return transaction.fail(TransactionError::SendFailed(error.clone()));
+        }
+        let first = self.shared.first_error.lock();
+        let mut first = first.unwrap_or_else(PoisonError::into_inner);
+        first.get_or_insert_with(|| error.clone());
+    }
+
     /// Reports a batch's outcome, and releases its buffer space.
     pub(super) fn resolve(&self, sent: SentBatch, outcome: Result<Appended, ProduceError>) {
         let counters = &self.shared.counters;
@@ -96,12 +106,7 @@ impl Sender {
                 counters
                     .failed
                     .fetch_add(sent.records as u64, Ordering::Relaxed);
-                let mut first = self
-                    .shared
-                    .first_error
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner);
-                first.get_or_insert_with(|| error.clone());
+                self.keep_error(error);
             }
         }
         if let Some(listener) = &self.shared.config.delivery_listener {

@@ -51,6 +51,10 @@ impl Sender {
         let Some(first) = self.sent.front() else {
             return ControlFlow::Break(());
         };
+        if let Some(error) = self.ends_transaction(&failure) {
+            self.fail_all(&error);
+            return ControlFlow::Break(());
+        }
         match failure {
             Failure::Fatal(ErrorCode::OutOfOrderSequenceNumber, message) => {
                 return self.handle_sequence_gap(message).await;
@@ -121,7 +125,12 @@ impl Sender {
 
     /// Waits before the next attempt, and refreshes stale metadata.
     async fn back_off(&self, failures: u32, deadline: Instant, metadata: Metadata) -> BackOff {
-        let retry_at = Instant::now() + self.shared.client.config().backoff(failures);
+        let config = self.shared.client.config();
+        let retry_at = Instant::now()
+            + match self.transaction {
+                Some(_) => config.quick_backoff(failures),
+                None => config.backoff(failures),
+            };
         if retry_at >= deadline {
             return BackOff::TimedOut;
         }

@@ -11,6 +11,7 @@ mod faults;
 mod leaders;
 mod partitions;
 mod sequences;
+mod transactions;
 
 /// Sends numbered records and returns their futures.
 async fn send_numbers(producer: &Producer, numbers: std::ops::Range<usize>) -> Vec<DeliveryFuture> {
