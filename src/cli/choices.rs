@@ -1,6 +1,7 @@
 //! Argument values that several commands accept.
 
 use std::str::FromStr;
+use std::time::Duration;
 
 use clap::ValueEnum;
 
@@ -64,6 +65,39 @@ impl Compression {
     }
 }
 
+/// Which records of transactions a consumer reads. Kafka's names are accepted too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Isolation {
+    /// Those of committed transactions; a partition ends where its first open transaction begins
+    #[value(alias = "read_committed", alias = "read-committed")]
+    Committed,
+    /// Also those of open and aborted transactions
+    #[value(alias = "read_uncommitted", alias = "read-uncommitted")]
+    Uncommitted,
+}
+
+impl From<Isolation> for client::Isolation {
+    fn from(isolation: Isolation) -> client::Isolation {
+        match isolation {
+            Isolation::Committed => client::Isolation::ReadCommitted,
+            Isolation::Uncommitted => client::Isolation::ReadUncommitted,
+        }
+    }
+}
+
+/// Parses a duration such as `2h` or `30min`.
+pub fn duration_ms(text: &str) -> Result<i64, String> {
+    let duration = text.parse::<jiff::SignedDuration>();
+    let ms = duration.map_err(|error| error.to_string())?.as_millis();
+    i64::try_from(ms).map_err(|_| format!("{text} is too long"))
+}
+
+/// Like [`duration_ms`], for one that can't be negative.
+pub fn duration(text: &str) -> Result<Duration, String> {
+    let ms = u64::try_from(duration_ms(text)?).map_err(|_| format!("{text} is negative"))?;
+    Ok(Duration::from_millis(ms))
+}
+
 /// Parses an RFC 3339 time. A time zone is required: a local one would differ between machines.
 pub fn time(text: &str) -> Result<Timestamp, String> {
     if let Ok(time) = text.parse::<jiff::Timestamp>() {
@@ -103,6 +137,13 @@ impl FromStr for BrokerList {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn durations_are_parsed() {
+        assert_eq!(duration_ms("2h"), Ok(7_200_000));
+        assert_eq!(duration_ms("1m"), Ok(60_000));
+        assert!(duration_ms("soon").is_err());
+    }
 
     #[test]
     fn a_time_without_a_zone_is_refused_with_a_suggestion() {

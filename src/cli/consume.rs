@@ -16,7 +16,7 @@ use klamm_model::{ErrorCode, Offset};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_record::RecordView;
 
-use super::choices::time;
+use super::choices::{time, Isolation};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::json_record::JsonRecord;
@@ -63,6 +63,9 @@ pub struct Args {
     /// Wait for new records at the end, until Ctrl-C
     #[arg(long)]
     follow: bool,
+    /// Which records of transactions to read
+    #[arg(long, value_enum, default_value_t = Isolation::Committed, value_name = "LEVEL")]
+    isolation: Isolation,
     /// Print only the values, or each record as a line of JSON with partition, offset, timestamp (in
     /// milliseconds), key, value and headers, with --group also topic. Keys and values with a schema
     /// from the registry are printed as JSON too. Other bytes that aren't UTF-8
@@ -119,7 +122,8 @@ async fn consume(args: &Args, out: &mut impl Write) -> Result<(), CliError> {
     // The ends at the start: records written later aren't waited for.
     let mut ends = ends(args, topic, &client).await?;
     check_start(args, topic, &mut ends)?;
-    let mut consumer = client.consumer(ConsumerConfig::default());
+    let mut consumer =
+        client.consumer_with_isolation(ConsumerConfig::default(), args.isolation.into());
     for (partition, end) in &ends {
         let start = match args.from {
             // With --follow a partition may not have reached the offset yet. Records below it are
@@ -222,9 +226,27 @@ async fn ends(
     }
     let queries = requested.iter();
     let queries = queries.map(|partition| ((described.name.clone(), *partition), LATEST_TIMESTAMP));
-    let ends = admin.find_offsets(queries.collect()).await.into_iter();
-    let ends = ends.map(|((_, partition), end)| Ok((partition, end?)));
-    ends.collect()
+    let queries: BTreeMap<_, _> = queries.collect();
+    let mut ends = BTreeMap::new();
+    for ((_, partition), end) in admin.find_offsets(queries.clone()).await {
+        ends.insert(partition, end?);
+    }
+    if args.isolation == Isolation::Uncommitted {
+        return Ok(ends);
+    }
+    let mut held = Vec::new();
+    let admin = admin.with_isolation(args.isolation.into());
+    for ((_, partition), stable) in admin.find_offsets(queries).await {
+        let stable = stable?;
+        if ends.insert(partition, stable) > Some(stable) {
+            held.push(format!("{partition} (at offset {stable})"));
+        }
+    }
+    if !held.is_empty() && !args.follow {
+        let held = held.join(", ");
+        eprintln!("klamm: reading ends at an open transaction in partition {held}");
+    }
+    Ok(ends)
 }
 
 /// Also reads partitions that the topic has got since the start.

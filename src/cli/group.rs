@@ -10,7 +10,7 @@ use klamm_client::{Admin, GroupMembers, GroupOffsets};
 use klamm_model::{Offset, Timestamp};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 
-use super::choices::time;
+use super::choices::{duration_ms, time};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::output::{print, table, Column, Output};
@@ -88,12 +88,6 @@ pub fn run(command: Command) -> Result<(), CliError> {
             Command::Delete(args) => delete(args).await,
         }
     })
-}
-
-fn duration_ms(text: &str) -> Result<i64, String> {
-    let duration = text.parse::<jiff::SignedDuration>();
-    let ms = duration.map_err(|error| error.to_string())?.as_millis();
-    i64::try_from(ms).map_err(|_| format!("{text} is too long"))
 }
 
 /// A row of `klamm group list`.
@@ -267,15 +261,4 @@ async fn delete(args: Delete) -> Result<(), CliError> {
         print(&format!("deleted {group}"))?;
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn durations_are_parsed() {
-        assert_eq!(duration_ms("2h"), Ok(7_200_000));
-        assert!(duration_ms("soon").is_err());
-    }
 }

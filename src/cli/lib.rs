@@ -26,6 +26,7 @@ mod reassign;
 mod schema;
 mod server;
 mod topic;
+mod txn;
 
 use std::process::ExitCode;
 
@@ -60,6 +61,9 @@ enum Command {
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(group::Command),
+    /// List, describe and abort transactions, and find hanging ones
+    #[command(subcommand)]
+    Txn(txn::Command),
     /// List, show, register, check and delete schemas
     #[command(subcommand)]
     Schema(schema::Command),
@@ -98,6 +102,7 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Produce(args) => produce::run(args),
         Command::Consume(args) => consume::run(args),
         Command::Group(command) => group::run(command),
+        Command::Txn(command) => txn::run(command),
         Command::Schema(command) => schema::run(command),
         Command::Perf(command) => perf::run(command),
         Command::Cluster(command) => cluster::run(command),

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use serde::Serialize;
 
-use klamm_model::PartitionId;
+use klamm_model::{Marker, Outcome, PartitionId};
 use klamm_record::{Batch, BatchHeader, Codec, RecordView};
 use klamm_storage::fs::RealFs;
 use klamm_storage::log::{inspect, BadBytes, InspectedBatch};
@@ -32,7 +32,8 @@ pub enum Command {
 pub struct Dump {
     /// The partition's directory: <data>/logs/<topic id>-<partition>
     dir: PathBuf,
-    /// Print the records too; with --output json, print them instead of the batches
+    /// Print the records too, aborted ones included; with --output json, print them instead of the batches
+    /// and markers
     #[arg(long)]
     records: bool,
     /// Stop after N batches
@@ -178,9 +179,20 @@ fn dump_text(
     out: &mut impl Write,
 ) -> Result<ControlFlow<()>, CliError> {
     let header = batch.header;
+    let producer = header.producer();
+    let transaction = match marker(&batch) {
+        Some(marker) => format!(
+            "{} marker of {producer}, coordinator epoch {}  ",
+            outcome(&marker),
+            marker.coordinator_epoch
+        ),
+        None if header.attributes.is_control() => "control batch  ".to_owned(),
+        None if header.attributes.is_transactional() => format!("transaction of {producer}  "),
+        None => String::new(),
+    };
     writeln!(
         out,
-        "offsets {} to {}  {} records  {} bytes  {}  epoch {}  {}  {}:{}",
+        "offsets {} to {}  {} records  {} bytes  {}  epoch {}  {}  {transaction}{}:{}",
         header.base_offset,
         header.last_offset(),
         header.record_count,
@@ -192,7 +204,7 @@ fn dump_text(
         batch.position
     )
     .map_err(CliError::stdout)?;
-    if !args.records {
+    if !args.records || header.attributes.is_control() {
         return Ok(ControlFlow::Continue(()));
     }
     read_records(batch, |record| {
@@ -218,6 +230,13 @@ struct JsonBatch<'a> {
     producer_id: i64,
     producer_epoch: i16,
     base_sequence: i32,
+    transactional: bool,
+    control: bool,
+    /// Of a marker: commit or abort.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    marker: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    coordinator_epoch: Option<i32>,
 }
 
 fn dump_json(
@@ -226,12 +245,15 @@ fn dump_json(
     batch: InspectedBatch,
     out: &mut impl Write,
 ) -> Result<ControlFlow<()>, CliError> {
+    if args.records && batch.header.attributes.is_control() {
+        return Ok(ControlFlow::Continue(()));
+    }
     if args.records {
         return read_records(batch, |record| {
             json_line(&JsonRecord::new(partition, record), out).map_err(CliError::stdout)
         });
     }
-    let header = batch.header;
+    let (header, marker) = (batch.header, marker(&batch));
     let line = JsonBatch {
         file: &batch.file,
         position: batch.position,
@@ -246,9 +268,29 @@ fn dump_json(
         producer_id: header.producer_id,
         producer_epoch: header.producer_epoch,
         base_sequence: header.base_sequence,
+        transactional: header.attributes.is_transactional(),
+        control: header.attributes.is_control(),
+        marker: marker.as_ref().map(outcome),
+        coordinator_epoch: marker.map(|marker| marker.coordinator_epoch),
     };
     json_line(&line, out).map_err(CliError::stdout)?;
     Ok(ControlFlow::Continue(()))
+}
+
+/// `None` for a batch of data, and for a control batch that isn't a valid marker.
+fn marker(batch: &InspectedBatch) -> Option<Marker> {
+    if !batch.header.attributes.is_control() {
+        return None;
+    }
+    let whole = Batch::parse(Bytes::copy_from_slice(&batch.bytes)).ok()?;
+    whole.marker().ok()?
+}
+
+fn outcome(marker: &Marker) -> &'static str {
+    match marker.outcome {
+        Outcome::Abort => "abort",
+        Outcome::Commit => "commit",
+    }
 }
 
 fn json_line(value: &impl Serialize, out: &mut impl Write) -> io::Result<()> {

@@ -2,6 +2,7 @@
 
 mod at_offset;
 mod encoding;
+mod transaction;
 
 use std::fmt;
 use std::fs::File;
@@ -16,11 +17,11 @@ use bytes::Bytes;
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::sync::mpsc;
 
-use klamm_client::{BatchOutcome, Client, Producer, ProducerConfig, ProducerRecord, Resource};
+use klamm_client::{BatchOutcome, Client, ProducerConfig, ProducerRecord, Resource};
 use klamm_model::Timestamp;
 use klamm_record::{BatchBuilder, BatchHeader, ProducerStamp};
 
-use super::choices::{Acks, Compression};
+use super::choices::{duration, Acks, Compression};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::lines::{is_utf_16, Lines};
@@ -81,6 +82,13 @@ pub struct Args {
     /// --partition)
     #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..), conflicts_with_all = ["acks", "compression"])]
     expect_offset: Option<i64>,
+    /// Write all lines in one transaction, which is committed at the end of the input: consumers get
+    /// all of them or none
+    #[arg(long, conflicts_with_all = ["acks", "expect_offset"])]
+    transaction: bool,
+    /// How long the transaction may be open; at most the broker's transactions.max_timeout_ms
+    #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration, requires = "transaction")]
+    transaction_timeout: Duration,
     #[command(flatten)]
     registry: Registry,
     #[command(flatten)]
@@ -91,6 +99,16 @@ impl Args {
     /// The input file, or `None` for stdin.
     fn input_file(&self) -> Option<&Path> {
         self.file.as_deref().filter(|file| *file != Path::new("-"))
+    }
+
+    fn producer_config(&self, limit: &BatchLimit) -> ProducerConfig {
+        ProducerConfig {
+            acks: self.acks.into(),
+            codec: self.compression.codec(),
+            batch_bytes: BATCH_BYTES.min(limit.bytes_max),
+            record_bytes_max: LINE_BYTES_MAX + RECORD_OVERHEAD_BYTES_MAX,
+            ..ProducerConfig::default()
+        }
     }
 }
 
@@ -110,6 +128,9 @@ pub fn run(args: Args) -> Result<(), CliError> {
     if let Some(expected) = args.expect_offset {
         return block_on(at_offset::append(&args, &encoding, source, expected));
     }
+    if args.transaction {
+        return block_on(transaction::produce(&args, &encoding, source, progress));
+    }
     block_on(produce(&args, &encoding, source, progress))
 }
 
@@ -124,20 +145,20 @@ async fn produce(
     let max_latency = Arc::new(MaxLatency::default());
     let (latency, failure) = (max_latency.clone(), FirstFailure(Once::new()));
     let producer = client.producer(ProducerConfig {
-        acks: args.acks.into(),
         delivery_listener: Some(Arc::new(move |outcome| {
             latency.record(outcome);
             failure.report(outcome);
         })),
-        codec: args.compression.codec(),
-        batch_bytes: BATCH_BYTES.min(limit.bytes_max),
-        record_bytes_max: LINE_BYTES_MAX + RECORD_OVERHEAD_BYTES_MAX,
-        ..ProducerConfig::default()
+        ..args.producer_config(&limit)
     });
     let start = Instant::now();
     let mut chunks = read_lines(source)?;
+    let send = async |record: ProducerRecord<'_>| match producer.send(record).await {
+        Ok(_) => Ok(()),
+        Err(error) => Err(CliError::failed(error.to_string())),
+    };
     let sent = tokio::select! {
-        sent = send_all((args, encoding), &producer, &limit, &mut chunks, &progress) => sent,
+        sent = send_all((args, encoding), send, &limit, &mut chunks, &progress) => sent,
         _ = tokio::signal::ctrl_c() => Err(CliError::Interrupted),
     };
     let flushed = tokio::select! {
@@ -243,7 +264,7 @@ impl BatchLimit {
 /// records that fail later are counted by the producer.
 async fn send_all(
     (args, encoding): (&Args, &Encoding),
-    producer: &Producer,
+    send: impl AsyncFn(ProducerRecord<'_>) -> Result<(), CliError>,
     limit: &BatchLimit,
     chunks: &mut mpsc::Receiver<io::Result<Vec<Bytes>>>,
     progress: &ProgressBar,
@@ -273,10 +294,7 @@ async fn send_all(
                     "{name}: line {number} ({length} bytes) is too long: {reason}"
                 ))
             })?;
-            producer
-                .send(record)
-                .await
-                .map_err(|error| CliError::failed(error.to_string()))?;
+            send(record).await?;
         }
         progress.inc(bytes);
     }

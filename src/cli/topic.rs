@@ -1,5 +1,7 @@
 //! `klamm topic`: manages topics, the placement of their partitions, and leader elections.
 
+mod unstable;
+
 use serde::Serialize;
 
 use klamm_client::{
@@ -15,6 +17,7 @@ use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::output::{joined, or_dash, print, table, Column, Output};
 use super::{elect, reassign};
+use unstable::Unstable;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -230,6 +233,9 @@ struct DescribedPartition {
     start_offset: Option<i64>,
     /// The high watermark.
     end_offset: Option<i64>,
+    /// Only while a transaction keeps the last stable offset below the end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    open_transaction: Option<Unstable>,
     error: Option<String>,
 }
 
@@ -258,6 +264,12 @@ async fn describe(args: Describe) -> Result<(), CliError> {
             }
         }
         partitions.push(described);
+    }
+    let ends = partitions.iter();
+    let ends = ends.filter_map(|it| Some(((topic.name.clone(), it.partition), it.end_offset?)));
+    let mut unstable = unstable::find(&admin, ends.collect()).await;
+    for described in &mut partitions {
+        described.open_transaction = unstable.remove(&described.partition);
     }
     let configs = admin.describe_configs(&Resource::Topic(args.name)).await?;
     let described = Described {
@@ -302,6 +314,7 @@ impl From<&PartitionMetadata> for DescribedPartition {
             offline: ids(&partition.offline),
             start_offset: None,
             end_offset: None,
+            open_transaction: None,
             error: (!code.is_ok()).then(|| code.to_string()),
         }
     }
@@ -357,5 +370,11 @@ fn describe_text(topic: &Described) -> String {
             ]
         }),
     );
-    format!("{}  {}\n\n{partitions}\n\n{configs}", topic.name, topic.id)
+    let unstable = topic.partitions.iter();
+    let unstable = unstable.filter_map(|it| Some((it.partition, it.open_transaction.as_ref()?)));
+    let unstable = unstable::text(unstable);
+    format!(
+        "{}  {}\n\n{partitions}\n\n{unstable}{configs}",
+        topic.name, topic.id
+    )
 }

@@ -22,6 +22,7 @@ mod perf;
 mod produce;
 mod schemas;
 mod topics;
+mod transactions;
 
 /// A running broker, and the command line that talks to it.
 struct Broker {
@@ -95,6 +96,7 @@ fn setup(data_dir: &Path, address: &str) -> Setup {
     let setup = Setup::new().with_data_in(data_dir);
     let setup = setup.bound_to(address.parse().unwrap());
     let setup = setup.with("listeners.kafka.enabled", false);
+    let setup = setup.with("transactions.state_log_num_partitions", 2);
     setup.with("groups.initial_rebalance_delay_ms", 0)
 }
 

@@ -67,10 +67,11 @@ async fn join(args: &Args, group: &str, offset_reset: OffsetReset) -> Result<Con
         // A subscription would wait for a missing topic; a wrong name should fail at once.
         client.admin().describe_topic(topic).await?;
     }
-    let mut consumer = client.consumer(ConsumerConfig {
+    let config = ConsumerConfig {
         offset_reset,
         ..ConsumerConfig::default()
-    });
+    };
+    let mut consumer = client.consumer_with_isolation(config, args.isolation.into());
     let config = GroupConfig {
         // All of them, to be compatible with the group's present members, eager ones too.
         assignors: Assignor::ALL.to_vec(),

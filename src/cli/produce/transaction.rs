@@ -1,0 +1,71 @@
+//! `klamm produce --transaction`: all lines, or none.
+
+use std::io::Read;
+use std::time::Instant;
+
+use indicatif::ProgressBar;
+
+use super::{read_lines, send_all, Args, BatchLimit, Encoding};
+use crate::error::CliError;
+use crate::output::{per_second, thousands};
+use klamm_client::{ProducerRecord, TransactionConfig, TransactionError};
+
+pub async fn produce(
+    args: &Args,
+    encoding: &Encoding,
+    source: Box<dyn Read + Send>,
+    progress: ProgressBar,
+) -> Result<(), CliError> {
+    let client = args.bootstrap.connect().await?;
+    client.topic(&args.topic).await?;
+    let limit = BatchLimit::of_topic(args, &client).await;
+    let config = TransactionConfig {
+        transactional_id: None,
+        timeout: args.transaction_timeout,
+    };
+    let producer = client.transactional_producer(args.producer_config(&limit), config);
+    let transaction = producer.begin().await.map_err(failed)?;
+    let start = Instant::now();
+    let mut chunks = read_lines(source)?;
+    let send =
+        async |record: ProducerRecord<'_>| transaction.send(record).await.map(drop).map_err(failed);
+    let sent = tokio::select! {
+        // In this order: Ctrl-C also ends the program that writes the input, which then looks complete.
+        biased;
+        _ = tokio::signal::ctrl_c() => Err(CliError::Interrupted),
+        sent = send_all((args, encoding), send, &limit, &mut chunks, &progress) => sent,
+    };
+    progress.finish_and_clear();
+    if let Err(error) = sent {
+        // Without an answer the end of this process aborts it too.
+        tokio::select! {
+            _ = transaction.abort() => {}
+            _ = tokio::signal::ctrl_c() => {}
+        }
+        eprintln!("0 records committed");
+        return Err(error);
+    }
+    tokio::select! {
+        committed = transaction.commit() => committed.map_err(failed)?,
+        _ = tokio::signal::ctrl_c() => {
+            eprintln!("klamm: it is unknown whether the transaction is committed");
+            return Err(CliError::Interrupted);
+        }
+    }
+    let (records, seconds) = (producer.stats().acknowledged, start.elapsed().as_secs_f64());
+    eprintln!(
+        "{} records committed, {seconds:.2} s, {} records/s",
+        thousands(records),
+        thousands(per_second(records, seconds)),
+    );
+    Ok(())
+}
+
+fn failed(error: TransactionError) -> CliError {
+    match error {
+        TransactionError::TimedOut { .. } => {
+            CliError::failed(format!("{error}; see --transaction-timeout"))
+        }
+        error => CliError::failed(error.to_string()),
+    }
+}
