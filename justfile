@@ -96,7 +96,11 @@ chaos-cluster ROUNDS='20' SEED='1':
 
 # The simulator of replication, for so many seeds
 sim SEEDS='100000':
-    KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture
+    KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture --skip transactions::
+
+# The simulator of transactions, for so many seeds
+sim-transactions SEEDS='50000':
+    KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture transactions::
 
 # Power loss at random steps of the log, on a simulated file system, for so many seeds
 power-loss SEEDS='20000':

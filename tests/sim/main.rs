@@ -39,6 +39,8 @@
 //! | 14 a missing log is not replaced by an empty one without a proof | `LostLogBeginsEmpty` |
 //!
 //! `KLAMM_SEEDS` sets the number of seeds, and `KLAMM_SEED` the first one.
+//!
+//! [`transactions`] is a second simulator, with its own cores and invariants.
 #![cfg(feature = "broker")]
 
 mod control;
@@ -48,6 +50,7 @@ mod metadata;
 mod node;
 mod records;
 mod rules;
+mod transactions;
 mod truth;
 mod world;
 
