@@ -89,7 +89,9 @@ pub(super) fn add_partitions(known: Option<&TransactionMetadata>, add: &AddParti
     };
     Ok(match known.state {
         TransactionState::Prepare(_) => Decision::Wait,
-        TransactionState::Ongoing if has_all() => Decision::Verified,
+        // Only for a leader, which can tell a deposed coordinator by its token. A producer would begin its next
+        // transaction before the markers of this one, so its answer always follows a write.
+        TransactionState::Ongoing if add.connection.is_none() && has_all() => Decision::Verified,
         _ => Decision::Add,
     })
 }
@@ -123,6 +125,12 @@ pub(super) fn end(known: Option<&TransactionMetadata>, end: &End) -> Decided {
 fn end_in_epoch(known: &TransactionMetadata, end: &End) -> Decided {
     match known.state {
         TransactionState::Ongoing => Ok(Decision::Write(known.prepared(end.outcome))),
+        // A deposed coordinator would take the request of a later transaction for a repetition, since the epoch is the
+        // same. It can't commit a record, so one is written before the answer.
+        TransactionState::Prepare(outcome) if outcome == end.outcome => Ok(Decision::Wait),
+        TransactionState::Complete(outcome) if outcome == end.outcome => {
+            Ok(Decision::Write(known.clone()))
+        }
         _ => repeat_answer(known, end),
     }
 }

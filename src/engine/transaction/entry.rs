@@ -260,8 +260,8 @@ impl<T> Entry<T> {
             Request::Verify(_, producer, partition) => decide::verify(known, *producer, partition),
             Request::End(_, end) => {
                 let decision = decide::end(known, end)?;
-                let may_be_late =
-                    end.version == TransactionVersion::V1 && matches!(decision, Decision::Write(_));
+                let may_be_late = end.version == TransactionVersion::V1
+                    && self.state() == Some(TransactionState::Ongoing);
                 match may_be_late && !self.connections.note(end.connection) {
                     true => Err(ErrorCode::ConcurrentTransactions.into()),
                     false => Ok(decision),

@@ -73,17 +73,36 @@ fn only_partitions_of_the_open_transaction_are_verified() {
 fn a_repeated_end_gets_the_same_answer_also_from_the_next_coordinator() {
     for (version, next) in [(V1, 0), (V2, 1)] {
         let mut runtime = Runtime::open_in_epoch(0);
+        assert_eq!(runtime.ask(end(0, Commit, version)), goes_on_in(next));
         for _ in 0..2 {
-            assert_eq!(runtime.ask(end(0, Commit, version)), goes_on_in(next));
             assert_eq!(
                 runtime.refusal(end(0, Abort, version)),
                 ErrorCode::InvalidTxnState
             );
             runtime.fail_over();
         }
+        let ticket = runtime.send(end(0, Commit, version));
         runtime.commit_markers();
+        assert_eq!(runtime.answers[&ticket], goes_on_in(next));
         assert_eq!(runtime.ask(end(0, Commit, version)), goes_on_in(next));
     }
+}
+
+/// Without a new epoch, the requests may be those of the next transaction, which only the next coordinator knows of.
+#[test]
+fn a_coordinator_that_cannot_write_confirms_no_repeated_request_of_a_producer() {
+    let refusal = |runtime: &mut Runtime, request| {
+        let ticket = runtime.send(request);
+        runtime.settle(Err(ErrorCode::NotEnoughReplicas));
+        runtime.answers.get(&ticket).map(code)
+    };
+    let unavailable = Some(ErrorCode::CoordinatorNotAvailable);
+    let mut runtime = Runtime::open_in_epoch(0);
+    assert_eq!(refusal(&mut runtime, add(0, &[0])), unavailable);
+    runtime.ask(end(0, Commit, V1));
+    assert_eq!(refusal(&mut runtime, end(0, Commit, V1)), None);
+    runtime.commit_markers();
+    assert_eq!(refusal(&mut runtime, end(0, Commit, V1)), unavailable);
 }
 
 #[test]
