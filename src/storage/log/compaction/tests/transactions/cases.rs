@@ -35,18 +35,21 @@ fn aborted_records_go_and_only_committed_ones_supersede() {
 }
 
 #[test]
-fn a_transaction_supersedes_nothing_before_its_marker_is_on_disk() {
-    let mut leader = Leader::new(1);
-    leader.send(None, &[1]);
-    leader.send(Some(1), &[1]);
-    leader.seal();
-    leader.end(1, Commit);
-    leader.replica.log.set_high_watermark(Offset(3));
-    leader.replica.compact_after(0);
-    assert_eq!(keys_in(&leader.replica), [1, 1]);
-    leader.replica.commit();
-    leader.replica.compact_after(0);
-    assert_eq!(keys_in(&leader.replica), [1]);
+fn a_transaction_supersedes_nothing_before_its_marker_is_committed_and_on_disk() {
+    let halves: [fn(&mut Log); 2] = [sync, |log| log.set_high_watermark(Offset(3))];
+    for half in halves {
+        let mut leader = Leader::new(1);
+        leader.send(None, &[1]);
+        leader.send(Some(1), &[1]);
+        leader.seal();
+        leader.end(1, Commit);
+        half(&mut leader.replica.log);
+        leader.replica.compact_after(0);
+        assert_eq!(keys_in(&leader.replica), [1, 1]);
+        leader.replica.commit();
+        leader.replica.compact_after(0);
+        assert_eq!(keys_in(&leader.replica), [1]);
+    }
 }
 
 /// Forty transactions of one producer. Only the first and the last one leave a record.
@@ -145,6 +148,22 @@ fn an_old_snapshot_does_not_bring_back_a_transaction_whose_marker_is_gone() {
         leader.entries.truncate(4);
         assert_eq!(leader.replica.log.last_stable_offset(), Offset(3));
     }
+}
+
+#[test]
+fn an_aborted_transaction_whose_marker_is_gone_hides_nothing_after_a_restart() {
+    let mut leader = Leader::new(1);
+    for outcome in [Abort, Commit] {
+        leader.send(Some(2), &[1]);
+        leader.end(2, outcome);
+    }
+    leader.seal();
+    // No segments are merged, so the snapshot with the aborted transaction stays.
+    leader.replica.log.config.segment_bytes = 100;
+    (0..3).for_each(|periods| leader.compact_after(periods));
+    assert_eq!(leader.replica.markers(), 1);
+    leader.replica = Replica::on(leader.replica.fs.restart());
+    leader.check_all(&leader.replica);
 }
 
 #[test]
