@@ -27,6 +27,7 @@ mod large_requests;
 mod lost_and_found;
 mod lost_writes;
 mod produce;
+mod read_committed;
 mod schema_validation;
 mod schemas;
 mod stop;
