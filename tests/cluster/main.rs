@@ -19,6 +19,7 @@ mod readers;
 mod schemas;
 mod stops;
 mod throttles;
+mod transactions;
 mod upgrade;
 mod writers;
 

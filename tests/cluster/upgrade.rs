@@ -13,10 +13,13 @@ use std::time::{Duration, Instant};
 use klamm::client::{Client, ClientError, Resource};
 use klamm::model::BrokerId;
 use klamm::model::ErrorCode;
+use klamm::model::Outcome::{Abort, Commit};
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_harness::binary;
 use klamm_harness::history::{check, Copies, Outcome};
 use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC};
+use klamm_harness::raw_cluster::{RawCluster, Role};
+use klamm_harness::raw_producer::{RawProducer, PROTOCOLS, STATE_PARTITIONS, STATE_TOPIC};
 use klamm_harness::{Cluster, NODES, WAIT_MAX};
 
 /// How many records of each writer are acknowledged from one event to the next.
@@ -57,6 +60,29 @@ async fn renew(cluster: &mut Cluster, id: BrokerId, settings: Settings<'_>) {
     cluster.node(id).configure(settings);
     cluster.restart(&[id]);
     cluster.await_in_sync(TOPIC).await;
+}
+
+/// No node names a transaction coordinator, and the attempts leave nothing behind.
+async fn assert_no_transactions(cluster: &Cluster) {
+    let raw = RawCluster::of(cluster);
+    let refused = raw.try_find(Role::TransactionCoordinator("early"));
+    println!("transactions are refused: {}", refused.unwrap_err());
+    let topics = cluster.client().await.admin().list_topics().await.unwrap();
+    assert!(topics.iter().all(|topic| &*topic.name != STATE_TOPIC));
+}
+
+/// Transactions of both protocols commit and abort.
+async fn assert_transactions_work(cluster: &Cluster) {
+    cluster.create(&cluster.client().await, "payments").await;
+    let raw = RawCluster::of(cluster);
+    for protocol in PROTOCOLS {
+        let mut producer = RawProducer::init(&raw, "early", protocol, WAIT_MAX);
+        for (value, outcome) in [("aborted", Abort), ("committed", Commit)] {
+            producer.write(&["payments"], value);
+            producer.end(outcome);
+        }
+    }
+    assert_eq!(raw.read_stable("payments", 0).values(), ["committed"; 2]);
 }
 
 /// No write has failed, and nothing is lost.
@@ -122,6 +148,24 @@ async fn nodes_are_upgraded_one_at_a_time_and_none_of_the_others_is_harmed() {
     end(&mut cluster, writers).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn transactions_begin_to_work_when_all_nodes_know_them() {
+    let knows = |version| {
+        [
+            ("KLAMM_METADATA_VERSION_MAX", version),
+            (STATE_PARTITIONS, "1"),
+        ]
+    };
+    let (mut cluster, writers) = begin(&knows("7")).await;
+    for id in NODES {
+        assert_no_transactions(&cluster).await;
+        renew(&mut cluster, id, &knows("8")).await;
+    }
+    assert_transactions_work(&cluster).await;
+    end(&mut cluster, writers).await;
+}
+
+/// The earlier build is one without transactions.
 #[ignore = "it takes a binary of an earlier build: KLAMM_EARLIER_BINARY"]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_of_an_earlier_build_is_upgraded_one_node_at_a_time() {
@@ -138,6 +182,7 @@ async fn a_cluster_of_an_earlier_build_is_upgraded_one_node_at_a_time() {
         if let Err(refused) = change_brokers_config(&client).await {
             println!("before node {id}: {refused}");
         }
+        assert_no_transactions(&cluster).await;
         renew(
             &mut cluster,
             id,
@@ -147,5 +192,6 @@ async fn a_cluster_of_an_earlier_build_is_upgraded_one_node_at_a_time() {
         cluster.assert_running();
     }
     change_brokers_config(&client).await.unwrap();
+    assert_transactions_work(&cluster).await;
     end(&mut cluster, writers).await;
 }

@@ -26,6 +26,13 @@ pub fn compressed<V: AsRef<[u8]>>(values: &[V], codec: Codec, stamp: ProducerSta
     builder.build(codec, stamp).unwrap()
 }
 
+/// A batch of one record in its producer's transaction.
+pub fn transactional(value: &str, stamp: ProducerStamp) -> Bytes {
+    let mut builder = BatchBuilder::default();
+    builder.append(Timestamp::now(), None, Some(value.as_bytes()), &[]);
+    builder.build_transactional(Codec::None, stamp).unwrap()
+}
+
 /// A batch whose records have these times.
 pub fn timed(records: &[(i64, &str)]) -> Bytes {
     let mut builder = BatchBuilder::default();

@@ -12,6 +12,8 @@
 //! | [`small_disks`] | disks that are full or fail |
 //! | [`http`] | a client of the HTTP listener |
 //! | [`wire`], [`requests`], [`batches`] | a client that sees every byte |
+//! | [`raw_cluster`], [`raw_producer`] | that client for several nodes, and for transactions |
+//! | [`transaction_log`] | a partition with transactions, as its markers and its leader describe it |
 //! | [`paced_writer`], `mixed_writers` | clients that write while something else happens |
 //! | [`acknowledgements`] | when writes were acknowledged |
 //! | [`history`] | compares what was written with what is read |
@@ -32,9 +34,12 @@ pub mod node;
 pub mod paced_writer;
 pub mod process;
 pub mod proxy;
+pub mod raw_cluster;
+pub mod raw_producer;
 pub mod requests;
 pub mod rng;
 pub mod small_disks;
+pub mod transaction_log;
 pub mod wait;
 pub mod wire;
 

@@ -139,6 +139,20 @@ impl Wire {
             .unwrap_or_else(|error| panic!("{}: {error}", A::KEY.name()))
     }
 
+    /// [`Self::send`] in this version of Kafka's encoding.
+    pub fn send_in<A: Api>(&mut self, version: i16, request: &A::Request) -> io::Result<()> {
+        self.next_id += 1;
+        self.send_bytes(&kafka_frame::<A>(version, self.next_id - 1, request))
+    }
+
+    /// The answer to [`Self::send_in`].
+    pub fn receive_in<A: Api>(&mut self, version: i16) -> io::Result<A::Response> {
+        match self.next_event()? {
+            Event::Frame(frame) => Ok(kafka_response::<A>(version, &frame)?.1),
+            Event::Closed => Err(io::ErrorKind::UnexpectedEof.into()),
+        }
+    }
+
     /// The correlation ids of the next responses.
     pub fn correlation_ids(&mut self, count: usize) -> Vec<i32> {
         let next = |_| match self.next_event().unwrap() {

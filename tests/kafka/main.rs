@@ -16,3 +16,4 @@ mod log_files;
 mod positions;
 mod report;
 mod topics;
+mod transactions;

@@ -1,0 +1,126 @@
+//! Sends single requests in Kafka's encoding to the node that is in charge of them, each on a new connection.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use klamm_model::{BrokerId, ErrorCode};
+use klamm_protocol::metadata::MetadataRequestTopic;
+use klamm_protocol::{find_coordinator, metadata, Api};
+
+use crate::wire::Wire;
+use crate::{Cluster, WAIT_MAX};
+
+const RETRY_DELAY: Duration = Duration::from_millis(10);
+
+/// The node that is in charge of a request.
+#[derive(Clone, Copy, Debug)]
+pub enum Role<'a> {
+    /// Of this topic's partition.
+    Leader(&'a str, i32),
+    /// Of this transactional id.
+    TransactionCoordinator(&'a str),
+    /// Of this group.
+    GroupCoordinator(&'a str),
+}
+
+/// The Kafka listeners of nodes 1, 2 and so on. Nodes may be down, but not paused.
+#[derive(Clone)]
+pub struct RawCluster(Vec<SocketAddr>);
+
+impl RawCluster {
+    pub fn of(cluster: &Cluster) -> RawCluster {
+        let addresses = cluster.kafka_bootstrap();
+        RawCluster(addresses.split(',').map(|it| it.parse().unwrap()).collect())
+    }
+
+    pub fn address(&self, node: BrokerId) -> SocketAddr {
+        self.0[node.0 as usize - 1]
+    }
+
+    /// Waits until a node has the role.
+    pub fn find(&self, role: Role) -> BrokerId {
+        retry(role, || self.try_find(role))
+    }
+
+    /// Asks the nodes in turn, until one names a node for the role.
+    pub fn try_find(&self, role: Role) -> io::Result<BrokerId> {
+        let mut refusals = Vec::new();
+        for address in &self.0 {
+            match Wire::kafka(*address).and_then(|mut wire| find(&mut wire, role)) {
+                Ok(node) => return Ok(node),
+                Err(error) => refusals.push(error.to_string()),
+            }
+        }
+        Err(io::Error::other(refusals.join("; ")))
+    }
+
+    /// Sends a request until the error code of its answer isn't one after which clients retry.
+    pub fn call<A: Api>(
+        &self,
+        role: Role,
+        version: i16,
+        request: &A::Request,
+        error_code: impl Fn(&A::Response) -> ErrorCode,
+    ) -> A::Response {
+        retry(role, || {
+            let mut wire = Wire::kafka(self.address(self.try_find(role)?))?;
+            wire.send_in::<A>(version, request)?;
+            let response = wire.receive_in::<A>(version)?;
+            match error_code(&response) {
+                code if code.is_retriable() || code == ErrorCode::ConcurrentTransactions => {
+                    Err(io::Error::other(format!("{}: {code:?}", A::KEY.name())))
+                }
+                _ => Ok(response),
+            }
+        })
+    }
+}
+
+fn retry<T>(role: Role, mut attempt: impl FnMut() -> io::Result<T>) -> T {
+    let begun = Instant::now();
+    loop {
+        match attempt() {
+            Ok(result) => return result,
+            Err(error) => assert!(begun.elapsed() < WAIT_MAX, "{role:?}: {error}"),
+        }
+        std::thread::sleep(RETRY_DELAY);
+    }
+}
+
+fn find(wire: &mut Wire, role: Role) -> io::Result<BrokerId> {
+    let (key_type, key) = match role {
+        Role::Leader(topic, partition) => return find_leader(wire, topic, partition),
+        Role::TransactionCoordinator(id) => (find_coordinator::KEY_TRANSACTION, id),
+        Role::GroupCoordinator(group) => (find_coordinator::KEY_GROUP, group),
+    };
+    let request = find_coordinator::Request {
+        key_type,
+        coordinator_keys: vec![key.into()],
+        ..Default::default()
+    };
+    let found = &wire.ask::<find_coordinator::Api>(&request)?.coordinators[0];
+    match found.error_code {
+        ErrorCode::None => Ok(found.node_id),
+        code => Err(io::Error::other(format!(
+            "{code:?}: {:?}",
+            found.error_message
+        ))),
+    }
+}
+
+fn find_leader(wire: &mut Wire, topic: &str, partition: i32) -> io::Result<BrokerId> {
+    let request = metadata::Request {
+        topics: Some(vec![MetadataRequestTopic {
+            name: Some(topic.into()),
+            ..Default::default()
+        }]),
+        allow_auto_topic_creation: false,
+        ..Default::default()
+    };
+    let topic = &wire.ask::<metadata::Api>(&request)?.topics[0];
+    match topic.partitions.get(partition as usize) {
+        Some(found) if found.leader_id != BrokerId::NONE => Ok(found.leader_id),
+        _ => Err(io::Error::other("the partition has no leader")),
+    }
+}
