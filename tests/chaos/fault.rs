@@ -8,12 +8,14 @@ use klamm::client::Client;
 use klamm::model::BrokerId;
 use klamm_harness::mixed_writers::{PARTITIONS, TOPIC};
 use klamm_harness::proxy::{Corruption, DIRECTIONS};
+use klamm_harness::raw_producer::STATE_TOPIC;
 use klamm_harness::rng::Rng;
 use klamm_harness::{Cluster, NODES};
 use tokio::time::sleep;
 
 use crate::groups::{COORDINATORS, OFFSETS_TOPIC};
 use crate::network::{others, Cut, Network};
+use crate::transactions::SOURCE;
 
 /// Longer than a broker's session, so that others sometimes take over.
 const DURATION_MAX: Duration = Duration::from_secs(3);
@@ -33,9 +35,11 @@ pub struct Testbed {
 pub enum Target {
     Node(BrokerId),
     /// The leader of this partition.
-    Leader(i32),
+    Leader(&'static str, i32),
     /// The coordinator of the groups in this partition of `__consumer_offsets`.
     Coordinator(i32),
+    /// The coordinator of the transactional ids in this partition of `__transaction_state`.
+    TransactionCoordinator(i32),
 }
 
 #[derive(Clone, Debug)]
@@ -91,6 +95,8 @@ pub enum Actor {
     Replica(&'static str, i32),
     /// The coordinator of the groups in this partition.
     Coordinator(i32),
+    /// The coordinator of the transactional ids in this partition.
+    TransactionCoordinator(i32),
     Controller,
     Supervisor,
 }
@@ -130,11 +136,10 @@ impl Fault {
                 Fault::Delay(target, delay, duration)
             }
             10 => Fault::Reset(target),
-            12 => Fault::BreakActor(
-                target,
-                ActorFault::random(rng, duration),
-                Actor::random(rng),
-            ),
+            12 => {
+                let (fault, actor) = (ActorFault::random(rng, duration), Actor::random(rng));
+                Fault::BreakActor(actor.target(target), fault, actor)
+            }
             13 => {
                 let meanwhile = match rng.below(2) {
                     0 => Meanwhile::Nothing,
@@ -224,10 +229,12 @@ impl Fault {
 
 impl Target {
     fn random(rng: &mut Rng) -> Target {
-        match rng.below(3) {
+        match rng.below(5) {
             0 => Target::Node(node(rng)),
-            1 => Target::Leader(rng.below(PARTITIONS as usize) as i32),
-            _ => Target::Coordinator(rng.below(COORDINATORS as usize) as i32),
+            1 => Target::Leader(TOPIC, partition(rng)),
+            2 => Target::Leader(SOURCE, partition(rng)),
+            3 => Target::Coordinator(coordinator(rng)),
+            _ => Target::TransactionCoordinator(coordinator(rng)),
         }
     }
 
@@ -235,7 +242,8 @@ impl Target {
     async fn find(&self, testbed: &Testbed) -> BrokerId {
         let (topic, partition) = match self {
             Target::Node(id) => return *id,
-            Target::Leader(partition) => (TOPIC, *partition),
+            Target::Leader(topic, partition) => (*topic, *partition),
+            Target::TransactionCoordinator(partition) => (STATE_TOPIC, *partition),
             Target::Coordinator(partition) => (OFFSETS_TOPIC, *partition),
         };
         let leader = testbed.cluster.leader_of(&testbed.client, topic, partition);
@@ -256,14 +264,35 @@ impl ActorFault {
 
 impl Actor {
     fn random(rng: &mut Rng) -> Actor {
-        match rng.below(6) {
+        match rng.below(10) {
             0 => Actor::Controller,
             1 => Actor::Supervisor,
-            2 => Actor::Coordinator(rng.below(COORDINATORS as usize) as i32),
-            3 => Actor::Replica(OFFSETS_TOPIC, rng.below(COORDINATORS as usize) as i32),
-            _ => Actor::Replica(TOPIC, rng.below(PARTITIONS as usize) as i32),
+            2 => Actor::Coordinator(coordinator(rng)),
+            3 => Actor::Replica(OFFSETS_TOPIC, coordinator(rng)),
+            4 | 5 => Actor::TransactionCoordinator(coordinator(rng)),
+            6 => Actor::Replica(STATE_TOPIC, coordinator(rng)),
+            7 => Actor::Replica(SOURCE, partition(rng)),
+            _ => Actor::Replica(TOPIC, partition(rng)),
         }
     }
+
+    /// The node to break it on. A coordinator runs on one node only.
+    fn target(self, any: Target) -> Target {
+        match self {
+            Actor::Coordinator(partition) => Target::Coordinator(partition),
+            Actor::TransactionCoordinator(partition) => Target::TransactionCoordinator(partition),
+            _ => any,
+        }
+    }
+}
+
+fn partition(rng: &mut Rng) -> i32 {
+    rng.below(PARTITIONS as usize) as i32
+}
+
+/// A partition of either internal topic.
+fn coordinator(rng: &mut Rng) -> i32 {
+    rng.below(COORDINATORS as usize) as i32
 }
 
 fn node(rng: &mut Rng) -> BrokerId {
@@ -281,8 +310,9 @@ async fn rolling_restart(cluster: &mut Cluster) {
         cluster.node(id).stop();
         cluster.restart(&[id]);
         // Otherwise two nodes may be down at the same time.
-        cluster.await_in_sync(TOPIC).await;
-        cluster.await_in_sync(OFFSETS_TOPIC).await;
+        for topic in [TOPIC, SOURCE, OFFSETS_TOPIC, STATE_TOPIC] {
+            cluster.await_in_sync(topic).await;
+        }
     }
 }
 
@@ -321,6 +351,10 @@ async fn break_actor(client: &Client, node: BrokerId, fault: ActorFault, actor: 
         Actor::Coordinator(partition) => (
             &["group_coordinator"],
             format!("{OFFSETS_TOPIC}-{partition}"),
+        ),
+        Actor::TransactionCoordinator(partition) => (
+            &["transaction_coordinator"],
+            format!("{STATE_TOPIC}-{partition}"),
         ),
         Actor::Controller => (&["controller"], "controller".into()),
         Actor::Supervisor => (&["guardian"], "guardian".into()),

@@ -19,6 +19,7 @@ use tokio::time::sleep;
 use crate::group_history::{GroupHistory, Observation, Run, Violation};
 use crate::journal::{self, Moment};
 use crate::member::{GroupKind, Library, Task};
+use crate::member_fault::Members;
 
 /// Where groups are stored. It has a partition for each node, so that each can be a coordinator.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -83,37 +84,6 @@ impl Groups {
         }
     }
 
-    /// The members of all groups together.
-    pub const MEMBERS: usize = MEMBERS * GroupKind::ALL.len();
-
-    pub fn name(&self, member: usize) -> &str {
-        &self.members[member].name
-    }
-
-    /// Starts a member that has ended.
-    pub fn start_member(&mut self, member: usize) {
-        self.members[member].start();
-    }
-
-    /// `kill -9`.
-    pub fn kill(&mut self, member: usize) {
-        self.members[member].kill();
-    }
-
-    /// Has a member leave its group in good order, and returns when it has.
-    pub fn leave(&mut self, member: usize) {
-        self.members[member].leave();
-    }
-
-    /// SIGSTOP.
-    pub fn pause(&mut self, member: usize) {
-        self.members[member].pause();
-    }
-
-    pub fn resume(&mut self, member: usize) {
-        self.members[member].resume();
-    }
-
     /// Asserts that no member has failed.
     pub fn assert_running(&mut self) {
         self.members.iter_mut().for_each(Member::assert_running);
@@ -169,6 +139,34 @@ impl Groups {
     fn keep_journals(&mut self) -> PathBuf {
         self.journals.disable_cleanup(true);
         self.journals.path().into()
+    }
+}
+
+impl Members for Groups {
+    const COUNT: usize = MEMBERS * GroupKind::ALL.len();
+
+    fn name(&self, member: usize) -> &str {
+        &self.members[member].name
+    }
+
+    fn start_member(&mut self, member: usize) {
+        self.members[member].start();
+    }
+
+    fn kill(&mut self, member: usize) {
+        self.members[member].kill();
+    }
+
+    fn leave(&mut self, member: usize) {
+        self.members[member].leave();
+    }
+
+    fn pause(&mut self, member: usize) {
+        self.members[member].pause();
+    }
+
+    fn resume(&mut self, member: usize) {
+        self.members[member].resume();
     }
 }
 

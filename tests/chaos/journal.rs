@@ -1,4 +1,4 @@
-//! The journal of a group member: a line for each event, in a file that outlives its process.
+//! The journal of a group member or a transactional worker: a line for each event, in a file that outlives its process.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -119,14 +119,14 @@ impl Journal {
     }
 
     /// The line is in the file when this returns, even if the process is killed then.
-    pub fn append(&mut self, entry: &Entry) {
+    pub fn append(&mut self, entry: &impl fmt::Display) {
         let line = format!("{} {entry}\n", Moment::now().0);
         self.0.write_all(line.as_bytes()).unwrap();
     }
 }
 
 /// Reads a journal, without an incomplete last line.
-pub fn read(path: &Path) -> io::Result<Vec<(Moment, Entry)>> {
+pub fn read<E: FromStr<Err = String>>(path: &Path) -> io::Result<Vec<(Moment, E)>> {
     let text = match fs::read_to_string(path) {
         // The process was killed before it created the file.
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
@@ -145,7 +145,7 @@ pub fn read(path: &Path) -> io::Result<Vec<(Moment, Entry)>> {
 fn a_journal_is_read_up_to_the_last_complete_line() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("journal");
-    assert_eq!(read(&path).unwrap(), []);
+    assert_eq!(read::<Entry>(&path).unwrap(), []);
     let all = [
         Entry::Owns {
             generation: 3,

@@ -1,5 +1,5 @@
-//! Chaos: three real nodes under load from clients of both protocols and from consumer groups. A seed chooses one fault
-//! after the other, of nodes, their disks, the network and group members.
+//! Chaos: three real nodes under load from clients of both protocols, consumer groups and transactions. A seed chooses
+//! one fault after the other, of nodes, their disks, the network, group members and transactional producers.
 //!
 //! | File | What it has |
 //! |---|---|
@@ -12,11 +12,13 @@
 //! | `member_fault` | faults of members |
 //! | `journal` | what a member writes down |
 //! | `group_history` | checks journals and observations, for both group protocols |
+//! | `transactions` | transactional writers and copiers, and the check of their history |
 //!
 //! The cluster must recover from each fault by itself: writes to every partition are acknowledged again, and every
 //! group commits all that was written. At the end every acknowledged record is at its offset, once and in its writer's
 //! order. The readers have seen the same. Every group has received all records, and its committed offsets have never
-//! gone back. All replicas have the same bytes.
+//! gone back. Each transaction is in all of its partitions or in none, none hangs, and the copy of a topic has each of its
+//! committed records once. All replicas have the same bytes.
 //!
 //! `KLAMM_CHAOS_SECONDS` sets the duration and `KLAMM_SEED` the faults. `just chaos MINUTES SEED` runs the test with all
 //! faults, in a build that can also break actors, fill disks and record what was synced. A seed repeats the faults, but
@@ -32,14 +34,16 @@ mod member_fault;
 mod network;
 mod power_loss;
 mod readers;
+mod transactions;
 
 use std::time::{Duration, Instant};
 
-use klamm::client::{Client, TopicMetadata};
+use klamm::client::Client;
 use klamm::model::PartitionId;
 use klamm::protocol::list_offsets::LATEST_TIMESTAMP;
-use klamm_harness::history::{check, Copies};
+use klamm_harness::history::{check, Copies, Sent};
 use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC};
+use klamm_harness::raw_producer::STATE_PARTITIONS;
 use klamm_harness::rng::Rng;
 use klamm_harness::{env_number, Cluster, NODES, WAIT_MAX};
 use tokio::time::sleep;
@@ -48,7 +52,8 @@ use fault::{Fault, Testbed};
 use groups::Groups;
 use member_fault::MemberFault;
 use network::Network;
-use readers::Readers;
+use readers::{Readers, Seen};
+use transactions::Transactions;
 
 /// Records of each writer that are acknowledged between two faults.
 const RECORDS_BETWEEN: usize = 20;
@@ -61,34 +66,41 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     let mut testbed = start_testbed().await;
     let client = testbed.client.clone();
     let writers = MixedWriters::start(&testbed.cluster, &[ONE_REQUEST]).await;
-    let readers = Readers::start(&testbed.cluster).await;
+    let readers = Readers::start(&testbed.cluster, TOPIC).await;
     let mut groups = Groups::start(&testbed.cluster).await;
+    let mut transactions = Transactions::start(&testbed.cluster).await;
     writers.await_all(RECORDS_BETWEEN).await;
     groups.await_committed(&ends(&client).await).await;
+    transactions.await_progress();
 
     let begun = Instant::now();
     let length = Duration::from_secs(env_number("KLAMM_CHAOS_SECONDS", SECONDS));
     let mut recoveries = Vec::new();
     while begun.elapsed() < length {
-        let member_fault = MemberFault::random(&mut rng);
+        let member_fault = MemberFault::random::<Groups>(&mut rng);
+        let worker_fault = MemberFault::random::<Transactions>(&mut rng);
         let fault = Fault::random(&mut rng);
         println!("{:6.1} s: {fault}", begun.elapsed().as_secs_f64());
-        if let Some(member_fault) = member_fault {
-            println!("          {}", member_fault.describe(&groups));
-            member_fault.begin(&mut groups);
-        }
+        member_fault.inspect(|fault| fault.begin(&mut groups));
+        worker_fault.inspect(|fault| fault.begin(&mut transactions));
         fault.inject(&mut testbed).await;
         let over = Instant::now();
         writers.await_all(RECORDS_BETWEEN).await;
         recoveries.push((over.elapsed(), fault));
+        let recovered = Instant::now();
         if let Some(member_fault) = member_fault {
-            member_fault.end(&mut groups).await;
+            member_fault.end(&mut groups, recovered).await;
+        }
+        if let Some(worker_fault) = worker_fault {
+            worker_fault.end(&mut transactions, recovered).await;
         }
         groups.await_committed(&ends(&client).await).await;
+        transactions.await_progress();
         testbed.cluster.assert_running();
         groups.assert_running();
     }
 
+    transactions.kill_writers();
     let sent = writers.stop().await;
     testbed.cluster.await_in_sync(TOPIC).await;
     groups.await_committed(&ends(&client).await).await;
@@ -99,26 +111,27 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
         recoveries.len(),
         sent.iter().map(Vec::len).sum::<usize>(),
     );
-    let mut read = Vec::new();
-    for partition in 0..PARTITIONS {
-        read.push(
-            testbed
-                .cluster
-                .read_partition(&client, TOPIC, partition)
-                .await,
-        );
-    }
-    for (partition, read) in read.iter().enumerate() {
-        let written = check(&sent[partition], read, Copies::One).map_err(|found| found.to_string());
-        if let Err(violation) = written.and_then(|()| readers::check(&seen[partition], read)) {
+    let read = read_and_check(&mut testbed, &sent, &seen).await;
+    groups.stop_and_check(&read).await;
+    transactions.stop_and_check(&mut testbed.cluster).await;
+    drop(client);
+    stop_and_compare(testbed).await;
+}
+
+/// Reads each partition, and compares it with what was sent to it and what its reader has seen.
+async fn read_and_check(testbed: &mut Testbed, sent: &[Vec<Sent>], seen: &[Seen]) -> Vec<Seen> {
+    let mut all = Vec::new();
+    for (partition, (sent, seen)) in (0..).zip(sent.iter().zip(seen)) {
+        let read = (testbed.cluster).read_partition(&testbed.client, TOPIC, partition);
+        let read = read.await;
+        let written = check(sent, &read, Copies::One).map_err(|found| found.to_string());
+        if let Err(violation) = written.and_then(|()| readers::check(seen, &read)) {
             let kept = testbed.cluster.keep_data();
             panic!("{TOPIC}-{partition}: {violation}; the nodes' data are in {kept:?}");
         }
+        all.push(read);
     }
-    groups.stop_and_check(&read).await;
-    let topic = client.admin().describe_topic(TOPIC).await.unwrap();
-    drop(client);
-    stop_and_compare(testbed, &topic);
+    all
 }
 
 /// Three nodes with proxies between them, and the topic of all writers.
@@ -145,6 +158,7 @@ async fn start_testbed() -> Testbed {
                 "KLAMM__GROUPS__OFFSETS_TOPIC_NUM_PARTITIONS",
                 &groups::COORDINATORS.to_string(),
             ),
+            (STATE_PARTITIONS, &groups::COORDINATORS.to_string()),
         ],
     );
     let client = cluster.client().await;
@@ -175,14 +189,22 @@ async fn ends(client: &Client) -> Vec<i64> {
     ends
 }
 
-fn stop_and_compare(mut testbed: Testbed, topic: &TopicMetadata) {
+async fn stop_and_compare(mut testbed: Testbed) {
+    let mut topic_ids = Vec::new();
+    for topic in [TOPIC, transactions::SOURCE, transactions::COPY] {
+        testbed.cluster.await_in_sync(topic).await;
+        let described = testbed.client.admin().describe_topic(topic).await;
+        topic_ids.push(described.unwrap().id);
+    }
+    drop(testbed.client);
     testbed.cluster.stop();
-    for partition in 0..PARTITIONS {
-        let topic_id = topic.id;
-        let id = PartitionId {
-            topic_id,
-            partition,
-        };
-        testbed.cluster.assert_replicas_of_equal(id);
+    for topic_id in topic_ids {
+        for partition in 0..PARTITIONS {
+            let id = PartitionId {
+                topic_id,
+                partition,
+            };
+            testbed.cluster.assert_replicas_of_equal(id);
+        }
     }
 }

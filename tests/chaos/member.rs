@@ -4,7 +4,7 @@
 //! member leaves its group when its standard input ends.
 
 mod klamm_client;
-mod librdkafka;
+pub mod librdkafka;
 
 use std::collections::BTreeSet;
 use std::env;
@@ -20,7 +20,7 @@ use crate::journal::{Entry, Journal};
 /// The session timeout.
 pub const SESSION: Duration = Duration::from_secs(3);
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(300);
-const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
+pub const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
 const COMMIT_INTERVAL: Duration = Duration::from_millis(100);
 const POLL: Duration = Duration::from_millis(50);
 
@@ -130,17 +130,12 @@ impl Task {
     }
 
     pub fn start(&self) -> Child {
-        let binary = env::current_exe().expect("this is a program");
-        Command::new(binary)
-            .args(["--exact", "--ignored", "--nocapture"])
-            .arg("member::run_member")
+        program("member::run_member")
             .env(GROUP, self.kind.group_id())
             .env(LIBRARY, format!("{:?}", self.library))
             .env(NAME, &self.name)
             .env(BOOTSTRAP, &self.bootstrap)
             .env(JOURNAL, &self.journal)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
             .spawn()
             .expect("the member starts")
     }
@@ -162,22 +157,34 @@ impl Task {
     }
 }
 
+/// The command that runs an ignored test of this binary as a program.
+pub fn program(test: &str) -> Command {
+    let mut command = Command::new(env::current_exe().expect("this is a program"));
+    command.args(["--exact", "--ignored", "--nocapture", test]);
+    command.stdin(Stdio::piped()).stdout(Stdio::null());
+    command
+}
+
+/// Returns a function that tells whether the standard input has ended. It also ends when the parent process does.
+pub fn end_of_input() -> impl Fn() -> bool {
+    let has_ended = Arc::new(AtomicBool::new(false));
+    std::thread::spawn({
+        let has_ended = has_ended.clone();
+        move || {
+            let _ = std::io::stdin().read_to_end(&mut Vec::new());
+            has_ended.store(true, SeqCst);
+        }
+    });
+    move || has_ended.load(SeqCst)
+}
+
 #[test]
 #[ignore = "it is the program of the members"]
 fn run_member() {
     let Some(task) = Task::from_environment() else {
         return;
     };
-    let must_leave = Arc::new(AtomicBool::new(false));
-    std::thread::spawn({
-        let must_leave = must_leave.clone();
-        move || {
-            // It also ends when the parent process ends.
-            let _ = std::io::stdin().read_to_end(&mut Vec::new());
-            must_leave.store(true, SeqCst);
-        }
-    });
-    let must_leave = || must_leave.load(SeqCst);
+    let must_leave = end_of_input();
     match task.library {
         Library::Librdkafka => librdkafka::work(&task, must_leave),
         Library::Klamm => klamm_client::work(&task, must_leave),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use klamm::client::{ConsumerConfig, StartAt};
 use klamm::model::Offset;
-use klamm_harness::mixed_writers::{PARTITIONS, TOPIC};
+use klamm_harness::mixed_writers::PARTITIONS;
 use klamm_harness::Cluster;
 use tokio::task::JoinHandle;
 
@@ -24,13 +24,13 @@ pub struct Readers {
 pub type Seen = Vec<(i64, Vec<u8>)>;
 
 impl Readers {
-    pub async fn start(cluster: &Cluster) -> Readers {
+    pub async fn start(cluster: &Cluster, topic: &str) -> Readers {
         let stop = Arc::new(AtomicBool::new(false));
         let mut tasks = Vec::new();
         for partition in 0..PARTITIONS {
             let mut consumer = cluster.client().await.consumer(ConsumerConfig::default());
             let from = StartAt::Offset(Offset(0));
-            consumer.assign(TOPIC, partition, from).await.unwrap();
+            consumer.assign(topic, partition, from).await.unwrap();
             let stop = stop.clone();
             tasks.push(tokio::spawn(async move {
                 let mut seen = Vec::new();

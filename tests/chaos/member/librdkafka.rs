@@ -243,7 +243,7 @@ fn numbers(partitions: &TopicPartitionList) -> BTreeSet<i32> {
 }
 
 /// The group's generation or the member epoch; -1 outside of the group.
-fn generation(consumer: &BaseConsumer<Context>) -> i32 {
+pub fn generation(consumer: &BaseConsumer<impl ConsumerContext>) -> i32 {
     let client = consumer.client().native_ptr();
     // Sound: the client exists, and the metadata is ours until we destroy it.
     unsafe {
