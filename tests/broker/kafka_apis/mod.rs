@@ -11,6 +11,7 @@ mod offsets;
 mod quorum;
 mod security;
 mod topics;
+mod transactions;
 
 /// Asks in a version of its own.
 pub fn ask<A: klamm::protocol::Api>(
