@@ -1,5 +1,5 @@
-//! CreatePartitions: adds partitions to a topic, but not to `__consumer_offsets`. A group's partition there depends on
-//! their number, so the groups would be lost.
+//! CreatePartitions: adds partitions to a topic, but not to an internal one. The partition of a group or a transactional
+//! id depends on their number, so their state would be lost.
 
 use super::create_topics::await_leaders;
 use super::{change_valid, outcome, ApiContext, Session};

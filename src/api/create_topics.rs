@@ -3,6 +3,7 @@
 use futures_util::future::join_all;
 
 use super::described_config::describe_entry;
+use super::internal_topics::check_creatable;
 use super::{change_valid, wait_time, ApiContext, Session};
 use klamm_actors::group_coordinator::OFFSETS_TOPIC;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
@@ -79,7 +80,7 @@ async fn create(context: &ApiContext, topics: Vec<NewTopic>, intent: Intent) -> 
             Err(Refusal::new(ErrorCode::InvalidRequest, message))
         }
         SCHEMAS_TOPIC => Ok(with_registry_defaults(topic)),
-        _ => Ok(topic),
+        name => check_creatable(context, name).map(|()| topic),
     });
     change_valid(context, intent, topics.collect(), Change::CreateTopics).await
 }

@@ -7,6 +7,8 @@ use super::create_topics::await_leaders;
 use super::ApiContext;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::create_topics::NewTopic;
+use klamm_engine::metadata::VERSION_OF_TRANSACTIONS;
+use klamm_engine::transaction::TRANSACTIONS_TOPIC;
 use klamm_model::{ErrorCode, Refusal, TopicId};
 
 /// The maximum time until its partitions have leaders.
@@ -46,7 +48,7 @@ impl InternalTopic {
 
     /// Protects the topic from the cluster's defaults: it needs so many in-sync replicas, but not more than it has, and
     /// has no unclean elections.
-    pub fn with_min_in_sync(mut self, replicas: i16) -> InternalTopic {
+    pub fn durable(mut self, replicas: i16) -> InternalTopic {
         self.configs.extend([
             (
                 "min.insync.replicas",
@@ -86,6 +88,7 @@ impl InternalTopic {
         if exists() {
             return Ok(());
         }
+        check_creatable(context, self.name)?;
         let change = Change::CreateTopics(vec![self.new_topic()]);
         match context.controller.change_one(change).await {
             Ok(commands) => {
@@ -95,5 +98,15 @@ impl InternalTopic {
             Err(refusal) if refusal.code == ErrorCode::TopicAlreadyExists => Ok(()),
             Err(refusal) => Err(refusal),
         }
+    }
+}
+
+/// An active controller of an earlier build would create `__transaction_state` as an ordinary topic.
+pub fn check_creatable(context: &ApiContext, name: &str) -> Result<(), Refusal> {
+    match name {
+        TRANSACTIONS_TOPIC => context
+            .image()
+            .check_brokers_support(VERSION_OF_TRANSACTIONS),
+        _ => Ok(()),
     }
 }

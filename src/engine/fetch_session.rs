@@ -143,7 +143,7 @@ enum Names {
 struct Partition {
     key: FetchKey,
     ask: PartitionFetch,
-    /// The high watermark and log start that were last sent to the client.
+    /// The high watermark, last stable offset and log start that were last sent to the client.
     reported: Option<[Offset; 3]>,
 }
 

@@ -102,7 +102,7 @@ pub fn transactions_topic(config: &config::Transactions, nodes: usize) -> Intern
         config.state_log_replication_factor,
     );
     InternalTopic::new(TRANSACTIONS_TOPIC, partitions, replicas, nodes)
-        .with_min_in_sync(config.state_log_min_isr)
+        .durable(config.state_log_min_isr)
 }
 
 fn group_settings(config: &config::Groups) -> GroupSettings {

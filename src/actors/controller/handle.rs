@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::prelude::*;
-use tokio::sync::watch;
+use tokio::sync::{watch, Mutex};
 use tokio::time::{sleep, timeout, timeout_at, Instant};
 
 use super::remote::change_remotely;
@@ -36,6 +36,8 @@ pub struct ControllerHandle {
     leadership: watch::Receiver<Leadership>,
     images: watch::Receiver<Arc<MetadataImage>>,
     peers: Option<Peers>,
+    /// Locked by whoever catches up, so that many callers don't overload the active controller.
+    catching_up: Arc<Mutex<()>>,
     _registration: Arc<Registration>,
 }
 
@@ -55,6 +57,7 @@ impl ControllerHandle {
             leadership: raft.leadership(),
             images: raft.image(),
             peers,
+            catching_up: Arc::default(),
         }
     }
 
@@ -129,6 +132,7 @@ impl ControllerHandle {
     }
 
     async fn catch_up(&self) -> Option<()> {
+        let _turn = self.catching_up.lock().await;
         match self.active(Instant::now() + CATCH_UP_TIMEOUT).await.ok()? {
             ActiveController::Local => self.raft.barrier().await.ok().map(drop),
             ActiveController::Remote(broker) => {

@@ -7,7 +7,7 @@
 //! a write is unknown, because the leader has failed or another epoch has begun, the coordinator ends, and waiting
 //! requests get NOT_COORDINATOR. The next coordinator starts from the records.
 //!
-//! So no answer depends on an uncommitted record, and two coordinators of one partition never write at the same time.
+//! So no answer depends on an uncommitted record, and two coordinators of one partition never decide at the same time.
 //!
 //! | File | Contents |
 //! |---|---|

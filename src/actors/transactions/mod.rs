@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use tokio::sync::watch;
+use tokio::sync::{watch, Semaphore};
 
 use crate::controller::ControllerHandle;
 use crate::coordinator::{Coordinators, Participants, Ticket};
@@ -34,6 +34,9 @@ use klamm_model::{BrokerId, ErrorCode, Refusal, TransactionVersion};
 
 /// How long a request waits for its coordinator's write, which may still be committed later.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Half of the requests that a link can have under way. The questions may wait for markers, which need the other half.
+const REMOTE_VERIFICATIONS_MAX: usize = 512;
 
 /// The state machine of one partition's transactional ids.
 pub type TransactionCore = TransactionShard<Ticket<Answer>>;
@@ -59,6 +62,8 @@ pub struct TransactionResources {
 pub struct Transactions {
     coordinators: Coordinators<TransactionCore>,
     resources: Arc<TransactionResources>,
+    /// One permit for each question to a coordinator on another node.
+    verifications: Arc<Semaphore>,
 }
 
 impl Transactions {
@@ -67,6 +72,7 @@ impl Transactions {
         Transactions {
             coordinators: Coordinators::default(),
             resources: Arc::new(resources),
+            verifications: Arc::new(Semaphore::new(REMOTE_VERIFICATIONS_MAX)),
         }
     }
 

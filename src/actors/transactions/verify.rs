@@ -73,7 +73,10 @@ impl TransactionVerifier for Verifier {
                 Ok(token) => return Ok(token),
                 Err(refusal) => refusal,
             };
-            if !refusal.code.is_retriable() || Instant::now() >= deadline {
+            // The coordinator has waited itself, or the batch is late and must not wait for the next transaction.
+            let is_final =
+                !refusal.code.is_retriable() || refusal.code == ErrorCode::ConcurrentTransactions;
+            if is_final || Instant::now() >= deadline {
                 return Err(self.for_producer(refusal));
             }
             sleep(RETRY_INTERVAL).await;
@@ -137,6 +140,7 @@ impl Verifier {
         match node == self.transactions.resources.node {
             true => self.transactions.verify_here(request).await,
             false => {
+                let _permit = self.transactions.verifications.acquire().await;
                 let answer: VerifyAnswer = (self.transactions)
                     .call(node, Kind::VERIFY_TRANSACTION, &request)
                     .await?;

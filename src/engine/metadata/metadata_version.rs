@@ -34,6 +34,28 @@ pub(super) fn raised_for(
     let Some(version) = version.filter(|version| *version > image.metadata_version()) else {
         return Ok(commands);
     };
+    check_supported(image, version, voters, gone)?;
+    let raise = MetadataCommand::SetMetadataVersion { version };
+    Ok([raise].into_iter().chain(commands).collect())
+}
+
+impl MetadataImage {
+    /// Fails if a registered broker prevents this metadata version. For changes that an active controller of an earlier
+    /// build would make without raising the version.
+    pub fn check_brokers_support(&self, version: u16) -> Result<(), Refusal> {
+        match self.metadata_version() >= version {
+            true => Ok(()),
+            false => check_supported(self, version, &[], None),
+        }
+    }
+}
+
+fn check_supported(
+    image: &MetadataImage,
+    version: u16,
+    voters: &[BrokerId],
+    gone: Option<BrokerId>,
+) -> Result<(), Refusal> {
     let behind = held_back_by(image, version, voters, gone);
     if !behind.is_empty() {
         let message = format!(
@@ -44,8 +66,7 @@ pub(super) fn raised_for(
         );
         return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
     }
-    let raise = MetadataCommand::SetMetadataVersion { version };
-    Ok([raise].into_iter().chain(commands).collect())
+    Ok(())
 }
 
 /// A description of each node that isn't known to support this version, for the error message.

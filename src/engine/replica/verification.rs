@@ -125,6 +125,14 @@ impl<B> Verifications<B> {
         Ok(())
     }
 
+    /// A marker that keeps the producer's epoch has arrived. Such a producer writes only after the markers of its previous
+    /// transaction, so its held batches are late, even if the coordinator confirms the next transaction.
+    pub fn reject_held(&mut self, producer: ProducerIdentity) {
+        if let Some(pending) = self.pending.get_mut(&producer) {
+            pending.marker = Some(FencingToken::MAX);
+        }
+    }
+
     /// The marker is in the log.
     pub fn marker_appended(&mut self, producer_id: i64) {
         self.confirmed.remove(&producer_id);
@@ -163,6 +171,16 @@ mod tests {
             let (batches, verdict) = verifications.answered(PRODUCER, Ok(token(1, 5)), None);
             assert_eq!((batches, verdict.is_ok()), (vec!['a', 'b'], is_confirmed));
         }
+    }
+
+    #[test]
+    fn a_late_batch_does_not_get_into_the_next_transaction_of_its_epoch() {
+        let mut verifications = holding();
+        verifications.reject_held(PRODUCER);
+        assert!(verifications
+            .answered(PRODUCER, Ok(token(1, 5)), None)
+            .1
+            .is_err());
     }
 
     #[test]

@@ -185,11 +185,13 @@ fn repeat_answer(known: &TransactionMetadata, end: &End) -> Decided {
 }
 
 pub(super) fn disconnect(known: Option<&TransactionMetadata>) -> Decision {
-    match known.filter(|known| known.state == TransactionState::Ongoing) {
-        Some(open) => Decision::WriteFirst(
+    match known.map(|known| (known, known.state)) {
+        Some((open, TransactionState::Ongoing)) => Decision::WriteFirst(
             open.prepared_with_next_epoch(Outcome::Abort, Some(Replaced::ByDisconnect)),
         ),
-        None => Decision::Answer(Answer::Done),
+        // The next transaction may be waiting.
+        Some((_, TransactionState::Prepare(_))) => Decision::Wait,
+        _ => Decision::Answer(Answer::Done),
     }
 }
 

@@ -81,7 +81,7 @@ impl<T> Entry<T> {
         self.metadata = metadata;
         self.completion_due = None;
         if self.state() != Some(TransactionState::Ongoing) {
-            self.connections.clear();
+            self.connections.transaction_ended();
         }
     }
 
@@ -212,6 +212,8 @@ impl<T> Entry<T> {
             let decision = self.decide(&waiting.request);
             let may_write = self.write.is_none() && addition.is_none();
             match (decision, &waiting.request) {
+                // The write may begin a transaction.
+                (_, Request::Disconnect(_)) if !may_write => self.wait(context, waiting),
                 (Err(refusal), _) => context.answer(waiting.to, Answer::Refused(refusal)),
                 (Ok(Decision::Answer(answer)), _) => context.answer(waiting.to, answer),
                 (Ok(Decision::Verified), _) => context.answer(waiting.to, context.verified()),
@@ -253,7 +255,7 @@ impl<T> Entry<T> {
                 if let (Some(connection), Decision::Add | Decision::Verified) =
                     (add.connection, &decision)
                 {
-                    self.connections.note(connection);
+                    self.connections.used(connection);
                 }
                 Ok(decision)
             }
@@ -262,7 +264,7 @@ impl<T> Entry<T> {
                 let decision = decide::end(known, end)?;
                 let may_be_late = end.version == TransactionVersion::V1
                     && self.state() == Some(TransactionState::Ongoing);
-                match may_be_late && !self.connections.note(end.connection) {
+                match may_be_late && !self.connections.admit_end(end.connection) {
                     true => Err(ErrorCode::ConcurrentTransactions.into()),
                     false => Ok(decision),
                 }

@@ -97,7 +97,7 @@ pub struct TransactionMetadata {
     pub timeout_ms: i32,
     /// Of the latest transaction.
     pub state: TransactionState,
-    /// The protocol by which the latest transaction was ended.
+    /// The second if the latest transaction was ended with a new epoch, as it also is when the coordinator aborts.
     pub version: TransactionVersion,
     /// Empty unless a transaction is running.
     pub partitions: BTreeSet<TopicPartition>,

@@ -203,13 +203,13 @@ fn add(epoch: i16, partitions: &[i32]) -> Request {
     let add = AddPartitions {
         producer: producer(epoch),
         partitions: partitions.iter().copied().map(partition).collect(),
-        connection: Some(ConnectionId(1)),
+        connection: Some(ConnectionId(5)),
     };
     Request::AddPartitions("t".into(), add)
 }
 
 fn end(epoch: i16, outcome: Outcome, version: TransactionVersion) -> Request {
-    end_over(1, epoch, outcome, version)
+    end_over(5, epoch, outcome, version)
 }
 
 fn end_over(connection: u64, epoch: i16, outcome: Outcome, version: TransactionVersion) -> Request {

@@ -121,7 +121,11 @@ fn a_late_end_leaves_the_next_transaction_open() {
 }
 
 #[test]
-fn a_producer_that_repeats_its_end_on_a_new_connection_gets_through() {
+fn an_end_gets_through_on_a_newer_connection_and_when_it_is_repeated_on_an_older_one() {
+    assert_eq!(
+        Runtime::open_in_epoch(0).ask(end_over(6, 0, Commit, V1)),
+        goes_on_in(0)
+    );
     let mut runtime = Runtime::open_in_epoch(0);
     runtime.ask(end_over(2, 0, Commit, V1));
     assert_eq!(runtime.ask(end_over(2, 0, Commit, V1)), goes_on_in(0));
@@ -169,9 +173,12 @@ fn a_transaction_is_aborted_at_its_timeout_and_its_producer_can_go_on() {
 }
 
 #[test]
-fn a_disconnect_aborts_at_once_and_lets_the_id_expire_early() {
+fn a_disconnect_aborts_even_a_waiting_transaction_and_lets_the_id_expire_early() {
     let mut runtime = Runtime::open_in_epoch(0);
-    assert_eq!(runtime.ask(Request::Disconnect("t".into())), Answer::Done);
+    runtime.ask(end(0, Commit, V2));
+    runtime.send(add(1, &[0]));
+    runtime.send(Request::Disconnect("t".into()));
+    assert_eq!(runtime.commit_markers().marker.outcome, Commit);
     assert_eq!(runtime.commit_markers().marker.outcome, Abort);
     for _ in 0..2 {
         runtime.advance(SETTINGS.id_expiration_ms / 4);
