@@ -63,6 +63,16 @@ struct Inner {
 #[derive(Debug, Default)]
 struct Slot {
     state: tokio::sync::Mutex<SlotState>,
+    /// The last error, and the end of its backoff. Not in the state, which is locked during a backoff.
+    backoff: Mutex<Option<(ClientError, Instant)>>,
+}
+
+impl Slot {
+    fn recent_failure(&self) -> Option<ClientError> {
+        let backoff = lock(&self.backoff);
+        let (error, until) = backoff.as_ref()?;
+        (Instant::now() < *until).then(|| error.clone())
+    }
 }
 
 #[derive(Debug, Default)]
@@ -70,7 +80,6 @@ struct SlotState {
     connection: Option<Arc<Connection>>,
     /// Failed attempts since the last successful one.
     failures: u32,
-    retry_at: Option<Instant>,
     /// The last failed attempt. Callers that waited for it share its error.
     last_failure: Option<(Instant, ClientError)>,
 }
@@ -147,6 +156,21 @@ impl Client {
         self.connection(&self.address_of(id)?, purpose).await
     }
 
+    /// Like [`Client::broker`], but during the backoff after a failed attempt it returns that error at once. For callers
+    /// that retry soon, and may be told another broker by then.
+    pub(super) async fn broker_without_backoff(
+        &self,
+        id: BrokerId,
+        purpose: Purpose,
+    ) -> Result<Arc<Connection>, ClientError> {
+        let key = (self.address_of(id)?, purpose);
+        let slot = lock(&self.inner.slots).get(&key).cloned();
+        match slot.and_then(|slot| slot.recent_failure()) {
+            Some(error) => Err(error),
+            None => self.connection(&key.0, purpose).await,
+        }
+    }
+
     /// A new connection to a broker, which is closed when the caller drops it.
     pub(super) async fn unshared_connection(
         &self,
@@ -194,7 +218,7 @@ impl Client {
                 .clone()
         };
         let since = Instant::now();
-        let mut slot = slot.state.lock().await;
+        let (backoff, mut slot) = (&slot.backoff, slot.state.lock().await);
         if let Some(connection) = &slot.connection {
             if !connection.is_lost() {
                 return Ok(connection.clone());
@@ -205,14 +229,15 @@ impl Client {
             Some((at, error)) if *at > since => return Err(error.clone()),
             _ => {}
         }
-        if let Some(retry_at) = slot.retry_at {
+        let retry_at = lock(backoff).as_ref().map(|(_, until)| *until);
+        if let Some(retry_at) = retry_at {
             sleep_until(retry_at).await;
         }
         let opened = Connection::open(address, &self.inner.config).await;
         match opened.and_then(|connection| self.check_cluster(address, connection)) {
             Ok(connection) => {
                 slot.failures = 0;
-                slot.retry_at = None;
+                *lock(backoff) = None;
                 slot.last_failure = None;
                 slot.connection = Some(connection.clone());
                 Ok(connection)
@@ -220,7 +245,8 @@ impl Client {
             Err(error) => {
                 let now = Instant::now();
                 slot.failures = slot.failures.saturating_add(1);
-                slot.retry_at = Some(now + self.inner.config.backoff(slot.failures));
+                let retry_at = now + self.inner.config.backoff(slot.failures);
+                *lock(backoff) = Some((error.clone(), retry_at));
                 slot.last_failure = Some((now, error.clone()));
                 Err(error)
             }

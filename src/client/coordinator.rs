@@ -89,7 +89,10 @@ impl Coordinator {
     /// The coordinator, and the client's connection to it.
     pub(super) async fn connect(&self) -> Result<(BrokerId, Arc<Connection>), ClientError> {
         let broker = self.broker().await?;
-        let connection = self.client.broker(broker, Purpose::Control).await;
+        let connection = self
+            .client
+            .broker_without_backoff(broker, Purpose::Control)
+            .await;
         Ok((broker, self.forget_if_failed(connection)?))
     }
 

@@ -157,7 +157,15 @@ async fn transmit_to(
     transactional_id: Option<&str>,
 ) -> Result<Option<Call<produce::Api>>, ClientError> {
     let config = &shared.config;
-    let connection = shared.client.broker(leader, Purpose::Produce).await?;
+    let client = &shared.client;
+    let connection = match transactional_id {
+        Some(_) => {
+            client
+                .broker_without_backoff(leader, Purpose::Produce)
+                .await?
+        }
+        None => client.broker(leader, Purpose::Produce).await?,
+    };
     let request = produce::Request {
         transactional_id: transactional_id.map(str::to_owned),
         acks: config.acks.code(),

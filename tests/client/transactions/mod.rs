@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 use super::groups::TEST_TIMEOUT;
 use super::{client, create};
 
+mod failover;
 mod offsets;
 
 const OUT: &str = "out";

@@ -212,3 +212,36 @@ async fn a_transaction_needs_acks_from_all() {
     });
     assert!(!producer.begin().await.unwrap_err().is_retriable());
 }
+
+/// Only has to compile: a transaction and its futures can move between threads.
+#[allow(dead_code)]
+fn a_transaction_can_be_spawned(producer: Producer, mut consumer: crate::Consumer) {
+    tokio::spawn(async move {
+        let (transaction, offsets) = (producer.begin().await?, crate::GroupOffsets::new());
+        transaction.send(ProducerRecord::to(TOPIC)).await?;
+        transaction.send_offsets(&consumer).await?;
+        transaction.send_group_offsets("g", &offsets).await?;
+        transaction.commit().await?;
+        let _ = consumer.rewind().await;
+        let admin = producer.inner.shared.client.admin();
+        let _ = admin.describe_transaction("t").await;
+        let _ = admin.hanging_among(Vec::new()).await;
+        producer.begin().await?.abort().await
+    });
+}
+
+#[tokio::test]
+async fn a_transaction_does_not_sleep_through_the_backoff_of_a_dead_broker() {
+    let mut broker = FakeBroker::start(1).await;
+    let config = crate::ClientConfig {
+        retry_backoff: Duration::from_secs(3600),
+        retry_backoff_max: Duration::from_secs(3600),
+        ..broker.address.as_str().into()
+    };
+    let client = Client::connect(config).await.unwrap();
+    broker.stop().await;
+    let connect = || client.broker_without_backoff(klamm_model::BrokerId(1), Purpose::Produce);
+    let error = connect().await.unwrap_err();
+    let again = tokio::time::timeout(SHORT_TIMEOUT, connect()).await;
+    assert_eq!(again.unwrap().unwrap_err(), error);
+}
