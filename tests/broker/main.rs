@@ -31,5 +31,6 @@ mod read_committed;
 mod schema_validation;
 mod schemas;
 mod stop;
+mod transaction_offsets;
 
 mod chaos;
