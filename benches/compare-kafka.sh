@@ -14,19 +14,17 @@
 #   KLAMM_COMPARE_SCALE    a factor for the counts of records
 #   KLAMM_COMPARE_ROUNDS   how often each broker is started and loaded; a cell is the rounds' median
 #   KLAMM_COMPARE_SYSTEMS  which of: klamm kafka klamm-os kafka-flush klamm-earlier
+#   KLAMM_BINARY           Klamm's binary, instead of a new release build
 #   KLAMM_EARLIER_BINARY   the binary of klamm-earlier, to compare two builds
 #   KLAMM_COMPARE_DIR      where data goes, by default under the target directory; not a memory file system
 set -euo pipefail
 cd "$(dirname "$0")/.."
-. tests/kafka/apache.sh
+. benches/side-by-side.sh
 
-scale=${KLAMM_COMPARE_SCALE:-1}
-rounds=${KLAMM_COMPARE_ROUNDS:-3}
 nodes=${KLAMM_COMPARE_NODES:-1}
 # A cluster's variants would have to share two cores between four systems' rounds.
 [ "$nodes" = 1 ] && all_systems='klamm kafka klamm-os kafka-flush' || all_systems='klamm kafka'
 systems=${KLAMM_COMPARE_SYSTEMS:-$all_systems}
-dir=${KLAMM_COMPARE_DIR:-$target/compare-kafka}
 
 # Bytes that a row of batched records writes, and reads back.
 row_bytes=1024000000
@@ -48,57 +46,11 @@ row_seconds_max=300
 # A pause after which a broker counts as idle.
 idle_seconds=2
 
-# As in Kafka's scripts.
-jvm_options=(-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35
-    -XX:+ExplicitGCInvokesConcurrent -XX:MaxInlineLevel=15 -Djava.awt.headless=true
-    -Dorg.slf4j.simpleLogger.defaultLogLevel=warn)
-broker_heap=(-Xmx1G -Xms1G)
-generator_heap=(-Xmx512M)
-
-if reason=$(java_lacks); then
-    echo "compare-kafka: $reason" >&2
-    exit 1
-fi
-bring_kafka
-cargo build --release --bin klamm >&2
-klamm=$target/release/klamm
+prepare
 load=$(cargo bench -p klamm-kafka-load --no-run 2>&1 | sed -n 's/.*Executable.*(\(.*\))$/\1/p')
 [ -x "$load" ] || {
     echo 'compare-kafka: kafka_load could not be built: cargo bench -p klamm-kafka-load --no-run says why' >&2
     exit 1
-}
-mkdir -p "$dir"
-work=$(mktemp -d "$dir/run.XXXXXX")
-# The nodes' processes.
-brokers=()
-trap 'stop "${brokers[@]}"; rm -rf "$work"' EXIT
-
-say() {
-    echo "compare-kafka: $*" >&2
-}
-
-# scaled NUMBER: at least 1.
-scaled() {
-    awk -v number="$1" -v scale="$scale" 'BEGIN { number = int(number * scale); print number < 1 ? 1 : number }'
-}
-
-# row LABEL VALUE: one round's value for the system that runs; it is a number, or empty.
-row() {
-    printf '%s\t%s\t%s\n' "$1" "$system" "$2" >>"$work/results"
-    printf '  %s: %s\n' "$1" "${2:--}" >&2
-}
-
-# value NAME: out of a line of name=value words on stdin.
-value() {
-    tr ' ' '\n' | sed -n "s/^$1=//p"
-}
-
-# The CPU time of all nodes in ticks.
-cpu_ticks() {
-    local broker
-    for broker in "${brokers[@]}"; do
-        sed 's/.*) //' "/proc/$broker/stat"
-    done | awk '{ ticks += $12 + $13 } END { print ticks }'
 }
 
 # Of the node that has most.
@@ -132,77 +84,13 @@ librdkafka() {
     timeout "$row_seconds_max" "$load" "$1" --bootstrap "$address" "${@:2}"
 }
 
+await_broker() {
+    librdkafka ready
+}
+
 java_tool() {
     timeout "$row_seconds_max" java "${generator_heap[@]}" "${jvm_options[@]}" -cp "$kafka_lib/*" \
         "org.apache.kafka.tools.$1" "${@:2}"
-}
-
-# The memory of a virtual machine costs whoever uses a page of it first, and much more than to write to it. So
-# the same memory serves row after row: what a system has written leaves it when it has been read.
-forget_data() {
-    local file
-    find "$work/$system" -type f -size +1M | while read -r file; do
-        sync --data "$file"
-        dd if="$file" iflag=nocache count=0 status=none
-    done
-}
-
-# start_brokers: sets brokers and address, and says how long it took until all answered.
-start_brokers() {
-    local home=$work/$system begin number all peers=() clients=()
-    for number in $(seq "$nodes"); do
-        mkdir -p "$home/$number"
-        free_port
-        clients+=("127.0.0.1:$port")
-        free_port
-        peers+=("$number@127.0.0.1:$port")
-    done
-    all=$(IFS=,; echo "${peers[*]}")
-    case $system in
-    kafka*) for number in $(seq "$nodes"); do prepare_kafka; done ;;
-    esac
-    begin=$(now_ms)
-    for number in $(seq "$nodes"); do
-        case $system in
-        kafka*) start_kafka ;;
-        *) start_klamm_node ;;
-        esac
-        brokers+=($!)
-    done
-    for number in $(seq "$nodes"); do
-        address=${clients[number - 1]}
-        librdkafka ready || {
-            cat "$home/$number/log" >&2
-            return 1
-        }
-    done
-    address=$(IFS=,; echo "${clients[*]}")
-    row 'start with no data, ms' $(($(now_ms) - begin))
-}
-
-# How many replicas must be in sync.
-in_sync() {
-    echo $(((nodes + 1) / 2))
-}
-
-start_kafka() {
-    java "${broker_heap[@]}" "${jvm_options[@]}" -cp "$kafka_lib/*" kafka.Kafka \
-        "$home/$number/server.properties" >"$home/$number/log" 2>&1 &
-}
-
-start_klamm_node() {
-    local cluster=()
-    [ "$nodes" = 1 ] || cluster=(KLAMM__CLUSTER__NODES="$all"
-        KLAMM__CLUSTER__SECRET='a secret of this comparison, and of no cluster'
-        KLAMM__LISTENERS__PEER__BIND="${peers[number - 1]#*@}")
-    env "${cluster[@]}" KLAMM__NODE__ID="$number" KLAMM__LISTENERS__NATIVE__BIND=127.0.0.1:0 \
-        KLAMM__LISTENERS__KAFKA__BIND="${clients[number - 1]}" KLAMM__NODE__DATA_DIR="$home/$number/data" \
-        KLAMM__LOG__FLUSH="$flush" KLAMM__TOPICS__DEFAULT_REPLICATION_FACTOR="$nodes" \
-        KLAMM__TOPICS__MIN_INSYNC_REPLICAS="$(in_sync)" "$klamm" server >"$home/$number/log" 2>&1 &
-}
-
-prepare_kafka() {
-    format_kafka "$home/$number" "$number" "$all" "${clients[number - 1]}" "$(in_sync)"
 }
 
 create_topic() {
@@ -334,8 +222,8 @@ run_system() {
         with_java=0
     fi
     [ "$nodes" = 1 ] || with_java=0
-    say "round $round of $rounds: $system"
     start_brokers
+    row 'start with no data, ms' "$start_ms"
     sleep "$idle_seconds"
     row 'memory idle (RSS), MiB' "$(memory_mib VmRSS)"
     # ConsumerPerformance joins a group, for which a broker needs JoinGroup.
@@ -351,79 +239,14 @@ run_system() {
     end_to_end
     row 'memory after the loads (RSS), MiB' "$(memory_mib VmRSS)"
     row 'memory at most (RSS), MiB' "$(memory_mib VmHWM)"
-    stop "${brokers[@]}"
-    brokers=()
-    rm -rf "${work:?}/$system"
 }
 
-# What the disk gives, and what it costs anybody to take in what a producer sends.
-machine() {
-    say "the machine, $1 the rounds"
-    "$klamm" perf machine --dir "$dir" |
-        sed -n "s/^disk, /- disk, $1: /p; s/^\(from loopback TCP to the page cache\) /- \1, $1: /p" | tr -s ' '
-}
-
-# Rows in the order in which they came up first; a cell is the median of its rounds, and their range.
-table() {
-    awk -F '\t' -v systems="$systems" '
-        BEGIN {
-            title["klamm"] = "Klamm"; title["kafka"] = "Kafka"
-            title["klamm-os"] = "Klamm, log.flush=os"; title["kafka-flush"] = "Kafka, flush.messages=1"
-            title["klamm-earlier"] = "Klamm, earlier build"
-        }
-        !($1 in seen) { seen[$1]; labels[++count] = $1 }
-        $3 != "" { values[$1, $2] = values[$1, $2] " " $3 }
-        function shown(number) {
-            if (number >= 1000) return sprintf("%.0f", number)
-            return sprintf(number >= 100 ? "%.0f" : number >= 10 ? "%.1f" : "%.2f", number)
-        }
-        function cell(text,    n, i, j, numbers, swap) {
-            n = split(text, numbers, " ")
-            if (n == 0) return "-"
-            for (i = 2; i <= n; i++)
-                for (j = i; j > 1 && numbers[j - 1] + 0 > numbers[j] + 0; j--) {
-                    swap = numbers[j]; numbers[j] = numbers[j - 1]; numbers[j - 1] = swap
-                }
-            if (n == 1) return shown(numbers[1])
-            return shown(numbers[int((n + 1) / 2)]) " (" shown(numbers[1]) " to " shown(numbers[n]) ")"
-        }
-        END {
-            n = split(systems, names, " ")
-            head = "| |"; rule = "|---|"
-            for (i = 1; i <= n; i++) { head = head " " title[names[i]] " |"; rule = rule "---|" }
-            print head; print rule
-            for (l = 1; l <= count; l++) {
-                line = "| " labels[l] " |"
-                for (i = 1; i <= n; i++) line = line " " cell(values[labels[l], names[i]]) " |"
-                print line
-            }
-        }' "$work/results"
-}
-
-reversed() {
-    local word all=
-    for word; do all="$word $all"; done
-    echo "$all"
-}
-
-begin=$(now_ms)
-load_average=$(cut -d ' ' -f 1 /proc/loadavg)
-machine before >"$work/machine"
-for round in $(seq "$rounds"); do
-    # Who comes first changes from round to round.
-    order=$systems
-    # shellcheck disable=SC2086 # They are separate words.
-    [ $((round % 2)) = 1 ] || order=$(reversed $systems)
-    for system in $order; do
-        run_system
-    done
-done
-machine after >>"$work/machine"
+run_rounds
 
 cat <<T
 - **Systems:** Apache Kafka $kafka_version (KRaft, nodes: $nodes, ${broker_heap[*]}, its defaults) and Klamm $(git describe --always --dirty 2>/dev/null || true)
 - **Durability:** Klamm syncs before it acknowledges. Kafka doesn't at its defaults, but does with \`flush.messages=1\`.
-- **Machine:** $(nproc) cores of $(uname -sm) with $(awk '/^MemTotal/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo), $(date -u +%F). The load runs on the same cores. Load average before the run: $load_average
+$(machine_line)
 - **Load:** acks=all, $partitions partitions where records are batched, otherwise one. Variants (columns with a setting) write fewer records.
   After each record size, the page cache of its data is released.
 - **Generators:** librdkafka $(awk '/name = "rdkafka-sys"/ { getline; gsub(/[^0-9.+]/, ""); sub(/.*\+/, ""); print }' Cargo.lock) ($consumer_setting to consume), and Kafka's ProducerPerformance

@@ -1,5 +1,5 @@
-# What tests/kafka/tools.sh and benches/compare-kafka.sh share: Apache Kafka's classes, brought by Maven,
-# and a broker of Klamm on free ports. It is sourced, from the repository's directory.
+# What tests/kafka/tools.sh, the comparisons in benches and the examples share: Apache Kafka's classes, brought by
+# Maven, and a broker of Klamm on free ports. It is sourced, from the repository's directory.
 
 . tests/kafka/cache.sh
 
@@ -36,9 +36,14 @@ copy_kafkas_jars() {
     mvn -q -B -f tests/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory="$1"
 }
 
+# listens HOST:PORT
+listens() {
+    (exec 3<>"/dev/tcp/${1%:*}/${1#*:}") 2>/dev/null
+}
+
 # free_port: sets port to one that nobody listens on.
 free_port() {
-    while (exec 3<>"/dev/tcp/127.0.0.1/$first_port") 2>/dev/null; do
+    while listens "127.0.0.1:$first_port"; do
         first_port=$((first_port + 1))
     done
     port=$first_port

@@ -21,10 +21,6 @@ start_kafka() {
     wait_until "$start_seconds_max" $kafka_pid "$mirror/kafka/log" listens "$kafka"
 }
 
-listens() {
-    (exec 3<>"/dev/tcp/${1%:*}/${1#*:}") 2>/dev/null
-}
-
 # start_mirror_maker: at its defaults, but that it looks for changes each second.
 start_mirror_maker() {
     local setting

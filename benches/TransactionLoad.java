@@ -1,0 +1,298 @@
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Random;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.atomic.AtomicReference;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.ListTopicsOptions;
+import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.Callback;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.RetriableException;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+import org.apache.kafka.common.serialization.ByteArraySerializer;
+
+/**
+ * The loads of compare-transactions.sh, on three nodes of any broker that speaks Kafka's protocol. The argument is
+ * their addresses. Each line of stdin is a command, and is answered by a line of name=value words. Times are in
+ * milliseconds. Any error ends the program.
+ */
+public class TransactionLoad {
+    private static final short NODES = 3;
+    private static final Map<String, Object> BATCHED = Map.of("batch.size", 262144);
+    private static final Map<String, Object> AT_ONCE = Map.of("linger.ms", 0);
+    /** How many times a measurement of latency takes, whatever its duration. */
+    private static final int TIMES_MIN = 10;
+    private static final int TIMES_MAX = 30_000;
+    private static final int TRANSACTIONS_BEFORE_KILL = 20;
+    private static final byte[] SMALL = randomBytes(100);
+    private static final byte[] LARGE = randomBytes(1024);
+
+    private static String bootstrap;
+    private static Admin admin;
+
+    public static void main(String[] args) throws Exception {
+        Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
+            error.printStackTrace();
+            System.exit(1);
+        });
+        bootstrap = args[0];
+        admin = Admin.create(Map.of("bootstrap.servers", bootstrap));
+        var commands = new BufferedReader(new InputStreamReader(System.in));
+        for (String line = commands.readLine(); line != null; line = commands.readLine()) {
+            String[] words = line.split(" ");
+            System.out.println(switch (words[0]) {
+                case "await-in-sync" -> awaitInSync();
+                case "create" -> create(words[1], Integer.parseInt(words[2]));
+                case "produce" -> produce(words[1], Integer.parseInt(words[2]), Integer.parseInt(words[3]));
+                case "copy" -> copy(words[1], Integer.parseInt(words[2]));
+                case "commit" -> commit(Integer.parseInt(words[1]));
+                case "kill-coordinator" -> killCoordinator(words[1], Arrays.copyOfRange(words, 2, words.length));
+                default -> throw new IllegalArgumentException(line);
+            });
+        }
+    }
+
+    /** Waits until all nodes are there, and all replicas of all topics are in sync. */
+    private static String awaitInSync() throws Exception {
+        while (!isInSync()) {
+            Thread.sleep(100);
+        }
+        return "";
+    }
+
+    private static boolean isInSync() throws Exception {
+        try {
+            var names = admin.listTopics(new ListTopicsOptions().listInternal(true)).names().get();
+            return admin.describeCluster().nodes().get().size() == NODES
+                && admin.describeTopics(names).allTopicNames().get().values().stream()
+                    .flatMap(topic -> topic.partitions().stream())
+                    .allMatch(partition -> partition.isr().size() == NODES);
+        } catch (ExecutionException error) {
+            if (error.getCause() instanceof RetriableException) {
+                return false;
+            }
+            throw error;
+        }
+    }
+
+    private static String create(String topic, int partitions) throws Exception {
+        admin.createTopics(List.of(new NewTopic(topic, partitions, NODES))).all().get();
+        return awaitInSync();
+    }
+
+    /** Records as fast as they go, with a commit after each interval, or without transactions if that is 0. */
+    private static String produce(String topic, int records, int intervalMs) throws Exception {
+        boolean transacts = intervalMs > 0;
+        var failure = new AtomicReference<Exception>();
+        Callback noteFailure = (metadata, error) -> {
+            if (error != null) {
+                failure.set(error);
+            }
+        };
+        try (var producer = producer(transacts ? topic : null, BATCHED)) {
+            // Connections and the producer id are there before the clock starts.
+            if (transacts) {
+                producer.beginTransaction();
+            }
+            sendToAllPartitions(producer, topic);
+            long start = System.nanoTime();
+            long transactionStart = start;
+            for (int i = 0; i < records; i++) {
+                producer.send(new ProducerRecord<>(topic, LARGE), noteFailure);
+                if (msSince(transactionStart) >= intervalMs && transacts) {
+                    producer.commitTransaction();
+                    producer.beginTransaction();
+                    transactionStart = System.nanoTime();
+                }
+            }
+            if (transacts) {
+                producer.commitTransaction();
+            }
+            producer.flush();
+            if (failure.get() != null) {
+                throw failure.get();
+            }
+            return "records_s=" + Math.round(records * 1000.0 / msSince(start));
+        }
+    }
+
+    /** A member of a group copies one record at a time and commits its offset, in a transaction or "plain". */
+    private static String copy(String mode, int durationMs) throws Exception {
+        boolean transacts = !mode.equals("plain");
+        String input = mode + "-in";
+        String output = mode + "-out";
+        double[] times = new double[TIMES_MAX];
+        int count = 0;
+        create(input, 1);
+        create(output, 1);
+        try (var producer = producer(null, BATCHED)) {
+            for (int i = 0; i <= TIMES_MAX; i++) {
+                producer.send(new ProducerRecord<>(input, SMALL));
+            }
+        }
+        try (var consumer = consumer(mode); var producer = producer(transacts ? mode : null, AT_ONCE)) {
+            consumer.subscribe(List.of(input));
+            // Joining the group doesn't count.
+            nextRecord(consumer);
+            for (long first = System.nanoTime(); goesOn(count, first, durationMs); count++) {
+                long start = System.nanoTime();
+                var consumed = nextRecord(consumer);
+                var copy = new ProducerRecord<byte[], byte[]>(output, consumed.iterator().next().value());
+                if (transacts) {
+                    producer.beginTransaction();
+                    producer.send(copy);
+                    producer.sendOffsetsToTransaction(consumed.nextOffsets(), consumer.groupMetadata());
+                    producer.commitTransaction();
+                } else {
+                    producer.send(copy).get();
+                    consumer.commitSync(consumed.nextOffsets());
+                }
+                times[count] = msSince(start);
+            }
+        }
+        return summary("copy", times, count);
+    }
+
+    /**
+     * Transactions of one record, back to back. All times count from the call of commitTransaction: until it returns,
+     * until a consumer has the record, and until the record of the next transaction is acknowledged.
+     */
+    private static String commit(int durationMs) throws Exception {
+        String topic = "commit";
+        create(topic, 1);
+        long[] commits = new long[TIMES_MAX];
+        double[] answered = new double[TIMES_MAX];
+        double[] next = new double[TIMES_MAX];
+        int count = 0;
+        var arrivals = CompletableFuture.supplyAsync(() -> arrivals(topic));
+        try (var producer = producer(topic, AT_ONCE)) {
+            producer.beginTransaction();
+            producer.send(new ProducerRecord<>(topic, SMALL)).get();
+            for (long first = System.nanoTime(); goesOn(count, first, durationMs); count++) {
+                commits[count] = System.nanoTime();
+                producer.commitTransaction();
+                answered[count] = msSince(commits[count]);
+                producer.beginTransaction();
+                producer.send(new ProducerRecord<>(topic, SMALL)).get();
+                next[count] = msSince(commits[count]);
+            }
+            producer.send(new ProducerRecord<>(topic, null));
+            producer.commitTransaction();
+        }
+        List<Long> arrived = arrivals.get();
+        double[] readable = new double[count];
+        Arrays.setAll(readable, i -> (arrived.get(i) - commits[i]) / 1e6);
+        return String.join(" ",
+            summary("answered", answered, count), summary("readable", readable, count), summary("next", next, count));
+    }
+
+    /** When a consumer with read_committed gets each record of the topic, up to one without a value. */
+    private static List<Long> arrivals(String topic) {
+        var times = new ArrayList<Long>();
+        try (var consumer = consumer(null)) {
+            consumer.assign(List.of(new TopicPartition(topic, 0)));
+            while (nextRecord(consumer).iterator().next().value() != null) {
+                times.add(System.nanoTime());
+            }
+        }
+        return times;
+    }
+
+    /** Kills the node of a producer's coordinator right after a commit, and times the next transaction. */
+    private static String killCoordinator(String topic, String[] pidsOfNodes) throws Exception {
+        try (var producer = producer(topic, AT_ONCE)) {
+            int node = admin.describeTransactions(List.of(topic)).description(topic).get().coordinatorId();
+            var process = ProcessHandle.of(Long.parseLong(pidsOfNodes[node - 1])).orElseThrow();
+            for (int i = 0; i < TRANSACTIONS_BEFORE_KILL; i++) {
+                transact(producer, topic);
+            }
+            long start = System.nanoTime();
+            if (!process.destroyForcibly()) {
+                throw new IllegalStateException("can't kill node " + node);
+            }
+            transact(producer, topic);
+            return "node=" + node + " commit_ms=" + Math.round(msSince(start));
+        }
+    }
+
+    private static void transact(KafkaProducer<byte[], byte[]> producer, String topic) {
+        producer.beginTransaction();
+        sendToAllPartitions(producer, topic);
+        producer.commitTransaction();
+    }
+
+    private static void sendToAllPartitions(KafkaProducer<byte[], byte[]> producer, String topic) {
+        for (var partition : producer.partitionsFor(topic)) {
+            producer.send(new ProducerRecord<>(topic, partition.partition(), null, SMALL));
+        }
+        producer.flush();
+    }
+
+    private static ConsumerRecords<byte[], byte[]> nextRecord(KafkaConsumer<byte[], byte[]> consumer) {
+        while (true) {
+            var records = consumer.poll(Duration.ofSeconds(1));
+            if (!records.isEmpty()) {
+                return records;
+            }
+        }
+    }
+
+    /** Without a transactional id it is an idempotent producer. */
+    private static KafkaProducer<byte[], byte[]> producer(String transactionalId, Map<String, Object> settings) {
+        var config = new HashMap<>(settings);
+        config.put("bootstrap.servers", bootstrap);
+        config.put("transactional.id", transactionalId);
+        config.values().removeIf(value -> value == null);
+        var producer = new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
+        if (transactionalId != null) {
+            producer.initTransactions();
+        }
+        return producer;
+    }
+
+    /** The group may be null. */
+    private static KafkaConsumer<byte[], byte[]> consumer(String group) {
+        var config = new HashMap<String, Object>(Map.of("bootstrap.servers", bootstrap, "max.poll.records", 1,
+            "auto.offset.reset", "earliest", "enable.auto.commit", false, "isolation.level", "read_committed"));
+        if (group != null) {
+            config.put("group.id", group);
+        }
+        return new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    }
+
+    /** Whether a measurement of latency takes another time. */
+    private static boolean goesOn(int count, long start, int durationMs) {
+        return count < TIMES_MIN || count < TIMES_MAX && msSince(start) < durationMs;
+    }
+
+    /** Of so many times without their first third, which warms up the JVMs. */
+    private static String summary(String name, double[] times, int count) {
+        double[] sorted = Arrays.stream(times, count / 3, count).sorted().toArray();
+        double mean = Arrays.stream(sorted).average().orElseThrow();
+        return String.format(Locale.ROOT, "%1$s_mean=%2$.3f %1$s_p50=%3$.3f %1$s_p99=%4$.3f",
+            name, mean, sorted[sorted.length / 2], sorted[sorted.length * 99 / 100]);
+    }
+
+    private static double msSince(long nanoTime) {
+        return (System.nanoTime() - nanoTime) / 1e6;
+    }
+
+    private static byte[] randomBytes(int count) {
+        byte[] bytes = new byte[count];
+        new Random(count).nextBytes(bytes);
+        return bytes;
+    }
+}
