@@ -33,6 +33,10 @@ compare-kafka:
 compare-kafka-cluster:
     KLAMM_COMPARE_NODES=3 benches/compare-kafka.sh
 
+# Transactions on three nodes beside Kafka's, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
+compare-transactions:
+    benches/compare-transactions.sh
+
 # The Schema Registry beside Apicurio's, /metrics and schema validation, as tables; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-registry *JOBS:
     benches/registry/main.py {{JOBS}}
@@ -73,6 +77,14 @@ smoke:
 # Apache Kafka's own tools and kcat against a broker; KLAMM_UPDATE_DOCS=1 writes their table
 kafka-tools:
     tests/kafka/tools.sh
+
+# Kafka Streams with exactly_once_v2 on three nodes; --faults kills instances and nodes meanwhile
+example-streams *ARGS:
+    examples/streams/run {{ARGS}}
+
+# Kafka Connect with an exactly-once source on three nodes; --faults kills the worker and nodes meanwhile
+example-connect *ARGS:
+    examples/connect/run {{ARGS}}
 
 # Random pairs of Avro schemas, judged by Apache Avro for Java too
 avro-java:
