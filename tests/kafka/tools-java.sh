@@ -68,7 +68,7 @@ check_kafkas_tools() {
     java_check BrokerApiVersionsCommand 'shows the APIs of docs/KAFKA.md, with a usable version of each' api_versions
     java_check LogDirsCommand "shows the size of each partition" log_dirs
     java_check ReassignPartitionsCommand "accepts the broker's log directory in a plan, and reports an error for another one" replica_log_dirs
-    java_check FeatureCommand 'describes the features, accepts their present levels, and reports errors for others' features
+    java_check FeatureCommand 'describes the features, with transaction.version 2, accepts their present levels, and reports errors for others' features
     java_check MetadataQuorumCommand "reports that a voter can't be removed, since the config names the voters" fixed_voters
     java_check AclCommand 'reports that there is no authorizer' acls
     java_check ConfigCommand 'finds no users and no quotas, and reports why none can be set' users_and_quotas
@@ -328,7 +328,8 @@ replica_log_dirs() {
 
 features() {
     at FeatureCommand describe | says '^Feature: metadata.version .*FinalizedVersionLevel: 4.3-IV0 ' \
-        '^Feature: group.version .*FinalizedVersionLevel: 1 ' '^Feature: klamm.metadata.version '
+        '^Feature: group.version .*FinalizedVersionLevel: 1 ' '^Feature: transaction.version .*FinalizedVersionLevel: 2 ' \
+        '^Feature: klamm.metadata.version '
     fails at FeatureCommand upgrade --release-version 4.3 --dry-run | says 'Local controller 1 does not support this feature'
     at FeatureCommand upgrade --feature metadata.version=30 --feature group.version=1 |
         says '^group.version was upgraded to 1\.$' '^metadata.version was upgraded to 30\.$'

@@ -1,11 +1,12 @@
 """Lines of stdin to a topic, or records of a topic to stdout, by confluent-kafka, which is librdkafka.
 
 Both go on for as long as there are lines, or until they are ended, with nothing set but the addresses.
+`transact` runs the transactions that tools-transactions.sh describes.
 """
 
 import sys
 
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 
 def tell(error, message):
@@ -37,4 +38,51 @@ def follow(bootstrap, topic, group):
             print(message.value().decode(), flush=True)
 
 
-{"send": send, "follow": follow}[sys.argv[1]](*sys.argv[2:])
+def transact(bootstrap, name):
+    def start_producer():
+        producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": name})
+        producer.init_transactions()
+        return producer
+
+    def begin(producer, value, consumed=None):
+        producer.begin_transaction()
+        producer.produce(f"{name}-out", value)
+        producer.flush()
+        if consumed is not None:
+            offsets = [TopicPartition(consumed.topic(), 0, consumed.offset() + 1)]
+            producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
+
+    consumer = Consumer(
+        {
+            "bootstrap.servers": bootstrap,
+            "group.id": name,
+            "auto.offset.reset": "earliest",
+            "enable.auto.commit": False,
+            "isolation.level": "read_committed",
+        }
+    )
+    consumer.subscribe([f"{name}-in"])
+    producer = start_producer()
+    begin(producer, "first", consumer.poll())
+    producer.commit_transaction()
+    begin(producer, "aborted", consumer.poll())
+    producer.abort_transaction()
+    begin(producer, "zombie")
+    successor = start_producer()
+    try:
+        producer.commit_transaction()
+    except KafkaException as error:
+        print("fenced" if error.args[0].code() == KafkaError._FENCED else error)
+    begin(successor, "last")
+    successor.commit_transaction()
+
+    consumer.assign([TopicPartition(f"{name}-out", 0, 0)])
+    value = None
+    while value != "last":
+        message = consumer.poll()
+        value = message.value().decode()
+        print(message.offset(), value)
+    consumer.close()
+
+
+{"send": send, "follow": follow, "transact": transact}[sys.argv[1]](*sys.argv[2:])

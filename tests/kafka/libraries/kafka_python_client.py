@@ -1,11 +1,13 @@
 """Lines of stdin to a topic, or records of a topic to stdout, by kafka-python as its users have it.
 
 `send` and `follow` go on for as long as there are lines, or until they are ended, with nothing set but the addresses.
+`transact` runs the transactions that tools-transactions.sh describes.
 """
 
 import sys
 
-from kafka import KafkaConsumer, KafkaProducer
+from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
+from kafka.errors import InvalidProducerEpochError, ProducerFencedError
 
 
 def produce(bootstrap, topic, codec):
@@ -50,4 +52,49 @@ def follow(bootstrap, topic, group):
         print(message.value.decode(), flush=True)
 
 
-{"produce": produce, "consume": consume, "send": send, "follow": follow}[sys.argv[1]](*sys.argv[2:])
+def transact(bootstrap, name):
+    def start_producer():
+        producer = KafkaProducer(bootstrap_servers=bootstrap, transactional_id=name)
+        producer.init_transactions()
+        return producer
+
+    def begin(producer, value, offset=None):
+        producer.begin_transaction()
+        producer.send(f"{name}-out", value).get()
+        if offset is not None:
+            offsets = {TopicPartition(f"{name}-in", 0): OffsetAndMetadata(offset, "", -1)}
+            producer.send_offsets_to_transaction(offsets, name)
+
+    producer = start_producer()
+    begin(producer, b"first", 1)
+    producer.commit_transaction()
+    begin(producer, b"aborted", 2)
+    producer.abort_transaction()
+    begin(producer, b"zombie")
+    successor = start_producer()
+    try:
+        producer.commit_transaction()
+    except (InvalidProducerEpochError, ProducerFencedError):
+        print("fenced")
+    begin(successor, b"last")
+    successor.commit_transaction()
+
+    for message in KafkaConsumer(
+        f"{name}-out",
+        bootstrap_servers=bootstrap,
+        auto_offset_reset="earliest",
+        isolation_level="read_committed",
+    ):
+        print(message.offset, message.value.decode())
+        if message.value == b"last":
+            break
+
+
+commands = {
+    "produce": produce,
+    "consume": consume,
+    "send": send,
+    "follow": follow,
+    "transact": transact,
+}
+commands[sys.argv[1]](*sys.argv[2:])

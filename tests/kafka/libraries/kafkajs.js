@@ -1,4 +1,5 @@
 // Lines of stdin to a topic, or records of a topic to stdout, by kafkajs as its users have it.
+// `transact` runs the transactions that tools-transactions.sh describes.
 const { Kafka, CompressionTypes, logLevel } = require('kafkajs');
 
 const codecs = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP };
@@ -37,8 +38,49 @@ async function consume(groupId, count) {
   await consumer.disconnect();
 }
 
-const done = command === 'produce' ? produce(rest[0]) : consume(rest[0], Number(rest[1]));
-done.catch((error) => {
+async function transact(name) {
+  const connect = async () => {
+    const producer = kafka.producer({ transactionalId: name, idempotent: true, maxInFlightRequests: 1 });
+    await producer.connect();
+    return producer;
+  };
+  const begin = async (producer, value, offset) => {
+    const transaction = await producer.transaction();
+    await transaction.send({ topic: `${name}-out`, messages: [{ value }] });
+    if (offset) {
+      const topics = [{ topic: `${name}-in`, partitions: [{ partition: 0, offset }] }];
+      await transaction.sendOffsets({ consumerGroupId: name, topics });
+    }
+    return transaction;
+  };
+  const producer = await connect();
+  await (await begin(producer, 'first', '1')).commit();
+  await (await begin(producer, 'aborted', '2')).abort();
+  const zombie = await begin(producer, 'zombie');
+  const successor = await connect();
+  const last = await begin(successor, 'last');
+  await zombie.commit().catch((error) => console.log(error.type === 'INVALID_PRODUCER_EPOCH' ? 'fenced' : error));
+  await last.commit();
+
+  const consumer = kafka.consumer({ groupId: `${name}-reader`, readUncommitted: false, maxWaitTimeInMs: 100 });
+  await consumer.connect();
+  await consumer.subscribe({ topic: `${name}-out`, fromBeginning: true });
+  await new Promise((resolve, reject) => {
+    const eachMessage = async ({ message }) => {
+      console.log(`${message.offset} ${message.value}`);
+      if (message.value.toString() === 'last') resolve();
+    };
+    consumer.run({ eachMessage }).catch(reject);
+  });
+  await Promise.all([producer, successor, consumer].map((client) => client.disconnect()));
+}
+
+const commands = {
+  produce: () => produce(rest[0]),
+  consume: () => consume(rest[0], Number(rest[1])),
+  transact: () => transact(topic),
+};
+commands[command]().catch((error) => {
   console.error(error);
   process.exit(1);
 });

@@ -8,6 +8,10 @@
 //	LIBRARY send BOOTSTRAP TOPIC            each line when it comes; prints those that are acknowledged
 //	LIBRARY follow BOOTSTRAP TOPIC GROUP    prints the records that come
 //
+// Or the transactions that tools-transactions.sh describes:
+//
+//	LIBRARY transact BOOTSTRAP NAME
+//
 // Or records with a schema, by a registry client at its defaults. Reading prints each as a line of JSON:
 //
 //	schemas LIBRARY write|read avro|json|protobuf BOOTSTRAP REGISTRY TOPIC COUNT
@@ -30,16 +34,17 @@ import (
 
 // A library writes all lines, or reads so many records in a group and commits them.
 type library struct {
-	produce func(ctx context.Context, bootstrap, topic, codec string, lines [][]byte) error
-	consume func(ctx context.Context, bootstrap, topic, group string, count int, each func(value []byte)) error
-	send    func(bootstraps []string, topic string, lines *bufio.Scanner) error
-	follow  func(bootstraps []string, topic, group string) error
+	produce  func(ctx context.Context, bootstrap, topic, codec string, lines [][]byte) error
+	consume  func(ctx context.Context, bootstrap, topic, group string, count int, each func(value []byte)) error
+	send     func(bootstraps []string, topic string, lines *bufio.Scanner) error
+	follow   func(bootstraps []string, topic, group string) error
+	transact func(ctx context.Context, bootstrap, name string) error
 }
 
 var libraries = map[string]library{
-	"franz-go": {franzProduce, franzConsume, franzSend, franzFollow},
+	"franz-go": {franzProduce, franzConsume, franzSend, franzFollow, franzTransact},
 	"kafka-go": {produce: segmentProduce, consume: segmentConsume},
-	"sarama":   {saramaProduce, saramaConsume, saramaSend, saramaFollow},
+	"sarama":   {saramaProduce, saramaConsume, saramaSend, saramaFollow, saramaTransact},
 }
 
 // sent says what became of a line.
@@ -49,6 +54,13 @@ func sent(line []byte, err error) {
 		return
 	}
 	fmt.Printf("%s\n", line)
+}
+
+// must ends the program at an error.
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
 }
 
 func main() {
@@ -71,6 +83,8 @@ func run(args []string) error {
 	switch args[1] {
 	case "send":
 		return library.send(strings.Split(bootstrap, ","), topic, bufio.NewScanner(os.Stdin))
+	case "transact":
+		return library.transact(ctx, bootstrap, args[3])
 	case "follow":
 		return library.follow(strings.Split(bootstrap, ","), topic, args[4])
 	}
