@@ -30,7 +30,7 @@ use klamm_engine::metadata::MetadataImage;
 use klamm_engine::transaction::{
     Answer, Request, TransactionShard, TransactionalId, TRANSACTIONS_TOPIC,
 };
-use klamm_model::{BrokerId, ErrorCode, Refusal, TransactionVersion};
+use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Refusal, TransactionVersion};
 
 /// How long a request waits for its coordinator's write, which may still be committed later.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -87,15 +87,32 @@ impl Transactions {
         let id = request
             .transactional_id()
             .ok_or(ErrorCode::InvalidRequest)?;
-        let partition = state_partition(&self.image(), id).ok_or(ErrorCode::NotCoordinator)?;
-        let answer = tokio::time::timeout(WRITE_TIMEOUT, self.coordinators.ask(partition, request));
-        match answer
+        let asked = Location::of(&self.image(), id).ok_or(ErrorCode::NotCoordinator)?;
+        let id = id.clone();
+        let answer = tokio::time::timeout(
+            WRITE_TIMEOUT,
+            self.coordinators.ask(asked.partition, request),
+        );
+        let refusal = match answer
             .await
             .unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))?
         {
-            Answer::Refused(refusal) => Err(refusal),
-            answer => Ok(answer),
+            Answer::Refused(refusal) => refusal,
+            answer => return Ok(answer),
+        };
+        if refusal.code.is_retriable() {
+            return Err(refusal);
         }
+        // A coordinator that was replaced doesn't know the producer's latest requests. Its refusal could end an innocent
+        // producer, or make it take a committed transaction for aborted.
+        let image = self.resources.controller.current_image().await;
+        let is_current = |image: Arc<_>| {
+            asked.node == self.resources.node && Location::of(&image, &id) == Some(asked)
+        };
+        Err(match image.is_ok_and(is_current) {
+            true => refusal,
+            false => ErrorCode::NotCoordinator.into(),
+        })
     }
 
     /// For the batches of a request with this transactional id.
@@ -141,11 +158,28 @@ impl Participants for Transactions {
     }
 }
 
-/// The partition of `__transaction_state` that an id belongs to. `None` if the topic doesn't exist yet.
-fn state_partition(image: &MetadataImage, transactional_id: &str) -> Option<i32> {
-    let partitions = image.topic_by_name(TRANSACTIONS_TOPIC)?.partitions.len();
-    Some(partition_of(
-        transactional_id,
-        i32::try_from(partitions).ok()?,
-    ))
+/// Where a transactional id's coordinator is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Location {
+    /// Of `__transaction_state`.
+    partition: i32,
+    node: BrokerId,
+    epoch: LeaderEpoch,
+}
+
+impl Location {
+    /// `None` if the topic doesn't exist yet.
+    fn of(image: &MetadataImage, transactional_id: &str) -> Option<Location> {
+        let topic = image.topic_by_name(TRANSACTIONS_TOPIC)?;
+        let number = partition_of(
+            transactional_id,
+            i32::try_from(topic.partitions.len()).ok()?,
+        );
+        let partition = topic.partition(number)?;
+        Some(Location {
+            partition: number,
+            node: partition.leader,
+            epoch: partition.leader_epoch,
+        })
+    }
 }

@@ -6,16 +6,13 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, Instant};
 
-use super::{state_partition, Transactions};
+use super::{Location, Transactions};
 use crate::partition::TransactionVerifier;
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::replica::FencingToken;
-use klamm_engine::transaction::{
-    AddPartitions, Answer, Request, TransactionalId, TRANSACTIONS_TOPIC,
-};
+use klamm_engine::transaction::{AddPartitions, Answer, Request, TransactionalId};
 use klamm_model::{
-    BrokerId, ErrorCode, LeaderEpoch, PartitionId, ProducerIdentity, Refusal, TopicPartition,
-    TransactionVersion,
+    BrokerId, ErrorCode, PartitionId, ProducerIdentity, Refusal, TopicPartition, TransactionVersion,
 };
 use klamm_protocol::peer::Kind;
 
@@ -99,41 +96,26 @@ impl Verifier {
             },
             version: self.version,
         };
-        let asked = self.coordinator(&image);
-        let has_moved = |image: &MetadataImage| self.coordinator(image) != asked;
-        let answer = match asked {
-            Some((node, _)) => {
-                self.transactions
-                    .unless(has_moved, self.ask(node, request))
-                    .await
-            }
-            None => Some(Err(ErrorCode::InvalidProducerIdMapping.into())),
-        };
-        match answer.ok_or(ErrorCode::NotCoordinator)? {
-            // A coordinator that was replaced doesn't know the producer's latest requests, and its refusal would end an
-            // innocent producer.
-            Err(refusal) if !refusal.code.is_retriable() => {
-                let image = self
-                    .transactions
-                    .resources
-                    .controller
-                    .current_image()
-                    .await?;
-                Err(if has_moved(&image) {
-                    ErrorCode::NotCoordinator.into()
-                } else {
-                    refusal
-                })
-            }
-            answer => answer,
-        }
+        let asked = self.coordinator(&image).await?;
+        let has_moved =
+            |image: &MetadataImage| Location::of(image, &self.transactional_id) != Some(asked);
+        let answer = (self.transactions).unless(has_moved, self.ask(asked.node, request));
+        answer.await.ok_or(ErrorCode::NotCoordinator)?
     }
 
-    /// `None` if there are no transactions in the cluster yet.
-    fn coordinator(&self, image: &MetadataImage) -> Option<(BrokerId, LeaderEpoch)> {
-        let number = state_partition(image, &self.transactional_id)?;
-        let partition = image.topic_by_name(TRANSACTIONS_TOPIC)?.partition(number)?;
-        Some((partition.leader, partition.leader_epoch))
+    async fn coordinator(&self, image: &MetadataImage) -> Result<Location, Refusal> {
+        if let Some(known) = Location::of(image, &self.transactional_id) {
+            return Ok(known);
+        }
+        // The cluster's first transaction may be faster than this node's metadata.
+        let image = self
+            .transactions
+            .resources
+            .controller
+            .current_image()
+            .await?;
+        Location::of(&image, &self.transactional_id)
+            .ok_or_else(|| ErrorCode::InvalidProducerIdMapping.into())
     }
 
     async fn ask(&self, node: BrokerId, request: VerifyRequest) -> Verified {
