@@ -5,7 +5,7 @@
 //! | Unjoined | not a member, or the coordinator can't be reached | the backoff is over; then it joins |
 //! | Joining | waits for the response to JoinGroup | all members have joined |
 //! | Syncing | waits for the response to SyncGroup | the leader has assigned the partitions |
-//! | FetchingOffsets | fetches the committed offsets of new partitions | they are known |
+//! | FetchingOffsets | fetches the committed offsets of new partitions | they are known, or the group rebalances after an attempt has failed |
 //! | Stable | reads its partitions | the group rebalances, or the application has given up revoked partitions |
 //! | Idle | has left, as the application doesn't poll | the application polls |
 //! | Ended | has left for good, or can't be a member | - |
@@ -131,6 +131,11 @@ impl Membership {
         match self.phase {
             Phase::Unjoined(until) if until <= now => self.prepare_to_join(),
             Phase::Stable if self.must_rejoin => self.prepare_to_join(),
+            Phase::FetchingOffsets(OffsetFetch::RetryAt(_))
+                if self.must_rejoin && self.revoking.is_empty() =>
+            {
+                self.join_without_added()
+            }
             Phase::FetchingOffsets(OffsetFetch::RetryAt(at)) if at <= now => self.fetch_offsets(),
             _ => {}
         }
@@ -181,6 +186,15 @@ impl Membership {
             generation: self.generation,
             owned: self.owned.clone(),
         });
+    }
+
+    /// Joins without the partitions whose offsets are still unknown, as an open transaction can withhold them for longer
+    /// than a rebalance may take. The application hasn't got these partitions, so any member may have them at once.
+    fn join_without_added(&mut self) {
+        let added = std::mem::take(&mut self.added);
+        self.owned.retain(|partition| !added.contains(partition));
+        self.phase = Phase::Stable;
+        self.prepare_to_join();
     }
 
     fn revoke(&mut self, partitions: BTreeSet<TopicPartition>) {

@@ -199,3 +199,27 @@ fn a_closed_member_leaves_its_group() {
     assert_eq!(harness.member.end(), [leave]);
     assert_eq!(harness.advance(), []);
 }
+
+#[test]
+fn a_member_that_waits_for_pending_offsets_rejoins_without_their_partitions() {
+    let mut harness = Harness::stable(&[0]);
+    harness.rebalance();
+    harness.expect_join(&[0]);
+    harness.answer_join(2);
+    harness.answer_sync(&[0, 1]);
+    harness.advance();
+    let pending = crate::coordinator::refused("g", "OffsetFetch", ErrorCode::UnstableOffsetCommit);
+    harness
+        .member
+        .on_offsets_response(harness.now, harness.request_id(), Err(pending));
+    assert_eq!(harness.advance(), []);
+
+    harness.rebalance();
+    harness.expect_join(&[0]);
+    harness.answer_join(3);
+    harness.answer_sync(&[0, 1]);
+    harness.advance();
+    harness.answer_offsets();
+    let assigned = Event::Assigned([(("t".into(), 1), Some(Offset(7)))].into());
+    assert_eq!(harness.only_effect(), Effect::Notify(assigned));
+}
