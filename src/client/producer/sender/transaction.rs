@@ -1,11 +1,11 @@
 //! The sender of one partition in one transaction.
 //!
-//! It retries like any other, but never changes its identity: a batch that is given up fails the transaction. It sends
-//! its first batch with others behind it, since the broker lets an epoch begin only with sequence number 0.
+//! It retries like any other, but never changes its identity: a batch that is given up fails the transaction. Its first
+//! batch is sent alone too, since a partition that doesn't know the producer id accepts any sequence number.
 
 use std::sync::Arc;
 
-use super::{Sender, SequenceCheck};
+use super::Sender;
 use crate::producer::attempt::Failure;
 use crate::producer::transaction::Progress;
 use crate::ProduceError;
@@ -15,7 +15,6 @@ impl Sender {
     /// Runs until the transaction is flushed or has failed, and reports the outcome of every batch.
     pub(in crate::producer) async fn run_in(mut self, transaction: Arc<Progress>) {
         self.transaction = Some(transaction.clone());
-        self.sequence_check = SequenceCheck::Enforced;
         tokio::select! {
             biased;
             () = transaction.failed() => {}

@@ -33,6 +33,20 @@ async fn the_first_batches_stay_in_order_when_the_first_one_fails() {
 }
 
 #[tokio::test]
+async fn nothing_overtakes_the_first_batch_of_a_transaction() {
+    let broker = FakeBroker::start(1).await;
+    broker.fail([Fault::Error(ErrorCode::NotLeaderOrFollower)], Fault::None);
+    let producer = client(&broker).await.producer(one_record_a_batch());
+    let transaction = producer.begin().await.unwrap();
+    for value in ["a", "b", "c"] {
+        let record = ProducerRecord::to(TOPIC).value(value.as_bytes());
+        transaction.send(record).await.unwrap();
+    }
+    transaction.commit().await.unwrap();
+    assert_eq!(broker.values(0), ["a", "b", "c"]);
+}
+
+#[tokio::test]
 async fn a_batch_too_early_for_a_recreated_topic_is_delivered() {
     let broker = FakeBroker::start(1).await;
     let producer = client(&broker).await.producer(one_record_a_batch());
