@@ -41,7 +41,7 @@ pub struct PartitionLag {
     /// The partition's high watermark, or why it isn't known.
     pub end: Result<Offset, ClientError>,
     /// The age of the first unprocessed record, by its timestamp and the local clock. Zero only if there is none, not
-    /// counting markers and aborted records; `None` if it isn't known.
+    /// counting markers and aborted records; `None` if it isn't known, as when all unprocessed records were deleted.
     pub behind: Option<Duration>,
 }
 
@@ -123,7 +123,8 @@ impl Admin {
             let (Some(committed), Ok(start)) = (offsets.get(&key), start) else {
                 continue;
             };
-            // Records that were deleted meanwhile don't count.
+            // The age is that of the first record that is left.
+            let has_missed_records = *committed < start;
             let (from, admin, permits) = (start.max(*committed), self.clone(), permits.clone());
             call.spawn(async move {
                 let _permit = permits.acquire().await;
@@ -135,7 +136,10 @@ impl Admin {
                         key.1
                     );
                 }
-                Some((key, next.ok()??))
+                match next.ok()?? {
+                    Next::Nothing if has_missed_records => None,
+                    next => Some((key, next)),
+                }
             });
         }
         call.join_all().await.into_iter().flatten().collect()

@@ -262,7 +262,8 @@ impl Consumer {
         }
         let from = self.resolve(topic, partition, to).await?;
         // If a group has revoked the partition meanwhile, the next poll removes it.
-        self.start_reading(vec![(key, from)]);
+        self.shared.state().seek(key, from);
+        self.drive();
         Ok(())
     }
 

@@ -38,7 +38,7 @@ pub(super) struct State {
     ready: VecDeque<Key>,
     /// Partitions that were polled since the last [`State::complete_poll`].
     handed_out: Vec<Key>,
-    /// Whether a partition was removed with records that [await a commit](Progress::awaits_commit).
+    /// Whether a partition was removed with records that await a commit, since the last rewind.
     has_lost_records: bool,
     last_generation: u64,
     fetch_count: u64,
@@ -362,7 +362,9 @@ impl State {
                 assigned.fetched.pop_front();
             }
         }
-        assigned.progress.awaits_commit |= records > 0;
+        if records > 0 {
+            assigned.progress.records_returned();
+        }
         if self.handed_out.last() != Some(&raw.key) {
             self.handed_out.push(raw.key.clone());
         }

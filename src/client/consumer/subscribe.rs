@@ -46,6 +46,7 @@ impl Consumer {
         }
         let topics = topics.into_iter().map(Arc::from).collect();
         self.group = Some(Group::join(&self.shared, topics, group, listener)?);
+        self.shared.state().forget_lost_records();
         self.drive();
         Ok(())
     }
@@ -89,7 +90,10 @@ impl Consumer {
 
     /// Moves each partition back to its committed offset, or else to where this consumer began to read it, so that
     /// `poll` returns the uncommitted records again. Call it after a [transaction](crate::Transaction) with polled records
-    /// has failed or was aborted.
+    /// has failed or was aborted. Once a partition with such records has moved to another member, no transaction
+    /// accepts the consumer's offsets before this call.
+    ///
+    /// A [seek](Consumer::seek) changes where the consumer began only if `poll` hasn't returned records of the partition.
     ///
     /// It waits for the outcome of transactions that have offsets of these partitions, up to
     /// [`GroupConfig::max_poll_interval`]. So it also continues at the right place after a commit with an unknown outcome.

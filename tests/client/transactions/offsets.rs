@@ -108,6 +108,15 @@ async fn a_transaction_fails_if_a_partition_of_its_records_has_moved() {
     assert_eq!(transaction.commit().await, Err(error));
     assert!(committed(&client).await.is_empty());
 
+    let retry = write(&producer, "twice").await;
+    let error = retry.send_offsets(&first).await.unwrap_err();
+    assert!(error.to_string().contains("rewind"), "{error}");
+    drop(retry);
+    first.rewind().await.unwrap();
+    let transaction = producer.begin().await.unwrap();
+    transaction.send_offsets(&first).await.unwrap();
+    transaction.abort().await.unwrap();
+
     let transaction = producer.begin().await.unwrap();
     let error = transaction.send_offsets(&second).await.unwrap_err();
     assert!(error.to_string().contains("Commits::Explicit"), "{error}");
@@ -149,4 +158,12 @@ async fn markers_and_aborted_records_are_no_lag_and_an_open_transaction_is() {
     }
     consumer.close().await.unwrap();
     assert_eq!(group_offsets(&client).await, [6, 6]);
+
+    // Records that were deleted before the group read them stay its lag.
+    let back = producer.begin().await.unwrap();
+    back.send_group_offsets(GROUP, &offsets).await.unwrap();
+    back.commit().await.unwrap();
+    until_none_is_open(&client).await;
+    admin.delete_records(OUT, 1, Offset::NONE).await.unwrap();
+    assert_eq!(lags().await, [Some(0), Some(6)]);
 }

@@ -51,12 +51,12 @@ impl Group {
             return Err(ClientError::Invalid(message.into()));
         }
         let shared = &self.committer.shared;
-        if shared.state().take_lost_records() {
+        if shared.state().has_lost_records() {
             return Err(ClientError::Refused {
                 address: format!("group {}", self.config.group_id),
                 api: "TxnOffsetCommit",
                 code: ErrorCode::RebalanceInProgress,
-                message: "a partition has moved to another member since records of it were polled"
+                message: "a partition has moved to another member since records of it were polled; rewind the consumer before the next transaction"
                     .into(),
             });
         }

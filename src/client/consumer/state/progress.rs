@@ -18,7 +18,9 @@ pub(super) struct Progress {
     /// Where this consumer began to read. [`Offset::NONE`] until it is known.
     start: Offset,
     /// Whether `poll` has returned records since the partition's offset was last committed or sent to a transaction.
-    pub awaits_commit: bool,
+    awaits_commit: bool,
+    /// Whether `poll` has returned records since `start`.
+    has_returned_records: bool,
 }
 
 /// Which records count as processed.
@@ -37,7 +39,14 @@ impl Progress {
             committed: None,
             start,
             awaits_commit: false,
+            has_returned_records: false,
         }
+    }
+
+    /// Notes that `poll` returns records.
+    pub fn records_returned(&mut self) {
+        self.awaits_commit = true;
+        self.has_returned_records = true;
     }
 
     /// Sets the start offset, if it wasn't known.
@@ -50,6 +59,22 @@ impl Progress {
 }
 
 impl State {
+    /// Moves a partition's position. Records that `poll` has returned still await their commit, and a rewind still
+    /// goes back to the first of them.
+    pub fn seek(&mut self, key: Key, to: Offset) {
+        let mut progress = Progress::at(to);
+        let before = self.partitions.get(&key).map(|it| &it.progress);
+        if let Some(before) = before.filter(|it| it.has_returned_records) {
+            progress.start = before.start;
+            progress.awaits_commit = before.awaits_commit;
+            progress.has_returned_records = true;
+        }
+        self.start_at(key.clone(), to);
+        if let Some(assigned) = self.partitions.get_mut(&key) {
+            assigned.progress = progress;
+        }
+    }
+
     /// Reads a partition from its committed offset on.
     pub fn start_at_committed(&mut self, key: Key, from: Offset) {
         self.start_at(key.clone(), from);
@@ -137,9 +162,14 @@ impl State {
         self.remove(key);
     }
 
-    /// Whether another member gets records again that `poll` has returned since the last call or rewind.
-    pub fn take_lost_records(&mut self) -> bool {
-        std::mem::take(&mut self.has_lost_records)
+    /// Whether another member gets records again that `poll` has returned since the last rewind.
+    pub fn has_lost_records(&self) -> bool {
+        self.has_lost_records
+    }
+
+    /// Forgets the records that were lost in an earlier membership.
+    pub fn forget_lost_records(&mut self) {
+        self.has_lost_records = false;
     }
 
     /// Reads each partition again from its committed offset on, or else from where this consumer began.
@@ -189,6 +219,37 @@ mod tests {
         assert_eq!(only(&state, UpTo::LastPoll), Some(8));
         state.committed(&key(), Offset(8));
         assert_eq!(only(&state, UpTo::Position), None);
+    }
+
+    fn return_records(state: &mut State, up_to: i64) {
+        let assigned = state.partitions.get_mut(&key()).unwrap();
+        assigned.fetch_from = Offset(up_to);
+        assigned.progress.records_returned();
+    }
+
+    #[test]
+    fn a_seek_moves_the_target_of_a_rewind_only_before_the_first_record() {
+        let mut state = State::default();
+        state.start_at(key(), Offset(0));
+        state.seek(key(), Offset(10));
+        return_records(&mut state, 100);
+        state.seek(key(), Offset(60));
+        state.offset_sent(&key(), Offset(60));
+        state.seek(key(), Offset(50));
+        state.rewind(&BTreeMap::new());
+        assert_eq!(state.position(&key()), Some(Offset(10)));
+    }
+
+    #[test]
+    fn records_polled_before_a_seek_are_lost_with_their_partition() {
+        let mut state = State::default();
+        state.start_at(key(), Offset(0));
+        return_records(&mut state, 100);
+        state.seek(key(), Offset(50));
+        state.give_up(&key());
+        assert!(state.has_lost_records());
+        state.rewind(&BTreeMap::new());
+        assert!(!state.has_lost_records());
     }
 
     #[test]
