@@ -1,5 +1,6 @@
 //! `klamm consume`: writes a topic's records to stdout.
 
+mod ends;
 mod group;
 
 use std::collections::btree_map::{BTreeMap, Entry};
@@ -13,7 +14,6 @@ use clap::ValueEnum;
 
 use klamm_client::{Batches, Client, ClientError, Consumer, ConsumerConfig, StartAt};
 use klamm_model::{ErrorCode, Offset};
-use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_record::RecordView;
 
 use super::choices::{time, Isolation};
@@ -120,8 +120,7 @@ async fn consume(args: &Args, out: &mut impl Write) -> Result<(), CliError> {
     };
     let client = args.bootstrap.connect().await?;
     // The ends at the start: records written later aren't waited for.
-    let mut ends = ends(args, topic, &client).await?;
-    check_start(args, topic, &mut ends)?;
+    let mut ends = ends::find(args, topic, &client.admin()).await?;
     let mut consumer =
         client.consumer_with_isolation(ConsumerConfig::default(), args.isolation.into());
     for (partition, end) in &ends {
@@ -205,50 +204,6 @@ impl Args {
     }
 }
 
-/// The current end offset of each requested partition. Others aren't queried: they may be offline.
-async fn ends(
-    args: &Args,
-    topic: &str,
-    client: &Client,
-) -> Result<BTreeMap<i32, Offset>, CliError> {
-    let admin = client.admin();
-    let described = admin.describe_topic(topic).await?;
-    let existing: Vec<i32> = described.partitions.iter().map(|p| p.index).collect();
-    let requested = match args.partitions.is_empty() {
-        true => &existing,
-        false => &args.partitions,
-    };
-    if let Some(missing) = requested.iter().find(|p| !existing.contains(p)) {
-        return Err(CliError::failed(format!(
-            "topic {topic} has no partition {missing}: it has {}, numbered from 0",
-            existing.len()
-        )));
-    }
-    let queries = requested.iter();
-    let queries = queries.map(|partition| ((described.name.clone(), *partition), LATEST_TIMESTAMP));
-    let queries: BTreeMap<_, _> = queries.collect();
-    let mut ends = BTreeMap::new();
-    for ((_, partition), end) in admin.find_offsets(queries.clone()).await {
-        ends.insert(partition, end?);
-    }
-    if args.isolation == Isolation::Uncommitted {
-        return Ok(ends);
-    }
-    let mut held = Vec::new();
-    let admin = admin.with_isolation(args.isolation.into());
-    for ((_, partition), stable) in admin.find_offsets(queries).await {
-        let stable = stable?;
-        if ends.insert(partition, stable) > Some(stable) {
-            held.push(format!("{partition} (at offset {stable})"));
-        }
-    }
-    if !held.is_empty() && !args.follow {
-        let held = held.join(", ");
-        eprintln!("klamm: reading ends at an open transaction in partition {held}");
-    }
-    Ok(ends)
-}
-
 /// Also reads partitions that the topic has got since the start.
 async fn add_partitions(
     topic: &str,
@@ -266,36 +221,6 @@ async fn add_partitions(
             consumer.assign(topic, partition, start).await?;
             new.insert(Offset::ZERO);
         }
-    }
-    Ok(())
-}
-
-/// Fails if no partition has reached the offset of --from: that is probably a mistake. Without
-/// --follow the partitions that haven't reached it are left out, with a note to the user.
-fn check_start(args: &Args, topic: &str, ends: &mut BTreeMap<i32, Offset>) -> Result<(), CliError> {
-    let StartAt::Offset(from) = args.from else {
-        return Ok(());
-    };
-    let last = ends.values().max().copied().unwrap_or(Offset::ZERO);
-    if from > last {
-        return Err(CliError::failed(format!(
-            "topic {topic} ends at offset {last}, before the start offset {from}"
-        )));
-    }
-    if args.follow {
-        return Ok(());
-    }
-    let skipped: Vec<String> = ends
-        .iter()
-        .filter(|(_, end)| **end <= from)
-        .map(|(partition, end)| format!("{partition} (ends at {end})"))
-        .collect();
-    ends.retain(|_, end| *end > from);
-    if !skipped.is_empty() {
-        eprintln!(
-            "klamm: no records at or after offset {from} in partition {}",
-            skipped.join(", ")
-        );
     }
     Ok(())
 }

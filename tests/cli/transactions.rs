@@ -122,6 +122,7 @@ fn an_open_transaction_is_shown_and_aborted_by_its_id() {
         note.contains("open transaction in partition 0 (at offset 1)"),
         "{note}"
     );
+    assert_eq!(broker.text(&["consume", TOPIC, "--from", "2"]), "");
 
     assert_eq!(broker.transactions(&["hanging"]), json!([]));
     let producer_id = producer_id.to_string();
@@ -150,7 +151,8 @@ fn an_open_transaction_is_shown_and_aborted_by_its_id() {
         Some(2)
     );
 
-    broker.stdout(&["txn", "abort", id]);
+    let report = broker.text(&["txn", "abort", id]);
+    assert!(report.contains("unless its commit had begun"), "{report}");
     assert_eq!(broker.text(&["consume", TOPIC]), "before\nafter\n");
     let again = broker.failure(&["txn", "abort", id]);
     assert!(again.contains("no open transaction"), "{again}");

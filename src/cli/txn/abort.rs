@@ -7,7 +7,8 @@ use crate::output::print;
 use klamm_client::Admin;
 
 /// With a transactional id, the coordinator aborts the open transaction in all its partitions and
-/// fences the producer, whose application usually has to be restarted.
+/// fences the producer, whose application usually has to be restarted. A commit that begins just
+/// before that is completed.
 ///
 /// With --topic, --partition and --producer, an abort marker is written into this one partition. That
 /// is for the transactions that `klamm txn hanging` shows.
@@ -50,7 +51,7 @@ async fn by_id(admin: &Admin, id: &str) -> Result<(), CliError> {
         "Ongoing" => {
             admin.fence_producer(&transaction).await?;
             print(&format!(
-                "aborted the open transaction of {id}, and fenced its producer"
+                "fenced the producer of {id}; its transaction is aborted unless its commit had begun"
             ))
         }
         "PrepareAbort" => print(&format!("the transaction of {id} is already being aborted")),
