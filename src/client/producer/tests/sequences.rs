@@ -44,6 +44,8 @@ async fn nothing_overtakes_the_first_batch_of_a_transaction() {
     }
     transaction.commit().await.unwrap();
     assert_eq!(broker.values(0), ["a", "b", "c"]);
+    let requests = broker.state().produce_requests;
+    assert_eq!(requests, 4, "only the first batch is sent twice");
 }
 
 #[tokio::test]
