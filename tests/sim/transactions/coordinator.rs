@@ -125,6 +125,10 @@ impl Coordinators {
     }
 
     pub fn handle(&mut self, env: &mut Env, epoch: i32, event: CoordinatorEvent) {
+        // A request goes to a node. Two nodes take turns, so it may find a later coordinator there.
+        let on_node = self.running.keys().rfind(|it| *it % 2 == epoch % 2);
+        let is_request = matches!(event, CoordinatorEvent::Request(..));
+        let epoch = on_node.filter(|_| is_request).copied().unwrap_or(epoch);
         match (self.running.get_mut(&epoch), event) {
             (_, CoordinatorEvent::Stop) => {
                 self.running.remove(&epoch);

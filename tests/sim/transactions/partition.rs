@@ -181,6 +181,9 @@ impl Partition {
             let admitted = self.verifications.admit_marker(producer_id, sent.token);
             admitted.map_err(|refusal| refusal.code)?;
         }
+        if sent.version == TransactionVersion::V1 {
+            self.verifications.reject_held(sent.marker.producer);
+        }
         let checked = Marker {
             coordinator_epoch: match env.is(Broken::MarkerOfAnyCoordinator) {
                 true => i32::MAX,
