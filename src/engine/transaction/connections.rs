@@ -3,7 +3,8 @@
 //! In the protocol before KIP-890, the requests of consecutive transactions look the same. So an EndTxn that arrives
 //! after the producer has repeated it on a new connection would end the next transaction. But that one's partitions were
 //! added over the new connection. An EndTxn from an older connection is refused once, with a retriable error: a producer
-//! that really uses both sends it again, and an abandoned connection doesn't.
+//! that really uses both sends it again, and an abandoned connection doesn't. If an earlier coordinator has begun
+//! the transaction, its connections aren't known, so each connection is refused once.
 
 /// Identifies a client's connection among those of this process. A later one has a larger number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,6 +17,8 @@ const REFUSALS_MAX: usize = 8;
 #[derive(Default)]
 pub(super) struct Connections {
     newest: Option<ConnectionId>,
+    /// An earlier coordinator has begun the open transaction.
+    is_inherited: bool,
     /// In the open transaction.
     refused: Vec<ConnectionId>,
 }
@@ -26,9 +29,15 @@ impl Connections {
         self.newest = self.newest.max(Some(connection));
     }
 
+    /// The coordinator has loaded an open transaction.
+    pub fn inherit(&mut self) {
+        self.is_inherited = true;
+    }
+
     /// Whether an EndTxn from this connection may end the open transaction.
     pub fn admit_end(&mut self, connection: ConnectionId) -> bool {
-        let is_doubtful = Some(connection) < self.newest && !self.refused.contains(&connection);
+        let may_be_abandoned = self.is_inherited || Some(connection) < self.newest;
+        let is_doubtful = may_be_abandoned && !self.refused.contains(&connection);
         let is_refused = is_doubtful && self.refused.len() < REFUSALS_MAX;
         if is_refused {
             self.refused.push(connection);
@@ -38,6 +47,7 @@ impl Connections {
 
     /// No transaction is open any more.
     pub fn transaction_ended(&mut self) {
+        self.is_inherited = false;
         self.refused.clear();
     }
 }

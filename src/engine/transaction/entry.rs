@@ -85,6 +85,13 @@ impl<T> Entry<T> {
         }
     }
 
+    /// All records of earlier coordinators are replayed.
+    pub fn loaded(&mut self) {
+        if self.state() == Some(TransactionState::Ongoing) {
+            self.connections.inherit();
+        }
+    }
+
     pub fn state(&self) -> Option<TransactionState> {
         self.metadata.as_ref().map(|metadata| metadata.state)
     }

@@ -203,6 +203,7 @@ impl<T: Send + 'static> Core for TransactionShard<T> {
                     // The previous coordinator's clock may have been ahead.
                     metadata.started = metadata.started.min(now);
                 }
+                entry.loaded();
                 entry.advance(context);
             });
         }

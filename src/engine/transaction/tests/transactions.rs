@@ -132,6 +132,17 @@ fn an_end_gets_through_on_a_newer_connection_and_when_it_is_repeated_on_an_older
 }
 
 #[test]
+fn a_new_coordinator_takes_an_end_of_version_1_only_when_it_is_repeated() {
+    let mut runtime = Runtime::open_in_epoch(0);
+    runtime.fail_over();
+    assert_eq!(
+        runtime.refusal(end(0, Commit, V1)),
+        ErrorCode::ConcurrentTransactions
+    );
+    assert_eq!(runtime.ask(end(0, Commit, V1)), goes_on_in(0));
+}
+
+#[test]
 fn nothing_can_be_aborted_but_not_committed() {
     let mut runtime = Runtime::in_epoch(0);
     assert_eq!(
