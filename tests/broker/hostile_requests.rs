@@ -120,9 +120,9 @@ fn invalid_attributes(good: &Bytes) -> Vec<Invalid> {
             ErrorCode::InvalidRecord,
         ),
         (
-            "transactional",
+            "transactional without a producer",
             flagged(TRANSACTIONAL),
-            ErrorCode::InvalidTxnState,
+            ErrorCode::InvalidRecord,
         ),
         (
             "unknown codec",

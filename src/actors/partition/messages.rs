@@ -97,7 +97,7 @@ pub struct AppendReceipt {
 }
 
 /// Tells the receiver of a result which batch it is for. The numbers are the receiver's own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AppendKey {
     /// Number of the request.
     pub request: u64,

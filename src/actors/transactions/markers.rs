@@ -175,10 +175,7 @@ impl Transactions {
             .by_id(&request.partition)
             .cloned();
         let (to, result) = oneshot::channel();
-        let key = AppendKey {
-            request: 0,
-            batch: 0,
-        };
+        let key = AppendKey::default();
         partition
             .ok_or(ErrorCode::NotLeaderOrFollower)?
             .append_marker(AppendMarker {

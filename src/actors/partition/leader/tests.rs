@@ -300,10 +300,7 @@ async fn append(leader: &PartitionHandle) -> AppendReceipt {
 
 async fn try_append(leader: &PartitionHandle) -> AppendResult {
     let (sender, mut results) = unbounded_channel();
-    let key = AppendKey {
-        request: 0,
-        batch: 0,
-    };
+    let key = AppendKey::default();
     leader.append(vec![AppendItem {
         batch: batch(),
         acks: Acks::All,
