@@ -69,6 +69,15 @@ pub enum Column {
     Right(&'static str),
 }
 
+/// Escapes control characters in a name that a client has chosen, so that it can't add lines or steer the terminal.
+pub fn printable(text: &str) -> String {
+    let escaped = text.chars().map(|c| match c.is_control() {
+        true => c.escape_default().to_string(),
+        false => c.to_string(),
+    });
+    escaped.collect()
+}
+
 /// A table without borders, like the output of `ps`.
 pub fn table(columns: &[Column], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
@@ -79,7 +88,7 @@ pub fn table(columns: &[Column], rows: impl IntoIterator<Item = Vec<String>>) ->
             Column::Left(name) | Column::Right(name) => *name,
         }));
     for row in rows {
-        table.add_row(row);
+        table.add_row(row.iter().map(|cell| printable(cell)));
     }
     for (index, column) in columns.iter().enumerate() {
         let alignment = match column {
@@ -166,6 +175,12 @@ mod tests {
         ] {
             assert_eq!(age(ms), text);
         }
+    }
+
+    #[test]
+    fn control_characters_in_a_cell_are_escaped() {
+        let text = table(&[Column::Left("ID")], [vec!["ä\n\x1b[31m".into()]]);
+        assert_eq!(text, "ID\nä\\n\\u{1b}[31m");
     }
 
     #[test]

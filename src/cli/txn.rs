@@ -14,7 +14,7 @@ use klamm_model::Timestamp;
 use super::choices::duration;
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::{age, joined, or_dash, table, Column, Output};
+use super::output::{age, joined, or_dash, printable, table, Column, Output};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -162,7 +162,7 @@ async fn describe(args: Describe) -> Result<(), CliError> {
 }
 
 fn describe_text(it: &Described) -> String {
-    let mut text = format!("{}: {}", it.transactional_id, it.state());
+    let mut text = format!("{}: {}", printable(&it.transactional_id), it.state());
     if let Some(open_for_ms) = it.open_for_ms {
         text += &format!(", open for {}", age(open_for_ms));
     }

@@ -30,6 +30,12 @@ const WARNING_AFTER: Duration = Duration::from_secs(30);
 type Missing = (TopicPartition, ErrorCode);
 
 pub(super) async fn write_all(transactions: &Transactions, mut markers: Markers) {
+    if markers.has_timed_out {
+        log::info!(
+            "the transaction of {:?} has timed out, and is aborted",
+            markers.transactional_id
+        );
+    }
     let began = Instant::now();
     let mut has_warned = false;
     loop {
@@ -41,8 +47,8 @@ pub(super) async fn write_all(transactions: &Transactions, mut markers: Markers)
         if !has_warned && began.elapsed() > WARNING_AFTER {
             has_warned = true;
             log::warn!(
-                "the transaction of {} can't be completed, since partition {partition} takes no marker: {code}",
-                markers.marker.producer
+                "the transaction of {:?} can't be completed, since partition {partition} takes no marker: {code}",
+                markers.transactional_id
             );
         }
         markers.partitions = missing.into_iter().map(|(it, _)| it).collect();

@@ -93,7 +93,7 @@ async fn last_stable_offsets(
         })
         .collect();
     let places = places.join(", ");
-    eprintln!("klamm: reading ends at an open transaction in partition {places}");
+    eprintln!("klamm: reading ends at an open transaction in partition {places}; `klamm topic describe` shows whose it is");
     Ok(stable)
 }
 

@@ -45,10 +45,17 @@ pub async fn produce(
         eprintln!("0 records committed");
         return Err(error);
     }
+    let hint = format!(
+        "`klamm txn describe {}` will tell",
+        transaction.transactional_id()
+    );
     tokio::select! {
-        committed = transaction.commit() => committed.map_err(failed)?,
+        committed = transaction.commit() => committed.map_err(|error| match error {
+            TransactionError::OutcomeUnknown(_) => CliError::failed(format!("{error}; {hint}")),
+            error => failed(error),
+        })?,
         _ = tokio::signal::ctrl_c() => {
-            eprintln!("klamm: it is unknown whether the transaction is committed");
+            eprintln!("klamm: it is unknown whether the transaction is committed; {hint}");
             return Err(CliError::Interrupted);
         }
     }

@@ -62,6 +62,10 @@ pub enum Effect<T, A, R, P> {
 /// The markers that end one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Markers {
+    /// For the log.
+    pub transactional_id: Arc<str>,
+    /// Whether the coordinator has aborted the transaction because of its timeout.
+    pub has_timed_out: bool,
     /// The same in all partitions.
     pub marker: Marker,
     /// The protocol by which the transaction was ended.

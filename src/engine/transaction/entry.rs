@@ -352,6 +352,8 @@ impl<T> Entry<T> {
         };
         self.is_writing_markers = true;
         let markers = Markers {
+            transactional_id: self.id.clone(),
+            has_timed_out: metadata.has_timed_out(),
             marker: Marker {
                 producer: metadata.producer,
                 outcome,

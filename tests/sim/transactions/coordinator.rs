@@ -294,6 +294,8 @@ impl Coordinator {
         };
         if let TransactionState::Prepare(outcome) = metadata.state {
             let markers = Markers {
+                transactional_id: record.transactional_id.clone(),
+                has_timed_out: false,
                 marker: Marker {
                     producer: metadata.producer,
                     outcome,
