@@ -186,7 +186,7 @@ table() {
 reversed() {
     local word all=
     for word; do all="$word $all"; done
-    echo "$all_peers"
+    echo "$all"
 }
 
 # Runs all systems in each round. Sets begin, and writes what the machine gives to $work/machine.
