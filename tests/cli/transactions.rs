@@ -143,13 +143,8 @@ fn an_open_transaction_is_shown_and_aborted_by_its_id() {
     );
     let unknown = broker.failure(&["txn", "abort", "nobody"]);
     assert!(unknown.contains("no transactional id nobody"), "{unknown}");
-    assert_eq!(
-        broker
-            .run(&["txn", "abort", "--topic", TOPIC])
-            .status
-            .code(),
-        Some(2)
-    );
+    let incomplete = broker.run(&["txn", "abort", "--topic", TOPIC]);
+    assert_eq!(incomplete.status.code(), Some(2));
 
     let report = broker.text(&["txn", "abort", id]);
     assert!(report.contains("unless its commit had begun"), "{report}");

@@ -26,8 +26,8 @@
 //!    crash before this step, the log is as it was, and a missing index is rebuilt.
 //! 4. The cleaner syncs the names and removes the old files. After a crash before that, the merged
 //!    segment overlaps the next ones, which are removed when the log is opened.
-//! 5. After the last segment, the owner records up to which offset the log is clean. The next
-//!    checkpoint has it, but only as a hint: clean segments can be cleaned again.
+//! 5. After the last segment, the owner records up to which offset the log is clean, and forgets the
+//!    aborted transactions below it. If no checkpoint has that offset, the segments are cleaned again.
 
 mod clean;
 mod offset_map;
