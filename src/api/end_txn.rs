@@ -3,7 +3,7 @@
 use super::transaction_errors::{code_for_client, FENCED_VERSION};
 use super::{producer_ids, ApiContext, Session};
 use klamm_engine::transaction::{self, Answer, End, EPOCH_MAX};
-use klamm_model::{ErrorCode, Outcome, ProducerIdentity, Refusal, TransactionVersion};
+use klamm_model::{ErrorCode, Outcome, ProducerIdentity, Refusal};
 use klamm_protocol::end_txn::{Request, Response};
 use klamm_protocol::Encoding;
 
@@ -37,10 +37,7 @@ async fn end(
     request: Request,
     session: &Session,
 ) -> Result<ProducerIdentity, Refusal> {
-    let version = match session.predates(NEW_EPOCH_VERSION) {
-        true => TransactionVersion::V1,
-        false => TransactionVersion::V2,
-    };
+    let version = session.transaction_version(NEW_EPOCH_VERSION);
     let end = End {
         producer: ProducerIdentity {
             id: request.producer_id,

@@ -21,7 +21,7 @@ use klamm_actors::partition::{
     PartitionHandle,
 };
 use klamm_engine::replica::Acks;
-use klamm_model::{ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName, TransactionVersion};
+use klamm_model::{ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName};
 use klamm_protocol::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, Request, Response,
     TopicProduceData, TopicProduceResponse,
@@ -108,10 +108,7 @@ pub fn begin(
         waiting_for: 0,
         unconfirmed: session.unconfirmed.clone(),
     };
-    let version = match session.predates(ADDS_PARTITIONS_VERSION) {
-        true => TransactionVersion::V1,
-        false => TransactionVersion::V2,
-    };
+    let version = session.transaction_version(ADDS_PARTITIONS_VERSION);
     let verifier =
         (request.transactional_id).map(|id| context.transactions.verifier_for(id.into(), version));
     let directory = context.partitions.current();

@@ -12,6 +12,7 @@ use super::produce::UnconfirmedBatches;
 use super::temporary_ids::TemporaryIds;
 use super::{ApiContext, ConnectionFetchSession};
 use klamm_engine::transaction::ConnectionId;
+use klamm_model::TransactionVersion;
 use klamm_protocol::Encoding;
 
 /// The maximum number of responses to a client that are being prepared or sent, except those to Produce and Fetch. One
@@ -86,6 +87,14 @@ impl Session {
     /// newest behaviour.
     pub(crate) fn predates(&self, kafka_version: i16) -> bool {
         self.listener.encoding == Encoding::Kafka && self.version < kafka_version
+    }
+
+    /// The request's protocol of transactions. `v2_from` is the API's first version with that of KIP-890.
+    pub(crate) fn transaction_version(&self, v2_from: i16) -> TransactionVersion {
+        match self.predates(v2_from) {
+            true => TransactionVersion::V1,
+            false => TransactionVersion::V2,
+        }
     }
 
     /// Stores the `client_id` of a request. It rarely changes.

@@ -7,7 +7,7 @@ use super::{ApiContext, Session};
 use klamm_engine::coordinator::Transaction;
 use klamm_engine::group::{self, Answer, CommitRequest, NewOffset};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{ErrorCode, ProducerIdentity, TransactionVersion};
+use klamm_model::{ErrorCode, ProducerIdentity};
 use klamm_protocol::txn_offset_commit::{
     Request, Response, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponsePartition,
     TxnOffsetCommitResponseTopic,
@@ -55,10 +55,7 @@ async fn commit(
             id: request.producer_id,
             epoch: request.producer_epoch,
         },
-        version: match session.predates(ADDS_PARTITION_VERSION) {
-            true => TransactionVersion::V1,
-            false => TransactionVersion::V2,
-        },
+        version: session.transaction_version(ADDS_PARTITION_VERSION),
     };
     let commit = group::Request::Commit(CommitRequest {
         group: request.group_id.as_str().into(),

@@ -310,7 +310,6 @@ impl Connection {
         pending: PendingProduce,
         actor: &mut Context<Self>,
     ) {
-        self.session.set_version(ticket.envelope.version);
         match pending.finish(&self.context, &self.session) {
             api::produce::Answer::Response(response) => {
                 self.respond(ticket, response.into(), None, actor);
