@@ -9,7 +9,8 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::coordinator::{Coordinators, Ticket};
-use klamm_engine::group::{partition_of, Answer, GroupShard, NamedTopic, Request};
+use klamm_engine::coordinator::Location;
+use klamm_engine::group::{Answer, GroupShard, NamedTopic, Request};
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::transaction::TRANSACTIONS_TOPIC;
 use klamm_model::{ErrorCode, TopicId};
@@ -51,9 +52,7 @@ impl GroupCoordinators {
 
     /// The partition that a group belongs to. `None` if [`OFFSETS_TOPIC`] doesn't exist yet.
     pub fn partition_of(&self, group: &str) -> Option<i32> {
-        let image = self.images.borrow();
-        let partitions = image.topic_by_name(OFFSETS_TOPIC)?.partitions.len();
-        Some(partition_of(group, i32::try_from(partitions).ok()?))
+        Location::of(&self.images.borrow(), OFFSETS_TOPIC, group).map(|it| it.partition)
     }
 
     /// Asks the coordinator of a group, which has to be on this node.

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::{ApiContext, Session};
-use klamm_engine::coordinator::partition_of;
+use klamm_engine::coordinator::Location;
 use klamm_model::{BrokerId, ErrorCode, Refusal};
 use klamm_protocol::find_coordinator::{
     Coordinator, Request, Response, KEY_GROUP, KEY_SHARE, KEY_TRANSACTION,
@@ -70,12 +70,9 @@ fn find(
 ) -> Result<Coordinator, Refusal> {
     let not_available = |message: String| Refusal::new(ErrorCode::CoordinatorNotAvailable, message);
     let image = context.image();
-    let topic = image.topic_by_name(name);
-    let topic =
-        topic.ok_or_else(|| not_available(format!("this broker doesn't know {name} yet")))?;
-    let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-    let partition = topic.partition(partition_of(key, partitions));
-    let leader = partition.map_or(BrokerId::NONE, |partition| partition.leader);
+    let leader = Location::of(&image, name, key)
+        .ok_or_else(|| not_available(format!("this broker doesn't know {name} yet")))?
+        .node;
     let broker = image.broker(leader);
     let broker = broker.filter(|it| !it.is_fenced() && !lost.contains(&leader));
     let endpoint = broker.and_then(|broker| broker.endpoint(session.listener.name));

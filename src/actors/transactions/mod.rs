@@ -25,12 +25,12 @@ use crate::coordinator::{Coordinators, Participants, Ticket};
 use crate::group_coordinator::GroupCoordinators;
 use crate::partition::{Partitions, TransactionVerifier};
 use crate::peer::Peers;
-use klamm_engine::coordinator::{partition_of, Markers, Transaction};
+use klamm_engine::coordinator::{Location, Markers, Transaction};
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::transaction::{
     Answer, Request, TransactionShard, TransactionalId, TRANSACTIONS_TOPIC,
 };
-use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Refusal, TransactionVersion};
+use klamm_model::{BrokerId, ErrorCode, Refusal, TransactionVersion};
 
 /// How long a request waits for its coordinator's write, which may still be committed later.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -87,7 +87,7 @@ impl Transactions {
         let id = request
             .transactional_id()
             .ok_or(ErrorCode::InvalidRequest)?;
-        let asked = Location::of(&self.image(), id).ok_or(ErrorCode::NotCoordinator)?;
+        let asked = locate(&self.image(), id).ok_or(ErrorCode::NotCoordinator)?;
         let id = id.clone();
         let answer = tokio::time::timeout(
             WRITE_TIMEOUT,
@@ -106,9 +106,8 @@ impl Transactions {
         // A coordinator that was replaced doesn't know the producer's latest requests. Its refusal could end an innocent
         // producer, or make it take a committed transaction for aborted.
         let image = self.resources.controller.current_image().await;
-        let is_current = |image: Arc<_>| {
-            asked.node == self.resources.node && Location::of(&image, &id) == Some(asked)
-        };
+        let is_current =
+            |image: Arc<_>| asked.node == self.resources.node && locate(&image, &id) == Some(asked);
         Err(match image.is_ok_and(is_current) {
             true => refusal,
             false => ErrorCode::NotCoordinator.into(),
@@ -158,28 +157,7 @@ impl Participants for Transactions {
     }
 }
 
-/// Where a transactional id's coordinator is.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Location {
-    /// Of `__transaction_state`.
-    partition: i32,
-    node: BrokerId,
-    epoch: LeaderEpoch,
-}
-
-impl Location {
-    /// `None` if the topic doesn't exist yet.
-    fn of(image: &MetadataImage, transactional_id: &str) -> Option<Location> {
-        let topic = image.topic_by_name(TRANSACTIONS_TOPIC)?;
-        let number = partition_of(
-            transactional_id,
-            i32::try_from(topic.partitions.len()).ok()?,
-        );
-        let partition = topic.partition(number)?;
-        Some(Location {
-            partition: number,
-            node: partition.leader,
-            epoch: partition.leader_epoch,
-        })
-    }
+/// Where a transactional id's coordinator is. `None` if the topic doesn't exist yet.
+fn locate(image: &MetadataImage, transactional_id: &str) -> Option<Location> {
+    Location::of(image, TRANSACTIONS_TOPIC, transactional_id)
 }

@@ -6,8 +6,9 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, Instant};
 
-use super::{Location, Transactions};
+use super::{locate, Transactions};
 use crate::partition::TransactionVerifier;
+use klamm_engine::coordinator::Location;
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::replica::FencingToken;
 use klamm_engine::transaction::{AddPartitions, Answer, Request, TransactionalId};
@@ -98,13 +99,13 @@ impl Verifier {
         };
         let asked = self.coordinator(&image).await?;
         let has_moved =
-            |image: &MetadataImage| Location::of(image, &self.transactional_id) != Some(asked);
+            |image: &MetadataImage| locate(image, &self.transactional_id) != Some(asked);
         let answer = (self.transactions).unless(has_moved, self.ask(asked.node, request));
         answer.await.ok_or(ErrorCode::NotCoordinator)?
     }
 
     async fn coordinator(&self, image: &MetadataImage) -> Result<Location, Refusal> {
-        if let Some(known) = Location::of(image, &self.transactional_id) {
+        if let Some(known) = locate(image, &self.transactional_id) {
             return Ok(known);
         }
         // The cluster's first transaction may be faster than this node's metadata.
@@ -114,7 +115,7 @@ impl Verifier {
             .controller
             .current_image()
             .await?;
-        Location::of(&image, &self.transactional_id)
+        locate(&image, &self.transactional_id)
             .ok_or_else(|| ErrorCode::InvalidProducerIdMapping.into())
     }
 

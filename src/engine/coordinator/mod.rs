@@ -11,6 +11,7 @@
 
 pub(crate) mod fields;
 pub(crate) mod flexible;
+mod location;
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -19,6 +20,8 @@ use klamm_model::{
     ErrorCode, LeaderEpoch, Marker, Offset, Outcome, ProducerIdentity, Timestamp, TopicPartition,
     TransactionVersion,
 };
+
+pub use location::{partition_of, Location};
 
 /// An action for the runtime: answer a request, or write records. Effects are carried out in order.
 #[derive(Debug, PartialEq)]
@@ -168,14 +171,4 @@ pub trait Record: Sized + Debug + Send + 'static {
     /// Returns `None` for a kind that this build doesn't know, since a later build may have written it. The error
     /// describes in one line what is wrong with a record of a known kind.
     fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, String>;
-}
-
-/// The partition of an internal topic that holds the records of a group or a transactional id. Computed from Java's
-/// `String.hashCode`, as in Kafka's tools.
-pub fn partition_of(key: &str, partitions: i32) -> i32 {
-    let hash = key.encode_utf16().fold(0i32, |hash, unit| {
-        hash.wrapping_mul(31).wrapping_add(i32::from(unit))
-    });
-    // `i32::MIN` has no positive counterpart.
-    hash.checked_abs().unwrap_or(0) % partitions.max(1)
 }
