@@ -12,7 +12,7 @@ use std::collections::btree_map::{BTreeMap, Entry};
 
 use serde::{Deserialize, Serialize};
 
-use klamm_model::{ErrorCode, Offset, ProducerIdentity, Refusal};
+use klamm_model::{ErrorCode, Offset, ProducerIdentity, Refusal, TransactionVersion};
 
 /// When a transaction coordinator has said something. A transaction's markers have a larger token than its
 /// confirmations, and a smaller one than those of the producer's next transaction.
@@ -103,34 +103,30 @@ impl<B> Verifications<B> {
     }
 
     /// A marker has arrived. Refuses it if it belongs to an earlier transaction than the confirmed one.
-    pub fn admit_marker(&mut self, producer_id: i64, token: FencingToken) -> Result<(), Refusal> {
-        if self
-            .confirmed
-            .get(&producer_id)
-            .is_some_and(|confirmed| *confirmed > token)
-        {
+    pub fn admit_marker(
+        &mut self,
+        producer: ProducerIdentity,
+        version: TransactionVersion,
+        token: FencingToken,
+    ) -> Result<(), Refusal> {
+        if self.confirmed.get(&producer.id) > Some(&token) {
             let message = "the marker is late: the producer has begun another transaction";
             return Err(Refusal::new(ErrorCode::InvalidProducerEpoch, message));
         }
-        let in_epoch = |epoch| ProducerIdentity {
-            id: producer_id,
-            epoch,
-        };
+        let in_epoch = |epoch| ProducerIdentity { epoch, ..producer };
         for (_, pending) in self
             .pending
             .range_mut(in_epoch(i16::MIN)..=in_epoch(i16::MAX))
         {
             pending.marker = pending.marker.max(Some(token));
         }
-        Ok(())
-    }
-
-    /// A marker that keeps the producer's epoch has arrived. Such a producer writes only after the markers of its previous
-    /// transaction, so its held batches are late, even if the coordinator confirms the next transaction.
-    pub fn reject_held(&mut self, producer: ProducerIdentity) {
-        if let Some(pending) = self.pending.get_mut(&producer) {
+        // A producer that keeps its epoch writes only after the markers of its previous transaction. So its held batches
+        // are late, even if the coordinator confirms the next transaction.
+        if let (TransactionVersion::V1, Some(pending)) = (version, self.pending.get_mut(&producer))
+        {
             pending.marker = Some(FencingToken::MAX);
         }
+        Ok(())
     }
 
     /// The marker is in the log.
@@ -142,6 +138,7 @@ impl<B> Verifications<B> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use TransactionVersion::{V1, V2};
 
     const PRODUCER: ProducerIdentity = ProducerIdentity { id: 7, epoch: 0 };
 
@@ -167,7 +164,7 @@ mod tests {
             (FencingToken::MAX, false),
         ] {
             let mut verifications = holding();
-            verifications.admit_marker(PRODUCER.id, marker).unwrap();
+            verifications.admit_marker(PRODUCER, V2, marker).unwrap();
             let (batches, verdict) = verifications.answered(PRODUCER, Ok(token(1, 5)), None);
             assert_eq!((batches, verdict.is_ok()), (vec!['a', 'b'], is_confirmed));
         }
@@ -176,7 +173,9 @@ mod tests {
     #[test]
     fn a_late_batch_does_not_get_into_the_next_transaction_of_its_epoch() {
         let mut verifications = holding();
-        verifications.reject_held(PRODUCER);
+        verifications
+            .admit_marker(PRODUCER, V1, token(1, 4))
+            .unwrap();
         assert!(verifications
             .answered(PRODUCER, Ok(token(1, 5)), None)
             .1
@@ -197,8 +196,10 @@ mod tests {
             .1
             .unwrap();
         assert!(verifications
-            .admit_marker(PRODUCER.id, token(1, 4))
+            .admit_marker(PRODUCER, V2, token(1, 4))
             .is_err());
-        assert!(verifications.admit_marker(PRODUCER.id, token(1, 6)).is_ok());
+        assert!(verifications
+            .admit_marker(PRODUCER, V2, token(1, 6))
+            .is_ok());
     }
 }

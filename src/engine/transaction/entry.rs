@@ -259,9 +259,7 @@ impl<T> Entry<T> {
             Request::Init(_, init) => decide::init(known, init),
             Request::AddPartitions(_, add) => {
                 let decision = decide::add_partitions(known, add)?;
-                if let (Some(connection), Decision::Add | Decision::Verified) =
-                    (add.connection, &decision)
-                {
+                if let (Some(connection), Decision::Add) = (add.connection, &decision) {
                     self.connections.used(connection);
                 }
                 Ok(decision)

@@ -178,11 +178,10 @@ impl Partition {
         }
         let producer_id = sent.marker.producer.id;
         if !env.is(Broken::AnyMarkerEnds) {
-            let admitted = self.verifications.admit_marker(producer_id, sent.token);
+            let admitted =
+                self.verifications
+                    .admit_marker(sent.marker.producer, sent.version, sent.token);
             admitted.map_err(|refusal| refusal.code)?;
-        }
-        if sent.version == TransactionVersion::V1 {
-            self.verifications.reject_held(sent.marker.producer);
         }
         let checked = Marker {
             coordinator_epoch: match env.is(Broken::MarkerOfAnyCoordinator) {

@@ -144,10 +144,7 @@ impl PartitionLeader {
                 FencingToken::MAX
             }
         };
-        self.verifications.admit_marker(producer_id, token)?;
-        if request.version == TransactionVersion::V1 {
-            self.verifications.reject_held(marker.producer);
-        }
+        (self.verifications).admit_marker(marker.producer, request.version, token)?;
         let (epoch, now) = (self.replica.epoch(), Timestamp::now());
         let appended = (self.keeper.log).append_marker(&marker, request.version, epoch, now);
         let appended = appended.map_err(|error| self.append_failed(&error, context))?;
