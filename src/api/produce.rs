@@ -37,6 +37,8 @@ use appends::{report_refusal, Item};
 use rules::{refusal, BatchRules, Stage};
 use unconfirmed::Sequenced;
 
+/// First version with TRANSACTION_ABORTABLE.
+const ABORTABLE_VERSION: i16 = 11;
 /// First version that adds a partition to the transaction, without AddPartitionsToTxn (KIP-890).
 const ADDS_PARTITIONS_VERSION: i16 = 12;
 
@@ -289,6 +291,16 @@ impl PendingProduce {
         self.response.node_endpoints = leaders.into_endpoints();
     }
 
+    /// Replaces the error code that clients before [`ABORTABLE_VERSION`] don't know.
+    fn replace_abortable(&mut self) {
+        let topics = self.response.responses.iter_mut();
+        for place in topics.flat_map(|topic| &mut topic.partition_responses) {
+            if place.error_code == ErrorCode::TransactionAbortable {
+                place.error_code = ErrorCode::InvalidTxnState;
+            }
+        }
+    }
+
     /// Whether the results of all batches are known.
     pub fn is_complete(&self) -> bool {
         self.waiting_for == 0
@@ -298,6 +310,9 @@ impl PendingProduce {
     pub fn finish(mut self, context: &ApiContext, session: &Session) -> Answer {
         if self.acks != Ok(Acks::None) {
             self.add_leaders(context, session);
+            if session.predates(ABORTABLE_VERSION) {
+                self.replace_abortable();
+            }
             return Answer::Response(self.response);
         }
         let mut results = self

@@ -13,6 +13,8 @@ enum Retry {
 macro_rules! error_codes {
     ($($(#[$doc:meta])* $name:ident = $code:literal, $kafka_name:literal, $retry:ident;)*) => {
         /// An error code of the Kafka protocol. Both listeners use the same codes.
+        ///
+        /// Later releases know more codes, so a `match` needs a wildcard arm.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
         #[serde(from = "i16", into = "i16")]
         pub enum ErrorCode {

@@ -134,13 +134,10 @@ impl Verifier {
 
     /// Translates the coordinator's refusal into a code that producers expect from a partition.
     fn for_producer(&self, refusal: Refusal) -> Refusal {
-        use TransactionVersion::{V1, V2};
+        use TransactionVersion::V2;
         let code = match (refusal.code, self.version) {
             (ErrorCode::ProducerFenced, _) => ErrorCode::InvalidProducerEpoch,
-            (ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable, V1) => {
-                ErrorCode::InvalidTxnState
-            }
-            (ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable, V2) => {
+            (ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable, _) => {
                 ErrorCode::TransactionAbortable
             }
             (ErrorCode::InvalidProducerIdMapping, _) | (ErrorCode::ConcurrentTransactions, V2) => {

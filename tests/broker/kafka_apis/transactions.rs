@@ -107,8 +107,8 @@ fn a_partition_takes_only_batches_of_a_transaction_that_has_it() {
         ]
     );
     assert_eq!(
-        write(&mut wire, 11, Some("a"), producer),
-        ErrorCode::InvalidTxnState
+        [10, 11].map(|version| write(&mut wire, version, Some("a"), producer)),
+        [ErrorCode::InvalidTxnState, ErrorCode::TransactionAbortable]
     );
     assert_eq!(wire.fetch("t", 0, 0).high_watermark.0, 0);
     assert_eq!(add(&mut wire, 3, producer, &[0]), [ErrorCode::None]);
