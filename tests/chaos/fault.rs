@@ -7,6 +7,7 @@ use std::time::Duration;
 use klamm::client::Client;
 use klamm::model::BrokerId;
 use klamm_harness::mixed_writers::{PARTITIONS, TOPIC};
+use klamm_harness::network::{others, Cut, Network};
 use klamm_harness::proxy::{Corruption, DIRECTIONS};
 use klamm_harness::raw_producer::STATE_TOPIC;
 use klamm_harness::rng::Rng;
@@ -14,7 +15,6 @@ use klamm_harness::{Cluster, NODES};
 use tokio::time::sleep;
 
 use crate::groups::{COORDINATORS, OFFSETS_TOPIC};
-use crate::network::{others, Cut, Network};
 use crate::transactions::SOURCE;
 
 /// Longer than a broker's session, so that others sometimes take over.

@@ -26,10 +26,11 @@ pub fn compressed<V: AsRef<[u8]>>(values: &[V], codec: Codec, stamp: ProducerSta
     builder.build(codec, stamp).unwrap()
 }
 
-/// A batch of one record in its producer's transaction.
+/// A batch of one record in its producer's transaction. The value is its key too.
 pub fn transactional(value: &str, stamp: ProducerStamp) -> Bytes {
     let mut builder = BatchBuilder::default();
-    builder.append(Timestamp::now(), None, Some(value.as_bytes()), &[]);
+    let value = Some(value.as_bytes());
+    builder.append(Timestamp::now(), value, value, &[]);
     builder.build_transactional(Codec::None, stamp).unwrap()
 }
 

@@ -30,6 +30,7 @@ pub mod http;
 pub mod log_files;
 #[cfg(feature = "librdkafka")]
 pub mod mixed_writers;
+pub mod network;
 pub mod node;
 pub mod paced_writer;
 pub mod process;

@@ -1,5 +1,6 @@
 //! Sends single requests in Kafka's encoding to the node that is in charge of them, each on a new connection.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -24,18 +25,26 @@ pub enum Role<'a> {
     GroupCoordinator(&'a str),
 }
 
-/// The Kafka listeners of nodes 1, 2 and so on. Nodes may be down, but not paused.
+/// The Kafka listeners of the nodes. Nodes may be down, but not paused.
 #[derive(Clone)]
-pub struct RawCluster(Vec<SocketAddr>);
+pub struct RawCluster(BTreeMap<BrokerId, SocketAddr>);
 
 impl RawCluster {
     pub fn of(cluster: &Cluster) -> RawCluster {
         let addresses = cluster.kafka_bootstrap();
-        RawCluster(addresses.split(',').map(|it| it.parse().unwrap()).collect())
+        let addresses = addresses.split(',').map(|it| it.parse().unwrap());
+        RawCluster((1..).map(BrokerId).zip(addresses).collect())
+    }
+
+    /// For a client that can't reach this node.
+    pub fn without(&self, node: BrokerId) -> RawCluster {
+        let mut others = self.clone();
+        others.0.remove(&node);
+        others
     }
 
     pub fn address(&self, node: BrokerId) -> SocketAddr {
-        self.0[node.0 as usize - 1]
+        self.0[&node]
     }
 
     /// Waits until a node has the role.
@@ -46,9 +55,10 @@ impl RawCluster {
     /// Asks the nodes in turn, until one names a node for the role.
     pub fn try_find(&self, role: Role) -> io::Result<BrokerId> {
         let mut refusals = Vec::new();
-        for address in &self.0 {
+        for address in self.0.values() {
             match Wire::kafka(*address).and_then(|mut wire| find(&mut wire, role)) {
-                Ok(node) => return Ok(node),
+                Ok(node) if self.0.contains_key(&node) => return Ok(node),
+                Ok(node) => refusals.push(format!("node {node} can't be reached")),
                 Err(error) => refusals.push(error.to_string()),
             }
         }

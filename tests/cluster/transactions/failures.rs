@@ -5,8 +5,11 @@ use std::time::{Duration, Instant};
 use klamm::client::NewTopic;
 use klamm::model::Outcome::{Abort, Commit};
 use klamm::model::{ErrorCode, TransactionVersion};
+use klamm::protocol::end_txn;
+use klamm_harness::network::{Cut, Network};
 use klamm_harness::raw_cluster::Role;
 use klamm_harness::raw_producer::{RawProducer, PROTOCOLS, STATE_TOPIC};
+use klamm_harness::wire::Wire;
 use klamm_harness::NODES;
 
 use super::{await_state, Testbed, GROUP, NO_TIMEOUT};
@@ -172,4 +175,21 @@ async fn a_transaction_ends_though_its_producer_and_all_nodes_die() {
     }
     testbed.cluster.restart(&NODES);
     assert_aborted(&testbed, producers);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replaced_coordinator_does_not_fence_a_producer_that_has_gone_on() {
+    let mut network = Network::default();
+    let testbed =
+        Testbed::start_with(|from, to, address| network.add_link(from, to, address)).await;
+    testbed.producer(TransactionVersion::V2);
+    for other in testbed.others {
+        network.cut(testbed.coordinator, other, Cut::Both);
+    }
+    let others = testbed.raw.without(testbed.coordinator);
+    let producer = RawProducer::init(&others, "V2", TransactionVersion::V2, NO_TIMEOUT);
+
+    let mut replaced = Wire::kafka(testbed.raw.address(testbed.coordinator)).unwrap();
+    let answer = replaced.ask::<end_txn::Api>(&producer.end_request(Abort));
+    assert_eq!(answer.unwrap().error_code, ErrorCode::NotCoordinator);
 }

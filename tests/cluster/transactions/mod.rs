@@ -1,5 +1,6 @@
 //! Transactions on three nodes, in both protocols, request by request.
 
+mod compaction;
 mod failures;
 mod late_requests;
 
@@ -28,8 +29,16 @@ struct Testbed {
 
 impl Testbed {
     async fn start() -> Testbed {
-        let settings = [(STATE_PARTITIONS, "1")];
-        let cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), &settings);
+        Testbed::start_with(|_, _, address| address.into()).await
+    }
+
+    /// With a route as for [`Cluster::start_with`].
+    async fn start_with(route: impl FnMut(BrokerId, BrokerId, &str) -> String) -> Testbed {
+        let settings = [
+            (STATE_PARTITIONS, "1"),
+            ("KLAMM__LOG__CLEANER_BACKOFF_MS", "100"),
+        ];
+        let cluster = Cluster::start_with(NODES.len(), route, &settings);
         let (client, raw) = (cluster.client().await, RawCluster::of(&cluster));
         raw.find(Role::TransactionCoordinator("any"));
         cluster.await_in_sync(STATE_TOPIC).await;

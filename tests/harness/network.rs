@@ -2,9 +2,10 @@
 
 use std::collections::HashMap;
 
-use klamm::model::BrokerId;
-use klamm_harness::proxy::{Direction, Proxy};
-use klamm_harness::NODES;
+use klamm_model::BrokerId;
+
+use crate::proxy::{Direction, Proxy};
+use crate::NODES;
 
 /// By the node that connects, and the one that it connects to.
 #[derive(Default)]
