@@ -27,19 +27,19 @@ bench *ARGS:
 
 # Apache Kafka and this broker under the same load, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-kafka:
-    benches/compare-kafka.sh
+    benches/write-section.sh docs/COMPARISON.md one-node benches/compare-kafka.sh
 
 # The same with three nodes each
 compare-kafka-cluster:
-    KLAMM_COMPARE_NODES=3 benches/compare-kafka.sh
+    KLAMM_COMPARE_NODES=3 benches/write-section.sh docs/COMPARISON.md three-nodes benches/compare-kafka.sh
 
 # Transactions on three nodes beside Kafka's, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-transactions:
-    benches/compare-transactions.sh
+    benches/write-section.sh docs/PERFORMANCE.md transactions benches/compare-transactions.sh
 
 # The Schema Registry beside Apicurio's, /metrics and schema validation, as tables; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-registry *JOBS:
-    benches/registry/main.py {{JOBS}}
+    benches/write-section.sh docs/PERFORMANCE.md registry benches/registry/main.py {{JOBS}}
 
 # How long writers wait when a node goes
 failover ROUNDS='20':
