@@ -14,6 +14,7 @@ pub mod kafka;
 mod opaque;
 pub mod peer;
 mod pieces;
+mod receive;
 mod records;
 pub mod scan;
 mod sink;
@@ -97,4 +98,5 @@ pub use frame::{
 };
 pub use opaque::Opaque;
 pub use pieces::Pieces;
+pub use receive::try_receive;
 pub use records::Records;

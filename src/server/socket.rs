@@ -7,7 +7,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::TcpStream;
 
-use klamm_protocol::Pieces;
+use klamm_protocol::{try_receive, Pieces};
 
 /// A connected socket.
 pub struct Socket(TcpStream);
@@ -38,7 +38,7 @@ impl SocketReader {
 
     /// Reads into the buffer's free capacity. Fails with `WouldBlock` if there is nothing to read.
     pub fn try_read(&self, buffer: &mut BytesMut) -> io::Result<usize> {
-        self.0.try_read_buf(buffer)
+        try_receive(self.0.as_ref(), buffer)
     }
 
     /// Whether the kernel has received bytes that aren't read yet.

@@ -22,7 +22,7 @@ use klamm_protocol::peer::{
     CallError, CallErrorCode, FrameReader, FrameWriter, Kind, Lane, Message, Outgoing,
     PeerFrameError, Refusal,
 };
-use klamm_protocol::Segments;
+use klamm_protocol::{try_receive, Segments};
 
 /// Requests of one kind on one control link that are handled at the same time. More are refused. A data link takes as
 /// many as its peer can send.
@@ -246,7 +246,7 @@ impl Reader<'_> {
             readable.map_err(|_| Ended::Silent(self.silent_after))??;
             self.make_room();
             let room = self.buffer.capacity() - self.buffer.len();
-            match self.socket.try_read_buf(&mut self.buffer) {
+            match try_receive(self.socket.as_ref(), &mut self.buffer) {
                 Ok(0) => return Err(Ended::ByPeer),
                 Ok(read) => {
                     self.adapt(read, room);
