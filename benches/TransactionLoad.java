@@ -219,12 +219,13 @@ public class TransactionLoad {
             for (int i = 0; i < TRANSACTIONS_BEFORE_KILL; i++) {
                 transact(producer, topic);
             }
+            boolean isController = admin.describeMetadataQuorum().quorumInfo().get().leaderId() == node;
             long start = System.nanoTime();
             if (!process.destroyForcibly()) {
                 throw new IllegalStateException("can't kill node " + node);
             }
             transact(producer, topic);
-            return "node=" + node + " commit_ms=" + Math.round(msSince(start));
+            return "node=" + node + " is_controller=" + isController + " commit_ms=" + Math.round(msSince(start));
         }
     }
 
