@@ -11,7 +11,7 @@ use klamm::protocol::list_offsets::{
 use klamm::protocol::{describe_cluster, end_txn, init_producer_id, produce};
 use klamm::record::{BatchBuilder, Codec, ProducerStamp};
 use klamm_harness::batches::{split, timed};
-use klamm_harness::cluster::{rack, Cluster};
+use klamm_harness::cluster::{rack, Cluster, RACK_AWARE};
 use klamm_harness::http::{get, http_address};
 use klamm_harness::requests::{
     fetch_request, only_partition, only_result, produce_request, ACKS_ALL,
@@ -266,7 +266,10 @@ fn an_open_transaction_is_described_and_outlasts_the_deletion_of_its_records() {
 
 #[test]
 fn a_follower_has_the_same_transactions_as_its_leader() {
-    let settings = [("KLAMM__TRANSACTIONS__STATE_LOG_NUM_PARTITIONS", "1")];
+    let settings = [
+        ("KLAMM__TRANSACTIONS__STATE_LOG_NUM_PARTITIONS", "1"),
+        RACK_AWARE,
+    ];
     let mut cluster = Cluster::start_with(3, |_, _, address| address.into(), &settings);
     let mut connect = |id| Wire::connect(cluster.node(id).address.parse().unwrap()).unwrap();
     let mut wire = connect(BrokerId(1));

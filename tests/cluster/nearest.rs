@@ -89,7 +89,7 @@ async fn read_until(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_consumer_reads_from_the_replica_in_its_rack_and_goes_on_elsewhere_when_that_is_gone() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_rack_aware();
     let client = cluster.client().await;
     cluster.create(&client, "orders").await;
     let writers = Writers::start(&cluster, "orders", 2).await;

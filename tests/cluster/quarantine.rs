@@ -83,7 +83,7 @@ fn assert_whole(read: &[Vec<u8>]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_whose_sealed_segment_is_bad_at_its_start_is_filled_again() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_rack_aware();
     let client = cluster.client().await;
     filled(&cluster, &client).await;
     let leader = cluster.leader(&client, "orders").await;
@@ -114,7 +114,7 @@ async fn a_follower_whose_sealed_segment_is_bad_at_its_start_is_filled_again() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_bad_byte_that_is_read_is_never_served_and_its_log_is_filled_again_wherever_it_is() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_rack_aware();
     let client = cluster.client().await;
     filled(&cluster, &client).await;
     let leader = cluster.leader(&client, "orders").await;

@@ -14,6 +14,9 @@ use rustix::process::Signal;
 use crate::log_files;
 use crate::node::{free_address, Node};
 
+/// The setting with which consumers read from the replica in their [`rack`].
+pub const RACK_AWARE: (&str, &str) = ("KLAMM__CLUSTER__REPLICA_SELECTOR", "rack-aware");
+
 /// The voters, and all nodes of most clusters.
 pub const NODES: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
@@ -25,6 +28,11 @@ pub struct Cluster {
 impl Cluster {
     pub fn start() -> Cluster {
         Cluster::start_nodes(NODES.len())
+    }
+
+    /// The same with [`RACK_AWARE`].
+    pub fn start_rack_aware() -> Cluster {
+        Cluster::start_with(NODES.len(), |_, _, address| address.into(), &[RACK_AWARE])
     }
 
     pub fn start_nodes(count: usize) -> Cluster {
@@ -62,7 +70,6 @@ impl Cluster {
                 ("KLAMM__GROUPS__OFFSETS_TOPIC_NUM_PARTITIONS", "1"),
                 ("KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS", "0"),
                 ("KLAMM__NODE__RACK", &rack),
-                ("KLAMM__CLUSTER__REPLICA_SELECTOR", "rack-aware"),
             ];
             Node::launch_with(&[own, settings].concat())
         };

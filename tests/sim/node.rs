@@ -11,7 +11,7 @@ use klamm::engine::replica::{
 use klamm::engine::supervision::{
     Assignment, Effect, ExistingReplica, IfLost, OpenError, Role, Supervision,
 };
-use klamm::model::{BrokerId, LeaderEpoch, Offset, PartitionId, Timestamp};
+use klamm::model::{BrokerId, LeaderEpoch, Offset, PartitionId, ReplicaSelector, Timestamp};
 
 use crate::log::{Log, Sync};
 use crate::metadata::{id, incarnation, PARTITION};
@@ -277,6 +277,7 @@ impl Node {
             node: id(self.n),
             epoch: assignment.epoch(),
             rule: self.rule,
+            selector: [ReplicaSelector::Leader, ReplicaSelector::RackAware][self.n % 2],
             log_end: Offset(self.log.end()),
             synced: self.log.synced(),
             high_watermark: Offset(self.high_watermark),

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use super::progress::Progress;
 use super::{check_epoch, Ack, Epochs, Membership, Mismatch, ReadableReplica, Readers, Waiter};
-use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp};
+use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, ReplicaSelector, Timestamp};
 
 pub use isr::IsrProposal;
 pub use pushes::{Pace, PushPlan};
@@ -88,6 +88,8 @@ pub struct LeaderStart {
     pub epoch: LeaderEpoch,
     /// The rule from the broker's config file; it is the same for all partitions.
     pub rule: CommitRule,
+    /// Whether consumers read from followers, which then need each high watermark at once.
+    pub selector: ReplicaSelector,
     /// The end of the log. The data that recovery or the previous follower has left is on disk up to `synced`.
     pub log_end: Offset,
     /// Up to where the log is on disk; not above `log_end`.
@@ -107,6 +109,7 @@ pub struct LeaderReplica<P, F> {
     node: BrokerId,
     epoch: LeaderEpoch,
     rule: CommitRule,
+    selector: ReplicaSelector,
     membership: Membership,
     /// The proposed ISR, unless it is known to be refused. The replicas that it adds count already.
     proposed: Option<IsrProposal>,
@@ -130,6 +133,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
             node: start.node,
             epoch: start.epoch,
             rule: start.rule,
+            selector: start.selector,
             membership,
             proposed: None,
             followers: Vec::new(),

@@ -137,6 +137,7 @@ mod tests {
                 node: LEADER,
                 epoch: EPOCH,
                 rule: CommitRule::Synced,
+                selector: klamm_model::ReplicaSelector::Leader,
                 log_end: Offset(log_end),
                 synced: Offset(log_end),
                 high_watermark: Offset(0),

@@ -333,7 +333,7 @@ impl Handler<FollowerReplied> for PartitionLeader {
                 self.replica.mismatched(from, &found, &epochs);
             }
         }
-        // All followers get the new high watermark.
+        // The other followers may need the new high watermark.
         self.push_all(context);
     }
 }

@@ -37,13 +37,14 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
         self.log_start = epochs.start_offset();
         let (epoch, log_end, bounds) = (self.epoch, self.log_end, self.bounds());
         let counts = self.membership.in_sync.contains(&to) || self.is_proposed(to);
+        let selector = self.selector;
         let follower = self.follower(to, epoch)?;
         let pace = match counts {
             true => Pace::Live,
             false => follower.pace(),
         };
         follower.start_at_least(bounds.log_start);
-        let (offset, with_records) = follower.next(bounds, log_end, pace, now)?;
+        let (offset, with_records) = follower.next(bounds, log_end, pace, selector, now)?;
         Some(PushPlan {
             push: Push {
                 leader_epoch: epoch,

@@ -26,16 +26,20 @@ fn alone() -> Membership {
     }
 }
 
-fn replica(rule: CommitRule) -> Replica {
-    let start = LeaderStart {
+fn start(rule: CommitRule) -> LeaderStart {
+    LeaderStart {
         node: NODE,
         epoch: LeaderEpoch(3),
         rule,
+        selector: ReplicaSelector::RackAware,
         log_end: Offset(10),
         synced: Offset(10),
         high_watermark: Offset(0),
-    };
-    LeaderReplica::new(start, alone(), Timestamp(0))
+    }
+}
+
+fn replica(rule: CommitRule) -> Replica {
+    LeaderReplica::new(start(rule), alone(), Timestamp(0))
 }
 
 const LATER: Timestamp = Timestamp(1_000);
@@ -276,4 +280,44 @@ fn complete_followers_get_a_push_when_records_are_deleted() {
     replica.acked(other, ack(7), Timestamp(3_001));
     assert!(replica.is_at_rest() && replica.is_deleted_everywhere(Offset(7)));
     assert_eq!(push(&mut replica, &log, 3_001), None);
+}
+
+#[test]
+fn a_high_watermark_waits_for_the_next_records_unless_consumers_read_from_followers() {
+    const FOLLOWER: BrokerId = BrokerId(2);
+    for (selector, is_sent_at_once) in [
+        (ReplicaSelector::Leader, false),
+        (ReplicaSelector::RackAware, true),
+    ] {
+        let membership = Membership {
+            replicas: vec![NODE, FOLLOWER],
+            in_sync: vec![NODE, FOLLOWER],
+            ..alone()
+        };
+        let start = LeaderStart {
+            selector,
+            ..start(CommitRule::Synced)
+        };
+        let (now, end) = (Timestamp(0), start.log_end);
+        let log = Log {
+            start: Offset::ZERO,
+            end,
+        };
+        let ack = Ack {
+            leader_epoch: start.epoch,
+            written: end,
+            synced: end,
+            log_start: Offset::ZERO,
+        };
+        let mut replica = Replica::new(start, membership, now);
+        replica.next_push(FOLLOWER, &log, now).unwrap();
+        replica.sent(FOLLOWER, end, 0, now);
+        replica.acked(FOLLOWER, ack, now);
+
+        let mut pushed_at =
+            |time| Some(replica.next_push(FOLLOWER, &log, time)?.push.high_watermark);
+        assert_eq!(pushed_at(now), is_sent_at_once.then_some(end));
+        assert_eq!(pushed_at(LATER), Some(end));
+        assert!(!replica.is_at_rest());
+    }
 }
