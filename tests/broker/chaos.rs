@@ -222,39 +222,35 @@ fn a_stalled_actor_makes_its_callers_wait_and_nothing_else() {
 fn an_overloaded_partition_refuses_requests_at_once_instead_of_queueing_them() {
     let setup = Setup::new().with("actors.partition_mailbox_capacity", MAILBOX_CAPACITY);
     let broker = setup.start();
-    let (mut wire, mut other) = (broker.connect(), broker.connect());
+    let mut wire = broker.connect();
     wire.create_topic(PLAN.topic, 1, &[]);
+    // The requests of one connection could share a message.
+    let mut queued: Vec<Wire> = (0..MAILBOX_CAPACITY).map(|_| broker.connect()).collect();
+    let request = produce_request(PLAN.topic, 0, ACKS_ALL, batch(&["value"]));
+    let depth =
+        |wire: &mut Wire| actor(wire, "partition_leader", "orders-0").mailbox_depth as usize;
     inject_for(
-        &mut other,
+        &mut wire,
         "partition_leader",
         "orders-0",
         "stall",
         LONG_STALL_MS,
     );
-    let mut results = Vec::new();
-    let mut answered = |answer: io::Result<(i32, Answer<produce::Response>)>| {
-        results.push(only_result(answer.unwrap().1.unwrap()).error_code);
-    };
-    let sends = MAILBOX_CAPACITY + 100;
-    for n in 0..sends {
-        let request = produce_request(PLAN.topic, 0, ACKS_ALL, batch(&[n.to_string()]));
+    for wire in &mut queued {
         wire.send::<produce::Api>(&request).unwrap();
-        // One message in the mailbox for each: the broker has taken this one before the next.
-        eventually("the broker has taken it", || {
-            let depth = actor(&mut other, "partition_leader", "orders-0").mailbox_depth;
-            depth as usize >= (n + 1).min(MAILBOX_CAPACITY)
-        });
     }
-    for _ in 0..sends {
-        answered(wire.receive::<produce::Api>());
-    }
-    let count = |code| results.iter().filter(|result| **result == code).count();
-    let (taken, refused) = (count(ErrorCode::None), count(ErrorCode::NotEnoughReplicas));
-    assert_eq!(taken + refused, sends, "{results:?}");
-    assert!(refused >= 90, "{refused} of {sends} were refused");
-    // Those who were refused did not wait for those who were taken.
-    assert_eq!(results[0], ErrorCode::NotEnoughReplicas);
-    assert_eq!(wire.read_all(PLAN.topic, 0).len(), taken);
+    eventually("the mailbox is full", || {
+        depth(&mut wire) == MAILBOX_CAPACITY
+    });
+
+    let code = |wire: &mut Wire| {
+        only_result(wire.receive::<produce::Api>().unwrap().1.unwrap()).error_code
+    };
+    wire.send::<produce::Api>(&request).unwrap();
+    assert_eq!(code(&mut wire), ErrorCode::NotEnoughReplicas);
+    assert_eq!(depth(&mut wire), MAILBOX_CAPACITY);
+    assert!(queued.iter_mut().all(|wire| code(wire).is_ok()));
+    assert_eq!(wire.read_all(PLAN.topic, 0).len(), MAILBOX_CAPACITY);
 }
 
 #[test]

@@ -4,7 +4,6 @@
 //! | File | What it has |
 //! |---|---|
 //! | `fault` | the faults, and how they are injected |
-//! | `network` | the proxies between the nodes |
 //! | `power_loss` | removes what was never synced |
 //! | `readers` | clients that read all the time, and remember what they read |
 //! | `groups` | consumer groups, and observations of their committed offsets |

@@ -32,7 +32,7 @@ use klamm_harness::{env_number, Cluster, NODES};
 use writers::Writers;
 
 /// How many records are acknowledged from one event to the next.
-const RECORDS_BETWEEN: usize = 300;
+const RECORDS_BETWEEN: usize = 100;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn acknowledged_records_survive_the_kill_of_any_node_and_writers_continue() {

@@ -76,26 +76,22 @@ async fn a_throttled_copy_takes_its_time_while_writers_go_on_and_verify_ends_it(
     let verify = ["topic", "reassign", "verify", "--file", named];
 
     plan("3,2");
-    let rate = RATE.to_string();
+    let throttle = async |rate: usize| {
+        let rate = rate.to_string();
+        let printed = succeeds(&cluster, &[&execute[..], &["--throttle", &rate]].concat());
+        let told = format!(" {rate} bytes a second on brokers 1,2,3");
+        assert!(printed.contains(&told), "{printed}");
+        let mut expected = vec!["0:3", "0:1,0:2"];
+        expected.extend([rate.as_str(); 6]);
+        await_throttles(&client, "orders", &expected).await;
+    };
     let begun = Instant::now();
-    let printed = succeeds(&cluster, &[&execute[..], &["--throttle", &rate]].concat());
-    assert!(
-        printed.contains("1000000 bytes a second on brokers 1,2,3"),
-        "{printed}"
-    );
-    let mut expected = vec!["0:3", "0:1,0:2"];
-    expected.extend([rate.as_str(); 6]);
-    await_throttles(&client, "orders", &expected).await;
-    // Those in sync are as fast as ever.
+    // The copy would take a minute, but those in sync are as fast as ever.
+    throttle(RATE / 10).await;
     let writers = Writers::start(&cluster, "orders", 2).await;
     writers.await_more(RECORDS_BETWEEN).await;
-    let under_way = client.admin().list_reassignments().await.unwrap();
-    assert_eq!(
-        under_way.len(),
-        1,
-        "it was over after {:?}",
-        begun.elapsed()
-    );
+    assert_eq!(client.admin().list_reassignments().await.unwrap().len(), 1);
+    throttle(RATE).await;
     let sent = writers.stop().await;
     cluster.await_replicas("orders", &[3, 2]).await;
     let took = begun.elapsed();
