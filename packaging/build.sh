@@ -4,12 +4,13 @@
 #   packaging/build.sh [DIRECTORY]     default: target/package
 #
 # makes klamm-VERSION-MACHINE.tar.gz and, where there is dpkg-deb, klamm_VERSION_ARCHITECTURE.deb.
+# KLAMM_BINARY names a binary to pack, instead of a new release build.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 output=${1:-target/package}
-cargo build --release --bin klamm
-klamm=${CARGO_TARGET_DIR:-target}/release/klamm
+klamm=${KLAMM_BINARY:-${CARGO_TARGET_DIR:-target}/release/klamm}
+[ -n "${KLAMM_BINARY:-}" ] || cargo build --release --bin klamm
 version=$("$klamm" --version | cut -d ' ' -f 2)
 name=klamm-$version-$(uname -m)
 work=$(mktemp -d)
