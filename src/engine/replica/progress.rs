@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::{Ack, CommitRule, Epochs, Mismatch, Pace, ReadableReplica};
-use klamm_model::{BrokerId, LeaderEpoch, Offset, ReplicaSelector, Timestamp};
+use klamm_model::{BrokerId, LeaderEpoch, Offset, Timestamp};
 
 /// Limit for the bytes in flight to a follower. Beyond it, nothing more is sent until the follower has acknowledged
 /// some of them.
@@ -15,8 +15,7 @@ const CATCH_UP_WINDOW_LEN: usize = 2;
 /// A question without an answer is repeated after this time. The follower may not have known the leader's epoch yet,
 /// and then it doesn't answer.
 const ASK_AGAIN_MS: i64 = 100;
-/// How long after a push a new high watermark waits for the next records, unless consumers read from followers. A push
-/// of its own doubles the messages of a small write.
+/// How long after a push a new high watermark may wait for the next records.
 const HIGH_WATERMARK_DELAY_MS: i64 = 20;
 /// A follower that hasn't acknowledged its pushes for this long is asked what it has.
 const SILENCE_MAX_MS: i64 = 2_000;
@@ -28,6 +27,14 @@ enum Stage {
     Asking(Option<Timestamp>),
     /// They agree up to the last acknowledged offset, and pushes continue from there.
     Streaming,
+}
+
+/// When a follower is told a new high watermark.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Announce {
+    AtOnce,
+    /// With the next records, if they come soon. A push of its own doubles the messages of a small write.
+    WithRecords,
 }
 
 /// A push that isn't acknowledged yet.
@@ -121,7 +128,7 @@ impl Progress {
         bounds: LogBounds,
         log_end: Offset,
         pace: Pace,
-        selector: ReplicaSelector,
+        announce: Announce,
         now: Timestamp,
     ) -> Option<(Offset, bool)> {
         match self.stage {
@@ -137,7 +144,7 @@ impl Progress {
                 self.has_room(pace).then_some((self.next, true))
             }
             Stage::Streaming => {
-                let may_wait = selector == ReplicaSelector::Leader
+                let may_wait = announce == Announce::WithRecords
                     && now - self.last_sent < HIGH_WATERMARK_DELAY_MS;
                 let is_due = self.sent_bounds.log_start < bounds.log_start
                     || (self.sent_bounds.high_watermark < bounds.high_watermark && !may_wait);
@@ -380,7 +387,7 @@ mod tests {
             let mut next_at = |ms| {
                 let now = Timestamp(ms);
                 follower.tick(rule, now);
-                follower.next(BOUNDS, end, Pace::Live, ReplicaSelector::Leader, now)
+                follower.next(BOUNDS, end, Pace::Live, Announce::AtOnce, now)
             };
             assert_eq!(next_at(SILENCE_MAX_MS), None);
             let question = next_at(SILENCE_MAX_MS + 1);
@@ -397,7 +404,7 @@ mod tests {
         follower.sent((end, end), 0, Pace::Live, BOUNDS, before);
         follower.tick(CommitRule::Synced, after);
         let next = |follower: &Progress, now| {
-            follower.next(BOUNDS, end, Pace::Live, ReplicaSelector::Leader, now)
+            follower.next(BOUNDS, end, Pace::Live, Announce::AtOnce, now)
         };
         assert_eq!(next(&follower, after), None);
         let later = Timestamp(after.0 + ASK_AGAIN_MS);

@@ -1,9 +1,9 @@
 //! Plans and paces a leader's pushes to its followers.
 
 use super::LeaderReplica;
-use crate::replica::progress::{epoch_before, LogBounds, Progress};
+use crate::replica::progress::{epoch_before, Announce, LogBounds, Progress};
 use crate::replica::{Epochs, Membership, Push, Waiter};
-use klamm_model::{BrokerId, LeaderEpoch, Offset, Timestamp};
+use klamm_model::{BrokerId, LeaderEpoch, Offset, ReplicaSelector, Timestamp};
 
 /// How a follower keeps up with the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,14 +37,14 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
         self.log_start = epochs.start_offset();
         let (epoch, log_end, bounds) = (self.epoch, self.log_end, self.bounds());
         let counts = self.membership.in_sync.contains(&to) || self.is_proposed(to);
-        let selector = self.selector;
+        let announce = self.announce();
         let follower = self.follower(to, epoch)?;
         let pace = match counts {
             true => Pace::Live,
             false => follower.pace(),
         };
         follower.start_at_least(bounds.log_start);
-        let (offset, with_records) = follower.next(bounds, log_end, pace, selector, now)?;
+        let (offset, with_records) = follower.next(bounds, log_end, pace, announce, now)?;
         Some(PushPlan {
             push: Push {
                 leader_epoch: epoch,
@@ -57,6 +57,16 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
             with_records,
             pace,
         })
+    }
+
+    /// Followers need the high watermark at once if they serve consumers, or if they would be too few to advance it
+    /// without this leader.
+    fn announce(&self) -> Announce {
+        let has_spare = self.membership.in_sync.len() > self.membership.min_in_sync;
+        match self.selector == ReplicaSelector::Leader && has_spare {
+            true => Announce::WithRecords,
+            false => Announce::AtOnce,
+        }
     }
 
     fn bounds(&self) -> LogBounds {

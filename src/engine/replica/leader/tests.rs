@@ -283,15 +283,17 @@ fn complete_followers_get_a_push_when_records_are_deleted() {
 }
 
 #[test]
-fn a_high_watermark_waits_for_the_next_records_unless_consumers_read_from_followers() {
+fn a_high_watermark_waits_for_the_next_records_unless_followers_need_it() {
     const FOLLOWER: BrokerId = BrokerId(2);
-    for (selector, is_sent_at_once) in [
-        (ReplicaSelector::Leader, false),
-        (ReplicaSelector::RackAware, true),
+    for (selector, min_in_sync, is_sent_at_once) in [
+        (ReplicaSelector::Leader, 1, false),
+        (ReplicaSelector::Leader, 2, true),
+        (ReplicaSelector::RackAware, 1, true),
     ] {
         let membership = Membership {
             replicas: vec![NODE, FOLLOWER],
             in_sync: vec![NODE, FOLLOWER],
+            min_in_sync,
             ..alone()
         };
         let start = LeaderStart {
