@@ -413,6 +413,13 @@ async fn a_new_leader_answers_no_question_about_the_end_before_it_knows_the_high
         assert_eq!(found, Err(ErrorCode::OffsetNotAvailable), "{timestamp}");
     }
     assert_eq!(find(EARLIEST_TIMESTAMP).await, Ok(Offset(0)));
+    for before in [Offset::NONE, Offset(1)] {
+        let refusal = leader.delete_records(DeleteRecords { before }).await.err();
+        assert_eq!(
+            refusal.map(|it| it.code),
+            Some(ErrorCode::LeaderNotAvailable)
+        );
+    }
 
     syncer.release();
     let mut found = Vec::new();
