@@ -7,6 +7,7 @@ use klamm::model::{ProducerIdentity, Timestamp};
 use klamm::record::{BatchBuilder, Codec, ProducerStamp};
 use klamm_harness::eventually;
 use klamm_harness::log_files::{batches, log_dirs};
+use rustix::process::{kill_process, waitid, Pid, Signal, WaitId, WaitIdOptions};
 use serde_json::{json, Value};
 
 use super::{data_dir, stderr, Broker};
@@ -89,6 +90,29 @@ fn produce_writes_all_of_its_input_or_nothing() {
         "{dump}"
     );
     assert!(count("transaction of producer") >= 3, "{dump}");
+}
+
+#[test]
+fn ctrl_c_aborts_though_it_ends_the_input_too() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    broker.stdout(&["topic", "create", TOPIC]);
+    let mut producer = broker.open_transaction("interrupted");
+    let pid = Pid::from_child(&producer);
+    // It finds both when it continues.
+    kill_process(pid, Signal::STOP).unwrap();
+    waitid(WaitId::Pid(pid), WaitIdOptions::STOPPED).unwrap();
+    drop(producer.stdin.take());
+    kill_process(pid, Signal::INT).unwrap();
+    kill_process(pid, Signal::CONT).unwrap();
+    let output = producer.wait_with_output().unwrap();
+    assert!(
+        stderr(&output).contains("0 records committed"),
+        "{}",
+        stderr(&output)
+    );
+    broker.until_stable();
+    assert_eq!(broker.text(&["consume", TOPIC]), "");
 }
 
 #[test]

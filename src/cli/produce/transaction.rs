@@ -1,7 +1,7 @@
 //! `klamm produce --transaction`: all lines, or none.
 
 use std::io::Read;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 
@@ -9,6 +9,9 @@ use super::{read_lines, send_all, Args, BatchLimit, Encoding};
 use crate::error::CliError;
 use crate::output::{per_second, thousands};
 use klamm_client::{ProducerRecord, TransactionConfig, TransactionError};
+
+/// Ctrl-C also ends the program that writes the input, which then looks complete. The signal may be noticed so much later.
+const SIGNAL_DELAY: Duration = Duration::from_millis(50);
 
 pub async fn produce(
     args: &Args,
@@ -29,11 +32,15 @@ pub async fn produce(
     let mut chunks = read_lines(source)?;
     let send =
         async |record: ProducerRecord<'_>| transaction.send(record).await.map(drop).map_err(failed);
+    let sent = async {
+        send_all((args, encoding), send, &limit, &mut chunks, &progress).await?;
+        tokio::time::sleep(SIGNAL_DELAY).await;
+        Ok(())
+    };
     let sent = tokio::select! {
-        // In this order: Ctrl-C also ends the program that writes the input, which then looks complete.
         biased;
         _ = tokio::signal::ctrl_c() => Err(CliError::Interrupted),
-        sent = send_all((args, encoding), send, &limit, &mut chunks, &progress) => sent,
+        sent = sent => sent,
     };
     progress.finish_and_clear();
     if let Err(error) = sent {
