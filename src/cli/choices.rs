@@ -88,7 +88,8 @@ impl From<Isolation> for client::Isolation {
 /// Parses a duration such as `2h` or `30min`.
 pub fn duration_ms(text: &str) -> Result<i64, String> {
     let duration = text.parse::<jiff::SignedDuration>();
-    let ms = duration.map_err(|error| error.to_string())?.as_millis();
+    let expected = "expected a number with a unit, such as 500ms, 30s, 10m or 2h";
+    let ms = duration.map_err(|_| expected)?.as_millis();
     i64::try_from(ms).map_err(|_| format!("{text} is too long"))
 }
 
@@ -142,7 +143,7 @@ mod tests {
     fn durations_are_parsed() {
         assert_eq!(duration_ms("2h"), Ok(7_200_000));
         assert_eq!(duration_ms("1m"), Ok(60_000));
-        assert!(duration_ms("soon").is_err());
+        assert!(duration_ms("30").unwrap_err().contains("30s"));
     }
 
     #[test]

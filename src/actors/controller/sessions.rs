@@ -93,7 +93,7 @@ async fn decide(controller: &ControllerHandle, change: Change) -> Option<Vec<Dec
         Ok(decided) => Some(decided),
         Err(ChangeError::NotActive) => None,
         Err(ChangeError::Refused(refusal)) => {
-            log::warn!("the controller can't change the metadata: {refusal}");
+            log::warn!("the controller can't change the metadata, and will try again: {refusal}");
             None
         }
     }
