@@ -1,16 +1,15 @@
 #!/usr/bin/env bash
 # Packs the binary, its config, a systemd unit, shell completions and the documentation:
 #
-#   packaging/build.sh [DIRECTORY]     default: target/package
+#   packaging/build.sh [DIRECTORY [BINARY]]     default: target/package, and a new release build
 #
 # makes klamm-VERSION-MACHINE.tar.gz and, where there is dpkg-deb, klamm_VERSION_ARCHITECTURE.deb.
-# KLAMM_BINARY names a binary to pack, instead of a new release build.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 output=${1:-target/package}
-klamm=${KLAMM_BINARY:-${CARGO_TARGET_DIR:-target}/release/klamm}
-[ -n "${KLAMM_BINARY:-}" ] || cargo build --release --bin klamm
+klamm=${2:-${CARGO_TARGET_DIR:-target}/release/klamm}
+[ -n "${2:-}" ] || cargo build --release --bin klamm
 version=$("$klamm" --version | cut -d ' ' -f 2)
 name=klamm-$version-$(uname -m)
 work=$(mktemp -d)
