@@ -38,7 +38,11 @@ async fn throttles(client: &Client, topic: &str) -> Vec<String> {
             let of_broker = config.config_source == ConfigSource::DynamicBrokerConfig as i8;
             config.name.contains("throttled") && (of_topic || of_broker)
         });
-        set.extend(are_set.filter_map(|config| config.value));
+        for value in are_set.filter_map(|config| config.value) {
+            let mut parts: Vec<&str> = value.split(',').collect();
+            parts.sort_unstable();
+            set.push(parts.join(","));
+        }
     }
     set
 }
