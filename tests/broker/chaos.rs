@@ -3,12 +3,11 @@
 //!
 //! These tests need a build with the feature `chaos`, which has these faults.
 
-use std::io;
 
 use klamm::model::{ErrorCode, LeaderEpoch};
 use klamm::protocol::describe_actors::ActorDescription;
 use klamm::protocol::inject_fault;
-use klamm::protocol::{create_topics, describe_cluster, produce, Answer};
+use klamm::protocol::{create_topics, describe_cluster, produce};
 use klamm_harness::batches::batch;
 use klamm_harness::history::{check, Copies};
 use klamm_harness::requests::{create_request, only_result, produce_request, ACKS_ALL};
