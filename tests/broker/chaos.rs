@@ -3,7 +3,6 @@
 //!
 //! These tests need a build with the feature `chaos`, which has these faults.
 
-
 use klamm::model::{ErrorCode, LeaderEpoch};
 use klamm::protocol::describe_actors::ActorDescription;
 use klamm::protocol::inject_fault;

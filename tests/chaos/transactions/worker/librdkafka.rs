@@ -20,6 +20,11 @@ const WAIT: Duration = Duration::from_secs(10);
 
 pub fn write(worker: &mut Worker) -> Result<(), Failure> {
     let producer = producer(&worker.task, SOURCE)?;
+    let written = write_with(worker, &producer);
+    close(producer, written)
+}
+
+fn write_with(worker: &mut Worker, producer: &BaseProducer) -> Result<(), Failure> {
     while !worker.must_leave() {
         let outcome = worker.begin();
         producer.begin_transaction()?;
@@ -27,11 +32,11 @@ pub fn write(worker: &mut Worker) -> Result<(), Failure> {
         // The last record is in another batch than the first one of its partition.
         for records in records.chunks(records.len() - 1) {
             for (partition, value) in records {
-                send(&producer, SOURCE, *partition, value)?;
+                send(producer, SOURCE, *partition, value)?;
             }
-            flush(&producer);
+            flush(producer);
         }
-        end(&producer, outcome)?;
+        end(producer, outcome)?;
         worker.ended(outcome);
     }
     Ok(())
@@ -40,11 +45,28 @@ pub fn write(worker: &mut Worker) -> Result<(), Failure> {
 pub fn copy(worker: &mut Worker) -> Result<(), Failure> {
     let producer = producer(&worker.task, COPY)?;
     let consumer = join(&worker.task)?;
+    let copied = copy_with(worker, &consumer, &producer);
+    close((consumer, producer), copied)
+}
+
+/// Closing librdkafka's clients has no time limit, so a worker that has failed doesn't wait for it.
+fn close(clients: impl Send + 'static, worked: Result<(), Failure>) -> Result<(), Failure> {
+    if worked.is_err() {
+        std::thread::spawn(move || drop(clients));
+    }
+    worked
+}
+
+fn copy_with(
+    worker: &mut Worker,
+    consumer: &BaseConsumer<Context>,
+    producer: &BaseProducer,
+) -> Result<(), Failure> {
     while !worker.must_leave() {
-        let messages = poll(&consumer);
+        let messages = poll(consumer);
         let group = consumer.group_metadata().ok_or("it is in no group")?;
         // Offsets without a member and a generation would be accepted, whoever has the partitions now.
-        if messages.is_empty() || consumer.assignment_lost() || generation(&consumer) < 0 {
+        if messages.is_empty() || consumer.assignment_lost() || generation(consumer) < 0 {
             continue;
         }
         let outcome = worker.begin();
@@ -52,13 +74,13 @@ pub fn copy(worker: &mut Worker) -> Result<(), Failure> {
         let (mut firsts, mut nexts) = (BTreeMap::new(), BTreeMap::new());
         for message in &messages {
             let (partition, offset) = (message.partition(), message.offset());
-            send(&producer, COPY, partition, message.payload().unwrap())?;
+            send(producer, COPY, partition, message.payload().unwrap())?;
             firsts.entry(partition).or_insert(offset);
             nexts.insert(partition, offset + 1);
         }
         producer.send_offsets_to_transaction(&offset_list(&nexts)?, &group, WAIT)?;
-        flush(&producer);
-        end(&producer, outcome)?;
+        flush(producer);
+        end(producer, outcome)?;
         worker.ended(outcome);
         if outcome == Outcome::Abort {
             for (partition, first) in firsts {
