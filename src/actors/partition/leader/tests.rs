@@ -1,8 +1,10 @@
 //! Tests of the leader, and helpers that start one for other tests.
 
+mod barrier;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Condvar, Mutex};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -10,6 +12,7 @@ use futures_util::future::join_all;
 use tokio::sync::mpsc::{unbounded_channel, UnboundedSender};
 use uuid::Uuid;
 
+use self::barrier::Barrier;
 use super::isr::Metadata;
 use super::*;
 use crate::exit_guard::ExitGuard;
@@ -202,38 +205,6 @@ fn lead_among(
     );
     handle.lead(leader, &Arbiter::current());
     handle
-}
-
-/// Blocks each thread until enough of them wait. Panics on a timeout. (`std::sync::Barrier` has none.)
-struct Barrier {
-    wanted: usize,
-    waiting: Mutex<usize>,
-    changed: Condvar,
-}
-
-impl Barrier {
-    /// From now on all leaders have to do this kind of operation at the same time.
-    fn install(fs: &FaultyFs, kind: Io) {
-        let barrier = Barrier {
-            wanted: LEADERS as usize,
-            waiting: Mutex::default(),
-            changed: Condvar::new(),
-        };
-        fs.before_each_io(move |io| {
-            if io == kind {
-                barrier.wait();
-            }
-        });
-    }
-
-    fn wait(&self) {
-        let mut waiting = self.waiting.lock().unwrap();
-        *waiting += 1;
-        self.changed.notify_all();
-        let missing = |waiting: &mut usize| *waiting < self.wanted;
-        let waited = self.changed.wait_timeout_while(waiting, WAIT_MAX, missing);
-        assert!(!waited.unwrap().1.timed_out(), "they run one by one");
-    }
 }
 
 fn leaders(fs: &FaultyFs) -> Vec<PartitionHandle> {
