@@ -52,6 +52,8 @@ fn record_error(record: &RefusedRecord) -> BatchIndexAndErrorMessage {
 /// A Produce request that waits for the results of its batches.
 pub struct PendingProduce {
     acks: Result<Acks, ErrorCode>,
+    /// Whether the request's version is below [`ABORTABLE_VERSION`].
+    predates_abortable: bool,
     response: Response,
     batches: Vec<PendingBatch>,
     waiting_for: usize,
@@ -102,6 +104,7 @@ pub fn begin(
     let deadline = Timestamp(now.0 + wait_time(request.timeout_ms).as_millis() as i64);
     let mut pending = PendingProduce {
         acks: Acks::from_code(request.acks),
+        predates_abortable: session.predates(ABORTABLE_VERSION),
         response: Response {
             responses: Vec::with_capacity(request.topic_data.len()),
             ..Default::default()
@@ -270,7 +273,12 @@ impl PendingProduce {
                 }
             }
             Err(AppendRefusal { refusal, records }) => {
-                place.error_code = refusal.code;
+                place.error_code = match refusal.code {
+                    ErrorCode::TransactionAbortable if self.predates_abortable => {
+                        ErrorCode::InvalidTxnState
+                    }
+                    code => code,
+                };
                 place.error_message = refusal.into_message();
                 place.record_errors = records.iter().map(record_error).collect();
             }
@@ -291,16 +299,6 @@ impl PendingProduce {
         self.response.node_endpoints = leaders.into_endpoints();
     }
 
-    /// Replaces the error code that clients before [`ABORTABLE_VERSION`] don't know.
-    fn replace_abortable(&mut self) {
-        let topics = self.response.responses.iter_mut();
-        for place in topics.flat_map(|topic| &mut topic.partition_responses) {
-            if place.error_code == ErrorCode::TransactionAbortable {
-                place.error_code = ErrorCode::InvalidTxnState;
-            }
-        }
-    }
-
     /// Whether the results of all batches are known.
     pub fn is_complete(&self) -> bool {
         self.waiting_for == 0
@@ -310,9 +308,6 @@ impl PendingProduce {
     pub fn finish(mut self, context: &ApiContext, session: &Session) -> Answer {
         if self.acks != Ok(Acks::None) {
             self.add_leaders(context, session);
-            if session.predates(ABORTABLE_VERSION) {
-                self.replace_abortable();
-            }
             return Answer::Response(self.response);
         }
         let mut results = self

@@ -9,7 +9,7 @@ use klamm::protocol::{
 };
 use klamm::record::{BatchBuilder, Codec, ProducerStamp};
 use klamm_harness::requests::{only_result, produce_request, ACKS_ALL};
-use klamm_harness::wire::Wire;
+use klamm_harness::wire::{kafka_frame, Wire};
 use klamm_harness::{eventually, Broker, Setup};
 
 use super::ask;
@@ -48,7 +48,7 @@ fn init(wire: &mut Wire, request: &init_producer_id::Request) -> ProducerIdentit
     }
 }
 
-fn write(wire: &mut Wire, version: i16, id: Option<&str>, producer: ProducerIdentity) -> ErrorCode {
+fn write_request(id: Option<&str>, producer: ProducerIdentity) -> produce::Request {
     let mut builder = BatchBuilder::default();
     builder.append(Timestamp::now(), None, Some(b"value"), &[]);
     let stamp = ProducerStamp {
@@ -56,10 +56,14 @@ fn write(wire: &mut Wire, version: i16, id: Option<&str>, producer: ProducerIden
         ..ProducerStamp::without_sequence(producer)
     };
     let batch = builder.build_transactional(Codec::None, stamp).unwrap();
-    let request = produce::Request {
+    produce::Request {
         transactional_id: id.map(Into::into),
         ..produce_request("t", 0, ACKS_ALL, batch)
-    };
+    }
+}
+
+fn write(wire: &mut Wire, version: i16, id: Option<&str>, producer: ProducerIdentity) -> ErrorCode {
+    let request = write_request(id, producer);
     only_result(ask::<produce::Api>(wire, version, &request)).error_code
 }
 
@@ -113,6 +117,21 @@ fn a_partition_takes_only_batches_of_a_transaction_that_has_it() {
     assert_eq!(wire.fetch("t", 0, 0).high_watermark.0, 0);
     assert_eq!(add(&mut wire, 3, producer, &[0]), [ErrorCode::None]);
     assert_eq!(write(&mut wire, 11, Some("a"), producer), ErrorCode::None);
+}
+
+#[test]
+fn each_of_two_pipelined_batches_gets_the_code_that_its_version_knows() {
+    let (_setup, _broker, mut wire) = start();
+    let request = write_request(Some("a"), init(&mut wire, &init_request("a")));
+    let versions = [10, 11];
+    let frames =
+        versions.map(|version| kafka_frame::<produce::Api>(version, version.into(), &request));
+    wire.send_bytes(&frames.concat()).unwrap();
+    let code = |version| only_result(wire.receive_in::<produce::Api>(version).unwrap()).error_code;
+    assert_eq!(
+        versions.map(code),
+        [ErrorCode::InvalidTxnState, ErrorCode::TransactionAbortable]
+    );
 }
 
 #[test]
