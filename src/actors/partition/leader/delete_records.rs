@@ -53,10 +53,8 @@ impl PartitionLeader {
     /// Moves the log's start. The returned files are still to be removed.
     fn delete_records(&mut self, before: Offset) -> Result<RemovalJob, Refusal> {
         let high_watermark = self.replica.high_watermark();
-        let needs_end = before == Offset::NONE || before > high_watermark;
-        if needs_end && !self.replica.knows_what_is_committed() {
-            let message = "the leader is new, and doesn't know the high watermark yet";
-            return Err(Refusal::new(ErrorCode::LeaderNotAvailable, message));
+        if before == Offset::NONE || before > high_watermark {
+            self.check_end_is_known(ErrorCode::LeaderNotAvailable)?;
         }
         let before = match before {
             Offset::NONE => high_watermark,

@@ -34,7 +34,7 @@ impl PartitionLeader {
         };
         let look_for = match ask.timestamp {
             LATEST_TIMESTAMP => {
-                self.check_end_is_known()?;
+                self.check_end_is_known(ErrorCode::OffsetNotAvailable)?;
                 return Ok(at(upper, self.replica.epoch()));
             }
             EARLIEST_TIMESTAMP | EARLIEST_LOCAL_TIMESTAMP => {
@@ -50,7 +50,7 @@ impl PartitionLeader {
                 return Ok(at(Offset::NONE, LeaderEpoch::NONE))
             }
             MAX_TIMESTAMP => {
-                self.check_end_is_known()?;
+                self.check_end_is_known(ErrorCode::OffsetNotAvailable)?;
                 TimestampQuery::Largest
             }
             timestamp if timestamp < Timestamp(0) => {
@@ -67,17 +67,19 @@ impl PartitionLeader {
             leader_epoch: LeaderEpoch::NONE,
         };
         let lookup = self.keeper.log.plan_lookup(look_for, upper);
-        let otherwise = self.check_end_is_known().map(|()| none);
+        let otherwise = self
+            .check_end_is_known(ErrorCode::OffsetNotAvailable)
+            .map(|()| none);
         Ok(Located::By(Box::new(lookup), otherwise))
     }
 
     /// Fails while the high watermark may still be below what the previous leader has committed. A consumer that began
-    /// there would get records that are older than it asked for.
-    fn check_end_is_known(&self) -> Result<(), Refusal> {
+    /// there would get records that are older than it asked for. `code` is the one with which the API's clients retry.
+    pub(super) fn check_end_is_known(&self, code: ErrorCode) -> Result<(), Refusal> {
         match self.replica.knows_what_is_committed() {
             true => Ok(()),
             false => Err(Refusal::new(
-                ErrorCode::OffsetNotAvailable,
+                code,
                 "the leader is new, and doesn't know the high watermark yet",
             )),
         }
