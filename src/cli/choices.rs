@@ -143,6 +143,7 @@ mod tests {
     fn durations_are_parsed() {
         assert_eq!(duration_ms("2h"), Ok(7_200_000));
         assert_eq!(duration_ms("1m"), Ok(60_000));
+        assert!(duration_ms("soon").is_err());
         assert!(duration_ms("30").unwrap_err().contains("30s"));
     }
 

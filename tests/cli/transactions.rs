@@ -7,7 +7,8 @@ use klamm::model::{ProducerIdentity, Timestamp};
 use klamm::record::{BatchBuilder, Codec, ProducerStamp};
 use klamm_harness::eventually;
 use klamm_harness::log_files::{batches, log_dirs};
-use rustix::process::{kill_process, waitid, Pid, Signal, WaitId, WaitIdOptions};
+use klamm_harness::process::signal;
+use rustix::process::{waitid, Pid, Signal, WaitId, WaitIdOptions};
 use serde_json::{json, Value};
 
 use super::{data_dir, stderr, Broker};
@@ -100,11 +101,11 @@ fn ctrl_c_aborts_though_it_ends_the_input_too() {
     let mut producer = broker.open_transaction("interrupted");
     let pid = Pid::from_child(&producer);
     // It finds both when it continues.
-    kill_process(pid, Signal::STOP).unwrap();
+    signal(&producer, Signal::STOP);
     waitid(WaitId::Pid(pid), WaitIdOptions::STOPPED).unwrap();
     drop(producer.stdin.take());
-    kill_process(pid, Signal::INT).unwrap();
-    kill_process(pid, Signal::CONT).unwrap();
+    signal(&producer, Signal::INT);
+    signal(&producer, Signal::CONT);
     let output = producer.wait_with_output().unwrap();
     assert!(
         stderr(&output).contains("0 records committed"),
