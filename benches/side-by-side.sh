@@ -1,4 +1,4 @@
-# What compare-kafka.sh and compare-transactions.sh share: nodes of Klamm and of Apache Kafka, the rounds, and the
+# What the compare-*.sh scripts share: nodes of Klamm and of Apache Kafka, the rounds, and the
 # table. It is sourced, from the repository's directory. A script sets nodes and systems, and defines two functions:
 #
 #   await_broker   waits until the node at $address, whose id is $number, has started
@@ -124,13 +124,15 @@ start_kafka() {
 }
 
 start_klamm_node() {
-    local cluster=()
+    local cluster=() http=(KLAMM__LISTENERS__HTTP__BIND=127.0.0.1:0)
+    # An earlier build may not know this key.
+    [ "$system" != klamm-earlier ] || http=()
     [ "$nodes" = 1 ] || cluster=(KLAMM__CLUSTER__NODES="$all_peers"
         KLAMM__CLUSTER__SECRET='a secret of this comparison, and of no cluster'
         KLAMM__LISTENERS__PEER__BIND="${peers[number - 1]#*@}")
     env "${cluster[@]}" KLAMM__NODE__ID="$number" KLAMM__LISTENERS__NATIVE__BIND=127.0.0.1:0 \
         KLAMM__LISTENERS__KAFKA__BIND="${clients[number - 1]}" KLAMM__NODE__DATA_DIR="$home/$number/data" \
-        KLAMM__LISTENERS__HTTP__BIND=127.0.0.1:0 KLAMM__LOG__FLUSH="$flush" \
+        "${http[@]}" KLAMM__LOG__FLUSH="$flush" \
         KLAMM__TOPICS__DEFAULT_REPLICATION_FACTOR="$nodes" \
         KLAMM__TOPICS__MIN_INSYNC_REPLICAS="$(in_sync)" "$klamm" server >"$home/$number/log" 2>&1 &
 }
