@@ -5,7 +5,7 @@
 //! 2. One push at a time, acknowledged at once: microseconds until the acknowledgement is there.
 //! 3. One request at a time over the control link, alone and beside a busy data link.
 //!
-//! Each figure is the smallest, median and largest of several rounds.
+//! Each figure is the smallest, median and largest of several rounds. With `-- --tls` the link is encrypted.
 
 use std::error::Error;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -16,10 +16,11 @@ use actix::{Arbiter, System};
 use async_trait::async_trait;
 use bytes::Bytes;
 use klamm::actors::peer::{
-    LinkState, PeerHandle, PeerIdentity, PeerReceiver, PeerService, PeerSettings, Peers, PushError,
-    Received, Services, Session, Timing,
+    LinkState, LinkTls, PeerHandle, PeerIdentity, PeerReceiver, PeerService, PeerSettings, Peers,
+    PushError, Received, Services, Session, Timing,
 };
 use klamm::actors::status::Registry;
+use klamm::config::TlsMode;
 use klamm::model::{BrokerId, Incarnation};
 use klamm::protocol::peer::{CallError, Kind, PeerSecret, VERSIONS};
 use klamm::protocol::Segments;
@@ -169,11 +170,16 @@ fn cpu_time() -> f64 {
 fn node(id: BrokerId, services: Services) -> Result<(Peers, String), Failure> {
     let socket = Peers::bind("127.0.0.1:0".parse()?)?;
     let address = socket.local_address()?.to_string();
+    let tls = match std::env::args().any(|argument| argument == "--tls") {
+        true => TlsMode::Required,
+        false => TlsMode::Off,
+    };
     let settings = PeerSettings {
         node: id,
         incarnation: Incarnation::random(),
         cluster_id: None,
         secret: PeerSecret::new(b"both nodes of the benchmark know it"),
+        tls: LinkTls::new(tls)?,
         versions: VERSIONS,
         timing: Timing {
             alive_interval: Duration::from_millis(100),

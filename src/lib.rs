@@ -14,6 +14,8 @@ pub use klamm_model as model;
 pub use klamm_protocol as protocol;
 #[doc(inline)]
 pub use klamm_record as record;
+#[doc(inline)]
+pub use klamm_transport as transport;
 
 #[cfg(feature = "broker")]
 pub use {

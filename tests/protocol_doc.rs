@@ -10,6 +10,7 @@ use std::path::Path;
 
 use klamm::engine::metadata::TOPIC_CONFIG_KEYS;
 use klamm::model::ErrorCode;
+use klamm::protocol::api::Needs;
 use klamm::protocol::ApiKey;
 
 /// A struct as its source declares it.
@@ -158,7 +159,7 @@ fn apis() -> Vec<(String, String, String, String)> {
     let list = source.rsplit_once("apis! {").unwrap().1;
     let lines = list
         .lines()
-        .filter_map(|line| line.trim().strip_suffix(';'));
+        .filter_map(|line| line.trim().strip_suffix(','));
     let parsed = lines.map(|line| {
         let (name, rest) = line.split_once(" = ").unwrap();
         let mut rest = rest.split(", ").map(str::to_string);
@@ -180,9 +181,10 @@ fn fields() -> String {
             true => format!("version {first}"),
             false => format!("versions {first} to {last}"),
         };
+        let needs = needs(ApiKey::from_code(key.parse().unwrap()).unwrap());
         writeln!(
             out,
-            "### {name}\n\nKey {key}, {versions}. {}\n",
+            "### {name}\n\nKey {key}, {versions}. {}\n\nNeeds: {needs}.\n",
             plain(&about)
         )
         .unwrap();
@@ -218,12 +220,23 @@ fn error_codes() -> String {
     out
 }
 
+/// The rights that an API needs, with the names of Kafka's tools.
+fn needs(api: ApiKey) -> String {
+    match api.needs() {
+        Needs::Nothing => "nothing".into(),
+        Needs::Cluster(operation) => format!("{operation:?} Cluster"),
+        Needs::Each(kind, operation) => format!("{operation:?} {kind:?}"),
+        Needs::Rules(text) => text.into(),
+    }
+}
+
 fn kafka_apis() -> String {
-    let mut out = String::from("| API | key | versions |\n|---|---|---|\n");
+    let mut out = String::from("| API | key | versions | needs |\n|---|---|---|---|\n");
     for api in ApiKey::ALL {
         if let Some(versions) = api.kafka_versions() {
             let (from, to) = versions.into_inner();
-            writeln!(out, "| {} | {} | {from} to {to} |", api.name(), *api as i16).unwrap();
+            let (name, key, needs) = (api.name(), *api as i16, needs(*api));
+            writeln!(out, "| {name} | {key} | {from} to {to} | {needs} |").unwrap();
         }
     }
     out.push('\n');

@@ -3,10 +3,20 @@
 use super::add_partitions_to_txn::{add, find};
 use super::{ApiContext, Session};
 use klamm_actors::group_coordinator::OFFSETS_TOPIC;
-use klamm_model::{ErrorCode, ProducerIdentity, TopicPartition};
+use klamm_model::{ErrorCode, Operation, ProducerIdentity, Resource, TopicPartition};
 use klamm_protocol::add_offsets_to_txn::{Request, Response};
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    let id = Resource::transactional_id(&request.transactional_id);
+    let allowed = (context.require(session, Operation::Write, id)).and_then(|()| {
+        context.require(session, Operation::Read, Resource::group(&request.group_id))
+    });
+    if let Err(refusal) = allowed {
+        return Response {
+            error_code: refusal.code,
+            ..Default::default()
+        };
+    }
     let producer = ProducerIdentity {
         id: request.producer_id,
         epoch: request.producer_epoch,

@@ -1,11 +1,12 @@
 //! AddPartitionsToTxn. The response is sent when the coordinator has committed the partitions. As in Kafka, one that
-//! doesn't exist fails the whole request.
+//! doesn't exist, or that the caller may not write, fails the whole request.
 
 use super::transaction_errors::{code_for_client, FENCED_VERSION};
 use super::{ApiContext, Session};
+use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::transaction::{self, AddPartitions, TRANSACTIONS_TOPIC};
-use klamm_model::{ErrorCode, ProducerIdentity, TopicPartition};
+use klamm_model::{ErrorCode, Operation, ProducerIdentity, Resource, TopicPartition};
 use klamm_protocol::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,
     Request, Response,
@@ -13,15 +14,28 @@ use klamm_protocol::add_partitions_to_txn::{
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let image = context.image();
-    let found = request.topics.iter().flat_map(|topic| {
-        let numbers = topic.partitions.iter();
-        numbers.map(|number| find(&image, &topic.name, *number))
-    });
+    let id = Resource::transactional_id(&request.transactional_id);
+    let of_id = (context.require(session, Operation::Write, id)).map_err(|refusal| refusal.code);
+    let rights = request.topics.iter();
+    let rights =
+        rights.map(|topic| of_id.and_then(|()| check_write(context, session, &topic.name)));
+    let rights: Vec<_> = rights.collect();
+    let lookup = |right: Result<(), ErrorCode>, topic: &str, partition: i32| {
+        right.and_then(|()| find(&image, topic, partition))
+    };
+    let found = request
+        .topics
+        .iter()
+        .zip(&rights)
+        .flat_map(|(topic, right)| {
+            let numbers = topic.partitions.iter();
+            numbers.map(move |number| lookup(*right, &topic.name, *number))
+        });
     let producer = ProducerIdentity {
         id: request.producer_id,
         epoch: request.producer_epoch,
     };
-    let for_known = match found.collect() {
+    let for_known = match of_id.and_then(|()| found.collect()) {
         Ok(partitions) => {
             add(
                 context,
@@ -34,10 +48,10 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         }
         Err(_) => ErrorCode::OperationNotAttempted,
     };
-    let result = |AddPartitionsToTxnTopic { name, partitions }| {
+    let result = |(AddPartitionsToTxnTopic { name, partitions }, right)| {
         let result = |partition_index| AddPartitionsToTxnPartitionResult {
             partition_index,
-            error_code: find(&image, &name, partition_index)
+            error_code: lookup(right, &name, partition_index)
                 .err()
                 .unwrap_or(for_known),
         };
@@ -45,9 +59,18 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         AddPartitionsToTxnTopicResult { name, results }
     };
     Response {
-        results: request.topics.into_iter().map(result).collect(),
+        results: request.topics.into_iter().zip(rights).map(result).collect(),
         ..Default::default()
     }
+}
+
+/// As in Kafka, no ACL allows this for an internal topic.
+fn check_write(context: &ApiContext, session: &Session, topic: &str) -> Result<(), ErrorCode> {
+    if context.authorizer.enforces() && is_internal_topic(topic) {
+        return Err(ErrorCode::TopicAuthorizationFailed);
+    }
+    let allowed = context.require(session, Operation::Write, Resource::topic(topic));
+    allowed.map_err(|refusal| refusal.code)
 }
 
 /// A partition that a transaction can have.

@@ -11,7 +11,7 @@ use klamm_protocol::alter_configs::{
 };
 use klamm_protocol::list_config_resources::RESOURCE_BROKER_LOGGER;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let intent = Intent::from_flag(request.validate_only);
     let changes = request.resources.iter().map(|resource| ResourceChange {
         resource_type: resource.resource_type,
@@ -30,7 +30,15 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
         Change::ReplaceBrokerConfigs(brokers.collect())
     };
     let changes = changes.collect();
-    let decided = change(context, intent, changes, change_topics, change_brokers).await;
+    let decided = change(
+        context,
+        session,
+        intent,
+        changes,
+        change_topics,
+        change_brokers,
+    )
+    .await;
     let results = request.resources.iter().zip(decided);
     Response {
         responses: results

@@ -1,49 +1,54 @@
-//! The operations that a client is authorized for, as bits (KIP-430): all, since there is no access control yet.
+//! The operations that a caller is authorized for, as a bit for each number (KIP-430).
 
-/// The codes of Kafka's `AclOperation`.
-const READ: i32 = 3;
-const WRITE: i32 = 4;
-const CREATE: i32 = 5;
-const DELETE: i32 = 6;
-const ALTER: i32 = 7;
-const DESCRIBE: i32 = 8;
-const CLUSTER_ACTION: i32 = 9;
-const DESCRIBE_CONFIGS: i32 = 10;
-const ALTER_CONFIGS: i32 = 11;
-const IDEMPOTENT_WRITE: i32 = 12;
+use super::{ApiContext, Session};
+use klamm_model::Operation::{
+    self, Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs,
+    IdempotentWrite, Read, Write,
+};
+use klamm_model::Resource;
 
-/// All operations on a topic.
-pub const TOPIC_OPERATIONS: i32 = bits(&[
-    READ,
-    WRITE,
-    CREATE,
-    DELETE,
-    ALTER,
-    DESCRIBE,
-    DESCRIBE_CONFIGS,
-    ALTER_CONFIGS,
-]);
+/// The value for a request that doesn't ask for them.
+const NOT_REQUESTED: i32 = i32::MIN;
 
-/// All operations on a group.
-pub const GROUP_OPERATIONS: i32 = bits(&[READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS]);
+const OF_TOPIC: &[Operation] = &[
+    Read,
+    Write,
+    Create,
+    Delete,
+    Alter,
+    Describe,
+    DescribeConfigs,
+    AlterConfigs,
+];
+const OF_GROUP: &[Operation] = &[Read, Delete, Describe, DescribeConfigs, AlterConfigs];
+const OF_CLUSTER: &[Operation] = &[
+    Create,
+    Alter,
+    Describe,
+    ClusterAction,
+    DescribeConfigs,
+    AlterConfigs,
+    IdempotentWrite,
+];
 
-/// All operations on the cluster.
-pub const CLUSTER_OPERATIONS: i32 = bits(&[
-    CREATE,
-    ALTER,
-    DESCRIBE,
-    CLUSTER_ACTION,
-    DESCRIBE_CONFIGS,
-    ALTER_CONFIGS,
-    IDEMPOTENT_WRITE,
-]);
+pub fn of_topic(context: &ApiContext, session: &Session, name: &str) -> i32 {
+    bits(context, session, OF_TOPIC, Resource::topic(name))
+}
 
-const fn bits(operations: &[i32]) -> i32 {
-    let mut bits = 0;
-    let mut at = 0;
-    while at < operations.len() {
-        bits |= 1 << operations[at];
-        at += 1;
+pub fn of_group(context: &ApiContext, session: &Session, id: &str) -> i32 {
+    bits(context, session, OF_GROUP, Resource::group(id))
+}
+
+/// None for a caller that may not describe the cluster.
+pub fn of_cluster(context: &ApiContext, session: &Session, is_requested: bool) -> i32 {
+    match is_requested {
+        false => NOT_REQUESTED,
+        true if !context.allows(session, Describe, Resource::CLUSTER) => 0,
+        true => bits(context, session, OF_CLUSTER, Resource::CLUSTER),
     }
-    bits
+}
+
+fn bits(context: &ApiContext, session: &Session, all: &[Operation], on: Resource<'_>) -> i32 {
+    let allowed = all.iter().filter(|it| context.allows(session, **it, on));
+    allowed.fold(0, |bits, operation| bits | (1 << operation.code()))
 }

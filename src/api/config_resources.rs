@@ -1,11 +1,14 @@
-//! The common part of AlterConfigs and IncrementalAlterConfigs.
+//! The common part of AlterConfigs and IncrementalAlterConfigs, and the rights on configs.
 
 use std::collections::HashSet;
 
-use super::{change_valid, fixed_configs, ApiContext};
+use super::{change_valid, fixed_configs, ApiContext, Session};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
-use klamm_model::{BrokerId, ErrorCode, Refusal};
+use klamm_model::{BrokerId, ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::describe_configs::{RESOURCE_BROKER, RESOURCE_TOPIC};
+use klamm_protocol::list_config_resources::{
+    RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP,
+};
 
 /// The resource name for all brokers together.
 pub const ALL_BROKERS: &str = "";
@@ -29,6 +32,7 @@ enum Outcome {
 /// Changes each resource separately, and returns the results in order.
 pub async fn change<C>(
     context: &ApiContext,
+    session: &Session,
     intent: Intent,
     resources: Vec<ResourceChange<'_, C>>,
     change_topics: impl FnOnce(Vec<(String, C)>) -> Change,
@@ -45,6 +49,7 @@ pub async fn change<C>(
             true => Err(invalid("Each resource must appear at most once.")),
             false => resource.configs,
         };
+        let configs = require(context, session, Operation::AlterConfigs, kind, name).and(configs);
         outcomes.push(match kind {
             RESOURCE_TOPIC => {
                 topics.push(configs.map(|configs| (name.to_owned(), configs)));
@@ -74,6 +79,24 @@ pub async fn change<C>(
         decided.unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()))
     });
     decided.collect()
+}
+
+/// Fails if the caller may not do this to the configs of a resource.
+pub fn require(
+    context: &ApiContext,
+    session: &Session,
+    operation: Operation,
+    resource_type: i8,
+    name: &str,
+) -> Result<(), Refusal> {
+    let resource = match resource_type {
+        RESOURCE_TOPIC => Resource::topic(name),
+        RESOURCE_GROUP => Resource::group(name),
+        RESOURCE_BROKER | RESOURCE_BROKER_LOGGER | RESOURCE_CLIENT_METRICS => Resource::CLUSTER,
+        // It has no configs, and is refused for everybody.
+        _ => return Ok(()),
+    };
+    context.require(session, operation, resource)
 }
 
 /// Checks the configs of a resource. Each comes with a flag: whether it has the value that it needs.

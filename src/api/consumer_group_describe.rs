@@ -1,22 +1,30 @@
 //! ConsumerGroupDescribe: the members and assignments of groups in the consumer protocol (KIP-848).
 
-use super::authorized_operations::GROUP_OPERATIONS;
+use std::collections::BTreeSet;
+
 use super::describe_groups::explained;
-use super::{ApiContext, Session};
+use super::{authorized_operations, ApiContext, Session};
 use klamm_engine::group::{self, Answer, DescribedConsumer, DescribedConsumerGroup, Partitions};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::consumer_group_describe::{
     Assignment, DescribedGroup, Member, Request, Response, TopicPartitions, CLASSIC_MEMBER,
     CONSUMER_MEMBER,
 };
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let mut groups = Vec::with_capacity(request.group_ids.len());
     for group_id in request.group_ids {
-        let mut described = describe(context, group_id).await;
+        let described = describe(context, session, &group_id).await;
+        let mut described = described.unwrap_or_else(|refusal| DescribedGroup {
+            error_code: refusal.code,
+            error_message: explained(refusal, &group_id),
+            group_id,
+            ..Default::default()
+        });
         if request.include_authorized_operations && described.error_code.is_ok() {
-            described.authorized_operations = GROUP_OPERATIONS;
+            described.authorized_operations =
+                authorized_operations::of_group(context, session, &described.group_id);
         }
         groups.push(described);
     }
@@ -26,22 +34,31 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
     }
 }
 
-async fn describe(context: &ApiContext, group_id: String) -> DescribedGroup {
-    let ask = group::Request::DescribeConsumers(group_id.as_str().into());
-    let described = match context.groups.ask(&group_id, ask).await {
-        Ok(Answer::ConsumersDescribed(described)) => described,
-        Ok(_) => Err(ErrorCode::UnknownServerError),
-        Err(code) => Err(code),
+async fn describe(
+    context: &ApiContext,
+    session: &Session,
+    group_id: &str,
+) -> Result<DescribedGroup, Refusal> {
+    context.require(session, Operation::Describe, Resource::group(group_id))?;
+    let ask = group::Request::DescribeConsumers(group_id.into());
+    let Answer::ConsumersDescribed(described) = context.groups.ask(group_id, ask).await? else {
+        return Err(ErrorCode::UnknownServerError.into());
     };
-    match described {
-        Ok(described) => group(group_id, described, &context.image()),
-        Err(error_code) => DescribedGroup {
-            error_code,
-            error_message: explained(error_code, &group_id),
-            group_id,
-            ..Default::default()
-        },
+    let described = group(group_id.to_owned(), described?, &context.image());
+    if context.authorizer.is_on() {
+        for topic in assigned_topics(&described) {
+            context.require_unnamed(session, Operation::Describe, topic)?;
+        }
     }
+    Ok(described)
+}
+
+/// The topics of which a member has partitions, or will get some.
+fn assigned_topics(group: &DescribedGroup) -> BTreeSet<&str> {
+    let members = group.members.iter();
+    let assignments = members.flat_map(|member| [&member.assignment, &member.target_assignment]);
+    let topics = assignments.flat_map(|assignment| &assignment.topic_partitions);
+    topics.map(|topic| &*topic.topic_name).collect()
 }
 
 fn group(

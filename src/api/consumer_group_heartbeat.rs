@@ -6,10 +6,13 @@ use super::{ApiContext, Session};
 use klamm_engine::group::{
     self, Answer, ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, Partitions, JOIN_EPOCH,
 };
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::consumer_group_heartbeat::{Assignment, Request, Response, TopicPartitions};
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    if let Err(refusal) = check_rights(context, session, &request) {
+        return refused(refusal, String::new());
+    }
     let group = request.group_id.clone();
     let member_id = request.member_id.clone();
     let heartbeat = group::Request::ConsumerHeartbeat(heartbeat(context, request, session));
@@ -22,6 +25,13 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         Ok(answer) => response(answer),
         Err(refusal) => refused(refusal, member_id),
     }
+}
+
+/// The coordinator checks the topics of a regular expression.
+fn check_rights(context: &ApiContext, session: &Session, request: &Request) -> Result<(), Refusal> {
+    context.require(session, Operation::Read, Resource::group(&request.group_id))?;
+    let mut names = request.subscribed_topic_names.iter().flatten();
+    names.try_for_each(|name| context.require(session, Operation::Describe, Resource::topic(name)))
 }
 
 fn heartbeat(
@@ -54,6 +64,7 @@ fn heartbeat(
         client_id: session.client_id(),
         client_host: session.host(),
         image: context.image(),
+        viewer: context.viewer(session),
     }
 }
 

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::authentication::Authenticator;
+use super::authorization::Authorizer;
 use super::produce::SchemaValidator;
 use super::{Checkers, FetchSessions, InternalTopic, ProducerIds};
 use klamm_actors::controller::ControllerHandle;
@@ -29,6 +31,10 @@ pub struct ApiContext {
     pub started: Timestamp,
     /// The settings for all listeners.
     pub settings: ApiSettings,
+    /// Finds out who a caller is.
+    pub authenticator: Authenticator,
+    /// Decides what a caller may do.
+    pub authorizer: Authorizer,
     /// The committed metadata, as far as this node has received it.
     pub images: watch::Receiver<Arc<MetadataImage>>,
     /// This broker's replicas.

@@ -1,16 +1,31 @@
-//! CreateAcls, which always fails: there is no authorizer.
+//! CreateAcls: adds ACLs to the metadata.
 
+use super::access_changes::{change_access, check_acls_enabled};
+use super::changes::outcome;
 use super::{ApiContext, Session};
-use klamm_model::ErrorCode;
-use klamm_protocol::create_acls::{AclCreationResult, Request, Response};
+use klamm_engine::metadata::change::Change;
+use klamm_model::{Acl, ErrorCode, Refusal};
+use klamm_protocol::create_acls::{AclCreation, AclCreationResult, Request, Response};
 
-pub async fn answer(_: &ApiContext, request: Request, _: &Session) -> Response {
-    let refused = AclCreationResult {
-        error_code: ErrorCode::SecurityDisabled,
-        error_message: Some("No Authorizer is configured.".into()),
+pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+    let creations = request.creations.into_iter();
+    let acls = creations.map(|it| valid_acl(context, it)).collect();
+    let decided = change_access(context, acls, Change::CreateAcls).await;
+    let result = |(error_code, error_message)| AclCreationResult {
+        error_code,
+        error_message,
     };
     Response {
-        results: vec![refused; request.creations.len()],
+        results: decided.into_iter().map(outcome).map(result).collect(),
         ..Default::default()
     }
+}
+
+/// The controller validates it too, but an oversized ACL needn't be sent there.
+fn valid_acl(context: &ApiContext, creation: AclCreation) -> Result<Acl, Refusal> {
+    check_acls_enabled(context)?;
+    let acl = Acl::try_from(creation)?;
+    let invalid = |reason| Refusal::new(ErrorCode::InvalidRequest, reason);
+    acl.validate().map_err(invalid)?;
+    Ok(acl)
 }

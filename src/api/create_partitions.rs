@@ -6,15 +6,19 @@ use super::{change_valid, outcome, ApiContext, Session};
 use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::create_partitions::NewPartitions;
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::create_partitions::{
     CreatePartitionsTopic, CreatePartitionsTopicResult, Request, Response,
 };
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let intent = Intent::from_flag(request.validate_only);
     let names: Vec<String> = request.topics.iter().map(|t| t.name.clone()).collect();
-    let topics: Vec<_> = request.topics.into_iter().map(more_partitions).collect();
+    let topics = request.topics.into_iter().map(|topic| {
+        context.require(session, Operation::Alter, Resource::topic(&topic.name))?;
+        more_partitions(topic)
+    });
+    let topics: Vec<_> = topics.collect();
     let decided = change_valid(context, intent, topics, Change::CreatePartitions).await;
     if intent == Intent::Apply {
         await_leaders(context, &decided, request.timeout_ms).await;

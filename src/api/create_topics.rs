@@ -11,7 +11,7 @@ use klamm_engine::metadata::create_topics::NewTopic;
 use klamm_engine::metadata::SCHEMAS_TOPIC;
 use klamm_engine::metadata::{MetadataCommand, TopicConfig};
 use klamm_engine::transaction::TRANSACTIONS_TOPIC;
-use klamm_model::{ErrorCode, Refusal, TopicId};
+use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicId};
 use klamm_protocol::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, Request, Response,
 };
@@ -20,21 +20,30 @@ use klamm_protocol::describe_quorum::METADATA_TOPIC;
 /// How long a Metadata request waits for the topics that it creates.
 const AUTO_CREATION_TIMEOUT_MS: i32 = 5_000;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let intent = Intent::from_flag(request.validate_only);
     let names: Vec<String> = request.topics.iter().map(|t| t.name.clone()).collect();
-    let topics = request.topics.into_iter().map(new_topic).collect();
-    let decided = create(context, topics, intent).await;
+    let topics = request.topics.into_iter().map(|topic| {
+        require_create(context, session, &topic.name)?;
+        Ok(new_topic(topic))
+    });
+    let decided = create(context, topics.collect(), intent).await;
     if intent == Intent::Apply {
         await_leaders(context, &decided, request.timeout_ms).await;
     }
     let topics = names.into_iter().zip(decided);
     Response {
         topics: topics
-            .map(|(name, decided)| result(context, name, decided))
+            .map(|(name, decided)| result(context, session, name, decided))
             .collect(),
         ..Default::default()
     }
+}
+
+/// Fails if the caller may not create this topic.
+pub fn require_create(context: &ApiContext, session: &Session, name: &str) -> Result<(), Refusal> {
+    let topic = Resource::topic(name);
+    context.require_unless(session, Operation::Create, Operation::Create, topic)
 }
 
 /// Creates topics for a Metadata request: `auto.create.topics.enable`.
@@ -44,7 +53,7 @@ pub async fn auto_create(context: &ApiContext, names: &[&str]) {
         TRANSACTIONS_TOPIC => context.transactions_topic.new_topic(),
         name => with_defaults(name),
     });
-    let decided = create(context, topics.collect(), Intent::Apply).await;
+    let decided = create(context, topics.map(Ok).collect(), Intent::Apply).await;
     for refusal in decided.iter().filter_map(|decided| decided.as_ref().err()) {
         log::debug!("can't create a topic automatically: {refusal}");
     }
@@ -72,8 +81,12 @@ fn with_defaults(name: &str) -> NewTopic {
     }
 }
 
-async fn create(context: &ApiContext, topics: Vec<NewTopic>, intent: Intent) -> Vec<Decided> {
-    let topics = topics.into_iter().map(|topic| match &*topic.name {
+async fn create(
+    context: &ApiContext,
+    topics: Vec<Result<NewTopic, Refusal>>,
+    intent: Intent,
+) -> Vec<Decided> {
+    let check = |topic: NewTopic| match &*topic.name {
         // DescribeQuorum uses this name for the log of the metadata.
         METADATA_TOPIC => {
             let message = format!("Creation of internal topic {METADATA_TOPIC} is prohibited.");
@@ -81,7 +94,8 @@ async fn create(context: &ApiContext, topics: Vec<NewTopic>, intent: Intent) -> 
         }
         SCHEMAS_TOPIC => Ok(with_registry_defaults(topic)),
         name => check_creatable(context, name).map(|()| topic),
-    });
+    };
+    let topics = topics.into_iter().map(|topic| topic.and_then(check));
     change_valid(context, intent, topics.collect(), Change::CreateTopics).await
 }
 
@@ -145,7 +159,12 @@ pub async fn await_leaders(context: &ApiContext, decided: &[Decided], timeout_ms
     let _ = tokio::time::timeout(wait_time(timeout_ms), join_all(ready)).await;
 }
 
-fn result(context: &ApiContext, name: String, decided: Decided) -> CreatableTopicResult {
+fn result(
+    context: &ApiContext,
+    session: &Session,
+    name: String,
+    decided: Decided,
+) -> CreatableTopicResult {
     let mut result = CreatableTopicResult {
         name,
         ..CreatableTopicResult::default()
@@ -157,14 +176,19 @@ fn result(context: &ApiContext, name: String, decided: Decided) -> CreatableTopi
         }
         Ok(commands) => {
             for command in &commands {
-                describe(context, &mut result, command);
+                describe(context, session, &mut result, command);
             }
         }
     }
     result
 }
 
-fn describe(context: &ApiContext, result: &mut CreatableTopicResult, command: &MetadataCommand) {
+fn describe(
+    context: &ApiContext,
+    session: &Session,
+    result: &mut CreatableTopicResult,
+    command: &MetadataCommand,
+) {
     let MetadataCommand::CreateTopic {
         id,
         partitions,
@@ -175,6 +199,14 @@ fn describe(context: &ApiContext, result: &mut CreatableTopicResult, command: &M
         return;
     };
     result.topic_id = *id;
+    if !context.allows(
+        session,
+        Operation::DescribeConfigs,
+        Resource::topic(&result.name),
+    ) {
+        result.topic_config_error_code = ErrorCode::TopicAuthorizationFailed;
+        return;
+    }
     result.num_partitions = partitions.len() as i32;
     result.replication_factor = partitions.first().map_or(0, Vec::len) as i16;
     let entries = TopicConfig::describe(configs, &context.settings.defaults);

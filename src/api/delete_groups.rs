@@ -7,15 +7,15 @@ use futures_util::future::join_all;
 
 use super::{ApiContext, Session};
 use klamm_engine::group::{self, Answer};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Resource};
 use klamm_protocol::delete_groups::{DeletableGroupResult, Request, Response};
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let mut named = HashSet::new();
     let names = request.groups_names.into_iter();
     let names = names.filter(|name| named.insert(name.clone()));
     let deleted = names.map(|group_id| async {
-        let error_code = delete(context, &group_id).await;
+        let error_code = delete(context, session, &group_id).await;
         DeletableGroupResult {
             group_id,
             error_code,
@@ -27,7 +27,10 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
     }
 }
 
-async fn delete(context: &ApiContext, group: &str) -> ErrorCode {
+async fn delete(context: &ApiContext, session: &Session, group: &str) -> ErrorCode {
+    if let Err(refusal) = context.require(session, Operation::Delete, Resource::group(group)) {
+        return refusal.code;
+    }
     let delete = group::Request::Delete(group.into());
     match context.groups.ask_to_write(group, delete).await {
         Ok(Answer::Code(code)) | Err(code) => code,

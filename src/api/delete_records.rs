@@ -7,19 +7,25 @@ use super::{wait_time, ApiContext, Session};
 use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_actors::partition::{DeleteRecords, PartitionHandle};
 use klamm_engine::metadata::CleanupPolicy;
-use klamm_model::{ErrorCode, Offset, Refusal};
+use klamm_model::{ErrorCode, Offset, Operation, Refusal, Resource};
 use klamm_protocol::delete_records::{
     DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsTopicResult, Request,
     Response,
 };
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let deadline = Instant::now() + wait_time(request.timeout_ms);
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
+        let allowed = context.require(session, Operation::Delete, Resource::topic(&topic.name));
         for partition in topic.partitions {
-            partitions.push(delete(context, &topic.name, partition, deadline).await);
+            let index = partition.partition_index;
+            let deleted = match &allowed {
+                Ok(()) => delete(context, &topic.name, partition, deadline).await,
+                Err(refusal) => Err(refusal.code.into()),
+            };
+            partitions.push(result(index, deleted));
         }
         topics.push(DeleteRecordsTopicResult {
             name: topic.name,
@@ -32,26 +38,28 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
     }
 }
 
+/// Returns the new log start offset.
 async fn delete(
     context: &ApiContext,
     topic: &str,
     requested: DeleteRecordsPartition,
     deadline: Instant,
-) -> DeleteRecordsPartitionResult {
+) -> Result<Offset, Refusal> {
     let delete = DeleteRecords {
         before: requested.offset,
     };
-    let deleted = async {
-        let replica = deletable(context, topic, requested.partition_index)?;
-        let deleted = replica.delete_records(delete).await?;
-        deleted.everywhere(deadline).await
-    };
-    let (low_watermark, error_code) = match deleted.await {
+    let replica = deletable(context, topic, requested.partition_index)?;
+    let deleted = replica.delete_records(delete).await?;
+    deleted.everywhere(deadline).await
+}
+
+fn result(partition_index: i32, deleted: Result<Offset, Refusal>) -> DeleteRecordsPartitionResult {
+    let (low_watermark, error_code) = match deleted {
         Ok(log_start) => (log_start, ErrorCode::None),
         Err(refusal) => (Offset::NONE, refusal.code),
     };
     DeleteRecordsPartitionResult {
-        partition_index: requested.partition_index,
+        partition_index,
         low_watermark,
         error_code,
     }

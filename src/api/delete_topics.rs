@@ -6,14 +6,22 @@ use super::{change_valid, ApiContext, Session};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::delete_topics::TopicRef;
 use klamm_engine::metadata::{MetadataCommand, MetadataImage};
-use klamm_model::{ErrorCode, Refusal, TopicId};
+use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicId};
 use klamm_protocol::delete_topics::{DeletableTopicResult, DeleteTopicState, Request, Response};
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     // The response needs the names of the topics, which a later image doesn't have.
     let image = context.image();
-    let requested = distinct(request.topics);
-    let refs = requested.iter().map(topic_ref).collect();
+    let mut requested = distinct(request.topics);
+    let refs = requested.iter_mut().map(|requested| {
+        let topic = topic_ref(requested)?;
+        match &topic {
+            TopicRef::Name(name) => check_name(context, session, &image, name)?,
+            TopicRef::Id(_) => check_id(context, session, &image, &mut requested.topic)?,
+        }
+        Ok(topic)
+    });
+    let refs = refs.collect();
     let decided = change_valid(context, Intent::Apply, refs, Change::DeleteTopics);
     let results = requested.into_iter().zip(decided.await);
     Response {
@@ -57,6 +65,58 @@ fn topic_ref(requested: &RequestedTopic) -> Result<TopicRef, Refusal> {
         (Some(_), _) => invalid("You may not specify both topic name and topic id."),
         (None, _) if requested.is_repeated => invalid("Duplicate topic id."),
         (None, id) => Ok(TopicRef::Id(id)),
+    }
+}
+
+fn require(
+    context: &ApiContext,
+    session: &Session,
+    operation: Operation,
+    name: &str,
+) -> Result<(), Refusal> {
+    context.require_unless(session, Operation::Delete, operation, Resource::topic(name))
+}
+
+/// A caller that may only describe the topic learns that it doesn't exist.
+fn check_name(
+    context: &ApiContext,
+    session: &Session,
+    image: &MetadataImage,
+    name: &str,
+) -> Result<(), Refusal> {
+    let may_describe = || context.allows(session, Operation::Describe, Resource::topic(name));
+    match require(context, session, Operation::Delete, name) {
+        // An ACL can deny it although Delete implies it.
+        Ok(()) if !may_describe() => require(context, session, Operation::Describe, name),
+        Err(_) if may_describe() && image.topic_by_name(name).is_none() => {
+            Err(ErrorCode::UnknownTopicOrPartition.into())
+        }
+        checked => checked,
+    }
+}
+
+/// A refused caller gets the topic's name only if it may describe the topic.
+fn check_id(
+    context: &ApiContext,
+    session: &Session,
+    image: &MetadataImage,
+    requested: &mut DeleteTopicState,
+) -> Result<(), Refusal> {
+    let Some(topic) = image.topic(requested.topic_id) else {
+        // The controller may know it already, and would delete it unchecked.
+        return match context.allows(session, Operation::Delete, Resource::CLUSTER) {
+            true => Ok(()),
+            false => Err(ErrorCode::UnknownTopicId.into()),
+        };
+    };
+    let name = topic.name.as_str();
+    match require(context, session, Operation::Delete, name) {
+        Ok(()) => Ok(()),
+        Err(refusal) if context.allows(session, Operation::Describe, Resource::topic(name)) => {
+            requested.name = Some(name.to_owned());
+            Err(refusal)
+        }
+        Err(refusal) => Err(refusal.code.into()),
     }
 }
 

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use super::authorized_operations::CLUSTER_OPERATIONS;
-use super::{ApiContext, Session};
+use super::{authorized_operations, ApiContext, Session};
 use klamm_engine::metadata::Broker;
 use klamm_model::{ErrorCode, Timestamp};
 use klamm_protocol::describe_cluster::{DescribeClusterBroker, Request, Response};
@@ -41,10 +40,11 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         cluster_id: context.cluster_id.0.clone(),
         controller_id: context.controller.active_broker(),
         brokers: brokers.collect(),
-        cluster_authorized_operations: match request.include_cluster_authorized_operations {
-            true => CLUSTER_OPERATIONS,
-            false => i32::MIN,
-        },
+        cluster_authorized_operations: authorized_operations::of_cluster(
+            context,
+            session,
+            request.include_cluster_authorized_operations,
+        ),
         ..Default::default()
     }
 }

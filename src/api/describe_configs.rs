@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use super::config_resources::ALL_BROKERS;
+use super::config_resources::{require, ALL_BROKERS};
 use super::described_config::{describe_entry, describe_static};
 use super::{fixed_configs, ApiContext, Session};
 use klamm_engine::metadata::broker_configs::StaticConfig;
 use klamm_engine::metadata::{ConfigEntry, ConfigKind, TopicConfig};
-use klamm_model::{ErrorCode, Refusal, TopicName};
+use klamm_model::{ErrorCode, Operation, Refusal, TopicName};
 use klamm_protocol::describe_configs::{
     DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResult, Request,
     Response, RESOURCE_BROKER, RESOURCE_TOPIC,
@@ -17,7 +17,7 @@ use klamm_protocol::describe_configs::{
 /// The listener for Kafka's clients.
 const KAFKA_LISTENER: &str = "kafka";
 
-pub async fn answer(context: &ApiContext, mut request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, mut request: Request, session: &Session) -> Response {
     // Repeated resources are described once, as in Kafka: the response is a thousand times larger than the request.
     let mut seen = HashSet::new();
     let resources = &mut request.resources;
@@ -26,7 +26,7 @@ pub async fn answer(context: &ApiContext, mut request: Request, _: &Session) -> 
     });
     let mut results = Vec::with_capacity(request.resources.len());
     for resource in &request.resources {
-        let mut result = match describe(context, resource) {
+        let mut result = match describe(context, session, resource) {
             Ok(configs) => described(resource, configs),
             Err(refusal) => refused(resource, refusal),
         };
@@ -48,15 +48,18 @@ pub async fn answer(context: &ApiContext, mut request: Request, _: &Session) -> 
 
 fn describe(
     context: &ApiContext,
+    session: &Session,
     resource: &DescribeConfigsResource,
 ) -> Result<Vec<DescribeConfigsResourceResult>, Refusal> {
+    let (kind, name) = (resource.resource_type, &*resource.resource_name);
+    require(context, session, Operation::DescribeConfigs, kind, name)?;
     // Without keys, all configs are described, as in Kafka.
     let keys = resource.configuration_keys.as_deref().unwrap_or_default();
     let requested = |name: &str| keys.is_empty() || keys.iter().any(|key| key == name);
-    let mut configs = match resource.resource_type {
-        RESOURCE_TOPIC => topic_configs(context, &resource.resource_name)?,
-        RESOURCE_BROKER => broker_configs(context, &resource.resource_name)?,
-        other => fixed_configs::describe(context, other, &resource.resource_name)?,
+    let mut configs = match kind {
+        RESOURCE_TOPIC => topic_configs(context, name)?,
+        RESOURCE_BROKER => broker_configs(context, name)?,
+        other => fixed_configs::describe(context, other, name)?,
     };
     configs.retain(|config| requested(&config.name));
     Ok(configs)
@@ -123,9 +126,13 @@ fn advertised_listeners(context: &ApiContext) -> StaticConfig {
     let image = context.image();
     let broker = image.broker(context.node);
     let endpoint = broker.and_then(|broker| broker.endpoint(KAFKA_LISTENER));
+    let mut configs = context.settings.static_configs.iter();
+    let bound = configs.find(|config| config.name == "listeners");
+    let protocol = bound.and_then(|config| config.value.as_deref()?.split("://").next());
+    let protocol = protocol.unwrap_or("PLAINTEXT");
     let address = endpoint.map(|endpoint| match endpoint.host.contains(':') {
-        true => format!("PLAINTEXT://[{}]:{}", endpoint.host, endpoint.port),
-        false => format!("PLAINTEXT://{}:{}", endpoint.host, endpoint.port),
+        true => format!("{protocol}://[{}]:{}", endpoint.host, endpoint.port),
+        false => format!("{protocol}://{}:{}", endpoint.host, endpoint.port),
     });
     StaticConfig {
         name: "advertised.listeners",

@@ -1,18 +1,18 @@
 //! DescribeGroups: the members and assignments of classic groups.
 
-use super::authorized_operations::GROUP_OPERATIONS;
-use super::{ApiContext, Session};
+use super::{authorized_operations, ApiContext, Session};
 use klamm_engine::group::{self, Answer, GroupState};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::describe_groups::{DescribedGroup, DescribedGroupMember, Request, Response};
 use klamm_protocol::Opaque;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let mut groups = Vec::with_capacity(request.groups.len());
     for group_id in request.groups {
-        let mut described = describe(context, group_id).await;
+        let mut described = describe(context, session, group_id).await;
         if request.include_authorized_operations && described.error_code.is_ok() {
-            described.authorized_operations = GROUP_OPERATIONS;
+            described.authorized_operations =
+                authorized_operations::of_group(context, session, &described.group_id);
         }
         groups.push(described);
     }
@@ -22,14 +22,21 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
     }
 }
 
-async fn describe(context: &ApiContext, group_id: String) -> DescribedGroup {
-    let ask = group::Request::Describe(group_id.as_str().into());
-    let described = match context.groups.ask(&group_id, ask).await {
-        Ok(Answer::Described(described)) => described,
-        Ok(_) => Err(ErrorCode::UnknownServerError),
-        Err(code) => Err(code),
-    };
-    match described {
+async fn ask(
+    context: &ApiContext,
+    session: &Session,
+    group_id: &str,
+) -> Result<group::DescribedGroup, Refusal> {
+    context.require(session, Operation::Describe, Resource::group(group_id))?;
+    let describe = group::Request::Describe(group_id.into());
+    match context.groups.ask(group_id, describe).await? {
+        Answer::Described(described) => Ok(described?),
+        _ => Err(ErrorCode::UnknownServerError.into()),
+    }
+}
+
+async fn describe(context: &ApiContext, session: &Session, group_id: String) -> DescribedGroup {
+    match ask(context, session, &group_id).await {
         Ok(described) => DescribedGroup {
             group_id,
             group_state: described.state.name().to_owned(),
@@ -38,22 +45,25 @@ async fn describe(context: &ApiContext, group_id: String) -> DescribedGroup {
             members: described.members.into_iter().map(member).collect(),
             ..Default::default()
         },
-        Err(error_code) => DescribedGroup {
-            error_code,
-            error_message: explained(error_code, &group_id),
-            group_state: match error_code {
+        Err(refusal) => DescribedGroup {
+            error_code: refusal.code,
+            group_state: match refusal.code {
                 ErrorCode::GroupIdNotFound => GroupState::Dead.name().to_owned(),
                 _ => String::new(),
             },
+            error_message: explained(refusal, &group_id),
             group_id,
             ..Default::default()
         },
     }
 }
 
-/// Kafka's message for this error.
-pub(super) fn explained(error_code: ErrorCode, group_id: &str) -> Option<String> {
-    (error_code == ErrorCode::GroupIdNotFound).then(|| format!("Group {group_id} not found."))
+/// The message for this error, which is Kafka's for a missing group.
+pub(super) fn explained(refusal: Refusal, group_id: &str) -> Option<String> {
+    match refusal.code {
+        ErrorCode::GroupIdNotFound => Some(format!("Group {group_id} not found.")),
+        _ => refusal.into_message(),
+    }
 }
 
 fn member(described: group::DescribedMember) -> DescribedGroupMember {

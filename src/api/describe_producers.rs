@@ -2,7 +2,7 @@
 
 use super::{ApiContext, SeenPartitions, Session};
 use klamm_actors::partition::ActiveProducer;
-use klamm_model::{ErrorCode, Offset, Refusal};
+use klamm_model::{ErrorCode, Offset, Operation, Refusal, Resource};
 use klamm_protocol::describe_producers::{
     PartitionResponse, ProducerState, Request, Response, TopicResponse,
 };
@@ -10,14 +10,21 @@ use klamm_protocol::describe_producers::{
 /// Once a response has this many producers, which take about 20 MB, its other partitions are refused.
 const PRODUCERS_IN_RESPONSE_MAX: usize = 500_000;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let mut topics = Vec::with_capacity(request.topics.len());
     let mut named = SeenPartitions::default();
     let mut producers = 0;
     for topic in request.topics {
         let named = named.topic(&topic.name);
         let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
+        let mut allowed = context.require(session, Operation::Read, Resource::topic(&topic.name));
         for partition in topic.partition_indexes {
+            if let Err(refusal) = &mut allowed {
+                // Only the first partition has the message, which is much larger than its number.
+                let first = std::mem::replace(refusal, refusal.code.into());
+                partitions.push(result(partition, Err(first)));
+                continue;
+            }
             let invalid = |message| Err(Refusal::new(ErrorCode::InvalidRequest, message));
             let found = match named.insert(partition) {
                 false => invalid("the partition is named twice"),

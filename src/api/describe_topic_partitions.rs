@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::authorized_operations::TOPIC_OPERATIONS;
 use super::metadata::{describe, unknown_name};
-use super::{ApiContext, Session};
+use super::{authorized_operations, ApiContext, Session};
 use klamm_engine::metadata::{MetadataImage, Partition};
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, ErrorCode, Operation, Resource};
 use klamm_protocol::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
     Request, Response,
@@ -16,7 +15,7 @@ use klamm_protocol::metadata::MetadataResponsePartition;
 /// The maximum number of partitions in a response: Kafka's `max.request.partition.size.limit`.
 const PARTITIONS_MAX: usize = 2000;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let lost = context.lost_brokers().await;
     let image = context.image();
     let mut left = usize::try_from(request.response_partition_limit)
@@ -24,6 +23,15 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
         .clamp(1, PARTITIONS_MAX);
     let mut response = Response::default();
     for name in names(&image, &request) {
+        let resource = Resource::topic(name);
+        if request.topics.is_empty() {
+            if !context.allows(session, Operation::Describe, resource) {
+                continue;
+            }
+        } else if let Err(refusal) = context.require(session, Operation::Describe, resource) {
+            response.topics.push(refused(name, refusal.code));
+            continue;
+        }
         let from = match &request.cursor {
             Some(cursor) if cursor.topic_name == name => cursor.partition_index.max(0) as usize,
             _ => 0,
@@ -32,7 +40,11 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
             response.next_cursor = Some(cursor(name, from));
             break;
         }
-        let topic = topic(&image, &lost, name, from, left);
+        let mut topic = topic(&image, &lost, name, from, left);
+        if topic.error_code.is_ok() {
+            topic.topic_authorized_operations =
+                authorized_operations::of_topic(context, session, name);
+        }
         left -= topic.partitions.len();
         let next = from + topic.partitions.len();
         let all = image.topic_by_name(name).map_or(0, |t| t.partitions.len());
@@ -72,11 +84,7 @@ fn topic(
     partitions_max: usize,
 ) -> DescribeTopicPartitionsResponseTopic {
     let Some(known) = image.topic_by_name(name) else {
-        return DescribeTopicPartitionsResponseTopic {
-            error_code: unknown_name(name),
-            name: Some(name.to_owned()),
-            ..Default::default()
-        };
+        return refused(name, unknown_name(name));
     };
     let described = describe(image, lost, known);
     let partitions = described.partitions.into_iter().zip(&known.partitions);
@@ -90,7 +98,15 @@ fn topic(
             .take(partitions_max)
             .map(|(described, known)| partition(described, known))
             .collect(),
-        topic_authorized_operations: TOPIC_OPERATIONS,
+        ..Default::default()
+    }
+}
+
+fn refused(name: &str, error_code: ErrorCode) -> DescribeTopicPartitionsResponseTopic {
+    DescribeTopicPartitionsResponseTopic {
+        error_code,
+        name: Some(name.to_owned()),
+        ..Default::default()
     }
 }
 

@@ -4,10 +4,10 @@ use std::collections::HashSet;
 
 use super::{ApiContext, Session};
 use klamm_engine::transaction::{self, Answer, TransactionMetadata};
-use klamm_model::{ErrorCode, TopicPartition};
+use klamm_model::{ErrorCode, Operation, Resource, TopicPartition};
 use klamm_protocol::describe_transactions::{Request, Response, TopicData, TransactionState};
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let mut response = Response::default();
     let mut seen = HashSet::new();
     for id in request
@@ -15,13 +15,16 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
         .iter()
         .filter(|id| seen.insert(*id))
     {
-        let state = match find(context, id).await {
+        let mut state = match find(context, session, id).await {
             Ok(metadata) => describe(&metadata),
             Err(error_code) => TransactionState {
                 error_code,
                 ..Default::default()
             },
         };
+        let may_describe =
+            |topic: &str| context.allows(session, Operation::Describe, Resource::topic(topic));
+        state.topics.retain(|it| may_describe(&it.topic));
         let transactional_id = id.clone();
         (response.transaction_states).push(TransactionState {
             transactional_id,
@@ -31,7 +34,13 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
     response
 }
 
-async fn find(context: &ApiContext, id: &str) -> Result<Box<TransactionMetadata>, ErrorCode> {
+async fn find(
+    context: &ApiContext,
+    session: &Session,
+    id: &str,
+) -> Result<Box<TransactionMetadata>, ErrorCode> {
+    let allowed = context.require(session, Operation::Describe, Resource::transactional_id(id));
+    allowed.map_err(|refusal| refusal.code)?;
     if id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }

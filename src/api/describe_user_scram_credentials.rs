@@ -1,27 +1,35 @@
-//! DescribeUserScramCredentials. Klamm doesn't authenticate users yet, so no user has credentials.
+//! DescribeUserScramCredentials: the mechanisms and iterations of users, as this broker knows them.
 
-use super::{ApiContext, Session};
 use std::collections::BTreeMap;
 
+use super::{ApiContext, Session};
+use klamm_engine::access::{Access, User};
 use klamm_model::{ErrorCode, Refusal};
 use klamm_protocol::describe_user_scram_credentials::{
-    DescribeUserScramCredentialsResult, Request, Response,
+    CredentialInfo, DescribeUserScramCredentialsResult, Request, Response,
 };
 
-pub async fn answer(_: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
     let mut times = BTreeMap::<&str, usize>::new();
     for user in request.users.iter().flatten() {
         *times.entry(&user.name).or_default() += 1;
     }
+    let image = context.image();
+    let access = image.access();
+    let results = match times.is_empty() {
+        true => access.users().map(described).collect(),
+        false => times.into_iter().map(|it| result(access, it)).collect(),
+    };
     Response {
-        results: times.into_iter().map(result).collect(),
+        results,
         ..Default::default()
     }
 }
 
-fn result((user, times): (&str, usize)) -> DescribeUserScramCredentialsResult {
-    let refusal = match times {
-        1 => Refusal::new(
+fn result(access: &Access, (user, times): (&str, usize)) -> DescribeUserScramCredentialsResult {
+    let refusal = match (times, access.user(user)) {
+        (1, Some(user)) => return described(user),
+        (1, None) => Refusal::new(
             ErrorCode::ResourceNotFound,
             format!("Attempt to describe a user credential that does not exist: {user}"),
         ),
@@ -35,5 +43,18 @@ fn result((user, times): (&str, usize)) -> DescribeUserScramCredentialsResult {
         error_code: refusal.code,
         error_message: refusal.into_message(),
         credential_infos: Vec::new(),
+    }
+}
+
+fn described(user: &User) -> DescribeUserScramCredentialsResult {
+    let credentials = user.credentials.iter();
+    let infos = credentials.map(|(mechanism, credential)| CredentialInfo {
+        mechanism: mechanism.code(),
+        iterations: i32::try_from(credential.iterations).unwrap_or(i32::MAX),
+    });
+    DescribeUserScramCredentialsResult {
+        user: user.name.clone(),
+        credential_infos: infos.collect(),
+        ..Default::default()
     }
 }

@@ -1,4 +1,4 @@
-//! Calls the handler of each request.
+//! Checks the rights that a request needs on the cluster, and calls its handler.
 //!
 //! All handlers have the same signature: `answer(context, request, session)`. The exception is
 //! [`produce`](super::produce), because the connection sends the batches of several requests together.
@@ -9,7 +9,10 @@ use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 
+use super::authorization::{refused, CURRENT_API};
 use super::*;
+use klamm_model::Resource;
+use klamm_protocol::api::Needs;
 use klamm_protocol::{Request, Response};
 
 /// A response that takes longer isn't being prepared, but waits.
@@ -25,12 +28,14 @@ pub struct Answer {
 
 /// Answers any request except Produce.
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Answer {
+    let api = request.key();
     if let Request::Fetch(request) = request {
         // Its permit depends on the size of the records.
-        return fetch::answer(context, request, session).await;
+        let fetched = fetch::answer(context, request, session);
+        return CURRENT_API.scope(api, fetched).await;
     }
     let permit = session.limits.acquire_response().await;
-    let mut handled = pin!(handle(context, request, session));
+    let mut handled = pin!(CURRENT_API.scope(api, handle(context, request, session)));
     if let Ok(response) = timeout(PREPARATION_MAX, &mut handled).await {
         return Answer { response, permit };
     }
@@ -45,11 +50,17 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
 macro_rules! handlers {
     ($($(#[$cfg:meta])? $request:ident => $handler:ident,)*) => {
         async fn handle(context: &ApiContext, request: Request, session: &Session) -> Response {
+            if let Needs::Cluster(operation) = request.key().needs() {
+                if let Err(refusal) = context.require(session, operation, Resource::CLUSTER) {
+                    return refused(request, refusal);
+                }
+            }
             match request {
                 $($(#[$cfg])? Request::$request(request) => {
                     $handler::answer(context, request, session).await.into()
                 })*
                 Request::Fetch(_) | Request::Produce(_) => unreachable!("they have handlers of their own"),
+                Request::SaslHandshake(_) | Request::SaslAuthenticate(_) => unreachable!("the login answers them"),
             }
         }
     };
@@ -88,6 +99,7 @@ handlers! {
     DescribeUserScramCredentials => describe_user_scram_credentials,
     ElectLeaders => elect_leaders,
     EndTxn => end_txn,
+    ExplainAccess => explain_access,
     FindCoordinator => find_coordinator,
     Heartbeat => heartbeat,
     IncrementalAlterConfigs => incremental_alter_configs,
@@ -95,6 +107,7 @@ handlers! {
     JoinGroup => join_group,
     LeaveGroup => leave_group,
     ListConfigResources => list_config_resources,
+    ListDenials => list_denials,
     ListGroups => list_groups,
     ListOffsets => list_offsets,
     ListPartitionReassignments => list_partition_reassignments,

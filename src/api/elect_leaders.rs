@@ -102,6 +102,15 @@ fn results(elected: Vec<(PartitionName, Decided)>) -> Vec<ReplicaElectionResult>
     topics.collect()
 }
 
+/// The response for a caller that may not elect leaders.
+pub fn refuse_all(request: Request, refusal: Refusal) -> Response {
+    let named = request.topic_partitions.unwrap_or_default();
+    match check_count(named.iter().map(|topic| topic.partitions.len())) {
+        Ok(()) => refuse(refusal, names(named)),
+        Err(_) => refuse(refusal, Vec::new()),
+    }
+}
+
 fn refuse(refusal: Refusal, names: Vec<PartitionName>) -> Response {
     let refused = names.into_iter();
     let refused = refused.map(|name| (name, Err(refusal.clone())));

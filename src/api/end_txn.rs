@@ -3,7 +3,7 @@
 use super::transaction_errors::{code_for_client, FENCED_VERSION};
 use super::{producer_ids, ApiContext, Session};
 use klamm_engine::transaction::{self, Answer, End, EPOCH_MAX};
-use klamm_model::{ErrorCode, Outcome, ProducerIdentity, Refusal};
+use klamm_model::{ErrorCode, Operation, Outcome, ProducerIdentity, Refusal, Resource};
 use klamm_protocol::end_txn::{Request, Response};
 use klamm_protocol::Encoding;
 
@@ -37,6 +37,8 @@ async fn end(
     request: Request,
     session: &Session,
 ) -> Result<ProducerIdentity, Refusal> {
+    let id = Resource::transactional_id(&request.transactional_id);
+    context.require(session, Operation::Write, id)?;
     let version = session.transaction_version(NEW_EPOCH_VERSION);
     let end = End {
         producer: ProducerIdentity {

@@ -2,9 +2,11 @@
 //!
 //! First each partition returns a plan: the segment and positions to read. This is repeated when a partition has new
 //! records, until there are enough, or until the timeout. Only then the records are read: from memory at once, and from
-//! disk on another thread.
+//! disk on another thread. The caller's rights are checked before each plan, and again before the read.
 
-use std::collections::{HashMap, HashSet};
+mod requested;
+
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -26,13 +28,7 @@ use klamm_protocol::fetch::{
 use klamm_protocol::Records;
 use klamm_record::BatchHeader;
 
-/// A requested partition.
-struct RequestedPartition {
-    key: FetchKey,
-    ask: PartitionFetch,
-    /// The topic's name, or the reason why the topic isn't found.
-    name: Result<Arc<str>, Refusal>,
-}
+use requested::{resolve, RequestedPartition, Rights};
 
 /// The plan for a partition, or the reason why it can't be read.
 type PlanResult = Result<ReadReply, Refusal>;
@@ -77,6 +73,7 @@ pub async fn answer(
     };
     let mut leaders = CurrentLeaders::new(context, session);
     for (wanted, found) in wanted.iter().zip(found) {
+        let found = found.and_then(|reply| wanted.readable(context, session).map(|_| reply));
         let mut data = match found {
             Ok(reply) => read(wanted, reply, isolation, &mut limit).await,
             Err(refusal) => refused(wanted.key.partition, refusal.code),
@@ -141,12 +138,14 @@ async fn wait(
     let isolation = isolation_of(request.isolation_level);
     loop {
         let more = Arc::new(Notify::new());
+        let rights = Rights::now(context);
         let found = plan_all(context, session, wanted, isolation, &rack, &more).await;
         if is_enough(&found, bytes_min).await {
             return found;
         }
         tokio::select! {
             () = more.notified() => {}
+            () = rights.changed(context) => {}
             () = sleep_until(deadline) => return found,
             () = context.stopping.cancelled() => return found,
         }
@@ -286,43 +285,6 @@ struct RemainingLimit {
     first: FirstBatch,
 }
 
-/// Looks up the topics. A repeated partition gets an error.
-fn resolve(
-    context: &ApiContext,
-    session: &Session,
-    session_id: i32,
-    wanted: Vec<(FetchKey, PartitionFetch)>,
-) -> Vec<RequestedPartition> {
-    let mut named = HashSet::new();
-    let resolved = wanted.into_iter().map(|(key, ask)| {
-        let name = match context.topic_of_id(&key.topic, key.topic_id) {
-            Ok(None) => Ok(key.topic.clone()),
-            Ok(Some(known)) => {
-                let name = Arc::from(known);
-                if key.known_as.is_none() {
-                    session
-                        .fetch_session
-                        .set_known_name(session_id, &key, &name);
-                }
-                Ok(name)
-            }
-            Err(unknown) => Err(key.known_as.as_deref().map_or(unknown, |name| {
-                match context.image().topic_by_name(name) {
-                    // The topic was deleted, and another one with its name was created.
-                    Some(_) => ErrorCode::InconsistentTopicId.into(),
-                    None => ErrorCode::UnknownTopicOrPartition.into(),
-                }
-            })),
-        };
-        let name = name.and_then(|name| match named.insert((name.clone(), key.partition)) {
-            true => Ok(name),
-            false => Err(ErrorCode::InvalidRequest.into()),
-        });
-        RequestedPartition { key, ask, name }
-    });
-    resolved.collect()
-}
-
 /// Gets the plan of each partition. `more` is notified when one of them has more records.
 async fn plan_all(
     context: &ApiContext,
@@ -333,7 +295,7 @@ async fn plan_all(
     more: &Arc<Notify>,
 ) -> Vec<PlanResult> {
     join_all(wanted.iter().map(|wanted| async {
-        let name = wanted.name.as_deref().map_err(Clone::clone)?;
+        let name = wanted.readable(context, session)?;
         let replica = context.replica(name, wanted.key.partition)?;
         let bytes_max = usize::try_from(wanted.ask.partition_max_bytes).unwrap_or(0);
         let read = Read {

@@ -7,13 +7,21 @@ use std::collections::BTreeSet;
 
 use super::{ApiContext, Session};
 use klamm_engine::coordinator::Location;
-use klamm_model::{BrokerId, ErrorCode, Refusal};
+use klamm_model::{BrokerId, ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::find_coordinator::{
     Coordinator, Request, Response, KEY_GROUP, KEY_SHARE, KEY_TRANSACTION,
 };
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
-    let topic = topic_of(context, request.key_type).await;
+    let keys = request.coordinator_keys.iter();
+    let rights: Vec<_> = keys
+        .map(|key| require(context, session, request.key_type, key))
+        .collect();
+    // A caller without rights creates no topic.
+    let topic = match context.authorizer.enforces() && !rights.iter().any(Result::is_ok) {
+        true => Err(invalid("no key is allowed")),
+        false => topic_of(context, request.key_type).await,
+    };
     let topic = topic.map_err(|refusal| match refusal.code {
         ErrorCode::InvalidRequest => refusal,
         _ => Refusal::new(ErrorCode::CoordinatorNotAvailable, refusal.to_string()),
@@ -22,8 +30,9 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         Ok(_) => context.lost_brokers().await,
         Err(_) => BTreeSet::new(),
     };
-    let find = |key: String| {
-        let found = (topic.clone()).and_then(|topic| find(context, session, &lost, topic, &key));
+    let find = |(key, right): (String, Result<(), Refusal>)| {
+        let topic = right.and_then(|()| topic.clone());
+        let found = topic.and_then(|topic| find(context, session, &lost, topic, &key));
         found.unwrap_or_else(|refusal| Coordinator {
             key,
             node_id: BrokerId::NONE,
@@ -34,9 +43,29 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         })
     };
     Response {
-        coordinators: request.coordinator_keys.into_iter().map(find).collect(),
+        coordinators: request
+            .coordinator_keys
+            .into_iter()
+            .zip(rights)
+            .map(find)
+            .collect(),
         ..Default::default()
     }
+}
+
+fn require(
+    context: &ApiContext,
+    session: &Session,
+    key_type: i8,
+    key: &str,
+) -> Result<(), Refusal> {
+    let resource = match key_type {
+        KEY_GROUP => Resource::group(key),
+        KEY_TRANSACTION => Resource::transactional_id(key),
+        // It is refused for everybody.
+        _ => return Ok(()),
+    };
+    context.require(session, Operation::Describe, resource)
 }
 
 /// The name of the topic of such coordinators, which is created if it doesn't exist.

@@ -2,10 +2,18 @@
 
 use super::{ApiContext, Session};
 use klamm_engine::group::{self, Answer, HeartbeatRequest};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Resource};
 use klamm_protocol::heartbeat::{Request, Response};
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    if let Err(refusal) =
+        context.require(session, Operation::Read, Resource::group(&request.group_id))
+    {
+        return Response {
+            error_code: refusal.code,
+            ..Default::default()
+        };
+    }
     let id = request.group_id.clone();
     let heartbeat = group::Request::Heartbeat(HeartbeatRequest {
         group: request.group_id.into(),

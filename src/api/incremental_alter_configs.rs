@@ -13,7 +13,7 @@ use klamm_protocol::incremental_alter_configs::{
 
 const DELETE: i8 = AlterConfigOp::Delete as i8;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let intent = Intent::from_flag(request.validate_only);
     let changes = request.resources.iter().map(|resource| {
         let set = resource.configs.iter();
@@ -36,7 +36,15 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
         Change::AlterBrokerConfigs(brokers.collect())
     };
     let changes = changes.collect();
-    let decided = change(context, intent, changes, change_topics, change_brokers).await;
+    let decided = change(
+        context,
+        session,
+        intent,
+        changes,
+        change_topics,
+        change_brokers,
+    )
+    .await;
     let results = request.resources.iter().zip(decided);
     Response {
         responses: results

@@ -4,7 +4,7 @@
 use super::transaction_errors::code_for_client;
 use super::{producer_ids, ApiContext, Session};
 use klamm_engine::transaction::{self, Answer, Init, TransactionalId};
-use klamm_model::{ErrorCode, ProducerIdentity, Refusal};
+use klamm_model::{ErrorCode, Operation, ProducerIdentity, Refusal, Resource};
 use klamm_protocol::init_producer_id::{Request, Response};
 
 /// First version with PRODUCER_FENCED.
@@ -13,7 +13,7 @@ const FENCED_VERSION: i16 = 4;
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let producer = match &request.transactional_id {
         Some(id) => init_transactions(context, id.as_str().into(), &request, session).await,
-        None => (producer_ids::next_id(context).await).map(|id| ProducerIdentity { id, epoch: 0 }),
+        None => init_idempotence(context, session).await,
     };
     let (error_code, producer) = match producer {
         Ok(producer) => (ErrorCode::None, producer),
@@ -38,12 +38,22 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
     }
 }
 
+async fn init_idempotence(
+    context: &ApiContext,
+    session: &Session,
+) -> Result<ProducerIdentity, Refusal> {
+    context.require_idempotence(session)?;
+    let id = producer_ids::next_id(context).await?;
+    Ok(ProducerIdentity { id, epoch: 0 })
+}
+
 async fn init_transactions(
     context: &ApiContext,
     id: TransactionalId,
     request: &Request,
     session: &Session,
 ) -> Result<ProducerIdentity, Refusal> {
+    context.require(session, Operation::Write, Resource::transactional_id(&id))?;
     let current = match (request.producer_id, request.producer_epoch) {
         (-1, -1) => None,
         (-1, _) | (_, -1) => return Err(ErrorCode::InvalidRequest.into()),

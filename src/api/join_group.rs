@@ -4,19 +4,27 @@ use uuid::Uuid;
 
 use super::{ApiContext, Session};
 use klamm_engine::group::{self, Answer, JoinAnswer, JoinRequest, NewMembers, SkipAssignment};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Resource};
 use klamm_protocol::join_group::{JoinGroupResponseMember, Request, Response};
 use klamm_protocol::Opaque;
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    if let Err(refusal) =
+        context.require(session, Operation::Read, Resource::group(&request.group_id))
+    {
+        return refused(refusal.code, String::new());
+    }
     let member_id = request.member_id.clone();
     let id = request.group_id.clone();
     let join = group::Request::Join(join(context, request, session));
-    let error_code = match context.ask_group(&id, join).await {
-        Ok(Answer::Join(answer)) => return response(answer),
-        Ok(_) => ErrorCode::UnknownServerError,
-        Err(code) => code,
-    };
+    match context.ask_group(&id, join).await {
+        Ok(Answer::Join(answer)) => response(answer),
+        Ok(_) => refused(ErrorCode::UnknownServerError, member_id),
+        Err(code) => refused(code, member_id),
+    }
+}
+
+fn refused(error_code: ErrorCode, member_id: String) -> Response {
     Response {
         error_code,
         generation_id: -1,

@@ -2,10 +2,18 @@
 
 use super::{ApiContext, Session};
 use klamm_engine::group::{self, Answer, LeaveAnswer, LeaveRequest, LeavingMember};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Resource};
 use klamm_protocol::leave_group::{MemberResponse, Request, Response};
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    if let Err(refusal) =
+        context.require(session, Operation::Read, Resource::group(&request.group_id))
+    {
+        return Response {
+            error_code: refusal.code,
+            ..Default::default()
+        };
+    }
     let leaving = request.members.iter().map(|member| LeavingMember {
         member: member.member_id.as_str().into(),
         instance: member.group_instance_id.as_deref().map(Into::into),

@@ -6,6 +6,7 @@
 //! [`produce`] isn't asynchronous: the connection's actor stores the pending requests, and sends each partition the
 //! batches of several requests in one message. All other requests are handled by [`answer`], in a task.
 
+mod access_changes;
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 mod add_raft_voter;
@@ -15,6 +16,8 @@ mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
 mod alter_user_scram_credentials;
 mod api_versions;
+pub mod authentication;
+pub mod authorization;
 mod authorized_operations;
 mod changes;
 mod checkers;
@@ -46,6 +49,7 @@ mod described_config;
 mod dispatch;
 mod elect_leaders;
 mod end_txn;
+mod explain_access;
 mod features;
 mod fetch;
 mod fetch_sessions;
@@ -61,6 +65,7 @@ mod join_group;
 mod leave_group;
 mod limits;
 mod list_config_resources;
+mod list_denials;
 mod list_groups;
 mod list_offsets;
 mod list_partition_reassignments;

@@ -2,16 +2,19 @@
 
 use super::{ApiContext, Session};
 use klamm_engine::group::{self, Answer};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Resource};
 use klamm_protocol::list_groups::{ListedGroup, Request, Response};
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let passes = |filter: &[String], value: &str| {
         filter.is_empty()
             || filter
                 .iter()
                 .any(|wanted| wanted.eq_ignore_ascii_case(value))
     };
+    let may_describe =
+        |resource: Resource<'_>| context.allows(session, Operation::Describe, resource);
+    let sees_all = may_describe(Resource::CLUSTER);
     let mut response = Response::default();
     for answer in context.groups.ask_all(group::Request::List).await {
         let listed = match answer {
@@ -28,6 +31,7 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
         let wanted = listed.filter(|group| {
             passes(&request.states_filter, group.state)
                 && passes(&request.types_filter, group.protocol.name())
+                && (sees_all || may_describe(Resource::group(group.group.as_str())))
         });
         response.groups.extend(wanted.map(|group| ListedGroup {
             group_id: group.group.to_string(),

@@ -3,23 +3,29 @@
 use super::fetch::isolation_of;
 use super::{ApiContext, SeenPartitions, Session};
 use klamm_actors::partition::{FindOffset, TimestampedOffset};
-use klamm_model::{ErrorCode, Isolation, LeaderEpoch, Offset, Refusal, Timestamp};
+use klamm_model::{
+    ErrorCode, Isolation, LeaderEpoch, Offset, Operation, Refusal, Resource, Timestamp,
+};
 use klamm_protocol::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsTopic, ListOffsetsTopicResponse,
     Request, Response,
 };
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let mut topics = Vec::with_capacity(request.topics.len());
     let isolation = isolation_of(request.isolation_level);
     let mut repeated = repeated(&request.topics);
     for topic in request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         let repeated = repeated.topic(&topic.name);
+        let allowed = context.require(session, Operation::Describe, Resource::topic(&topic.name));
         for requested in topic.partitions {
-            let found = match repeated.contains(&requested.partition_index) {
-                true => Err(ErrorCode::InvalidRequest.into()),
-                false => find(context, &topic.name, &requested, isolation).await,
+            let found = match &allowed {
+                Err(refusal) => Err(refusal.code.into()),
+                Ok(()) if repeated.contains(&requested.partition_index) => {
+                    Err(ErrorCode::InvalidRequest.into())
+                }
+                Ok(()) => find(context, &topic.name, &requested, isolation).await,
             };
             partitions.push(result(requested.partition_index, found));
         }

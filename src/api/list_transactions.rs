@@ -5,13 +5,13 @@ use std::collections::HashSet;
 use super::{ApiContext, Session};
 use klamm_engine::pattern;
 use klamm_engine::transaction::{self, Answer, Listed, TransactionState};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Resource};
 use klamm_protocol::list_transactions::{self, Request, Response};
 
 /// Kafka's further states, which no id is ever in here.
 const UNUSED_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let mut response = Response::default();
     let expression = request.transactional_id_pattern.filter(|it| !it.is_empty());
     let pattern = expression.map(|it| pattern::compile("TransactionalIdPattern", &it));
@@ -26,6 +26,11 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
             && (producer_ids.is_empty() || producer_ids.contains(&it.producer_id))
             && (request.duration_filter < 0 || it.running_ms > Some(request.duration_filter))
             && (pattern.as_ref()).is_none_or(|pattern| pattern.is_match(&it.transactional_id))
+            && context.allows(
+                session,
+                Operation::Describe,
+                Resource::transactional_id(&it.transactional_id),
+            )
     };
     for answer in context
         .transactions

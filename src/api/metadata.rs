@@ -5,13 +5,13 @@
 //! again only after a second.
 
 use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
 
-use super::authorized_operations::{CLUSTER_OPERATIONS, TOPIC_OPERATIONS};
-use super::create_topics::auto_create;
-use super::{ApiContext, Session};
+use super::create_topics::{auto_create, require_create};
+use super::{authorized_operations, ApiContext, Session};
 use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_engine::metadata::{MetadataImage, Topic};
-use klamm_model::{BrokerId, ErrorCode, TopicId};
+use klamm_model::{BrokerId, ErrorCode, Operation, Resource, TopicId};
 use klamm_protocol::metadata::{
     MetadataRequestTopic, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
     Request, Response,
@@ -23,32 +23,51 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
         let mut seen = HashSet::new();
         requested.retain(|topic| seen.insert((topic.topic_id, topic.name.clone())));
     }
+    let mut refused = HashSet::new();
     if let Some(requested) = &request.topics {
-        if request.allow_auto_topic_creation && context.settings.auto_create_topics {
-            create_missing(context, requested).await;
+        let creates = request.allow_auto_topic_creation && context.settings.auto_create_topics;
+        let names = requested.iter().filter_map(name_of);
+        refused.extend(names.clone().filter(|name| {
+            (context.require(session, Operation::Describe, Resource::topic(name))).is_err()
+        }));
+        if creates {
+            create_missing(context, session, names, &mut refused).await;
         }
     }
     let lost = context.lost_brokers().await;
     let image = context.image();
     let mut topics: Vec<_> = match &request.topics {
-        None => image
-            .topics()
-            .map(|topic| describe(&image, &lost, topic))
-            .collect(),
+        None => {
+            let may_describe =
+                |name: &str| context.allows(session, Operation::Describe, Resource::topic(name));
+            let shown = image
+                .topics()
+                .filter(|topic| may_describe(topic.name.as_str()));
+            shown.map(|topic| describe(&image, &lost, topic)).collect()
+        }
         Some(requested) => {
-            let found = requested.iter().map(|topic| find(&image, &lost, topic));
-            found.collect()
+            let described = requested.iter().map(|requested| {
+                match find(context, session, &image, &refused, requested) {
+                    Ok(topic) => describe(&image, &lost, topic),
+                    Err(code) => without_partitions(requested, code),
+                }
+            });
+            described.collect()
         }
     };
     if request.include_topic_authorized_operations {
-        let found = topics.iter_mut().filter(|topic| topic.error_code.is_ok());
-        found.for_each(|topic| topic.topic_authorized_operations = TOPIC_OPERATIONS);
+        for topic in topics.iter_mut().filter(|topic| topic.error_code.is_ok()) {
+            let name = topic.name.as_deref().unwrap_or_default();
+            topic.topic_authorized_operations =
+                authorized_operations::of_topic(context, session, name);
+        }
     }
     Response {
-        cluster_authorized_operations: match request.include_cluster_authorized_operations {
-            true => CLUSTER_OPERATIONS,
-            false => i32::MIN,
-        },
+        cluster_authorized_operations: authorized_operations::of_cluster(
+            context,
+            session,
+            request.include_cluster_authorized_operations,
+        ),
         brokers: brokers(&image, &lost, session.listener.name),
         cluster_id: context.cluster_id.0.clone(),
         controller_id: context.controller.active_broker(),
@@ -77,42 +96,63 @@ fn brokers(
     brokers.collect()
 }
 
-/// Creates missing topics: `auto.create.topics.enable`. The response describes those that can't be created as unknown.
-async fn create_missing(context: &ApiContext, requested: &[MetadataRequestTopic]) {
+/// As in Kafka, the name is ignored if there is an ID.
+fn name_of(requested: &MetadataRequestTopic) -> Option<&str> {
+    let name = requested.name.as_deref();
+    name.filter(|_| requested.topic_id == TopicId::NONE)
+}
+
+/// Creates missing topics: `auto.create.topics.enable`. Those that the caller may not create are added to `refused`.
+/// The response describes others that can't be created as unknown.
+async fn create_missing<'a>(
+    context: &ApiContext,
+    session: &Session,
+    names: impl Iterator<Item = &'a str>,
+    refused: &mut HashSet<&'a str>,
+) {
     let image = context.image();
-    let by_name = requested
-        .iter()
-        .filter(|topic| topic.topic_id == TopicId::NONE);
-    let names = by_name.filter_map(|topic| topic.name.as_deref());
-    let missing = names.filter(|name| image.topic_by_name(name).is_none());
-    let missing: Vec<&str> = missing.collect();
-    if !missing.is_empty() {
-        auto_create(context, &missing).await;
+    let missing =
+        names.filter(|name| image.topic_by_name(name).is_none() && !refused.contains(name));
+    let (allowed, denied): (Vec<&str>, Vec<&str>) =
+        missing.partition(|name| require_create(context, session, name).is_ok());
+    refused.extend(denied);
+    if !allowed.is_empty() {
+        auto_create(context, &allowed).await;
     }
 }
 
-fn find(
-    image: &MetadataImage,
-    lost: &BTreeSet<BrokerId>,
+/// `refused` are the names for which the caller lacks a right, whether they exist or not.
+fn find<'a>(
+    context: &ApiContext,
+    session: &Session,
+    image: &'a MetadataImage,
+    refused: &HashSet<&str>,
     requested: &MetadataRequestTopic,
+) -> Result<&'a Arc<Topic>, ErrorCode> {
+    match name_of(requested) {
+        Some(name) if refused.contains(name) => Err(ErrorCode::TopicAuthorizationFailed),
+        Some(name) => image.topic_by_name(name).ok_or_else(|| unknown_name(name)),
+        None => {
+            let topic = image
+                .topic(requested.topic_id)
+                .ok_or(ErrorCode::UnknownTopicId)?;
+            let resource = Resource::topic(topic.name.as_str());
+            let allowed = context.require(session, Operation::Describe, resource);
+            allowed.map(|()| topic).map_err(|refusal| refusal.code)
+        }
+    }
+}
+
+/// Contains only what the request has.
+fn without_partitions(
+    requested: &MetadataRequestTopic,
+    error_code: ErrorCode,
 ) -> MetadataResponseTopic {
-    // As in Kafka, the name is ignored if there is an ID.
-    let name = requested.name.as_deref();
-    let name = name.filter(|_| requested.topic_id == TopicId::NONE);
-    let (found, code) = match name {
-        Some(name) => (image.topic_by_name(name), unknown_name(name)),
-        None => (image.topic(requested.topic_id), ErrorCode::UnknownTopicId),
-    };
-    match found {
-        Some(topic) => describe(image, lost, topic),
-        None => MetadataResponseTopic {
-            error_code: code,
-            name: name.map(str::to_owned),
-            topic_id: requested.topic_id,
-            is_internal: false,
-            partitions: Vec::new(),
-            ..Default::default()
-        },
+    MetadataResponseTopic {
+        error_code,
+        name: name_of(requested).map(str::to_owned),
+        topic_id: requested.topic_id,
+        ..Default::default()
     }
 }
 
@@ -169,7 +209,6 @@ pub fn describe(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Arc;
 
     use klamm_engine::metadata::{BrokerState, Endpoint, MetadataCommand, Partition};
     use klamm_model::{Incarnation, LeaderEpoch, PartitionEpoch, TopicName};

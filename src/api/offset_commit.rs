@@ -1,19 +1,24 @@
-//! OffsetCommit. The response is sent when the offsets are committed. Unknown partitions get an error without a request
-//! to the coordinator.
+//! OffsetCommit. The response is sent when the offsets are committed. Unknown partitions, and those that the caller may
+//! not read, get an error without a request to the coordinator.
 
 use super::{ApiContext, Session};
 use klamm_engine::group::{self, Answer, CommitAnswer, CommitRequest, NewOffset};
-use klamm_model::{ErrorCode, TopicName};
+use klamm_model::{ErrorCode, Operation, Resource, TopicName};
 use klamm_protocol::offset_commit::{
     OffsetCommitRequestTopic, OffsetCommitResponsePartition, OffsetCommitResponseTopic, Request,
     Response, NO_RETENTION_TIME,
 };
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let mut offsets = Vec::new();
     let mut topics = Vec::with_capacity(request.topics.len());
+    let of_group = context.require(session, Operation::Read, Resource::group(&request.group_id));
     for topic in request.topics {
-        topics.push(add_offsets(context, topic, &mut offsets));
+        let name = match &of_group {
+            Ok(()) => name_of(context, session, &topic),
+            Err(refusal) => Err(refusal.code),
+        };
+        topics.push(add_offsets(context, topic, name, &mut offsets));
     }
     if !offsets.is_empty() {
         let commit = CommitRequest {
@@ -41,9 +46,9 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
 fn add_offsets(
     context: &ApiContext,
     topic: OffsetCommitRequestTopic,
+    name: Result<TopicName, ErrorCode>,
     offsets: &mut Vec<NewOffset>,
 ) -> OffsetCommitResponseTopic {
-    let name = name_of(context, &topic);
     let image = context.image();
     let known = name
         .as_ref()
@@ -80,8 +85,12 @@ fn add_offsets(
     }
 }
 
-fn name_of(context: &ApiContext, topic: &OffsetCommitRequestTopic) -> Result<TopicName, ErrorCode> {
-    match context.topic_of_id(&topic.name, topic.topic_id) {
+fn name_of(
+    context: &ApiContext,
+    session: &Session,
+    topic: &OffsetCommitRequestTopic,
+) -> Result<TopicName, ErrorCode> {
+    match context.require_topic(session, Operation::Read, &topic.name, topic.topic_id) {
         Ok(Some(name)) => Ok(name),
         Ok(None) => (topic.name.parse()).map_err(|_| ErrorCode::UnknownTopicOrPartition),
         Err(refusal) => Err(refusal.code),

@@ -2,14 +2,24 @@
 
 use super::{ApiContext, Session};
 use klamm_engine::group::{self, Answer, CommitAnswer, OffsetDeletion};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Resource};
 use klamm_protocol::offset_delete::{
     OffsetDeleteResponsePartition, OffsetDeleteResponseTopic, Request, Response,
 };
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    let group = Resource::group(&request.group_id);
+    if let Err(refusal) = context.require(session, Operation::Delete, group) {
+        return refused(refusal.code);
+    }
+    let may_read = |topic: &str| {
+        context
+            .require(session, Operation::Read, Resource::topic(topic))
+            .is_ok()
+    };
+    let allowed: Vec<bool> = request.topics.iter().map(|it| may_read(&it.name)).collect();
     let mut partitions = Vec::new();
-    for topic in &request.topics {
+    for (topic, _) in request.topics.iter().zip(&allowed).filter(|(_, it)| **it) {
         let name: std::sync::Arc<str> = topic.name.as_str().into();
         let indexes = topic.partitions.iter().map(|p| p.partition_index);
         partitions.extend(indexes.map(|index| (name.clone(), index)));
@@ -29,24 +39,30 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
     };
     let image = context.image();
     let mut codes = codes.into_iter();
-    let topics = request.topics.into_iter().map(|topic| {
-        let known = image.topic_by_name(&topic.name);
-        let partitions = topic.partitions.iter().map(|partition| {
-            let index = partition.partition_index;
-            let code = codes.next().unwrap_or(ErrorCode::UnknownServerError);
-            OffsetDeleteResponsePartition {
-                partition_index: index,
-                error_code: match known.and_then(|topic| topic.partition(index)) {
-                    Some(_) => code,
-                    None => ErrorCode::UnknownTopicOrPartition,
-                },
+    let topics = request
+        .topics
+        .into_iter()
+        .zip(allowed)
+        .map(|(topic, is_allowed)| {
+            let known = image.topic_by_name(&topic.name);
+            let partitions = topic.partitions.iter().map(|partition| {
+                let index = partition.partition_index;
+                let code =
+                    is_allowed.then(|| codes.next().unwrap_or(ErrorCode::UnknownServerError));
+                OffsetDeleteResponsePartition {
+                    partition_index: index,
+                    error_code: match (code, known.and_then(|topic| topic.partition(index))) {
+                        (None, _) => ErrorCode::TopicAuthorizationFailed,
+                        (Some(code), Some(_)) => code,
+                        (Some(_), None) => ErrorCode::UnknownTopicOrPartition,
+                    },
+                }
+            });
+            OffsetDeleteResponseTopic {
+                partitions: partitions.collect(),
+                name: topic.name,
             }
         });
-        OffsetDeleteResponseTopic {
-            partitions: partitions.collect(),
-            name: topic.name,
-        }
-    });
     Response {
         topics: topics.collect(),
         ..Default::default()

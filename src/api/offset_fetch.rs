@@ -5,23 +5,26 @@ use std::sync::Arc;
 
 use super::{ApiContext, Session};
 use klamm_engine::group::{self, Answer, FetchAnswer, FetchRequest, FetchedOffset, Stability};
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, TopicId};
+use klamm_model::{ErrorCode, LeaderEpoch, Offset, Operation, Resource, TopicId};
 use klamm_protocol::offset_fetch::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchResponseGroup,
     OffsetFetchResponsePartition, OffsetFetchResponseTopic, Request, Response,
 };
 
-/// A topic's name, if it is known, and its requested partitions.
-type NamedTopic = (Option<Arc<str>>, Vec<i32>);
+/// First version with an error code for the group.
+const GROUP_ERROR_VERSION: i16 = 2;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+/// A topic's name or its error, and its requested partitions.
+type NamedTopic = (Result<Arc<str>, ErrorCode>, Vec<i32>);
+
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let stability = match request.require_stable {
         true => Stability::Required,
         false => Stability::Any,
     };
     let mut groups = Vec::with_capacity(request.groups.len());
     for group in request.groups {
-        groups.push(answer_group(context, group, stability).await);
+        groups.push(answer_group(context, session, group, stability).await);
     }
     Response {
         groups,
@@ -31,14 +34,31 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
 
 async fn answer_group(
     context: &ApiContext,
+    session: &Session,
     request: OffsetFetchRequestGroup,
     stability: Stability,
 ) -> OffsetFetchResponseGroup {
+    let group = Resource::group(&request.group_id);
+    if let Err(refusal) = context.require(session, Operation::Describe, group) {
+        let topics = request
+            .topics
+            .filter(|_| session.predates(GROUP_ERROR_VERSION));
+        return OffsetFetchResponseGroup {
+            group_id: request.group_id,
+            topics: refuse(topics, refusal.code),
+            error_code: refusal.code,
+        };
+    }
     let topics = request.topics.as_ref();
-    let topics = topics.map(|topics| names(context, topics));
+    let topics = topics.map(|topics| names(context, session, topics));
     let answer = ask(context, &request, topics.as_deref(), stability).await;
     let (topics, error_code) = match answer {
-        Ok(FetchAnswer(fetched)) => {
+        Ok(FetchAnswer(mut fetched)) => {
+            if topics.is_none() {
+                fetched.retain(|(name, _)| {
+                    context.allows(session, Operation::Describe, Resource::topic(name))
+                });
+            }
             let requested = request.topics.zip(topics);
             (
                 response_topics(context, requested, fetched),
@@ -66,13 +86,22 @@ fn code_of_partitions(of_group: ErrorCode) -> ErrorCode {
     }
 }
 
-/// The names of the topics. `None` for an unknown ID.
-fn names(context: &ApiContext, topics: &[OffsetFetchRequestTopic]) -> Vec<NamedTopic> {
+/// The names of the topics. An unknown ID is an error, and so is a topic that the caller may not describe.
+fn names(
+    context: &ApiContext,
+    session: &Session,
+    topics: &[OffsetFetchRequestTopic],
+) -> Vec<NamedTopic> {
     let named = topics.iter().map(|topic| {
-        let name = match context.topic_of_id(&topic.name, topic.topic_id) {
-            Ok(Some(name)) => Some(name.into()),
-            Ok(None) => Some(topic.name.as_str().into()),
-            Err(_) => None,
+        let name = match context.require_topic(
+            session,
+            Operation::Describe,
+            &topic.name,
+            topic.topic_id,
+        ) {
+            Ok(Some(name)) => Ok(name.into()),
+            Ok(None) => Ok(topic.name.as_str().into()),
+            Err(refusal) => Err(refusal.code),
         };
         (name, topic.partition_indexes.clone())
     });
@@ -87,7 +116,7 @@ async fn ask(
 ) -> Result<FetchAnswer, ErrorCode> {
     let known = topics.map(|topics| {
         let known = topics.iter();
-        let known = known.filter_map(|(name, indexes)| Some((name.clone()?, indexes.clone())));
+        let known = known.filter_map(|(name, indexes)| Some((name.clone().ok()?, indexes.clone())));
         known.collect::<Vec<_>>()
     });
     let fetch = group::Request::Fetch(FetchRequest {
@@ -125,14 +154,14 @@ fn response_topics(
     let mut fetched = fetched.into_iter();
     let mut topics = Vec::with_capacity(requested.len());
     for (topic, (name, _)) in requested.into_iter().zip(names) {
-        let offsets = name.and_then(|_| fetched.next());
+        let offsets = name.and_then(|_| fetched.next().ok_or(ErrorCode::UnknownTopicId));
         topics.push(match offsets {
-            Some((_, offsets)) => OffsetFetchResponseTopic {
+            Ok((_, offsets)) => OffsetFetchResponseTopic {
                 name: topic.name,
                 topic_id: topic.topic_id,
                 partitions: offsets.into_iter().map(partition).collect(),
             },
-            None => refuse_topic(topic, ErrorCode::UnknownTopicId),
+            Err(code) => refuse_topic(topic, code),
         });
     }
     topics

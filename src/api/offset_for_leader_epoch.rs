@@ -2,21 +2,31 @@
 
 use super::{ApiContext, SeenPartitions, Session};
 use klamm_actors::partition::{EpochEnd, FindEpochEnd};
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderPartition, OffsetForLeaderTopicResult, Request, Response,
 };
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let mut topics = Vec::with_capacity(request.topics.len());
     let mut named = SeenPartitions::default();
     for topic in request.topics {
         let named = named.topic(&topic.topic);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
+        let resource = Resource::topic(&topic.topic);
+        let allowed = context.require_unless(
+            session,
+            Operation::ClusterAction,
+            Operation::Describe,
+            resource,
+        );
         for requested in topic.partitions {
-            let found = match named.insert(requested.partition) {
-                true => find(context, &topic.topic, &requested).await,
-                false => Err(ErrorCode::InvalidRequest.into()),
+            let found = match &allowed {
+                Err(refusal) => Err(refusal.code.into()),
+                Ok(()) if !named.insert(requested.partition) => {
+                    Err(ErrorCode::InvalidRequest.into())
+                }
+                Ok(()) => find(context, &topic.topic, &requested).await,
             };
             partitions.push(result(requested.partition, found));
         }

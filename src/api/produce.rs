@@ -6,6 +6,7 @@
 //! gets a connection's batches in order.
 
 mod appends;
+mod rights;
 mod rules;
 mod schemas;
 mod unconfirmed;
@@ -21,7 +22,7 @@ use klamm_actors::partition::{
     PartitionHandle,
 };
 use klamm_engine::replica::Acks;
-use klamm_model::{ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName};
+use klamm_model::{ErrorCode, Offset, Operation, Refusal, Timestamp, TopicId, TopicName};
 use klamm_protocol::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, Request, Response,
     TopicProduceData, TopicProduceResponse,
@@ -113,12 +114,16 @@ pub fn begin(
         waiting_for: 0,
         unconfirmed: session.unconfirmed.clone(),
     };
+    let of_transaction = rights::check_transaction(context, session, &request);
     let version = session.transaction_version(ADDS_PARTITIONS_VERSION);
     let verifier =
         (request.transactional_id).map(|id| context.transactions.verifier_for(id.into(), version));
     let directory = context.partitions.current();
     for topic in request.topic_data {
-        let target = Target::find(context, &directory, &topic, now);
+        let name = of_transaction.clone().and_then(|()| {
+            context.require_topic(session, Operation::Write, &topic.name, topic.topic_id)
+        });
+        let target = name.and_then(|name| Target::find(context, &directory, &topic, name, now));
         pending.begin_topic(topic.name, topic.topic_id, topic.partition_data.len());
         for data in topic.partition_data {
             let key = AppendKey {
@@ -162,9 +167,9 @@ impl Target<'_> {
         context: &ApiContext,
         directory: &'a Directory,
         topic: &TopicProduceData,
+        name: Option<TopicName>,
         now: Timestamp,
     ) -> Result<Target<'a>, Refusal> {
-        let name = context.topic_of_id(&topic.name, topic.topic_id)?;
         let topic_name = name.as_ref().map_or(&*topic.name, TopicName::as_str);
         if is_internal_topic(topic_name) {
             let message = "clients can't write to an internal topic";
@@ -192,7 +197,10 @@ fn prepare<'a>(
     data: PartitionProduceData,
     inline_bytes_left: &mut usize,
 ) -> Result<Prepared<'a>, AppendRefusal> {
-    let acks = pending.acks.map_err(Refusal::from)?;
+    let acks = match (target, pending.acks) {
+        (Err(refusal), _) if is_denial(refusal.code) => Err(refusal.clone()),
+        (_, acks) => acks.map_err(Refusal::from),
+    }?;
     let Target { name, local } = target.as_ref().map_err(Clone::clone)?;
     let no_replica = || {
         let name = name
@@ -211,6 +219,13 @@ fn prepare<'a>(
         rules: rules.clone(),
         acks,
     })
+}
+
+fn is_denial(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        ErrorCode::TopicAuthorizationFailed | ErrorCode::TransactionalIdAuthorizationFailed
+    )
 }
 
 impl PendingProduce {

@@ -1,18 +1,18 @@
 //! The client of a connection, and the limits for its responses.
 
 use std::cell::RefCell;
-use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::authorization::Decisions;
 use super::produce::UnconfirmedBatches;
 use super::temporary_ids::TemporaryIds;
 use super::{ApiContext, ConnectionFetchSession};
 use klamm_engine::transaction::ConnectionId;
-use klamm_model::TransactionVersion;
+use klamm_model::{Authentication, Caller, Principal, TransactionVersion};
 use klamm_protocol::Encoding;
 
 /// The maximum number of responses to a client that are being prepared or sent, except those to Produce and Fetch. One
@@ -28,6 +28,8 @@ pub struct ListenerSettings {
     pub name: &'static str,
     /// The encoding that its clients use.
     pub encoding: Encoding,
+    /// Who may connect.
+    pub authentication: Authentication,
     /// The maximum size of the records in a response.
     pub fetch_bytes_max: usize,
 }
@@ -44,7 +46,9 @@ pub struct Session {
     pub(crate) connection: ConnectionId,
     /// From the last request.
     client_id: Rc<RefCell<Arc<str>>>,
-    address: IpAddr,
+    caller: Rc<Caller>,
+    /// The decisions about this caller that are remembered.
+    pub(crate) decisions: Rc<Decisions>,
     /// The version of the request that is being handled.
     version: i16,
 }
@@ -54,7 +58,7 @@ impl Session {
     pub fn new(
         context: &ApiContext,
         listener: Arc<ListenerSettings>,
-        address: IpAddr,
+        caller: Caller,
         record_bytes_max: usize,
     ) -> Session {
         Session {
@@ -65,7 +69,8 @@ impl Session {
             temporary_ids: Rc::new(TemporaryIds::new(context)),
             connection: ConnectionId(CONNECTIONS.fetch_add(1, Relaxed)),
             client_id: Rc::default(),
-            address,
+            caller: Rc::new(caller),
+            decisions: Rc::default(),
             version: i16::MAX,
         }
     }
@@ -76,6 +81,17 @@ impl Session {
             version,
             ..self.clone()
         }
+    }
+
+    /// Who sends the requests.
+    pub fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    /// The client has logged in. Requests that have started keep their caller.
+    pub fn set_principal(&mut self, principal: Principal) {
+        self.caller = Rc::new(Caller::new(principal, self.caller.address));
+        self.decisions = Rc::default();
     }
 
     /// Sets the version without a clone, for Produce. It is valid until the connection handles another request.
@@ -117,7 +133,7 @@ impl Session {
 
     /// The client's address in the format of Kafka's tools.
     pub(crate) fn host(&self) -> Arc<str> {
-        format!("/{}", self.address).into()
+        format!("/{}", self.caller.address).into()
     }
 }
 

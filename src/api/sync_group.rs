@@ -2,11 +2,16 @@
 
 use super::{ApiContext, Session};
 use klamm_engine::group::{self, Answer, SyncRequest};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Resource};
 use klamm_protocol::sync_group::{Request, Response};
 use klamm_protocol::Opaque;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    if let Err(refusal) =
+        context.require(session, Operation::Read, Resource::group(&request.group_id))
+    {
+        return response(Err(refusal.code));
+    }
     let id = request.group_id.clone();
     let assignments = request.assignments.into_iter();
     let sync = SyncRequest {

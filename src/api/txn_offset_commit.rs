@@ -7,7 +7,7 @@ use super::{ApiContext, Session};
 use klamm_engine::coordinator::Transaction;
 use klamm_engine::group::{self, Answer, CommitRequest, NewOffset};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{ErrorCode, ProducerIdentity};
+use klamm_model::{ErrorCode, Operation, ProducerIdentity, Refusal, Resource};
 use klamm_protocol::txn_offset_commit::{
     Request, Response, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponsePartition,
     TxnOffsetCommitResponseTopic,
@@ -24,7 +24,12 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
     let image = context.image();
     let mut offsets = Vec::new();
     let topics = std::mem::take(&mut request.topics).into_iter();
-    let topics = topics.map(|topic| add_offsets(&image, topic, &mut offsets));
+    let of_request = check_rights(context, session, &request);
+    let topics = topics.map(|topic| {
+        let may_read = |()| context.require(session, Operation::Read, Resource::topic(&topic.name));
+        let denied = of_request.clone().and_then(may_read).err();
+        add_offsets(&image, topic, denied.map(|it| it.code), &mut offsets)
+    });
     let mut topics: Vec<_> = topics.collect();
     if !offsets.is_empty() {
         let answer = commit(context, request, offsets, session).await;
@@ -35,6 +40,12 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
         topics,
         ..Default::default()
     }
+}
+
+fn check_rights(context: &ApiContext, session: &Session, request: &Request) -> Result<(), Refusal> {
+    let id = Resource::transactional_id(&request.transactional_id);
+    context.require(session, Operation::Write, id)?;
+    context.require(session, Operation::Read, Resource::group(&request.group_id))
 }
 
 async fn commit(
@@ -69,13 +80,16 @@ async fn commit(
     context.groups.ask_to_write(&request.group_id, commit).await
 }
 
-/// Adds the offsets of known partitions to `offsets`. The other partitions get an error.
+/// Adds the offsets of known partitions to `offsets`. The other partitions get an error, and all get `denied`.
 fn add_offsets(
     image: &MetadataImage,
     topic: TxnOffsetCommitRequestTopic,
+    denied: Option<ErrorCode>,
     offsets: &mut Vec<NewOffset>,
 ) -> TxnOffsetCommitResponseTopic {
-    let known = image.topic_by_name(&topic.name);
+    let known = image
+        .topic_by_name(&topic.name)
+        .filter(|_| denied.is_none());
     let mut partitions = Vec::with_capacity(topic.partitions.len());
     for partition in topic.partitions {
         let index = partition.partition_index;
@@ -94,7 +108,7 @@ fn add_offsets(
             partition_index: index,
             error_code: match known {
                 Some(_) => ErrorCode::None,
-                None => ErrorCode::UnknownTopicOrPartition,
+                None => denied.unwrap_or(ErrorCode::UnknownTopicOrPartition),
             },
         });
     }

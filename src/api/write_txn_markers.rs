@@ -4,20 +4,32 @@
 use super::add_partitions_to_txn::find;
 use super::{ApiContext, Session};
 use klamm_actors::partition::MarkerRequest;
-use klamm_model::{ErrorCode, LeaderEpoch, Marker, Outcome, ProducerIdentity, TransactionVersion};
+use klamm_model::{
+    ErrorCode, LeaderEpoch, Marker, Operation, Outcome, ProducerIdentity, Resource,
+    TransactionVersion,
+};
 use klamm_protocol::write_txn_markers::{
     Request, Response, WritableTxnMarker, WritableTxnMarkerPartitionResult,
     WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    let allowed = context.require_unless(
+        session,
+        Operation::ClusterAction,
+        Operation::Alter,
+        Resource::CLUSTER,
+    );
     let mut markers = Vec::with_capacity(request.markers.len());
     for marker in &request.markers {
         let mut topics = Vec::with_capacity(marker.topics.len());
         for topic in &marker.topics {
             let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
             for &partition_index in &topic.partition_indexes {
-                let written = write(context, marker, &topic.name, partition_index).await;
+                let written = match &allowed {
+                    Ok(()) => write(context, marker, &topic.name, partition_index).await,
+                    Err(refusal) => Err(refusal.code),
+                };
                 let error_code = written.err().unwrap_or_default();
                 partitions.push(WritableTxnMarkerPartitionResult {
                     partition_index,

@@ -58,6 +58,10 @@ pub fn run(args: Args) -> Result<(), CliError> {
 async fn describe(args: &Args, admin: &Admin) -> Result<Vec<ActorDescription>, CliError> {
     let broker = args.broker.map(BrokerId);
     let actors = admin.describe_actors(broker, args.kind.as_deref()).await?;
+    // The response has no place for an error, but every broker has some actors.
+    if actors.is_empty() && admin.describe_actors(broker, None).await?.is_empty() {
+        return Err(CliError::failed("this user may not describe the cluster"));
+    }
     Ok(actors)
 }
 

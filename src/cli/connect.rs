@@ -1,27 +1,150 @@
 //! Connects commands to a broker.
 
 use std::future::Future;
+use std::path::PathBuf;
+use std::sync::OnceLock;
 
-use klamm_client::{Client, ClientError};
+use klamm_client::{Client, Security};
 
 use super::error::CliError;
+use super::profile::{read_password, Profile};
 
-/// `--bootstrap`, for every command that talks to a broker.
+const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:7070";
+const PASSWORD_VARIABLE: &str = "KLAMM_PASSWORD";
+
+/// `--bootstrap` and the options of the connection, for every command that talks to a broker.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Bootstrap {
-    /// Address of any broker of the cluster; several are tried in turn
-    #[arg(
-        long,
-        env = "KLAMM_BOOTSTRAP",
-        default_value = "127.0.0.1:7070",
-        value_name = "HOST:PORT[,…]"
-    )]
-    pub bootstrap: String,
+    /// Address of any broker of the cluster; several are tried in turn [default: the profile's, or 127.0.0.1:7070]
+    #[arg(long, env = "KLAMM_BOOTSTRAP", value_name = "HOST:PORT[,…]")]
+    bootstrap: Option<String>,
+    #[command(flatten)]
+    pub security: SecurityArgs,
 }
 
 impl Bootstrap {
-    pub async fn connect(&self) -> Result<Client, ClientError> {
-        Client::connect(self.bootstrap.as_str()).await
+    pub async fn connect(&self) -> Result<Client, CliError> {
+        Ok(Client::connect_with(self.addresses()?, self.security.client()?.clone()).await?)
+    }
+
+    pub fn addresses(&self) -> Result<&str, CliError> {
+        let of_profile = self.profile()?.bootstrap.as_deref();
+        Ok(self
+            .bootstrap
+            .as_deref()
+            .or(of_profile)
+            .unwrap_or(DEFAULT_BOOTSTRAP))
+    }
+
+    pub fn profile(&self) -> Result<&Profile, CliError> {
+        self.security.profile()
+    }
+}
+
+/// The options for TLS and the login. They override the profile.
+#[derive(Clone, Debug, clap::Args)]
+pub struct SecurityArgs {
+    /// File with a client's addresses, certificates and password, as `klamm user create` writes it; or its directory
+    #[arg(
+        long,
+        env = "KLAMM_CLIENT_PROFILE",
+        value_name = "FILE",
+        help_heading = "Security"
+    )]
+    profile: Option<PathBuf>,
+    /// Connect with TLS, and trust the system's authorities
+    #[arg(long, help_heading = "Security")]
+    tls: bool,
+    /// Connect with TLS, and trust the authorities in this PEM file
+    #[arg(long, value_name = "FILE", help_heading = "Security")]
+    tls_ca: Option<PathBuf>,
+    /// Authenticate with the certificate in this PEM file
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "tls_key",
+        help_heading = "Security"
+    )]
+    tls_cert: Option<PathBuf>,
+    /// The key of that certificate
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "tls_cert",
+        help_heading = "Security"
+    )]
+    tls_key: Option<PathBuf>,
+    /// Log in as this user. The password comes from --password-file, the profile, KLAMM_PASSWORD, or the terminal
+    #[arg(
+        long,
+        env = "KLAMM_USERNAME",
+        value_name = "NAME",
+        help_heading = "Security"
+    )]
+    username: Option<String>,
+    /// File that contains only the password
+    #[arg(long, value_name = "FILE", help_heading = "Security")]
+    password_file: Option<PathBuf>,
+    /// SCRAM-SHA-256 (the default), SCRAM-SHA-512 or PLAIN
+    #[arg(long, value_name = "NAME", help_heading = "Security")]
+    sasl_mechanism: Option<String>,
+    /// A command asks for a password only once, and reads each file once.
+    #[arg(skip)]
+    loaded: OnceLock<Profile>,
+    #[arg(skip)]
+    client: OnceLock<Security>,
+}
+
+impl SecurityArgs {
+    /// The profile with the options applied, and with a password if it has a user.
+    pub fn profile(&self) -> Result<&Profile, CliError> {
+        get_or_try_init(&self.loaded, || self.load())
+    }
+
+    pub fn client(&self) -> Result<&Security, CliError> {
+        get_or_try_init(&self.client, || self.profile()?.security())
+    }
+
+    fn load(&self) -> Result<Profile, CliError> {
+        let file = self.profile.as_deref().map(Profile::read).transpose()?;
+        let file = file.unwrap_or_default();
+        let is_other_user = self.username.is_some() && self.username != file.username;
+        let mut profile = Profile {
+            ca_file: self.tls_ca.clone().or(file.ca_file),
+            certificate_file: self.tls_cert.clone().or(file.certificate_file),
+            key_file: self.tls_key.clone().or(file.key_file),
+            username: self.username.clone().or(file.username),
+            password: file.password.filter(|_| !is_other_user),
+            sasl_mechanism: self.sasl_mechanism.clone().or(file.sasl_mechanism),
+            ..file
+        };
+        profile.tls |= self.tls || profile.ca_file.is_some() || profile.certificate_file.is_some();
+        profile.password = match (&profile.username, &self.password_file) {
+            (None, None) => None,
+            (None, Some(_)) => {
+                return Err(CliError::Usage("--password-file needs --username".into()))
+            }
+            (Some(_), Some(file)) => Some(read_password(Some(file), "")?),
+            (Some(user), None) => match profile
+                .password
+                .take()
+                .or_else(|| std::env::var(PASSWORD_VARIABLE).ok())
+            {
+                Some(password) => Some(password),
+                None => Some(read_password(None, &format!("Password of {user}: "))?),
+            },
+        };
+        Ok(profile)
+    }
+}
+
+fn get_or_try_init<T>(
+    cell: &OnceLock<T>,
+    init: impl FnOnce() -> Result<T, CliError>,
+) -> Result<&T, CliError> {
+    match cell.get() {
+        Some(value) => Ok(value),
+        None => init().map(|value| cell.get_or_init(|| value)),
     }
 }
 

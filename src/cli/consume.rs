@@ -20,7 +20,7 @@ use super::choices::{time, Isolation};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::json_record::JsonRecord;
-use super::schema::{RecordReader, Registry};
+use super::schema::{RecordReader, RegistryAddress};
 
 /// Size of the output buffer.
 const WRITE_BYTES: usize = 256 * 1024;
@@ -73,7 +73,7 @@ pub struct Args {
     #[arg(long, value_enum, default_value_t = Form::Value, value_name = "FORM")]
     output: Form,
     #[command(flatten)]
-    registry: Registry,
+    registry: RegistryAddress,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
@@ -132,7 +132,7 @@ async fn consume(args: &Args, out: &mut impl Write) -> Result<(), CliError> {
         };
         consumer.assign(topic, *partition, start).await?;
     }
-    let mut printer = Printer::new(args);
+    let mut printer = Printer::new(args)?;
     let mut left = args.max.unwrap_or(u64::MAX);
     let mut partitions_checked = Instant::now();
     while left > 0 && (args.follow || !has_reached(&consumer, topic, &ends)) {
@@ -242,12 +242,12 @@ struct Printer {
 }
 
 impl Printer {
-    fn new(args: &Args) -> Printer {
-        Printer {
+    fn new(args: &Args) -> Result<Printer, CliError> {
+        Ok(Printer {
             form: args.output,
             shows_topic: args.group.is_some(),
-            schemas: RecordReader::new(&args.registry),
-        }
+            schemas: RecordReader::new(args.registry.client(args.bootstrap.profile()?)),
+        })
     }
 
     async fn print(

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use thiserror::Error;
 
-use klamm_client::ClientError;
+use klamm_client::{ClientError, TlsError};
 use klamm_config::ConfigError;
 use klamm_node::NodeError;
 
@@ -17,6 +17,8 @@ const EXIT_INTERRUPTED: u8 = 130;
 pub enum CliError {
     #[error(transparent)]
     Client(#[from] ClientError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
     #[error(transparent)]
     Config(#[from] ConfigError),
     #[error(transparent)]

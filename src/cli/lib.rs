@@ -4,8 +4,10 @@
 //! Exit codes: 0 for success, 1 for a failure, 2 for wrong usage, and 130 when Ctrl-C ended the
 //! command early.
 
+mod acl;
 mod actors;
 mod choices;
+mod client_files;
 mod cluster;
 mod completions;
 mod connect;
@@ -22,11 +24,15 @@ mod output;
 mod perf;
 mod placement;
 mod produce;
+mod profile;
 mod reassign;
 mod schema;
+mod secret_file;
+mod security;
 mod server;
 mod topic;
 mod txn;
+mod user;
 
 use std::process::ExitCode;
 
@@ -67,6 +73,15 @@ enum Command {
     /// List, show, register, check and delete schemas
     #[command(subcommand)]
     Schema(schema::Command),
+    /// Create, list and delete users, and change their passwords
+    #[command(subcommand)]
+    User(user::Command),
+    /// List, add, remove, explain and suggest ACLs
+    #[command(subcommand)]
+    Acl(acl::Command),
+    /// Make certificates and configs for a secure cluster
+    #[command(subcommand)]
+    Security(security::Command),
     /// Benchmark this machine, or a broker under load
     #[command(subcommand)]
     Perf(perf::Command),
@@ -104,6 +119,9 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Group(command) => group::run(command),
         Command::Txn(command) => txn::run(command),
         Command::Schema(command) => schema::run(command),
+        Command::User(command) => user::run(command),
+        Command::Acl(command) => acl::run(command),
+        Command::Security(command) => security::run(command),
         Command::Perf(command) => perf::run(command),
         Command::Cluster(command) => cluster::run(command),
         Command::Actors(args) => actors::run(args),

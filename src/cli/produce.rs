@@ -18,15 +18,16 @@ use indicatif::{ProgressBar, ProgressStyle};
 use tokio::sync::mpsc;
 
 use klamm_client::{BatchOutcome, Client, ProducerConfig, ProducerRecord, Resource};
-use klamm_model::Timestamp;
+use klamm_model::{Operation, Timestamp};
 use klamm_record::{BatchBuilder, BatchHeader, ProducerStamp};
 
+use super::acl::is_denied;
 use super::choices::{duration, Acks, Compression};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::lines::{is_utf_16, Lines};
 use super::output::{per_second, thousands};
-use super::schema::Registry;
+use super::schema::RegistryAddress;
 use encoding::Encoding;
 
 /// The longest line. The topic's max.message.bytes is usually smaller.
@@ -90,7 +91,7 @@ pub struct Args {
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration, requires = "transaction")]
     transaction_timeout: Duration,
     #[command(flatten)]
-    registry: Registry,
+    registry: RegistryAddress,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
@@ -227,6 +228,13 @@ struct BatchLimit {
 impl BatchLimit {
     /// No limit if the config can't be read: then the producer reports the cause.
     async fn of_topic(args: &Args, client: &Client) -> BatchLimit {
+        // Asking without the right would be logged as a denial, and then suggested as an ACL.
+        let topic = klamm_model::Resource::topic(&args.topic);
+        if is_denied(&args.bootstrap, client, Operation::DescribeConfigs, topic).await {
+            return BatchLimit {
+                bytes_max: usize::MAX,
+            };
+        }
         let resource = Resource::Topic(args.topic.clone());
         let configs = client.admin().describe_configs(&resource).await;
         let limit = configs.unwrap_or_default().into_iter().find_map(|config| {

@@ -1,6 +1,7 @@
 //! `klamm schema`: the schema registry of a broker, or any other with Confluent's REST API.
 
 mod http;
+mod https;
 mod records;
 
 use std::path::{Path, PathBuf};
@@ -10,8 +11,10 @@ use klamm_config::text_file;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-pub use self::http::Registry;
+use self::http::Registry;
+pub use self::http::RegistryAddress;
 pub use self::records::{RecordReader, RecordWriter};
+use super::connect::SecurityArgs;
 use super::error::CliError;
 use super::output::{print, table, Column, Output};
 
@@ -32,10 +35,25 @@ pub enum Command {
     Delete(Delete),
 }
 
+/// A registry, and how to log in there.
+#[derive(Debug, clap::Args)]
+struct Target {
+    #[command(flatten)]
+    address: RegistryAddress,
+    #[command(flatten)]
+    security: SecurityArgs,
+}
+
+impl Target {
+    fn client(&self) -> Result<Registry, CliError> {
+        Ok(self.address.client(self.security.profile()?))
+    }
+}
+
 #[derive(Debug, clap::Args)]
 pub struct List {
     #[command(flatten)]
-    registry: Registry,
+    registry: Target,
     #[command(flatten)]
     output: Output,
 }
@@ -47,7 +65,7 @@ pub struct Show {
     #[arg(value_name = "VERSION")]
     number: Option<u32>,
     #[command(flatten)]
-    registry: Registry,
+    registry: Target,
 }
 
 /// A schema in a file.
@@ -65,7 +83,7 @@ pub struct Register {
     #[command(flatten)]
     schema: SchemaFile,
     #[command(flatten)]
-    registry: Registry,
+    registry: Target,
 }
 
 #[derive(Debug, clap::Args)]
@@ -73,7 +91,7 @@ pub struct Check {
     #[command(flatten)]
     schema: SchemaFile,
     #[command(flatten)]
-    registry: Registry,
+    registry: Target,
 }
 
 #[derive(Debug, clap::Args)]
@@ -86,7 +104,7 @@ pub struct Delete {
     #[arg(long)]
     permanent: bool,
     #[command(flatten)]
-    registry: Registry,
+    registry: Target,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -176,7 +194,7 @@ pub fn run(command: Command) -> Result<(), CliError> {
         Command::Show(args) => {
             let version = version_or(args.number, "latest");
             let path = ["subjects", &args.subject, "versions", &version];
-            print(&args.registry.get::<Registered>(&path, "")?.schema)
+            print(&args.registry.client()?.get::<Registered>(&path, "")?.schema)
         }
         Command::Register(args) => register(&args),
         Command::Check(args) => check(&args),
@@ -189,10 +207,11 @@ fn version_or(version: Option<u32>, other: &str) -> String {
 }
 
 fn list(args: &List) -> Result<(), CliError> {
+    let registry = args.registry.client()?;
     let mut all: Vec<Registered> = Vec::new();
     loop {
         let query = format!("latestOnly=true&offset={}&limit={PAGE}", all.len());
-        let page: Vec<Registered> = args.registry.get(&["schemas"], &query)?;
+        let page: Vec<Registered> = registry.get(&["schemas"], &query)?;
         if page.is_empty() {
             break;
         }
@@ -218,7 +237,7 @@ fn list(args: &List) -> Result<(), CliError> {
 }
 
 fn register(args: &Register) -> Result<(), CliError> {
-    let id = args.schema.register(&args.registry)?;
+    let id = args.schema.register(&args.registry.client()?)?;
     let subject = &args.schema.subject;
     print(&format!("subject {subject} has the schema, with id {id}"))
 }
@@ -227,10 +246,9 @@ fn check(args: &Check) -> Result<(), CliError> {
     let subject = &args.schema.subject;
     let path = ["compatibility", "subjects", subject, "versions"];
     let body = args.schema.body()?;
-    let verdict: Verdict = args.registry.post_with(&path, "verbose=true", &body)?;
-    let versions = args
-        .registry
-        .find::<Vec<u32>>(&["subjects", subject, "versions"], "")?;
+    let registry = args.registry.client()?;
+    let verdict: Verdict = registry.post_with(&path, "verbose=true", &body)?;
+    let versions = registry.find::<Vec<u32>>(&["subjects", subject, "versions"], "")?;
     if versions.is_none() && verdict.is_compatible {
         return Err(CliError::failed(format!(
             "there is no subject {subject} to compare the schema with"
@@ -252,7 +270,7 @@ fn delete(args: &Delete) -> Result<(), CliError> {
     let mut path = vec!["subjects", &*args.subject];
     path.extend(version.iter().flat_map(|version| ["versions", version]));
     let query = if args.permanent { "permanent=true" } else { "" };
-    let deleted: serde_json::Value = args.registry.delete(&path, query)?;
+    let deleted: serde_json::Value = args.registry.client()?.delete(&path, query)?;
     let deleted = deleted
         .to_string()
         .replace(['[', ']'], "")

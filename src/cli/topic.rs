@@ -7,8 +7,9 @@ use serde::Serialize;
 use klamm_client::{
     Admin, ClientError, ConfigChange, NewTopic, PartitionMetadata, Resource, TopicMetadata,
 };
-use klamm_model::Offset;
+use klamm_model::{ErrorCode, Offset};
 use klamm_protocol::describe_configs::ConfigSource;
+use klamm_protocol::describe_configs::DescribeConfigsResourceResult;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 
@@ -271,7 +272,7 @@ async fn describe(args: Describe) -> Result<(), CliError> {
     for described in &mut partitions {
         described.open_transaction = unstable.remove(&described.partition);
     }
-    let configs = admin.describe_configs(&Resource::Topic(args.name)).await?;
+    let configs = visible_configs(&admin, args.name).await?;
     let described = Described {
         name: topic.name.to_string(),
         id: topic.id.to_string(),
@@ -287,6 +288,20 @@ async fn describe(args: Describe) -> Result<(), CliError> {
             .collect(),
     };
     args.output.print(&described, describe_text)
+}
+
+/// None for a user who may describe the topic, but not its configs.
+async fn visible_configs(
+    admin: &Admin,
+    topic: String,
+) -> Result<Vec<DescribeConfigsResourceResult>, ClientError> {
+    match admin.describe_configs(&Resource::Topic(topic)).await {
+        Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+            eprintln!("klamm: the configs are left out, since this user may not describe them");
+            Ok(Vec::new())
+        }
+        configs => configs,
+    }
 }
 
 /// The start and end offsets of a partition.

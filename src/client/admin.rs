@@ -1,5 +1,6 @@
-//! Administration: topics, configs, partitions, consumer groups, transactions and brokers.
+//! Administration: topics, configs, partitions, consumer groups, transactions, brokers, users and ACLs.
 
+mod acls;
 #[cfg(feature = "chaos")]
 mod chaos;
 mod cluster;
@@ -10,6 +11,7 @@ mod offsets;
 mod placement;
 mod topics;
 mod transactions;
+mod users;
 
 use std::time::Duration;
 
@@ -18,12 +20,14 @@ use super::{Client, ClientError};
 use klamm_model::{BrokerId, ErrorCode, Isolation};
 use klamm_protocol::Api;
 
+pub use acls::{Denial, Denials, Explanation};
 pub use configs::{ConfigChange, Resource};
 pub use lag::PartitionLag;
 pub use members::{GroupMember, GroupMembers};
 pub use placement::{Election, PartitionOutcome, PartitionTarget, Reassigning};
 pub use topics::NewTopic;
 pub use transactions::{OpenTransaction, TransactionDescription};
+pub use users::User;
 
 /// How long the controller may take for a change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);

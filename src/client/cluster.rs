@@ -16,7 +16,7 @@ pub(super) use topics::{is_stale_metadata, leader_in, TOPIC_PROPAGATION};
 use super::connection::{Connection, Purpose};
 use super::metadata::{BrokerAddress, Cache};
 use super::{
-    Admin, Appender, ClientError, Consumer, ConsumerConfig, Producer, ProducerConfig,
+    Admin, Appender, ClientError, Consumer, ConsumerConfig, Producer, ProducerConfig, Security,
     TransactionConfig,
 };
 use klamm_model::{BrokerId, Isolation};
@@ -45,6 +45,7 @@ pub struct Client {
 #[derive(Debug)]
 struct Inner {
     config: ClientConfig,
+    security: Security,
     bootstrap: Vec<String>,
     cluster_id: Mutex<Option<String>>,
     cache: Mutex<Cache>,
@@ -91,6 +92,14 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Client {
     /// Connects to a cluster, trying each bootstrap address. A bootstrap string is enough as the config.
     pub async fn connect(config: impl Into<ClientConfig>) -> Result<Client, ClientError> {
+        Client::connect_with(config, Security::default()).await
+    }
+
+    /// The same with TLS or a login.
+    pub async fn connect_with(
+        config: impl Into<ClientConfig>,
+        security: Security,
+    ) -> Result<Client, ClientError> {
         let config = config.into().bounded();
         let addresses = config.bootstrap.split(',').map(str::trim);
         let bootstrap: Vec<String> = addresses
@@ -105,6 +114,7 @@ impl Client {
         let client = Client {
             inner: Arc::new(Inner {
                 config,
+                security,
                 bootstrap,
                 cluster_id: Mutex::default(),
                 cache: Mutex::default(),
@@ -177,7 +187,8 @@ impl Client {
         id: BrokerId,
     ) -> Result<Arc<Connection>, ClientError> {
         let address = self.address_of(id)?;
-        let connection = Connection::open(&address, &self.inner.config).await?;
+        let connection =
+            Connection::open(&address, &self.inner.config, &self.inner.security).await?;
         self.check_cluster(&address, connection)
     }
 
@@ -233,7 +244,7 @@ impl Client {
         if let Some(retry_at) = retry_at {
             sleep_until(retry_at).await;
         }
-        let opened = Connection::open(address, &self.inner.config).await;
+        let opened = Connection::open(address, &self.inner.config, &self.inner.security).await;
         match opened.and_then(|connection| self.check_cluster(address, connection)) {
             Ok(connection) => {
                 slot.failures = 0;

@@ -5,23 +5,27 @@
 //! connection. A request that isn't answered in time fails its whole connection, even if its caller has gone, since
 //! a broker that hangs answers no other request either.
 
+mod dial;
+mod login;
 mod task;
 
 use std::collections::HashMap;
 use std::io;
 use std::marker::PhantomData;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot, Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout, timeout_at, Instant};
 
-use super::{ClientConfig, ClientError};
+use super::{ClientConfig, ClientError, Security};
 use klamm_protocol::{
     api_versions, decode_response, encode_request, Api, ApiKey, RequestHeader, Segments,
 };
+
+use dial::dial;
+use login::Renewal;
 
 /// How often the connection looks for overdue requests without a caller. Also how much later than a caller it gives
 /// up.
@@ -47,6 +51,9 @@ pub(super) struct Connection {
     outgoing: mpsc::UnboundedSender<Outgoing>,
     in_flight: Arc<Semaphore>,
     shared: Arc<Shared>,
+    /// The channel binding of the TLS session.
+    binding: Option<[u8; 32]>,
+    renewal: OnceLock<Renewal>,
 }
 
 /// The state that a connection shares with its task.
@@ -93,31 +100,18 @@ pub(super) struct Call<A: Api> {
 }
 
 impl Connection {
-    /// Connects and does the handshake, each within the connect timeout.
+    /// Connects and does the handshakes, each within the connect timeout. Then it logs in.
     pub(super) async fn open(
         address: &str,
         config: &ClientConfig,
+        security: &Security,
     ) -> Result<Arc<Connection>, ClientError> {
-        let failed = |reason: String| ClientError::Connect {
+        let dialed = dial(address, security, config.connect_timeout).await;
+        let stream = dialed.map_err(|reason| ClientError::Connect {
             address: address.to_string(),
             reason,
-        };
-        let connecting = timeout(config.connect_timeout, TcpStream::connect(address)).await;
-        let stream = match connecting {
-            Ok(Ok(stream)) => stream,
-            Ok(Err(error)) => return Err(failed(error.to_string())),
-            Err(_) => {
-                let reason = format!(
-                    "it did not accept the connection within {:?}",
-                    config.connect_timeout
-                );
-                return Err(failed(reason));
-            }
-        };
-        stream
-            .set_nodelay(true)
-            .map_err(|error| failed(error.to_string()))?;
-
+        })?;
+        let binding = stream.channel_binding();
         let (outgoing, requests) = mpsc::unbounded_channel();
         let shared = Arc::new(Shared::default());
         tokio::spawn(task::run(
@@ -136,12 +130,16 @@ impl Connection {
             outgoing,
             in_flight: Arc::new(Semaphore::new(in_flight_max)),
             shared,
+            binding,
+            renewal: OnceLock::new(),
         };
         let response = connection.handshake().await?;
         connection.request_timeout = config.request_timeout;
         connection.versions = common_versions(&response);
         connection.cluster_id = response.cluster_id;
-        Ok(Arc::new(connection))
+        let connection = Arc::new(connection);
+        connection.log_in(security).await?;
+        Ok(connection)
     }
 
     /// Asks for the broker's API versions.

@@ -90,11 +90,13 @@ mod connection;
 mod consumer;
 mod consumer_protocol;
 mod coordinator;
+mod denial;
 mod error;
 mod groups;
 mod metadata;
 mod partitioner;
 mod producer;
+mod security;
 
 #[cfg(test)]
 mod fake_broker;
@@ -102,8 +104,9 @@ mod fake_broker;
 mod tests;
 
 pub use admin::{
-    Admin, ConfigChange, Election, GroupMember, GroupMembers, NewTopic, OpenTransaction,
-    PartitionLag, PartitionOutcome, PartitionTarget, Reassigning, Resource, TransactionDescription,
+    Admin, ConfigChange, Denial, Denials, Election, Explanation, GroupMember, GroupMembers,
+    NewTopic, OpenTransaction, PartitionLag, PartitionOutcome, PartitionTarget, Reassigning,
+    Resource, TransactionDescription, User,
 };
 pub use cluster::{Client, ClientConfig};
 pub use consumer::{
@@ -112,7 +115,9 @@ pub use consumer::{
 };
 pub use error::{ClientError, ProduceError};
 pub use groups::GroupOffsets;
-pub use klamm_model::Isolation;
+pub use klamm_model::{Isolation, ScramMechanism};
+pub use klamm_protocol::sasl::Credentials;
+pub use klamm_transport::{ClientTls, TlsError};
 pub use metadata::{BrokerAddress, PartitionMetadata, TopicMetadata};
 pub use partitioner::{murmur2, partition_of_key};
 pub use producer::{
@@ -120,3 +125,4 @@ pub use producer::{
     Producer, ProducerConfig, ProducerRecord, ProducerStats, Transaction, TransactionConfig,
     TransactionError,
 };
+pub use security::Security;

@@ -24,6 +24,7 @@ pub use listeners::{
 };
 pub use load::ConfigError;
 pub use log::{FlushPolicy, Log, TimestampType};
+pub use security::{Authentication, Authorization, Security, SuperUsers, Tls, TlsMode};
 pub use transactions::Transactions;
 
 /// Declares a section with the default of each key.
@@ -49,6 +50,7 @@ mod groups;
 mod listeners;
 mod load;
 mod log;
+mod security;
 pub mod text_file;
 mod transactions;
 mod validate;
@@ -62,6 +64,10 @@ section! {
         cluster: Cluster = Cluster::default(),
         /// Where clients and other nodes connect.
         listeners: Listeners = Listeners::default(),
+        /// The certificate of the listeners.
+        tls: Tls = Tls::default(),
+        /// Who callers are, and what they may do.
+        security: Security = Security::default(),
         /// How partitions are stored.
         log: Log = Log::default(),
         /// Defaults and limits of topics.

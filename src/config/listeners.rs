@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use serde::{Deserialize, Serialize};
 
 use super::checks::{at_least, at_most, require, timeout};
-use super::{ConfigError, Log};
+use super::{Authentication, ConfigError, Log, TlsMode};
 
 /// Room in a frame for names and numbers, beside the largest record batch.
 pub const FRAME_OVERHEAD_BYTES: usize = 4096;
@@ -44,6 +44,10 @@ section! {
         bind: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 0)),
         /// The address that clients are told to connect to, as `host:port`, if it isn't `bind`.
         advertised: Option<String> = None,
+        /// Whether connections are encrypted.
+        tls: TlsMode = TlsMode::Off,
+        /// Who may connect. On loopback the default is `none`; elsewhere it must be set.
+        authentication: Option<Authentication> = None,
         /// Kafka's `max.connections`.
         connections_max: usize = 20_000,
         /// Kafka's `max.connections.per.ip`.
@@ -54,7 +58,7 @@ section! {
         /// reading from the connection, but a single larger request is accepted. It also limits
         /// the records in an answer, which has at least one batch.
         in_flight_bytes_max: usize = 16 * 1024 * 1024,
-        /// Has no effect, since `idle_timeout_ms` covers new connections. Older files contain it.
+        /// The time for the TLS handshake, and again for the login.
         greeting_timeout_ms: u64 = 10_000,
         /// A connection is closed if a frame takes longer, or 16 MiB of a larger one.
         frame_timeout_ms: u64 = 30_000,
@@ -71,6 +75,8 @@ section! {
         /// The address for nodes that don't find this one in their `cluster.nodes`, as `host:port`.
         /// By default it is the one in this node's `cluster.nodes`.
         advertised: Option<String> = None,
+        /// Whether the links between nodes are encrypted. They need no certificate.
+        tls: TlsMode = TlsMode::Off,
         /// Each node opens two connections, one for control and one for data.
         connections_max: usize = 256,
         /// The largest message of an authenticated peer. It should hold the largest batch that a
@@ -90,6 +96,10 @@ section! {
         enabled: bool = true,
         /// An IP address and a port; port 0 selects a free one.
         bind: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 8081)),
+        /// Whether connections are encrypted.
+        tls: TlsMode = TlsMode::Off,
+        /// Who may connect. On loopback the default is `none`; elsewhere it must be set.
+        authentication: Option<Authentication> = None,
         /// Further connections are closed immediately.
         connections_max: usize = 1_000,
         /// For a request, its headers, and the time between two requests of a connection.
@@ -167,11 +177,13 @@ fn validate_listener(name: &str, listener: &Listener, log: &Log) -> Result<(), C
         enabled: _,
         bind,
         advertised,
+        tls,
+        authentication,
         connections_max,
         connections_per_address_max,
         frame_bytes_max,
         in_flight_bytes_max,
-        greeting_timeout_ms: _,
+        greeting_timeout_ms,
         frame_timeout_ms,
         idle_timeout_ms,
     } = listener;
@@ -192,6 +204,10 @@ fn validate_listener(name: &str, listener: &Listener, log: &Log) -> Result<(), C
         1,
     )?;
     validate_sizes(name, *frame_bytes_max, *in_flight_bytes_max, log)?;
+    // Earlier builds accepted any value, and had neither TLS nor logins.
+    if *tls != TlsMode::Off || authentication.is_some() {
+        timeout(&key("greeting_timeout_ms"), *greeting_timeout_ms)?;
+    }
     timeout(&key("frame_timeout_ms"), *frame_timeout_ms)?;
     timeout(&key("idle_timeout_ms"), *idle_timeout_ms)
 }
@@ -200,6 +216,7 @@ pub(super) fn validate_peer(listener: &PeerListener, log: &Log) -> Result<(), Co
     let PeerListener {
         bind: _,
         advertised,
+        tls: _,
         connections_max,
         frame_bytes_max,
         in_flight_bytes_max,

@@ -82,6 +82,9 @@ impl Config {
             (error, _) => error,
         })?;
         config.cluster.read_secret_file()?;
+        if let Some(dir) = file.and_then(Path::parent) {
+            config.tls.resolve_from(dir);
+        }
         Ok(config)
     }
 

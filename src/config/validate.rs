@@ -2,8 +2,8 @@
 
 use super::checks::{at_least, at_most, interval, require, TIMEOUT_MS_MAX};
 use super::{
-    cluster, groups, listeners, log, transactions, Actors, Config, ConfigError, Metadata, Node,
-    Shutdown, Topics,
+    cluster, groups, listeners, log, security, transactions, Actors, Config, ConfigError, Metadata,
+    Node, Shutdown, Topics,
 };
 
 /// actix's default of 16 makes messages between threads 12 times as expensive.
@@ -22,6 +22,7 @@ impl Config {
         if self.cluster.is_configured() {
             listeners::validate_peer(&self.listeners.peer, &self.log)?;
         }
+        security::validate(self)?;
         log::validate(&self.log)?;
         validate_topics(&self.topics)?;
         groups::validate(&self.groups)?;

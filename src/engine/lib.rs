@@ -3,6 +3,7 @@
 //! Each receives events and returns actions, which the actors carry out. So the same core runs in the broker, in a
 //! golden script and in a simulator.
 
+pub mod access;
 pub mod controller;
 pub mod coordinator;
 pub mod fetch_session;

@@ -82,9 +82,12 @@ error_codes! {
     InvalidSessionTimeout = 26, "INVALID_SESSION_TIMEOUT", Final;
     RebalanceInProgress = 27, "REBALANCE_IN_PROGRESS", Final;
     InvalidCommitOffsetSize = 28, "INVALID_COMMIT_OFFSET_SIZE", Final;
+    TopicAuthorizationFailed = 29, "TOPIC_AUTHORIZATION_FAILED", Final;
+    GroupAuthorizationFailed = 30, "GROUP_AUTHORIZATION_FAILED", Final;
     ClusterAuthorizationFailed = 31, "CLUSTER_AUTHORIZATION_FAILED", Final;
     InvalidTimestamp = 32, "INVALID_TIMESTAMP", Final;
     UnsupportedSaslMechanism = 33, "UNSUPPORTED_SASL_MECHANISM", Final;
+    IllegalSaslState = 34, "ILLEGAL_SASL_STATE", Final;
     UnsupportedVersion = 35, "UNSUPPORTED_VERSION", Final;
     TopicAlreadyExists = 36, "TOPIC_ALREADY_EXISTS", Final;
     InvalidPartitions = 37, "INVALID_PARTITIONS", Final;
@@ -103,10 +106,12 @@ error_codes! {
     InvalidTransactionTimeout = 50, "INVALID_TRANSACTION_TIMEOUT", Final;
     ConcurrentTransactions = 51, "CONCURRENT_TRANSACTIONS", Retriable;
     TransactionCoordinatorFenced = 52, "TRANSACTION_COORDINATOR_FENCED", Final;
+    TransactionalIdAuthorizationFailed = 53, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", Final;
     SecurityDisabled = 54, "SECURITY_DISABLED", Final;
     OperationNotAttempted = 55, "OPERATION_NOT_ATTEMPTED", Final;
     KafkaStorageError = 56, "KAFKA_STORAGE_ERROR", Retriable;
     LogDirNotFound = 57, "LOG_DIR_NOT_FOUND", Final;
+    SaslAuthenticationFailed = 58, "SASL_AUTHENTICATION_FAILED", Final;
     UnknownProducerId = 59, "UNKNOWN_PRODUCER_ID", Final;
     NonEmptyGroup = 68, "NON_EMPTY_GROUP", Final;
     GroupIdNotFound = 69, "GROUP_ID_NOT_FOUND", Final;

@@ -3,21 +3,36 @@
 //! Each is a newtype, so that an offset can't be passed as an epoch. This crate does no I/O, and uses no
 //! other crate of the workspace.
 
+mod acl;
+mod authentication;
+mod credential;
 mod error_code;
 mod ids;
 mod offset;
+mod principal;
 mod refusal;
+mod resource;
 mod schema_rule;
 mod settings;
 mod transaction;
 
+pub use acl::{
+    validate_user_name, Acl, AclFilter, Addresses, Host, PatternFilter, ACL_EVERYONE,
+    ACL_TEXT_BYTES_MAX, ACL_WILDCARD, USER_NAME_BYTES_MAX,
+};
+pub use authentication::Authentication;
+pub use credential::{ScramCredential, ScramMechanism, SCRAM_ITERATIONS};
 pub use error_code::ErrorCode;
 pub use ids::{
     BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
     TopicId, TopicName, TopicPartition,
 };
 pub use offset::{Offset, Timestamp};
+pub use principal::{Caller, Principal};
 pub use refusal::{cut_message, Refusal, ERROR_MESSAGE_BYTES_MAX};
+pub use resource::{
+    Operation, PatternType, Permission, Resource, ResourceType, CLUSTER_RESOURCE_NAME,
+};
 pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};
-pub use settings::{MigrationPolicy, ReplicaSelector, TimestampType};
+pub use settings::{Authorization, MigrationPolicy, ReplicaSelector, TimestampType};
 pub use transaction::{Isolation, Marker, Outcome, ProducerIdentity, TransactionVersion};

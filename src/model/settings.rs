@@ -54,3 +54,16 @@ impl MigrationPolicy {
         )
     }
 }
+
+/// What ACLs do: `security.authorization`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Authorization {
+    /// Every caller may do everything, and there are no ACLs.
+    #[default]
+    Off,
+    /// Every caller may do everything, and what the ACLs would deny is counted.
+    Report,
+    /// The ACLs decide.
+    Acls,
+}

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use klamm_config::{Config, MigrationPolicy, TimestampType, FRAME_OVERHEAD_BYTES};
+use klamm_config::{Config, MigrationPolicy, TimestampType, TlsMode, FRAME_OVERHEAD_BYTES};
 use klamm_engine::metadata::broker_configs::StaticConfig;
 use klamm_engine::metadata::{BrokerDefaults, ConfigKind};
 use klamm_model::Refusal;
@@ -131,7 +131,7 @@ const SETTINGS: &[Setting] = &[
     Setting {
         name: "listeners",
         kind: ConfigKind::List,
-        value: |c| text(format!("PLAINTEXT://{}", c.listeners.kafka.bind)),
+        value: |c| text(format!("{}://{}", security_protocol(c), c.listeners.kafka.bind)),
         doc: "The address on which the broker accepts Kafka's clients.",
     },
     Setting {
@@ -296,6 +296,20 @@ fn migration_policy(config: &Config) -> &'static str {
         MigrationPolicy::Upgrade => "upgrade",
         MigrationPolicy::Downgrade => "downgrade",
         MigrationPolicy::Disabled => "disabled",
+    }
+}
+
+/// Kafka's name for the most that the listener offers.
+fn security_protocol(config: &Config) -> &'static str {
+    let listener = &config.listeners.kafka;
+    let has_sasl = listener
+        .authentication
+        .is_some_and(|it| it.scram || it.plain);
+    match (has_sasl, listener.tls) {
+        (false, TlsMode::Off) => "PLAINTEXT",
+        (false, _) => "SSL",
+        (true, TlsMode::Off) => "SASL_PLAINTEXT",
+        (true, _) => "SASL_SSL",
     }
 }
 

@@ -5,14 +5,22 @@ use std::net::SocketAddr;
 
 use thiserror::Error;
 
+use klamm_config::ConfigError;
 use klamm_model::{ClusterId, Refusal};
 use klamm_raft::{ProposeError, RaftError};
 use klamm_storage::data_dir::DataDirError;
 use klamm_storage::meta::MetaError;
+use klamm_transport::TlsError;
 
 /// The reason why a broker can't start, or has stopped.
 #[derive(Debug, Error)]
 pub enum NodeError {
+    /// A value of the config can't be used.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    /// The files in `[tls]` can't be used.
+    #[error("can't use the certificate in [tls]: {0}")]
+    Certificate(#[from] TlsError),
     /// The data directory can't be used, or belongs to another node.
     #[error(transparent)]
     DataDir(#[from] DataDirError),

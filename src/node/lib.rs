@@ -4,6 +4,7 @@
 //! flight, closes the logs, and stops Raft. Only if all logs are closed, it marks the data directory as clean.
 
 mod broker_settings;
+mod certificate;
 mod coordinators;
 mod disk_watch;
 mod error;
@@ -11,6 +12,7 @@ mod listeners;
 mod membership;
 mod process;
 mod registration;
+mod security;
 mod settings;
 mod start;
 mod stray_logs;

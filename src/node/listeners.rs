@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use actix::ArbiterHandle;
 
+use super::security::Security;
 use super::NodeError;
 use klamm_api::{ApiContext, ListenerSettings};
 use klamm_config as config;
 use klamm_engine::metadata::Endpoint;
 use klamm_protocol::frame::FRAME_BYTES_MAX_INITIAL;
 use klamm_protocol::Encoding;
-use klamm_server::{Budget, ConnectionLimits, Listener, ListenerLimits};
+use klamm_server::{Budget, ConnectionLimits, Listener, ListenerLimits, ListenerTls};
 
 /// A listener that is bound to its address.
 pub struct BoundListener {
@@ -26,7 +27,10 @@ pub struct BoundListener {
 
 impl BoundListener {
     /// Binds the enabled listeners. They share a memory budget for requests.
-    pub async fn bind_all(listeners: &config::Listeners) -> Result<Vec<BoundListener>, NodeError> {
+    pub async fn bind_all(
+        listeners: &config::Listeners,
+        security: &Security,
+    ) -> Result<Vec<BoundListener>, NodeError> {
         let budget = Budget::new(listeners.queued_max_request_bytes);
         let known = [
             ("native", Encoding::MessagePack, &listeners.native),
@@ -35,7 +39,8 @@ impl BoundListener {
         let mut all = Vec::new();
         for (name, encoding, config) in known {
             if config.enabled {
-                all.push(BoundListener::bind(name, encoding, config, budget.clone()).await?);
+                let tls = security.listener_tls(config.tls);
+                all.push(BoundListener::bind(name, encoding, config, tls, budget.clone()).await?);
             }
         }
         Ok(all)
@@ -45,15 +50,19 @@ impl BoundListener {
         name: &'static str,
         encoding: Encoding,
         config: &config::Listener,
+        tls: Option<ListenerTls>,
         budget: Arc<Budget>,
     ) -> Result<BoundListener, NodeError> {
         let settings = ListenerSettings {
             name,
             encoding,
+            authentication: config
+                .authentication
+                .unwrap_or(config::Authentication::NONE),
             fetch_bytes_max: config.frame_bytes_max.min(config.in_flight_bytes_max),
         };
         let limits = limits(encoding, config);
-        let bound = Listener::bind(config.bind, settings, limits, budget).await;
+        let bound = Listener::bind(config.bind, settings, tls, limits, budget).await;
         let listener = bound.map_err(|source| NodeError::Bind {
             listener: name,
             address: config.bind,
@@ -97,7 +106,12 @@ impl BoundListener {
             Encoding::MessagePack => "Klamm's own clients",
             Encoding::Kafka => "Kafka's clients",
         };
-        Ok(format!("on {address} for {clients}"))
+        let tls = match self.config.tls {
+            config::TlsMode::Off => "",
+            config::TlsMode::Optional => " with or without TLS",
+            config::TlsMode::Required => " with TLS",
+        };
+        Ok(format!("on {address} for {clients}{tls}"))
     }
 
     /// Accepts connections until the future is dropped.
@@ -125,6 +139,7 @@ fn limits(encoding: Encoding, config: &config::Listener) -> ListenerLimits {
                 Encoding::Kafka => frame_bytes_max,
             },
             in_flight_bytes_max: config.in_flight_bytes_max,
+            greeting_timeout: Duration::from_millis(config.greeting_timeout_ms),
             frame_timeout: Duration::from_millis(config.frame_timeout_ms),
             idle_timeout: Duration::from_millis(config.idle_timeout_ms),
         },

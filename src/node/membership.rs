@@ -56,7 +56,8 @@ impl Links {
         registry: &Registry,
         data: &[ArbiterHandle],
     ) -> Result<Option<Links>, NodeError> {
-        let Some(mut settings) = PeerSettings::of(config, incarnation) else {
+        let settings = PeerSettings::of(config, incarnation).map_err(std::io::Error::other)?;
+        let Some(mut settings) = settings else {
             return Ok(None);
         };
         settings.versions = versions.links.clone();

@@ -16,6 +16,7 @@ use super::membership::{
 };
 use super::process::runtime;
 use super::registration::{registration, Registrar};
+use super::security::{authorizer, protect_metadata, Security};
 use super::settings::{api_settings, change_settings, partition_settings};
 use super::stray_logs::remove_stray_logs;
 use super::supervision::keep_supervisor_running;
@@ -29,6 +30,7 @@ use klamm_actors::peer::Peers;
 use klamm_actors::replication::{keep_throttles, Replicator};
 use klamm_actors::status::Registry;
 use klamm_actors::supervisor::{NodeResources, SupervisorHandle};
+use klamm_api::authentication::{AuthenticationSettings, Authenticator};
 use klamm_api::{ApiContext, Checkers, ProducerIds};
 use klamm_config::Config;
 use klamm_engine::metadata::change::ChangeSettings;
@@ -46,10 +48,11 @@ use klamm_web::Web;
 impl Node {
     /// Returns when all partitions on this broker are ready or known to be offline. The log contains the reasons.
     pub async fn start(config: Config, versions: Versions) -> Result<Node, NodeError> {
+        let security = Security::start(&config)?;
         let mut data_dir = DataDir::open(Arc::new(RealFs), &config.node.data_dir)?;
         data_dir.check_node(config.node.id)?;
-        let member = Member::join(config, versions, &mut data_dir).await?;
-        let listeners = BoundListener::bind_all(&member.config.listeners).await?;
+        let member = Member::join(config, versions, &security, &mut data_dir).await?;
+        let listeners = BoundListener::bind_all(&member.config.listeners, &security).await?;
         let defaults = broker_defaults(&member.config).map_err(NodeError::Defaults)?;
         let control = member.start_controller(&defaults);
         member.register(&control.controller, &listeners).await?;
@@ -59,8 +62,9 @@ impl Node {
         let image = member.raft.image().borrow().clone();
         remove_stray_logs(&image, &data_dir, node, member.incarnation)?;
         let resources = member.start_replicas(data_dir, &control, defaults)?;
-        let context = Arc::new(member.api_context(&resources)?);
         let native = BoundListener::native_address(&listeners);
+        let native = native.map(|address| (address, security.own_client(&member.config)));
+        let context = Arc::new(member.api_context(&resources, security.authentication)?);
         member.web.started(&context, native);
         let node = Node {
             resources,
@@ -106,12 +110,18 @@ impl Member {
     async fn join(
         config: Config,
         versions: Versions,
+        security: &Security,
         data_dir: &mut DataDir,
     ) -> Result<Member, NodeError> {
         let incarnation = Incarnation::random();
         let registry = Registry::default();
         let arbiters = start_arbiters(config.actors.arbiters);
-        let web = Web::start(config.listeners.http(), handles(&arbiters), &registry);
+        let web = Web::start(
+            config.listeners.http(),
+            security.tls(),
+            handles(&arbiters),
+            &registry,
+        );
         let links = Links::start(
             &config,
             &versions,
@@ -122,6 +132,7 @@ impl Member {
         )?;
         let previous_run = previous_run(data_dir, &config)?;
         let raft = start_raft(&config, &versions, data_dir, links.as_ref()).await?;
+        protect_metadata(&data_dir.metadata_dir());
         let joined = join_cluster(&raft, &versions, data_dir, config.node.id);
         let cluster_id = unless_faulty(&raft, joined).await?;
         Ok(Member {
@@ -249,7 +260,11 @@ impl Member {
     }
 
     /// Creates the context for requests. Also starts the coordinators, which belong to it.
-    fn api_context(&self, resources: &NodeResources) -> Result<ApiContext, NodeError> {
+    fn api_context(
+        &self,
+        resources: &NodeResources,
+        authentication: AuthenticationSettings,
+    ) -> Result<ApiContext, NodeError> {
         let config = &self.config;
         let stopping = CancellationToken::new();
         let (groups, transactions) = start_coordinators(config, resources, self.peers(), &stopping);
@@ -262,6 +277,8 @@ impl Member {
             cluster_id: self.cluster_id.clone(),
             started: Timestamp::now(),
             settings: api_settings(config, resources.defaults.clone()),
+            authenticator: Authenticator::start(authentication, self.raft.image())?,
+            authorizer: authorizer(config),
             images: self.raft.image(),
             partitions: resources.partitions.clone(),
             controller: resources.controller.clone(),

@@ -1,4 +1,4 @@
-//! The list of APIs with their keys, versions, requests and responses.
+//! The list of APIs with their keys, versions, requests and responses, and the rights that they need.
 
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
@@ -8,6 +8,7 @@ use serde::{Serialize, Serializer};
 
 use super::deserializer::decode_body;
 use super::kafka::{DecodeError, Decoder, Encoder, Field};
+use klamm_model::{Operation, ResourceType};
 
 /// An API: its key, its request and its response.
 pub trait Api: 'static {
@@ -47,11 +48,25 @@ struct KafkaVersions {
     flexible_from: i16,
 }
 
+/// The rights that the caller of an API needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Needs {
+    /// Every caller gets an answer.
+    Nothing,
+    /// This operation on the cluster, which is checked before the handler is called.
+    Cluster(Operation),
+    /// This operation on each resource of the request, which the handler checks.
+    Each(ResourceType, Operation),
+    /// Several rights, or one of several, which the handler checks. The text is for the documentation.
+    Rules(&'static str),
+}
+
 macro_rules! apis {
     ($(
         $(#[$attribute:meta])*
         $name:ident = $key:literal, $module:ident, message_pack $versions:expr
-        $(, kafka $served:expr, advertised from $advertised:literal, flexible from $flexible:literal)?;
+        $(, kafka $served:expr, advertised from $advertised:literal, flexible from $flexible:literal)?,
+        needs $needs:expr;
     )*) => {
         /// An API's number. Those below 1000 are Kafka's; the others are Klamm's own.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -81,6 +96,14 @@ macro_rules! apis {
             /// The supported versions in MessagePack.
             pub fn versions(self) -> RangeInclusive<i16> {
                 match self { $($(#[$attribute])* ApiKey::$name => $versions,)* }
+            }
+
+            /// The rights that a caller needs.
+            pub fn needs(self) -> Needs {
+                use Needs::{Cluster, Each, Nothing, Rules};
+                use Operation::*;
+                use ResourceType::{Group, Topic, TransactionalId};
+                match self { $($(#[$attribute])* ApiKey::$name => $needs,)* }
             }
 
             fn kafka(self) -> Option<KafkaVersions> {
@@ -214,63 +237,129 @@ impl ApiKey {
 // Produce is advertised from 0: librdkafka 2.8 and older derive the supported codecs from versions 0
 // to 2, and would otherwise silently send everything uncompressed (KAFKA-18659).
 apis! {
-    Produce = 0, produce, message_pack 0..=1, kafka 3..=13, advertised from 0, flexible from 9;
-    Fetch = 1, fetch, message_pack 0..=0, kafka 4..=18, advertised from 4, flexible from 12;
-    ListOffsets = 2, list_offsets, message_pack 0..=0, kafka 1..=11, advertised from 1, flexible from 6;
-    Metadata = 3, metadata, message_pack 0..=0, kafka 0..=13, advertised from 0, flexible from 9;
-    OffsetCommit = 8, offset_commit, message_pack 0..=0, kafka 2..=10, advertised from 2, flexible from 8;
-    OffsetFetch = 9, offset_fetch, message_pack 0..=0, kafka 1..=10, advertised from 1, flexible from 6;
-    FindCoordinator = 10, find_coordinator, message_pack 0..=0, kafka 0..=6, advertised from 0, flexible from 3;
-    JoinGroup = 11, join_group, message_pack 0..=0, kafka 0..=9, advertised from 0, flexible from 6;
-    Heartbeat = 12, heartbeat, message_pack 0..=0, kafka 0..=4, advertised from 0, flexible from 4;
-    LeaveGroup = 13, leave_group, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 4;
-    SyncGroup = 14, sync_group, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 4;
-    DescribeGroups = 15, describe_groups, message_pack 0..=0, kafka 0..=6, advertised from 0, flexible from 5;
-    ListGroups = 16, list_groups, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3;
-    ApiVersions = 18, api_versions, message_pack 0..=0, kafka 0..=4, advertised from 0, flexible from 3;
-    CreateTopics = 19, create_topics, message_pack 0..=0, kafka 2..=7, advertised from 2, flexible from 5;
-    DeleteTopics = 20, delete_topics, message_pack 0..=0, kafka 1..=6, advertised from 1, flexible from 4;
-    DeleteRecords = 21, delete_records, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2;
-    InitProducerId = 22, init_producer_id, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 2;
-    OffsetForLeaderEpoch = 23, offset_for_leader_epoch, message_pack 0..=0, kafka 2..=4, advertised from 2, flexible from 4;
-    AddPartitionsToTxn = 24, add_partitions_to_txn, message_pack 0..=0, kafka 0..=3, advertised from 0, flexible from 3;
-    AddOffsetsToTxn = 25, add_offsets_to_txn, message_pack 0..=0, kafka 0..=4, advertised from 0, flexible from 3;
-    EndTxn = 26, end_txn, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3;
-    WriteTxnMarkers = 27, write_txn_markers, message_pack 0..=0, kafka 1..=2, advertised from 1, flexible from 1;
-    TxnOffsetCommit = 28, txn_offset_commit, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3;
-    DescribeAcls = 29, describe_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2;
-    CreateAcls = 30, create_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2;
-    DeleteAcls = 31, delete_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2;
-    DescribeConfigs = 32, describe_configs, message_pack 0..=0, kafka 1..=4, advertised from 1, flexible from 4;
-    AlterConfigs = 33, alter_configs, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2;
-    AlterReplicaLogDirs = 34, alter_replica_log_dirs, message_pack 0..=0, kafka 1..=2, advertised from 1, flexible from 2;
-    DescribeLogDirs = 35, describe_log_dirs, message_pack 0..=0, kafka 1..=5, advertised from 1, flexible from 2;
-    CreatePartitions = 37, create_partitions, message_pack 0..=0, kafka 0..=3, advertised from 0, flexible from 2;
-    DeleteGroups = 42, delete_groups, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2;
-    ElectLeaders = 43, elect_leaders, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2;
-    IncrementalAlterConfigs = 44, incremental_alter_configs, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 1;
-    AlterPartitionReassignments = 45, alter_partition_reassignments, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0;
-    ListPartitionReassignments = 46, list_partition_reassignments, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
-    OffsetDelete = 47, offset_delete, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 1;
-    DescribeClientQuotas = 48, describe_client_quotas, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 1;
-    AlterClientQuotas = 49, alter_client_quotas, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 1;
-    DescribeUserScramCredentials = 50, describe_user_scram_credentials, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
-    AlterUserScramCredentials = 51, alter_user_scram_credentials, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
-    DescribeQuorum = 55, describe_quorum, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 0;
-    UpdateFeatures = 57, update_features, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 0;
-    DescribeCluster = 60, describe_cluster, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 0;
-    DescribeProducers = 61, describe_producers, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
-    UnregisterBroker = 64, unregister_broker, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
-    DescribeTransactions = 65, describe_transactions, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
-    ListTransactions = 66, list_transactions, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 0;
-    ConsumerGroupHeartbeat = 68, consumer_group_heartbeat, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0;
-    ConsumerGroupDescribe = 69, consumer_group_describe, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0;
-    ListConfigResources = 74, list_config_resources, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0;
-    DescribeTopicPartitions = 75, describe_topic_partitions, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
-    AddRaftVoter = 80, add_raft_voter, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0;
-    RemoveRaftVoter = 81, remove_raft_voter, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0;
-    DescribeActors = 1000, describe_actors, message_pack 0..=0;
+    Produce = 0, produce, message_pack 0..=1, kafka 3..=13, advertised from 0, flexible from 9,
+        needs Rules("Write Topic; for a transactional batch first Write TransactionalId");
+    Fetch = 1, fetch, message_pack 0..=0, kafka 4..=18, advertised from 4, flexible from 12,
+        needs Each(Topic, Read);
+    ListOffsets = 2, list_offsets, message_pack 0..=0, kafka 1..=11, advertised from 1, flexible from 6,
+        needs Each(Topic, Describe);
+    Metadata = 3, metadata, message_pack 0..=0, kafka 0..=13, advertised from 0, flexible from 9,
+        needs Rules("Describe Topic; to create a topic also Create Cluster or Create Topic");
+    OffsetCommit = 8, offset_commit, message_pack 0..=0, kafka 2..=10, advertised from 2, flexible from 8,
+        needs Rules("Read Group, Read Topic");
+    OffsetFetch = 9, offset_fetch, message_pack 0..=0, kafka 1..=10, advertised from 1, flexible from 6,
+        needs Rules("Describe Group, Describe Topic");
+    FindCoordinator = 10, find_coordinator, message_pack 0..=0, kafka 0..=6, advertised from 0, flexible from 3,
+        needs Rules("Describe Group or Describe TransactionalId");
+    JoinGroup = 11, join_group, message_pack 0..=0, kafka 0..=9, advertised from 0, flexible from 6,
+        needs Each(Group, Read);
+    Heartbeat = 12, heartbeat, message_pack 0..=0, kafka 0..=4, advertised from 0, flexible from 4,
+        needs Each(Group, Read);
+    LeaveGroup = 13, leave_group, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 4,
+        needs Each(Group, Read);
+    SyncGroup = 14, sync_group, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 4,
+        needs Each(Group, Read);
+    DescribeGroups = 15, describe_groups, message_pack 0..=0, kafka 0..=6, advertised from 0, flexible from 5,
+        needs Each(Group, Describe);
+    ListGroups = 16, list_groups, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3,
+        needs Rules("Describe Cluster to see all groups, else Describe Group");
+    SaslHandshake = 17, sasl_handshake, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 2,
+        needs Nothing;
+    ApiVersions = 18, api_versions, message_pack 0..=0, kafka 0..=4, advertised from 0, flexible from 3,
+        needs Nothing;
+    CreateTopics = 19, create_topics, message_pack 0..=0, kafka 2..=7, advertised from 2, flexible from 5,
+        needs Rules("Create Cluster or Create Topic; to see the configs DescribeConfigs Topic");
+    DeleteTopics = 20, delete_topics, message_pack 0..=0, kafka 1..=6, advertised from 1, flexible from 4,
+        needs Rules("Delete Cluster or Delete Topic");
+    DeleteRecords = 21, delete_records, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2,
+        needs Each(Topic, Delete);
+    InitProducerId = 22, init_producer_id, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 2,
+        needs Rules("Write TransactionalId; without one Write on any topic, or IdempotentWrite Cluster");
+    OffsetForLeaderEpoch = 23, offset_for_leader_epoch, message_pack 0..=0, kafka 2..=4, advertised from 2, flexible from 4,
+        needs Rules("ClusterAction Cluster or Describe Topic");
+    AddPartitionsToTxn = 24, add_partitions_to_txn, message_pack 0..=0, kafka 0..=3, advertised from 0, flexible from 3,
+        needs Rules("Write TransactionalId, Write Topic");
+    AddOffsetsToTxn = 25, add_offsets_to_txn, message_pack 0..=0, kafka 0..=4, advertised from 0, flexible from 3,
+        needs Rules("Write TransactionalId, Read Group");
+    EndTxn = 26, end_txn, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3,
+        needs Each(TransactionalId, Write);
+    WriteTxnMarkers = 27, write_txn_markers, message_pack 0..=0, kafka 1..=2, advertised from 1, flexible from 1,
+        needs Rules("Alter Cluster or ClusterAction Cluster");
+    TxnOffsetCommit = 28, txn_offset_commit, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3,
+        needs Rules("Write TransactionalId, Read Group, Read Topic");
+    DescribeAcls = 29, describe_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2,
+        needs Cluster(Describe);
+    CreateAcls = 30, create_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2,
+        needs Cluster(Alter);
+    DeleteAcls = 31, delete_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2,
+        needs Cluster(Alter);
+    DescribeConfigs = 32, describe_configs, message_pack 0..=0, kafka 1..=4, advertised from 1, flexible from 4,
+        needs Rules("DescribeConfigs on the Topic or Group, else on the Cluster");
+    AlterConfigs = 33, alter_configs, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2,
+        needs Rules("AlterConfigs on the Topic or Group, else on the Cluster");
+    AlterReplicaLogDirs = 34, alter_replica_log_dirs, message_pack 0..=0, kafka 1..=2, advertised from 1, flexible from 2,
+        needs Cluster(Alter);
+    DescribeLogDirs = 35, describe_log_dirs, message_pack 0..=0, kafka 1..=5, advertised from 1, flexible from 2,
+        needs Cluster(Describe);
+    SaslAuthenticate = 36, sasl_authenticate, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2,
+        needs Nothing;
+    CreatePartitions = 37, create_partitions, message_pack 0..=0, kafka 0..=3, advertised from 0, flexible from 2,
+        needs Each(Topic, Alter);
+    DeleteGroups = 42, delete_groups, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2,
+        needs Each(Group, Delete);
+    ElectLeaders = 43, elect_leaders, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2,
+        needs Cluster(Alter);
+    IncrementalAlterConfigs = 44, incremental_alter_configs, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 1,
+        needs Rules("AlterConfigs on the Topic or Group, else on the Cluster");
+    AlterPartitionReassignments = 45, alter_partition_reassignments, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
+        needs Cluster(Alter);
+    ListPartitionReassignments = 46, list_partition_reassignments, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Cluster(Describe);
+    OffsetDelete = 47, offset_delete, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 1,
+        needs Rules("Delete Group, Read Topic");
+    DescribeClientQuotas = 48, describe_client_quotas, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 1,
+        needs Cluster(DescribeConfigs);
+    AlterClientQuotas = 49, alter_client_quotas, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 1,
+        needs Cluster(AlterConfigs);
+    DescribeUserScramCredentials = 50, describe_user_scram_credentials, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Cluster(Describe);
+    AlterUserScramCredentials = 51, alter_user_scram_credentials, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Cluster(Alter);
+    DescribeQuorum = 55, describe_quorum, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 0,
+        needs Cluster(Describe);
+    UpdateFeatures = 57, update_features, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 0,
+        needs Cluster(Alter);
+    DescribeCluster = 60, describe_cluster, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 0,
+        needs Nothing;
+    DescribeProducers = 61, describe_producers, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Each(Topic, Read);
+    UnregisterBroker = 64, unregister_broker, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Cluster(Alter);
+    DescribeTransactions = 65, describe_transactions, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Rules("Describe TransactionalId; to see a topic Describe Topic");
+    ListTransactions = 66, list_transactions, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 0,
+        needs Each(TransactionalId, Describe);
+    ConsumerGroupHeartbeat = 68, consumer_group_heartbeat, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
+        needs Rules("Read Group, Describe Topic");
+    ConsumerGroupDescribe = 69, consumer_group_describe, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
+        needs Rules("Describe Group, and Describe Topic for all assigned topics");
+    ListConfigResources = 74, list_config_resources, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
+        needs Cluster(DescribeConfigs);
+    DescribeTopicPartitions = 75, describe_topic_partitions, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Each(Topic, Describe);
+    AddRaftVoter = 80, add_raft_voter, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
+        needs Cluster(Alter);
+    RemoveRaftVoter = 81, remove_raft_voter, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Cluster(Alter);
+    DescribeActors = 1000, describe_actors, message_pack 0..=0,
+        needs Cluster(Describe);
     #[cfg(feature = "chaos")]
-    InjectFault = 1001, inject_fault, message_pack 0..=0;
-    ReadmitVoter = 1002, readmit_voter, message_pack 0..=0;
+    InjectFault = 1001, inject_fault, message_pack 0..=0,
+        needs Cluster(Alter);
+    ReadmitVoter = 1002, readmit_voter, message_pack 0..=0,
+        needs Cluster(Alter);
+    ExplainAccess = 1003, explain_access, message_pack 0..=0,
+        needs Rules("Describe Cluster, unless callers ask about themselves");
+    ListDenials = 1004, list_denials, message_pack 0..=0,
+        needs Cluster(Describe);
 }

@@ -164,6 +164,7 @@ pub fn decode_request(frame: &Bytes) -> Result<(RequestHeader, Request), Request
         ApiKey::Produce
         | ApiKey::JoinGroup
         | ApiKey::SyncGroup
+        | ApiKey::SaslAuthenticate
         | ApiKey::AlterUserScramCredentials => Payload::Bytes,
         _ => Payload::None,
     };
@@ -190,9 +191,11 @@ pub fn response_correlation_id(frame: &[u8]) -> Result<i32, DecodeError> {
 /// Decodes a response frame of the API `A`, without its length. Returns the correlation ID too.
 pub fn decode_response<A: Api>(frame: &Bytes) -> Result<(i32, Answer<A::Response>), DecodeError> {
     let payload = match A::KEY {
-        ApiKey::Fetch | ApiKey::JoinGroup | ApiKey::SyncGroup | ApiKey::DescribeGroups => {
-            Payload::Bytes
-        }
+        ApiKey::Fetch
+        | ApiKey::JoinGroup
+        | ApiKey::SyncGroup
+        | ApiKey::DescribeGroups
+        | ApiKey::SaslAuthenticate => Payload::Bytes,
         _ => Payload::None,
     };
     scan(frame, RESPONSE_VALUES_MAX, payload)?;
@@ -211,6 +214,12 @@ pub fn decode_response<A: Api>(frame: &Bytes) -> Result<(i32, Answer<A::Response
         message,
     })?;
     Ok((correlation_id, Ok(response)))
+}
+
+/// Reads only the header of a request frame.
+pub(super) fn request_header(frame: &[u8]) -> Option<RequestHeader> {
+    let (header, _) = read_request_header(frame).1.ok()?;
+    Some(header)
 }
 
 /// Reads a request's header, and returns the rest as the body. The correlation ID is returned even if

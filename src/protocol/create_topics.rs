@@ -88,6 +88,10 @@ pub struct CreatableTopicResult {
     /// All settings of the topic.
     #[kafka("5+")]
     pub configs: Vec<CreatableTopicConfigs>,
+    /// Why the settings and the two numbers are missing.
+    #[serde(skip)]
+    #[kafka("5+", tag = 0)]
+    pub topic_config_error_code: ErrorCode,
 }
 
 /// A setting of the new topic.

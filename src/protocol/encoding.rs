@@ -3,7 +3,8 @@
 use bytes::Bytes;
 
 use super::kafka::{self, KafkaError};
-use super::{codec, EncodeError, Request, Response, Segments};
+use super::{codec, ApiKey, EncodeError, Request, Response, Segments};
+use klamm_model::Refusal;
 
 /// The encoding of a listener's messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +77,24 @@ impl Encoding {
                 }),
             },
         }
+    }
+
+    /// The API of a request, whose body isn't decoded.
+    pub fn api_of(self, frame: &[u8]) -> Option<ApiKey> {
+        ApiKey::from_code(match self {
+            Encoding::MessagePack => codec::request_header(frame)?.api_key,
+            Encoding::Kafka => i16::from_be_bytes(*frame.first_chunk()?),
+        })
+    }
+
+    /// The response that refuses a request as a whole, whose body isn't decoded. Kafka's encoding has none.
+    pub fn refuse(self, frame: &[u8], refusal: &Refusal) -> Option<Segments> {
+        let header = match self {
+            Encoding::MessagePack => codec::request_header(frame)?,
+            Encoding::Kafka => return None,
+        };
+        let Refusal { code, message } = refusal;
+        Some(codec::encode_error(header.correlation_id, *code, message))
     }
 
     /// Encodes the response. If that fails, the connection has to be closed.

@@ -5,6 +5,7 @@
 //! the pair to its key; dispatch and ApiVersions both come from the list in [`mod@api`].
 //! `docs/PROTOCOL.md` describes the protocol for authors of clients.
 
+mod acl_fields;
 pub mod api;
 pub mod codec;
 mod deserializer;
@@ -16,6 +17,7 @@ pub mod peer;
 mod pieces;
 mod receive;
 mod records;
+pub mod sasl;
 pub mod scan;
 mod sink;
 
@@ -51,6 +53,7 @@ pub mod describe_transactions;
 pub mod describe_user_scram_credentials;
 pub mod elect_leaders;
 pub mod end_txn;
+pub mod explain_access;
 pub mod fetch;
 pub mod find_coordinator;
 pub mod heartbeat;
@@ -60,6 +63,7 @@ pub mod join_group;
 pub mod leader;
 pub mod leave_group;
 pub mod list_config_resources;
+pub mod list_denials;
 pub mod list_groups;
 pub mod list_offsets;
 pub mod list_partition_reassignments;
@@ -72,6 +76,8 @@ pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod readmit_voter;
 pub mod remove_raft_voter;
+pub mod sasl_authenticate;
+pub mod sasl_handshake;
 pub mod sync_group;
 pub mod txn_offset_commit;
 pub mod unregister_broker;

@@ -43,11 +43,7 @@ impl Pieces {
     /// Writes everything. After an error, the unwritten bytes remain.
     pub async fn write_all<W: AsyncWrite + Unpin>(&mut self, socket: &mut W) -> io::Result<()> {
         while !self.0.is_empty() {
-            let mut slices = [IoSlice::new(&[]); PIECES_PER_WRITE_MAX];
-            for (slice, piece) in slices.iter_mut().zip(&self.0) {
-                *slice = IoSlice::new(piece);
-            }
-            let filled = self.0.len().min(PIECES_PER_WRITE_MAX);
+            let (slices, filled) = self.slices();
             let written = socket.write_vectored(&slices[..filled]).await?;
             if written == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
@@ -55,6 +51,28 @@ impl Pieces {
             self.advance(written);
         }
         Ok(())
+    }
+
+    /// Whether everything is written.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Writes as much as `writer` takes in one call.
+    pub fn write_some(&mut self, writer: &mut impl io::Write) -> io::Result<()> {
+        let (slices, filled) = self.slices();
+        let written = writer.write_vectored(&slices[..filled])?;
+        self.advance(written);
+        Ok(())
+    }
+
+    /// The first buffers, and their number.
+    fn slices(&self) -> ([IoSlice<'_>; PIECES_PER_WRITE_MAX], usize) {
+        let mut slices = [IoSlice::new(&[]); PIECES_PER_WRITE_MAX];
+        for (slice, piece) in slices.iter_mut().zip(&self.0) {
+            *slice = IoSlice::new(piece);
+        }
+        (slices, self.0.len().min(PIECES_PER_WRITE_MAX))
     }
 
     fn advance(&mut self, mut written: usize) {

@@ -12,7 +12,7 @@
 //! | `request/` | paths, queries and bodies |
 //! | `state/` | the state and its changes by records |
 //! | `records` | keys and values, with the same bytes as Confluent's |
-//! | `decide/` | what each request does, by subject |
+//! | `decide/` | what each request does, by subject, and which rights it needs |
 //! | `validator` | whether a topic accepts a key or value |
 //! | `answer`, `error` | the JSON of answers |
 //!
@@ -48,6 +48,7 @@ use state::{Effect, State};
 pub use answer::{Answer, Decision};
 pub use config::{Config, Level};
 pub use content::SchemaReference;
+pub use decide::{Denial, Rights};
 pub use error::ApiError;
 pub use metadata::Metadata;
 pub use mode::Mode;

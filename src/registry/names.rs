@@ -36,9 +36,10 @@ pub(crate) fn join(context: &str, subject: &str) -> String {
     }
 }
 
-/// One form for each subject: without the default context, and with the colon after any other.
+/// One form for each subject: without the default context, and with the colon after any other. Applying it again
+/// changes nothing, so rights are checked for the name that is stored.
 pub(crate) fn normalize(subject: &str) -> String {
-    let (context, subject) = split(subject);
+    let (context, subject) = split(subject.trim_start_matches(":.:"));
     join(context, subject)
 }
 
@@ -108,6 +109,7 @@ mod tests {
             (":.sales:", ".sales", "", ":.sales:"),
             (":.sales", ".sales", "", ":.sales:"),
             (":orders", ".", ":orders", ":orders"),
+            (":.::.::.sales:a", ".", ":.::.sales:a", ":.sales:a"),
             ("", ".", "", ""),
         ] {
             assert_eq!(split(given), (context, subject), "{given}");

@@ -13,6 +13,8 @@
 
 mod answers;
 mod close_silent;
+mod login;
+mod start;
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -24,27 +26,26 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use actix::prelude::*;
-use tokio::sync::{mpsc, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
 
 use super::budget::Reservation;
-use super::listener::{ConnectionPermit, ListenerState};
-use super::reader::{arrivals, Arrival, Charge, Ended, Received};
+use super::listener::ListenerState;
+use super::reader::{Arrival, Charge, Ended, FrameLimit, Received};
 use super::request_order::{Action, RequestOrder};
 use super::requests::{InFlight, Ticket, WaitingRequest, Work};
-use super::silent::{Silent, SilentGuard};
-use super::socket::Socket;
+use super::silent::SilentGuard;
 use super::warnings::explain;
-use super::writer::{write_and_close, Outbox, Outgoing};
+use super::writer::{Outbox, Outgoing};
 use klamm_actors::partition::AppendReplies;
-use klamm_actors::status::{gauge, ActorStatus, Gauges, Kind, Registration};
+use klamm_actors::status::{gauge, ActorStatus, Gauges, Registration};
+use klamm_api::authentication::Login;
 use klamm_api::produce::{Appends, PendingProduce, RequestAppends};
 use klamm_api::request_times::answered;
 use klamm_api::{self as api, ApiContext, Session};
-use klamm_protocol::{produce, Decoded, Encoding, Refused, Request, Response};
+use klamm_protocol::{produce, Decoded, Encoding, Refused, Request, Response, Segments};
 
-use answers::{Answered, Replies};
-use close_silent::close_on_request;
+use answers::Answered;
 
 /// The actor.
 pub struct Connection {
@@ -57,10 +58,10 @@ pub struct Connection {
     /// The connection's part of the common memory budget.
     reservation: Rc<Reservation>,
     session: Session,
+    login: Login,
     requests: HashMap<u64, InFlight>,
     order: RequestOrder<WaitingRequest, Outgoing>,
-    /// Whether the client has sent ApiVersions, after which larger frames are allowed.
-    negotiated: Rc<Cell<bool>>,
+    frame_limit: Rc<Cell<FrameLimit>>,
     /// `None` after the first bytes.
     silent: Rc<Cell<Option<SilentGuard>>>,
     listener: Arc<ListenerState>,
@@ -74,81 +75,11 @@ pub struct Connection {
 #[derive(Clone, Copy, PartialEq)]
 enum Reading {
     Requests,
-    /// The broker is stopping, or the client has sent an invalid frame. Requests in flight are still answered.
+    /// The broker is stopping, the client has sent an invalid frame, or its login has failed. Requests in flight are still answered.
     Nothing,
 }
 
 impl Connection {
-    /// Starts the actor on the current arbiter.
-    pub(super) fn start(
-        socket: Socket,
-        address: SocketAddr,
-        listener: Arc<ListenerState>,
-        context: Arc<ApiContext>,
-        permit: ConnectionPermit,
-        (silent, close_request): Silent,
-    ) {
-        let (settings, limits) = (listener.settings.clone(), listener.limits.clone());
-        let encoding = settings.encoding;
-        let in_flight = Arc::new(Semaphore::new(limits.in_flight_bytes_max));
-        let reservation = Rc::new(Reservation::new(listener.budget.clone()));
-        let session = Session::new(&context, settings, address.ip(), limits.in_flight_bytes_max);
-        let negotiated = Rc::new(Cell::new(false));
-        let silent = Rc::new(Cell::new(Some(silent)));
-        let gauges = Arc::new(ConnectionGauges::default());
-        let status = ActorStatus::new(Kind::Connection, address.to_string(), gauges.clone());
-        let registration = context.registry.register(status.clone());
-        let (outbox, to_write) = mpsc::unbounded_channel();
-        let (reader, writer) = socket.into_split();
-        let reader = Rc::new(reader);
-        let write_timeout = limits.idle_timeout;
-        actix_rt::spawn(write_and_close(
-            writer,
-            reader.clone(),
-            to_write,
-            in_flight.clone(),
-            write_timeout,
-            permit,
-        ));
-        let arrivals = arrivals(
-            reader.clone(),
-            limits,
-            negotiated.clone(),
-            silent.clone(),
-            in_flight.clone(),
-            reservation.clone(),
-        );
-        Connection::create(|actor| {
-            actor.add_stream(arrivals);
-            actor.spawn(close_on_request(close_request, reader));
-            status.started();
-            #[cfg(feature = "chaos")]
-            status.faults.connect(actor.address().recipient());
-            Connection {
-                encoding,
-                order: RequestOrder::new(encoding),
-                context,
-                address,
-                outbox,
-                in_flight,
-                reservation,
-                session,
-                requests: HashMap::new(),
-                negotiated,
-                silent,
-                listener,
-                replies: Arc::new(Replies {
-                    connection: actor.address(),
-                    status: status.clone(),
-                }),
-                status,
-                gauges,
-                reading: Reading::Requests,
-                _registration: registration,
-            }
-        });
-    }
-
     fn take(
         &mut self,
         received: Received,
@@ -158,6 +89,19 @@ impl Connection {
     ) {
         let Received { frame, charge } = received;
         self.gauges.requests.fetch_add(1, Relaxed);
+        if self.login.is_unframed() {
+            return self.take_unframed(frame, charge, actor);
+        }
+        if let Err(refusal) = self.login.admit(&frame, arrived) {
+            // A client whose session has ended gets no error, so that it connects again.
+            let answer = self.encoding.refuse(&frame, &refusal);
+            let refused = Refused {
+                answer: answer.filter(|_| self.login.is_stranger()),
+                reason: refusal.message,
+            };
+            self.stop_reading(&refused.reason);
+            return self.refuse(refused, charge, actor);
+        }
         let Decoded {
             envelope,
             client_id,
@@ -179,6 +123,14 @@ impl Connection {
                 let ticket = ticket(self.order.start_now());
                 self.begin_produce(ticket, request, appends, actor);
             }
+            Request::SaslHandshake(request) => {
+                let ticket = ticket(self.order.start_now());
+                self.sasl_handshake(ticket, &request, actor);
+            }
+            Request::SaslAuthenticate(request) => {
+                let ticket = ticket(self.order.start_now());
+                self.sasl_authenticate(ticket, request, actor);
+            }
             request => {
                 let action = self.order.add(|number| WaitingRequest {
                     ticket: ticket(number),
@@ -195,11 +147,24 @@ impl Connection {
             self.address,
             refused.reason
         );
+        match refused.answer {
+            Some(segments) => self.send(segments, charge, actor),
+            None => {
+                self.reservation.release(charge.budget);
+                self.reading = Reading::Nothing;
+            }
+        }
+    }
+
+    /// Closes the connection once the requests in flight are answered.
+    fn stop_reading(&mut self, reason: &str) {
+        self.listener.warnings.closed(self.address, reason);
+        self.reading = Reading::Nothing;
+    }
+
+    /// Sends the encoded answer to a frame that has just arrived.
+    fn send(&mut self, segments: Segments, charge: Charge, actor: &mut Context<Self>) {
         self.reservation.release(charge.budget);
-        let Some(segments) = refused.answer else {
-            self.reading = Reading::Nothing;
-            return;
-        };
         let number = self.order.start_now();
         let outgoing = Outgoing {
             segments,
@@ -213,8 +178,10 @@ impl Connection {
     /// Allows larger frames after ApiVersions. Kafka's clients don't have to send it on each connection, so any request
     /// of them has the same effect.
     fn check_negotiated(&self, request: &Request) {
-        if self.encoding == Encoding::Kafka || matches!(request, Request::ApiVersions(_)) {
-            self.negotiated.set(true);
+        let is_negotiated =
+            self.encoding == Encoding::Kafka || matches!(request, Request::ApiVersions(_));
+        if is_negotiated && self.frame_limit.get() == FrameLimit::BeforeApiVersions {
+            self.frame_limit.set(FrameLimit::Full);
         }
     }
 
@@ -357,6 +324,7 @@ impl Actor for Connection {
     type Context = Context<Self>;
 
     fn started(&mut self, actor: &mut Self::Context) {
+        self.limit_login_time(actor);
         let stopping = self.context.stopping.clone().cancelled_owned();
         actor.spawn(stopping.into_actor(self).map(|(), connection, actor| {
             connection.reading = Reading::Nothing;
@@ -401,10 +369,8 @@ impl StreamHandler<Arrival> for Connection {
             }
             Err(Ended::ByClient) => actor.stop(),
             Err(Ended::Frame(error)) => {
-                let (listener, name) = (&self.listener, self.session.listener.name);
-                let message = explain(&error, name, listener.limits.frame_bytes_max);
-                listener.warnings.log(self.address, message);
-                self.reading = Reading::Nothing;
+                let bytes_max = self.listener.limits.frame_bytes_max;
+                self.stop_reading(&explain(&error, self.session.listener.name, bytes_max));
                 self.finish_requests(actor);
             }
             Err(ended) => {

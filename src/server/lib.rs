@@ -2,6 +2,7 @@
 
 mod budget;
 mod connection;
+mod handshake;
 mod listener;
 mod reader;
 mod request_order;
@@ -12,5 +13,6 @@ mod warnings;
 mod writer;
 
 pub use budget::Budget;
+pub use handshake::ListenerTls;
 pub use listener::{Listener, ListenerLimits};
 pub use reader::ConnectionLimits;

@@ -13,11 +13,13 @@ use tokio::time::timeout;
 
 use super::budget::Budget;
 use super::connection::Connection;
+use super::handshake::ListenerTls;
 use super::reader::ConnectionLimits;
-use super::silent::SilentConnections;
+use super::silent::{Silent, SilentConnections};
 use super::socket::Socket;
 use super::warnings::Warnings;
 use klamm_actors::socket::send_at_once;
+use klamm_api::authentication::TlsSession;
 use klamm_api::{ApiContext, ListenerSettings};
 
 /// The delay after a failure to accept, since the usual reason, a lack of descriptors, doesn't end at once.
@@ -44,11 +46,39 @@ pub struct ListenerState {
     pub budget: Arc<Budget>,
     pub silent: Arc<SilentConnections>,
     pub warnings: Warnings,
+    /// Limited separately, so that no other warning hides them.
+    pub failed_logins: Warnings,
+}
+
+/// A new connection that has no actor yet.
+pub struct Accepted {
+    pub socket: Socket,
+    pub tls: Option<TlsSession>,
+    pub peer: SocketAddr,
+    pub listener: Arc<ListenerState>,
+    pub context: Arc<ApiContext>,
+    pub permit: ConnectionPermit,
+    pub silent: Silent,
+    /// Where the actor will run.
+    pub arbiter: ArbiterHandle,
+}
+
+impl Accepted {
+    /// Starts the actor.
+    pub fn start(self) {
+        let (listener, peer) = (self.listener.clone(), self.peer);
+        self.arbiter.clone().spawn_fn(move || {
+            if let Err(reason) = Connection::start(self) {
+                listener.warnings.closed(peer, reason);
+            }
+        });
+    }
 }
 
 /// A bound socket. It accepts connections while [`Listener::accept_all`] runs.
 pub struct Listener {
     socket: TcpListener,
+    tls: Option<ListenerTls>,
     connections_max: usize,
     connections_per_address_max: usize,
     state: Arc<ListenerState>,
@@ -62,11 +92,13 @@ impl Listener {
     pub async fn bind(
         address: SocketAddr,
         settings: ListenerSettings,
+        tls: Option<ListenerTls>,
         limits: ListenerLimits,
         budget: Arc<Budget>,
     ) -> io::Result<Listener> {
         Ok(Listener {
             socket: TcpListener::bind(address).await?,
+            tls,
             connections: Arc::new(Semaphore::new(limits.connections_max)),
             addresses: Addresses::default(),
             connections_max: limits.connections_max,
@@ -77,6 +109,7 @@ impl Listener {
                 budget,
                 silent: Arc::default(),
                 warnings: Warnings::default(),
+                failed_logins: Warnings::default(),
             }),
         })
     }
@@ -96,24 +129,27 @@ impl Listener {
                 self.state.warnings.log(peer, refused);
                 continue;
             };
-            if let Err(error) = send_at_once(&socket) {
-                log::debug!("{peer}: {error}");
-                continue;
-            }
-            let socket = match socket.into_std() {
-                Ok(socket) => socket,
+            let tcp = match send_at_once(&socket).and_then(|()| socket.into_std()) {
+                Ok(tcp) => tcp,
                 Err(error) => {
                     log::debug!("{peer}: {error}");
                     continue;
                 }
             };
-            let context = context.clone();
-            let state = self.state.clone();
-            let silent = state.silent.add(peer.ip());
-            arbiter.spawn_fn(move || match Socket::from_std(socket) {
-                Ok(socket) => Connection::start(socket, peer, state, context, permit, silent),
-                Err(error) => log::error!("{peer}: can't use the connection: {error}"),
-            });
+            let accepted = Accepted {
+                socket: Socket { tcp, tls: None },
+                tls: None,
+                peer,
+                listener: self.state.clone(),
+                context: context.clone(),
+                permit,
+                silent: self.state.silent.add(peer.ip()),
+                arbiter: arbiter.clone(),
+            };
+            match &self.tls {
+                Some(tls) => tls.accept(accepted),
+                None => accepted.start(),
+            }
         }
     }
 

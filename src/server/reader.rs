@@ -33,6 +33,9 @@ const PREALLOCATED_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The memory that a request in flight needs in addition to its frame.
 const REQUEST_OVERHEAD_BYTES: usize = 2 * 1024;
 
+/// The maximum size of a frame before the client has logged in.
+pub const STRANGER_FRAME_BYTES_MAX: usize = 8 * 1024;
+
 /// For each of these bytes that have arrived, `frame_timeout` is granted once more.
 const BYTES_PER_TIMEOUT: usize = 16 * 1024 * 1024;
 /// The timeout of frames with reserved memory is divided by this while other connections wait for memory.
@@ -47,10 +50,20 @@ pub struct ConnectionLimits {
     pub initial_frame_bytes_max: usize,
     /// The maximum size of requests without a response, and separately of responses that aren't sent.
     pub in_flight_bytes_max: usize,
+    /// The time for the TLS handshake, and again for the login.
+    pub greeting_timeout: Duration,
     /// The time for a frame to arrive, or for each 16 MiB of a larger one.
     pub frame_timeout: Duration,
     /// The time without a request after which a connection is closed, and the time for a write.
     pub idle_timeout: Duration,
+}
+
+/// Which limit applies to the size of the next frame.
+#[derive(Clone, Copy, PartialEq)]
+pub enum FrameLimit {
+    BeforeLogin,
+    BeforeApiVersions,
+    Full,
 }
 
 /// The reason why a connection ends.
@@ -102,7 +115,7 @@ pub type Arrival = Result<Vec<Received>, Ended>;
 pub fn arrivals(
     socket: Rc<SocketReader>,
     limits: ConnectionLimits,
-    negotiated: Rc<Cell<bool>>,
+    frame_limit: Rc<Cell<FrameLimit>>,
     silent: Rc<Cell<Option<SilentGuard>>>,
     in_flight: Arc<Semaphore>,
     reservation: Rc<Reservation>,
@@ -110,7 +123,7 @@ pub fn arrivals(
     let reader = Reader {
         socket,
         limits,
-        negotiated,
+        frame_limit,
         silent,
         in_flight,
         reservation,
@@ -132,8 +145,7 @@ pub fn arrivals(
 struct Reader {
     socket: Rc<SocketReader>,
     limits: ConnectionLimits,
-    /// Whether the client has sent ApiVersions, after which larger frames are allowed.
-    negotiated: Rc<Cell<bool>>,
+    frame_limit: Rc<Cell<FrameLimit>>,
     /// `None` after the first bytes.
     silent: Rc<Cell<Option<SilentGuard>>>,
     in_flight: Arc<Semaphore>,
@@ -178,7 +190,7 @@ impl Reader {
                 return Ok(());
             };
             self.frames.push_back(frame);
-            if !self.negotiated.get() {
+            if self.frame_limit.get() != FrameLimit::Full {
                 // The limit for the next frame depends on this one, which the actor decodes first.
                 return Ok(());
             }
@@ -186,10 +198,10 @@ impl Reader {
     }
 
     fn frame_bytes_max(&self) -> usize {
-        if self.negotiated.get() {
-            self.limits.frame_bytes_max
-        } else {
-            self.limits.initial_frame_bytes_max
+        match self.frame_limit.get() {
+            FrameLimit::BeforeLogin => STRANGER_FRAME_BYTES_MAX,
+            FrameLimit::BeforeApiVersions => self.limits.initial_frame_bytes_max,
+            FrameLimit::Full => self.limits.frame_bytes_max,
         }
     }
 

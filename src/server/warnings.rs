@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::reader::STRANGER_FRAME_BYTES_MAX;
 use klamm_protocol::FrameError;
 
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -26,6 +27,11 @@ impl Warnings {
         log::log!(level, "{client}: {message}");
     }
 
+    /// The same for the reason why a connection is closed.
+    pub fn closed(&self, client: SocketAddr, reason: impl fmt::Display) {
+        self.log(client, format_args!("the connection is closed: {reason}"));
+    }
+
     fn is_due(&self, address: IpAddr, now: Instant) -> bool {
         let mut warned = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_recent = |at: &Instant| now.duration_since(*at) < INTERVAL;
@@ -43,22 +49,23 @@ impl Warnings {
     }
 }
 
-/// Explains a closed connection, with the setting that limits the request. `frame_bytes_max` is the listener's limit.
+/// Explains an invalid frame, with the setting that concerns it. `frame_bytes_max` is the listener's limit.
 pub fn explain(error: &FrameError, listener: &str, frame_bytes_max: usize) -> String {
-    match error {
-        FrameError::TooLarge { length, bytes_max } if *bytes_max < frame_bytes_max => {
+    match *error {
+        FrameError::TooLarge { length, bytes_max } if bytes_max < frame_bytes_max => {
+            let before = match bytes_max {
+                STRANGER_FRAME_BYTES_MAX => "the login",
+                _ => "ApiVersions",
+            };
             format!(
-                "the connection is closed: a request has {length} bytes, but before ApiVersions at most {bytes_max} \
-                 are allowed"
+                "a request has {length} bytes, but before {before} at most {bytes_max} are allowed"
             )
         }
         FrameError::TooLarge { length, bytes_max } => {
-            format!(
-                "the connection is closed: a request has {length} bytes, but listeners.{listener}.frame_bytes_max is \
-                 {bytes_max}"
-            )
+            format!("a request has {length} bytes, but listeners.{listener}.frame_bytes_max is {bytes_max}")
         }
-        error => format!("the connection is closed: {error}"),
+        FrameError::Foreign("TLS") => format!("{error}: listeners.{listener}.tls is \"off\""),
+        _ => error.to_string(),
     }
 }
 

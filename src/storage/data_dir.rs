@@ -49,6 +49,8 @@ const METADATA_DIR: &str = "metadata";
 const DELETED_SUFFIX: &str = ".deleted";
 /// The layout's version, as in the identity file.
 const LAYOUT_VERSION: &str = "1";
+/// In the identity file of a directory that was created by a build with authentication.
+const AUTHENTICATION_KEY: &str = "knows.authentication";
 
 /// The node and the cluster that a data directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,6 +96,12 @@ impl DataDir {
         dir.registration = dir.read_registration()?;
         dir.clean_up()?;
         Ok(dir)
+    }
+
+    /// Whether a build without authentication has created the directory at `path`. It needn't be open.
+    pub fn predates_authentication(fs: &dyn FileSystem, path: &Path) -> bool {
+        read_all(fs, &path.join(IDENTITY_FILE))
+            .is_ok_and(|it| value_of(&String::from_utf8_lossy(&it), AUTHENTICATION_KEY).is_none())
     }
 
     /// The directory's path, as given to [`Self::open`].
@@ -172,7 +180,7 @@ impl DataDir {
             }),
             None => {
                 let text = format!(
-                    "version={LAYOUT_VERSION}\nnode.id={}\ncluster.id={}\n",
+                    "version={LAYOUT_VERSION}\nnode.id={}\ncluster.id={}\n{AUTHENTICATION_KEY}=true\n",
                     identity.node_id, identity.cluster_id
                 );
                 // An earlier run may have created the directory and been killed before the sync.

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use crate::registry::RegistryHandle;
 use klamm_api::ApiContext;
-use klamm_client::Client;
+use klamm_client::{Client, ClientConfig, Security};
 
 const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -24,12 +24,12 @@ pub struct Services {
 /// The broker of this process.
 pub struct Broker {
     pub context: Arc<ApiContext>,
-    native: Option<SocketAddr>,
+    native: Option<(SocketAddr, Security)>,
     client: OnceCell<Client>,
 }
 
 impl Broker {
-    pub fn new(context: Arc<ApiContext>, native: Option<SocketAddr>) -> Broker {
+    pub fn new(context: Arc<ApiContext>, native: Option<(SocketAddr, Security)>) -> Broker {
         Broker {
             context,
             native,
@@ -39,15 +39,20 @@ impl Broker {
 
     /// A client of the cluster, which connects at its first use. `None` without a native listener.
     pub async fn client(&self) -> Option<&Client> {
-        let address = self.native?;
-        Some(self.client.get_or_init(|| connect(address)).await)
+        let (address, security) = self.native.as_ref()?;
+        Some(
+            self.client
+                .get_or_init(|| connect(*address, security))
+                .await,
+        )
     }
 }
 
 /// The listener may not accept connections yet.
-async fn connect(address: SocketAddr) -> Client {
+async fn connect(address: SocketAddr, security: &Security) -> Client {
     loop {
-        match Client::connect(address.to_string().as_str()).await {
+        let config = ClientConfig::from(address.to_string().as_str());
+        match Client::connect_with(config, security.clone()).await {
             Ok(client) => return client,
             Err(error) => log::debug!("can't connect to this broker yet: {error}"),
         }

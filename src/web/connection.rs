@@ -1,6 +1,7 @@
 //! [`HttpConnection`]: the actor of one connection. hyper reads and writes HTTP, and the actor answers.
 
 use std::convert::Infallible;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,10 +21,24 @@ use hyper_util::service::TowerToHyperService;
 use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 
+use crate::authentication::Remote;
+use crate::encryption::Encryption;
 use klamm_actors::status::{ActorStatus, Kind, NoGauges, Registration, Registry};
 
 /// More than a browser sends.
 const HEADERS_BYTES_MAX: usize = 32 * 1024;
+const NEEDS_TLS: &str =
+    "this port needs https://, since listeners.http.tls is \"required\", but the request came in plaintext\n";
+
+/// What all connections of the listener have in common.
+#[derive(Clone)]
+pub struct Shared {
+    pub routes: Router,
+    pub encryption: Encryption,
+    /// For the TLS handshake, for each request, for its headers and between requests.
+    pub timeout: Duration,
+    pub actors: Registry,
+}
 
 pub struct HttpConnection {
     routes: TowerToHyperService<Router>,
@@ -36,19 +51,25 @@ pub struct HttpConnection {
 }
 
 impl HttpConnection {
-    /// Starts the actor on the present arbiter. `timeout` is for each request, for its headers and between requests.
-    pub fn start(
-        socket: TcpStream,
-        peer: SocketAddr,
-        routes: Router,
-        timeout: Duration,
-        registry: &Registry,
-        place: OwnedSemaphorePermit,
-    ) {
+    /// Starts the actor on the present arbiter.
+    pub fn start(socket: TcpStream, peer: SocketAddr, shared: Shared, place: OwnedSemaphorePermit) {
+        let Shared {
+            routes,
+            encryption,
+            timeout,
+            actors,
+        } = shared;
         let status = ActorStatus::new(Kind::HttpConnection, peer.to_string(), Arc::new(NoGauges));
-        let registration = registry.register(status.clone());
+        let registration = actors.register(status.clone());
         HttpConnection::create(|context| {
-            let served = serve(socket, timeout, context.address(), status.clone());
+            let served = serve(
+                socket,
+                peer,
+                encryption,
+                timeout,
+                context.address(),
+                status.clone(),
+            );
             let served = wrap_future::<_, HttpConnection>(served);
             context.spawn(served.map(move |served, _, context: &mut Context<_>| {
                 if let Err(error) = served {
@@ -72,11 +93,31 @@ impl HttpConnection {
 /// Returns when the connection has ended.
 async fn serve(
     socket: TcpStream,
+    address: SocketAddr,
+    encryption: Encryption,
     timeout: Duration,
     actor: Addr<HttpConnection>,
     status: Arc<ActorStatus>,
-) -> hyper::Result<()> {
-    let answer = service_fn(|request: hyper::Request<Incoming>| {
+) -> io::Result<()> {
+    let stream = tokio::time::timeout(timeout, encryption.open(socket)).await??;
+    let mut http = http1::Builder::new();
+    http.timer(TokioTimer::new())
+        .header_read_timeout(timeout)
+        .max_buf_size(HEADERS_BYTES_MAX);
+    if !encryption.admits(&stream) {
+        let refuse = service_fn(|_: hyper::Request<Incoming>| async {
+            Ok::<_, Infallible>((StatusCode::BAD_REQUEST, NEEDS_TLS).into_response())
+        });
+        let served = (http.keep_alive(false)).serve_connection(TokioIo::new(stream), refuse);
+        return served.await.map_err(io::Error::other);
+    }
+    let remote = Remote {
+        address,
+        is_tls: stream.is_tls(),
+        subject: stream.peer_subject().map(Arc::from),
+    };
+    let answer = service_fn(|mut request: hyper::Request<Incoming>| {
+        request.extensions_mut().insert(remote.clone());
         status.message_sent();
         let answer = actor.send(HttpRequest(request.map(Body::new)));
         async {
@@ -84,12 +125,8 @@ async fn serve(
             Ok::<_, Infallible>(answer.await.unwrap_or_else(|_| unavailable.into_response()))
         }
     });
-    http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(timeout)
-        .max_buf_size(HEADERS_BYTES_MAX)
-        .serve_connection(TokioIo::new(socket), answer)
-        .await
+    let served = http.serve_connection(TokioIo::new(stream), answer);
+    served.await.map_err(io::Error::other)
 }
 
 impl Actor for HttpConnection {

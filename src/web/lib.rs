@@ -3,10 +3,15 @@
 //! The listener is open from the start of the broker on, so that a broker that waits for its cluster can be seen to do
 //! so. Connections are actors on the same threads as those of other clients. Everything that takes longer than an answer
 //! to such a client runs on a few blocking threads.
+//!
+//! `/health` answers everybody. Every other request needs a caller, and that caller's rights are the same ACLs as on
+//! the other listeners.
 
+mod authentication;
 mod blocking;
 mod broker;
 mod connection;
+mod encryption;
 mod health;
 mod listener;
 mod metrics;
@@ -20,10 +25,13 @@ use actix::ArbiterHandle;
 use tokio::task::JoinHandle;
 
 use broker::{Broker, Services};
+use encryption::Encryption;
 use klamm_actors::status::Registry as Actors;
 use klamm_api::produce::SchemaValidator;
 use klamm_api::ApiContext;
-use klamm_config::HttpListener;
+use klamm_client::Security;
+use klamm_config::{HttpListener, TlsMode};
+use klamm_transport::ServerTls;
 
 /// Serves HTTP until it is dropped.
 pub struct Web {
@@ -33,15 +41,27 @@ pub struct Web {
 
 impl Web {
     /// Without a listener, the registry only validates records. An address that is in use doesn't stop the broker: it
-    /// has clients that need no HTTP.
+    /// has clients that need no HTTP. Unless the listener's TLS is off, it needs `tls`: the certificate, and the thread
+    /// for handshakes, on which its connections then run.
     pub fn start(
         listener: Option<&HttpListener>,
+        tls: Option<(Arc<ServerTls>, ArbiterHandle)>,
         arbiters: Vec<ArbiterHandle>,
         actors: &Actors,
     ) -> Web {
         let services = Arc::<Services>::default();
-        let accepting = listener.map(|config| {
-            listener::accept_all(config.clone(), services.clone(), arbiters, actors.clone())
+        let accepting = listener.and_then(|config| {
+            let (server, tls_thread) = tls.filter(|_| config.tls != TlsMode::Off).unzip();
+            let Some(encryption) = Encryption::new(config, server) else {
+                log::error!(
+                    "there is no HTTP listener, since listeners.http.tls needs a certificate"
+                );
+                return None;
+            };
+            let (config, services, actors) = (config.clone(), services.clone(), actors.clone());
+            Some(listener::accept_all(
+                config, encryption, services, arbiters, tls_thread, actors,
+            ))
         });
         Web {
             accepting: accepting.map(actix_rt::spawn),
@@ -54,9 +74,9 @@ impl Web {
         self.services.registry.clone()
     }
 
-    /// The broker has started. `native` is the address at which this node's native listener can be reached, if there is
-    /// one.
-    pub fn started(&self, context: &Arc<ApiContext>, native: Option<SocketAddr>) {
+    /// The broker has started. `native` is the address of this node's native listener, if there is one, and how the
+    /// node itself logs in there.
+    pub fn started(&self, context: &Arc<ApiContext>, native: Option<(SocketAddr, Security)>) {
         if native.is_none() {
             log::warn!("there is no schema registry, since it needs listeners.native.enabled");
         }

@@ -10,7 +10,8 @@ use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::broker::Services;
-use crate::connection::HttpConnection;
+use crate::connection::{HttpConnection, Shared};
+use crate::encryption::Encryption;
 use crate::routes::routes;
 use klamm_actors::status::Registry as Actors;
 use klamm_config::HttpListener;
@@ -23,15 +24,22 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Never returns.
 pub async fn accept_all(
     config: HttpListener,
+    encryption: Encryption,
     services: Arc<Services>,
     arbiters: Vec<ArbiterHandle>,
+    tls_thread: Option<ArbiterHandle>,
     actors: Actors,
 ) {
-    let listener = bind(config.bind).await;
+    let listener = bind(config.bind, encryption.scheme()).await;
     let places = Arc::new(Semaphore::new(config.connections_max));
-    let timeout = Duration::from_millis(config.timeout_ms);
-    let routes = routes(services, &config, &arbiters);
-    for arbiter in arbiters.iter().cycle() {
+    let shared = Shared {
+        routes: routes(services, &config, &arbiters),
+        encryption,
+        timeout: Duration::from_millis(config.timeout_ms),
+        actors,
+    };
+    let threads = tls_thread.map_or(arbiters, |thread| vec![thread]);
+    for arbiter in threads.iter().cycle() {
         let (socket, peer) = accept(&listener).await;
         let Ok(place) = places.clone().try_acquire_owned() else {
             log::debug!("{peer}: refused, there are too many HTTP connections");
@@ -44,22 +52,22 @@ pub async fn accept_all(
                 continue;
             }
         };
-        let (routes, actors) = (routes.clone(), actors.clone());
+        let shared = shared.clone();
         arbiter.spawn_fn(move || match TcpStream::from_std(socket) {
-            Ok(socket) => HttpConnection::start(socket, peer, routes, timeout, &actors, place),
+            Ok(socket) => HttpConnection::start(socket, peer, shared, place),
             Err(error) => log::error!("{peer}: {error}"),
         });
     }
 }
 
-async fn bind(address: SocketAddr) -> TcpListener {
+async fn bind(address: SocketAddr, scheme: &str) -> TcpListener {
     let mut has_failed = false;
     loop {
         let bound = TcpListener::bind(address).await;
         match bound.and_then(|listener| Ok((listener.local_addr()?, listener))) {
             Ok((address, listener)) => {
                 log::info!(
-                    "metrics and health at http://{address}/metrics and /health, and the schema registry there too"
+                    "metrics and health at {scheme}://{address}/metrics and /health, and the schema registry there too"
                 );
                 return listener;
             }

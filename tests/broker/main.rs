@@ -30,6 +30,7 @@ mod produce;
 mod read_committed;
 mod schema_validation;
 mod schemas;
+mod security;
 mod stop;
 mod transaction_offsets;
 

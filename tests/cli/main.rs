@@ -12,6 +12,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 
+mod access;
 mod cluster;
 mod consume;
 mod errors;
@@ -21,6 +22,7 @@ mod log;
 mod perf;
 mod produce;
 mod schemas;
+mod security;
 mod topics;
 mod transactions;
 

@@ -5,6 +5,7 @@
 
 mod comes_back;
 mod command_line;
+mod encrypted_links;
 mod full_disk;
 mod groups;
 mod hanging_disk;

@@ -7,6 +7,7 @@ use klamm::config::{Config, ConfigError};
 mod cluster;
 mod defaults;
 mod invalid;
+mod security;
 mod sources;
 
 fn parse(text: &str, environment: &[(&str, &str)]) -> Result<Config, ConfigError> {

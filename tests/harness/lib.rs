@@ -10,6 +10,7 @@
 //! | [`log_files`] | a data directory's logs, seen from outside |
 //! | [`proxy`] | a proxy that cuts, delays, resets and corrupts connections |
 //! | [`small_disks`] | disks that are full or fail |
+//! | [`security`] | certificates, users and logins |
 //! | [`http`] | a client of the HTTP listener |
 //! | [`wire`], [`requests`], [`batches`] | a client that sees every byte |
 //! | [`raw_cluster`], [`raw_producer`] | that client for several nodes, and for transactions |
@@ -39,6 +40,7 @@ pub mod raw_cluster;
 pub mod raw_producer;
 pub mod requests;
 pub mod rng;
+pub mod security;
 pub mod small_disks;
 pub mod transaction_log;
 pub mod wait;

@@ -71,7 +71,7 @@ check_kafkas_tools() {
     java_check FeatureCommand 'describes the features, with transaction.version 2, accepts their present levels, and reports errors for others' features
     java_check MetadataQuorumCommand "reports that a voter can't be removed, since the config names the voters" fixed_voters
     java_check AclCommand 'reports that there is no authorizer' acls
-    java_check ConfigCommand 'finds no users and no quotas, and reports why none can be set' users_and_quotas
+    java_check ConfigCommand 'finds no users and no quotas, and reports why no quota can be set' users_and_quotas
     java_check ClusterTool 'shows the cluster id and the endpoints' cluster_tool
     java_check DumpLogSegments "reads the files of Klamm's log" dump_segments
 }
@@ -352,8 +352,6 @@ users_and_quotas() {
     equal "$(configs --describe --entity-type clients)" ''
     fails configs --alter --entity-type clients --entity-name c --add-config consumer_byte_rate=1000 |
         says "UnsupportedVersionException: Klamm doesn't support client quotas yet"
-    fails configs --alter --entity-type users --entity-name u --add-config 'SCRAM-SHA-256=[iterations=4096,password=p]' |
-        says "UnsupportedVersionException: Klamm doesn't authenticate users yet"
 }
 
 cluster_tool() {

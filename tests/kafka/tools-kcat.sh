@@ -4,9 +4,13 @@ kc() {
     timeout "$check_seconds_max" kcat -q -b "$klamm_kafka" "$@"
 }
 
+kcat_version() {
+    kcat -V | sed -n 's/^Version \([^ ]*\) (.*\(librdkafka [0-9.]*\).*/\1, \2/p'
+}
+
 check_kcat() {
     local version codec
-    version=$(kcat -V | sed -n 's/^Version \([^ ]*\) (.*\(librdkafka [0-9.]*\).*/\1, \2/p')
+    version=$(kcat_version)
     check kcat "$version" 'lists brokers and topics (-L)' kcat_lists
     for codec in $codecs; do
         check kcat "$version" "writes with codec $codec (-P): Klamm stores this codec, kcat (-C) and Klamm read the same records" \

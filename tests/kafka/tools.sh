@@ -7,7 +7,7 @@
 #   KLAMM_UPDATE_DOCS=1 tests/kafka/tools.sh     … and writes their table in docs/CLIENTS.md
 #   KLAMM_BINARY=FILE tests/kafka/tools.sh       … of this binary, instead of a new build
 #
-# Four groups of checks run side by side, since many of them wait. It fails if a check fails, or if the table is of
+# Five groups of checks run side by side, since many of them wait. It fails if a check fails, or if the table is of
 # other checks than these. What a machine can't run (no Java, no Maven, no kcat, no Go) is skipped, and said.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -122,6 +122,7 @@ all_batches_are() {
 . tests/kafka/tools-mirror.sh
 . tests/kafka/tools-steady.sh
 . tests/kafka/tools-transactions.sh
+. tests/kafka/tools-security.sh
 
 tests/kafka/install.sh
 klamm=${KLAMM_BINARY:-$target/debug/klamm}
@@ -187,15 +188,18 @@ others=$!
 metrics=$!
 (beside transactions check_transactions) &
 transactions=$!
+(beside security check_security) &
+security=$!
 ended=0
 wait $tools || ended=1
 wait $others || ended=1
 wait $metrics || ended=1
 wait $transactions || ended=1
+wait $security || ended=1
 
 # collect FILE: from all of them.
 collect() {
-    cat "$work/$1" "$work"/{tools,others,transactions,metrics}/"$1" 2>/dev/null || true
+    cat "$work/$1" "$work"/{tools,others,transactions,security,metrics}/"$1" 2>/dev/null || true
 }
 collect rows >"$work/all-rows"
 passed=$(grep -c ' works |$' "$work/all-rows" || true)

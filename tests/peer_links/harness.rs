@@ -8,8 +8,8 @@ use actix::{Arbiter, System};
 use async_trait::async_trait;
 use bytes::Bytes;
 use klamm::actors::peer::{
-    Down, LinkState, PeerHandle, PeerIdentity, PeerReceiver, PeerService, PeerSettings, Peers,
-    Received, Services, Session, Timing,
+    Down, LinkState, LinkTls, PeerHandle, PeerIdentity, PeerReceiver, PeerService, PeerSettings,
+    Peers, Received, Services, Session, Timing,
 };
 use klamm::actors::status::Registry;
 use klamm::model::{BrokerId, ClusterId, Incarnation};
@@ -40,6 +40,7 @@ pub fn settings(node: BrokerId) -> PeerSettings {
         incarnation: Incarnation::random(),
         cluster_id: Some(ClusterId("ours".into())),
         secret: PeerSecret::new(SECRET),
+        tls: LinkTls::default(),
         versions: VERSIONS,
         timing: Timing {
             alive_interval: Duration::from_millis(50),

@@ -249,6 +249,7 @@ impl World {
             client_id: words.name().into(),
             client_host: "/127.0.0.1".into(),
             image: self.topics.image.clone(),
+            viewer: None,
         }
     }
 

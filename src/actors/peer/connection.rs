@@ -15,12 +15,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
-use super::drive::{drive, Connection};
+use super::drive::{drive, send, Connection};
 use super::gauges::ConnectionGauges;
-use super::handshake::{accept, Established, HandshakeError};
+use super::handshake::{accept, io_error, Established, HandshakeError};
 use super::hub::{stopping, Hub};
 use super::roster::Side;
 use super::session::Session;
+use super::tls::TlsRecords;
 use super::traffic::Traffic;
 use crate::socket::send_at_once;
 use crate::status::{ActorStatus, Kind, Registration};
@@ -75,10 +76,14 @@ async fn admit(
 ) -> Result<(), HandshakeError> {
     send_at_once(&socket)?;
     let identity = hub.identity();
-    let handshake = accept(socket, &identity, |peer| match hub.is_closing() {
-        true => Err(stopping()),
-        false => hub.check(peer),
-    });
+    let handshake = async {
+        let stream = hub.settings.tls.accept(socket).await.map_err(io_error)?;
+        let accepted = accept(stream, &identity, |peer| match hub.is_closing() {
+            true => Err(stopping()),
+            false => hub.check(peer),
+        });
+        accepted.await
+    };
     let timeout = hub.settings.handshake_timeout;
     let established = tokio::time::timeout(timeout, handshake).await;
     let established = established.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
@@ -101,7 +106,8 @@ async fn admit(
 /// Closes a connection after its handshake, with a reason.
 async fn refuse(mut connection: Connection, refusal: Refusal) -> HandshakeError {
     connection.writer.put(Outgoing::Close(refusal.clone()));
-    let sent = connection.writer.pieces().write_all(&mut connection.socket);
+    let (_, mut socket) = connection.socket.into_split();
+    let sent = send(&mut connection.writer, &mut socket, connection.tls.as_ref());
     // If it fails, the peer has closed the connection itself.
     let _ = tokio::time::timeout(GOODBYE_TIMEOUT, sent).await;
     HandshakeError::Refused(refusal)
@@ -117,6 +123,7 @@ fn start(
 ) -> Result<(), HandshakeError> {
     let Connection {
         socket,
+        tls,
         buffer,
         writer,
         reader,
@@ -129,6 +136,7 @@ fn start(
     let socket = socket.into_std()?;
     let parts = Parts {
         socket,
+        tls,
         buffer,
         writer,
         reader,
@@ -157,6 +165,7 @@ fn start(
 /// An open connection on its way to another thread.
 struct Parts {
     socket: std::net::TcpStream,
+    tls: Option<TlsRecords>,
     buffer: bytes::BytesMut,
     writer: FrameWriter,
     reader: FrameReader,
@@ -220,12 +229,14 @@ async fn serve(parts: Parts, guard: SessionGuard, hub: Arc<Hub>) {
         }
     };
     log::info!(
-        "node {node} has opened its {lane} link: incarnation {}, version {}",
+        "node {node} has opened its {lane} link: incarnation {}, version {}{}",
         peer.incarnation,
-        peer.version
+        peer.version,
+        if parts.tls.is_some() { ", TLS" } else { "" }
     );
     let connection = Connection {
         socket,
+        tls: parts.tls,
         buffer: parts.buffer,
         writer: parts.writer,
         reader: parts.reader,

@@ -17,6 +17,7 @@ use tokio::time::timeout;
 
 use super::services::{PeerReceiver, Services};
 use super::session::{NextWrite, Received, Session, CALLS_MAX};
+use super::tls::TlsRecords;
 use klamm_protocol::frame::FRAME_LENGTH_BYTES;
 use klamm_protocol::peer::{
     CallError, CallErrorCode, FrameReader, FrameWriter, Kind, Lane, Message, Outgoing,
@@ -76,6 +77,8 @@ pub enum Ended {
 /// A connection after its handshake.
 pub struct Connection {
     pub socket: TcpStream,
+    /// `None` for plaintext.
+    pub tls: Option<TlsRecords>,
     /// Bytes that were received with the end of the handshake.
     pub buffer: BytesMut,
     pub writer: FrameWriter,
@@ -90,12 +93,14 @@ pub async fn drive(
     timing: Timing,
 ) -> Ended {
     let (read_half, mut write_half) = connection.socket.into_split();
+    let tls = connection.tls.as_ref();
     let reader = Reader {
         session,
         services,
         requests: Requests::default(),
         receiver: None,
         socket: read_half,
+        tls,
         frames: connection.reader,
         buffer: connection.buffer,
         read_bytes: READ_BYTES_MIN,
@@ -104,6 +109,7 @@ pub async fn drive(
     let written = write_all(
         session,
         &mut write_half,
+        tls,
         connection.writer,
         timing.alive_interval,
     );
@@ -116,6 +122,7 @@ pub async fn drive(
 async fn write_all(
     session: &Session,
     socket: &mut OwnedWriteHalf,
+    tls: Option<&TlsRecords>,
     mut frames: FrameWriter,
     alive_interval: Duration,
 ) -> Ended {
@@ -136,10 +143,22 @@ async fn write_all(
         for message in messages.drain(..) {
             frames.put(message);
         }
-        if let Err(error) = frames.pieces().write_all(socket).await {
+        if let Err(error) = send(&mut frames, socket, tls).await {
             return ended_by(error);
         }
         session.written(count, bytes);
+    }
+}
+
+/// Writes all frames that have been put.
+pub async fn send(
+    frames: &mut FrameWriter,
+    socket: &mut OwnedWriteHalf,
+    tls: Option<&TlsRecords>,
+) -> io::Result<()> {
+    match tls {
+        None => frames.pieces().write_all(socket).await,
+        Some(tls) => tls.write_all(frames.pieces(), socket.as_ref()).await,
     }
 }
 
@@ -160,6 +179,7 @@ struct Reader<'a> {
     /// `None` until one is registered.
     receiver: Option<Arc<dyn PeerReceiver>>,
     socket: OwnedReadHalf,
+    tls: Option<&'a TlsRecords>,
     frames: FrameReader,
     buffer: BytesMut,
     read_bytes: usize,
@@ -245,12 +265,26 @@ impl Reader<'_> {
             let readable = timeout(self.silent_after, self.socket.readable()).await;
             readable.map_err(|_| Ended::Silent(self.silent_after))??;
             self.make_room();
-            let room = self.buffer.capacity() - self.buffer.len();
-            match try_receive(self.socket.as_ref(), &mut self.buffer) {
+            let (socket, free) = (
+                self.socket.as_ref(),
+                self.buffer.capacity() - self.buffer.len(),
+            );
+            let (room, received) = match self.tls {
+                None => (free, try_receive(socket, &mut self.buffer)),
+                Some(tls) => {
+                    let room = TlsRecords::read_bytes(free);
+                    (room, tls.try_receive(socket, room, &mut self.buffer))
+                }
+            };
+            match received {
                 Ok(0) => return Err(Ended::ByPeer),
                 Ok(read) => {
                     self.adapt(read, room);
                     self.session.count_received(0, read);
+                    // If decrypting is slower than the peer, the socket never makes this task wait.
+                    if self.tls.is_some() && read == room {
+                        tokio::task::yield_now().await;
+                    }
                     return Ok(());
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => continue,

@@ -7,17 +7,20 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use thiserror::Error;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use uuid::Uuid;
 
 use super::drive::Connection;
+use super::tls::TlsRecords;
 use super::PeerIdentity;
+use klamm_config::TlsMode;
 use klamm_model::{BrokerId, ClusterId, Incarnation};
+use klamm_protocol::frame::FrameError;
 use klamm_protocol::peer::{
     decode_ready, decode_welcome, ready, split_handshake_frame, welcome, Challenge, FrameReader,
     FrameWriter, HandshakeFrameError, Hello, Lane, PeerFrameError, PeerSecret, Proof, Refusal,
     RefusalCode, Transcript,
 };
+use klamm_transport::Stream;
 
 /// After a refusal this side goes on reading, up to these limits: a socket that is closed with unread bytes is reset,
 /// and the peer might not get the reason.
@@ -31,6 +34,7 @@ pub struct LocalIdentity {
     pub incarnation: Incarnation,
     pub cluster_id: Option<ClusterId>,
     pub secret: PeerSecret,
+    pub tls: TlsMode,
     pub versions: RangeInclusive<u16>,
     /// For the frames after the handshake.
     pub frame_bytes_max: usize,
@@ -78,7 +82,7 @@ pub struct Established {
 
 /// The handshake of the side that connects. `admit` checks the peer's incarnation.
 pub async fn dial(
-    socket: TcpStream,
+    socket: Stream,
     me: &LocalIdentity,
     to: BrokerId,
     lane: Lane,
@@ -96,7 +100,7 @@ pub async fn dial(
     };
     let hello = hello.encode();
     wire.write(&hello).await?;
-    let mut transcript = Transcript::new(&me.secret, without_length(&hello));
+    let mut transcript = wire.transcript(&me.secret, without_length(&hello));
     let challenge = wire.read().await?;
     let (challenge, is_proved) = transcript.decode_challenge(&challenge)?;
     let peer = PeerIdentity {
@@ -104,7 +108,11 @@ pub async fn dial(
         incarnation: challenge.incarnation,
         version: challenge.version,
     };
-    let checked = check_challenge(&challenge, is_proved, me, to).and_then(|()| admit(&peer));
+    // First, since without a proof nothing else in the challenge can be trusted.
+    if !is_proved {
+        return Err(wire.refuse_proof("acceptor").await);
+    }
+    let checked = check_challenge(&challenge, me, to).and_then(|()| admit(&peer));
     if let Err(refusal) = checked {
         return Err(wire.refuse(refusal).await);
     }
@@ -116,20 +124,11 @@ pub async fn dial(
         peer,
         lane,
         frame_bytes_max,
-        connection: wire.into_connection(keys.of_dialer, keys.of_acceptor, me.frame_bytes_max),
+        connection: wire.into_connection(keys.of_dialer, keys.of_acceptor, me.frame_bytes_max)?,
     })
 }
 
-fn check_challenge(
-    challenge: &Challenge,
-    is_proved: bool,
-    me: &LocalIdentity,
-    to: BrokerId,
-) -> Result<(), Refusal> {
-    // First, since without a proof nothing else in the challenge can be trusted.
-    if !is_proved {
-        return Err(wrong_secret("acceptor"));
-    }
+fn check_challenge(challenge: &Challenge, me: &LocalIdentity, to: BrokerId) -> Result<(), Refusal> {
     if challenge.node != to {
         return Err(wrong_node(challenge.node, to));
     }
@@ -145,7 +144,7 @@ fn check_challenge(
 
 /// The handshake of the side that was connected to. `admit` checks the peer's incarnation.
 pub async fn accept(
-    socket: TcpStream,
+    socket: Stream,
     me: &LocalIdentity,
     admit: impl Fn(&PeerIdentity) -> Result<(), Refusal>,
 ) -> Result<Established, HandshakeError> {
@@ -158,11 +157,14 @@ pub async fn accept(
         Ok(hello) => hello,
         Err(error) => return Err(wire.refuse(malformed(&error)).await),
     };
+    if me.tls == TlsMode::Required && !wire.socket.is_tls() {
+        return Err(wire.refuse(tls_mismatch(me.node, hello.node)).await);
+    }
     let peer = match check_hello(&hello, me).and_then(|peer| admit(&peer).map(|()| peer)) {
         Ok(peer) => peer,
         Err(refusal) => return Err(wire.refuse(refusal).await),
     };
-    let mut transcript = Transcript::new(&me.secret, &greeting);
+    let mut transcript = wire.transcript(&me.secret, &greeting);
     let challenge = transcript.encode_challenge(&Challenge {
         version: peer.version,
         cluster_id: me.cluster_id.clone(),
@@ -173,7 +175,7 @@ pub async fn accept(
     wire.write(&challenge).await?;
     let proof = Proof::decode(&wire.read().await?)?;
     if !transcript.verify(&proof) {
-        return Err(wire.refuse(wrong_secret("dialer")).await);
+        return Err(wire.refuse_proof("dialer").await);
     }
     wire.write(&welcome(peer.version, me.frame_bytes_max))
         .await?;
@@ -184,7 +186,7 @@ pub async fn accept(
         lane: hello.lane,
         // The dialer doesn't send its limit. It isn't needed: this side only sends answers, which have no limit.
         frame_bytes_max: Some(me.frame_bytes_max),
-        connection: wire.into_connection(keys.of_acceptor, keys.of_dialer, me.frame_bytes_max),
+        connection: wire.into_connection(keys.of_acceptor, keys.of_dialer, me.frame_bytes_max)?,
     })
 }
 
@@ -228,15 +230,24 @@ fn wrong_node(actual: BrokerId, expected: BrokerId) -> Refusal {
     )
 }
 
-fn wrong_secret(side: &str) -> Refusal {
+pub fn tls_mismatch(with_tls: BrokerId, without: BrokerId) -> Refusal {
     Refusal::new(
-        RefusalCode::WrongSecret,
-        format!("the {side} doesn't know this cluster's secret: is cluster.secret the same on both nodes?"),
+        RefusalCode::TlsMismatch,
+        format!(
+            "listeners.peer.tls is \"required\" on node {with_tls}, but node {without} speaks plaintext: set it to \
+             \"optional\" on all nodes first"
+        ),
     )
 }
 
 fn malformed(error: &PeerFrameError) -> Refusal {
-    Refusal::new(RefusalCode::Malformed, error.to_string())
+    let message = match error {
+        PeerFrameError::Frame(FrameError::Foreign("TLS")) => {
+            "the peer begins with TLS, but listeners.peer.tls is \"off\" on this node".to_owned()
+        }
+        error => error.to_string(),
+    };
+    Refusal::new(RefusalCode::Malformed, message)
 }
 
 fn nonce() -> [u8; 16] {
@@ -249,20 +260,28 @@ fn without_length(frame: &[u8]) -> &[u8] {
 
 /// A socket during the handshake, whose frames are small.
 struct Wire {
-    socket: TcpStream,
+    socket: Stream,
     buffer: BytesMut,
 }
 
 impl Wire {
-    fn new(socket: TcpStream) -> Wire {
+    fn new(socket: Stream) -> Wire {
         Wire {
             socket,
             buffer: BytesMut::with_capacity(1024),
         }
     }
 
+    fn transcript(&self, secret: &PeerSecret, hello: &[u8]) -> Transcript {
+        match self.socket.channel_binding() {
+            Some(binding) => Transcript::in_tls(secret, &binding, hello),
+            None => Transcript::new(secret, hello),
+        }
+    }
+
     async fn write(&mut self, frame: &[u8]) -> Result<(), HandshakeError> {
-        self.socket.write_all(frame).await.map_err(io_error)
+        self.socket.write_all(frame).await.map_err(io_error)?;
+        self.socket.flush().await.map_err(io_error)
     }
 
     async fn read(&mut self) -> Result<Bytes, HandshakeError> {
@@ -275,6 +294,21 @@ impl Wire {
                 return Err(HandshakeError::ByPeer);
             }
         }
+    }
+
+    /// Refuses a wrong proof of this side.
+    async fn refuse_proof(&mut self, side: &str) -> HandshakeError {
+        let or_proxy = match self.socket.is_tls() {
+            true => {
+                " If it is, a proxy between them ends TLS, which listeners.peer.tls doesn't allow"
+            }
+            false => "",
+        };
+        let message = format!(
+            "the {side} doesn't know this cluster's secret: is cluster.secret the same on both nodes?{or_proxy}"
+        );
+        let refusal = Refusal::new(RefusalCode::WrongSecret, message);
+        self.refuse(refusal).await
     }
 
     /// Sends the reason, and gives the peer time to read it.
@@ -297,19 +331,30 @@ impl Wire {
         HandshakeError::Refused(refusal)
     }
 
-    fn into_connection(self, write_key: u32, read_key: u32, frame_bytes_max: usize) -> Connection {
-        Connection {
-            socket: self.socket,
-            buffer: self.buffer,
+    fn into_connection(
+        self,
+        write_key: u32,
+        read_key: u32,
+        frame_bytes_max: usize,
+    ) -> io::Result<Connection> {
+        let ((socket, session), mut buffer) = (self.socket.into_parts(), self.buffer);
+        let tls = session.map(|session| TlsRecords::new(session, &mut buffer));
+        Ok(Connection {
+            socket,
+            tls: tls.transpose()?,
+            buffer,
             writer: FrameWriter::new(write_key),
             reader: FrameReader::new(read_key, frame_bytes_max),
-        }
+        })
     }
 }
 
-fn io_error(error: io::Error) -> HandshakeError {
+/// TLS reports a connection that ends without its closing alert as an error.
+pub fn io_error(error: io::Error) -> HandshakeError {
     match error.kind() {
-        io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => HandshakeError::ByPeer,
+        io::ErrorKind::ConnectionReset
+        | io::ErrorKind::BrokenPipe
+        | io::ErrorKind::UnexpectedEof => HandshakeError::ByPeer,
         _ => HandshakeError::Io(error),
     }
 }

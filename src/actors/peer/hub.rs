@@ -73,6 +73,7 @@ impl Hub {
             incarnation: settings.incarnation,
             cluster_id: locked(&self.cluster_id).clone(),
             secret: settings.secret.clone(),
+            tls: settings.tls.mode(),
             versions: settings.versions.clone(),
             frame_bytes_max: settings.frame_bytes_max,
         }

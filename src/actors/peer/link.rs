@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::backoff::{Attempt, Backoff};
 use super::drive::{drive, Ended};
 use super::gauges::LinkGauges;
-use super::handshake::{dial, Established, HandshakeError};
+use super::handshake::{dial, io_error, tls_mismatch, Established, HandshakeError};
 use super::hub::Hub;
 use super::roster::Side;
 use super::session::{PushError, Session};
@@ -25,9 +25,11 @@ use super::state::{down_after, down_after_dialing, DialError, Down, LinkState};
 use crate::handle::Handle;
 use crate::socket::send_at_once;
 use crate::status::{ActorStatus, Kind, Registration};
+use klamm_config::TlsMode;
 use klamm_model::BrokerId;
 use klamm_protocol::peer::{Kind as MessageKind, Lane};
 use klamm_protocol::Segments;
+use klamm_transport::Stream;
 
 /// Only faults are sent to the actor.
 const MAILBOX_CAPACITY: usize = 16;
@@ -96,7 +98,7 @@ impl Link {
         }
     }
 
-    fn up(&self, session: &Arc<Session>) {
+    fn up(&self, session: &Arc<Session>, is_tls: bool) {
         let peer = session.peer();
         self.session.store(Some(session.clone()));
         self.gauges.connected(session);
@@ -106,11 +108,12 @@ impl Link {
             since: Instant::now(),
         });
         log::info!(
-            "the {} link to node {} is up: incarnation {}, version {}",
+            "the {} link to node {} is up: incarnation {}, version {}{}",
             self.lane,
             self.node,
             peer.incarnation,
-            peer.version
+            peer.version,
+            if is_tls { ", TLS" } else { "" }
         );
     }
 
@@ -207,16 +210,28 @@ impl Link {
         let timeout = hub.settings.timing.silent_after;
         let identity = hub.identity();
         let dialing = async {
-            let socket = TcpStream::connect(&*address).await;
-            let socket = socket.map_err(|error| DialError::Connect(address.clone(), error))?;
-            send_at_once(&socket).map_err(|error| DialError::Connect(address.clone(), error))?;
-            let established = dial(socket, &identity, self.node, self.lane, |peer| {
+            let stream = self.open(&address, hub).await?;
+            let established = dial(stream, &identity, self.node, self.lane, |peer| {
                 hub.check(peer)
             });
             Ok(established.await?)
         };
         let dialed = tokio::time::timeout(timeout, dialing).await;
         dialed.unwrap_or(Err(DialError::NoAnswer(timeout)))
+    }
+
+    /// Connects, with TLS unless it is off. Where it is optional and the peer lacks it, connects again in plaintext.
+    async fn open(&self, address: &Arc<str>, hub: &Hub) -> Result<Stream, DialError> {
+        let tls = &hub.settings.tls;
+        let socket = connect(address).await?;
+        match tls.connect(socket).await.map_err(io_error)? {
+            Some(stream) => Ok(stream),
+            None if tls.mode() == TlsMode::Optional => Ok(Stream::Plain(connect(address).await?)),
+            None => {
+                let refusal = tls_mismatch(hub.settings.node, self.node);
+                Err(HandshakeError::Refused(refusal).into())
+            }
+        }
     }
 
     async fn drive(&self, established: Established, hub: &Hub) -> Attempt {
@@ -234,7 +249,15 @@ impl Link {
             session: &session,
             ended: None,
         };
-        self.up(&session);
+        let is_tls = established.connection.tls.is_some();
+        if !is_tls && hub.settings.tls.mode() != TlsMode::Off {
+            log::warn!(
+                "the {} link to node {} isn't encrypted, since listeners.peer.tls is \"off\" there",
+                self.lane,
+                self.node
+            );
+        }
+        self.up(&session, is_tls);
         let timing = hub.settings.timing;
         guard.ended = Some(drive(established.connection, &session, &hub.services, timing).await);
         drop(guard);
@@ -263,6 +286,13 @@ impl Drop for SessionGuard<'_> {
         self.session.closed();
         self.hub.remove_session(self.session);
     }
+}
+
+async fn connect(address: &Arc<str>) -> Result<TcpStream, DialError> {
+    let failed = |error| DialError::Connect(address.clone(), error);
+    let socket = TcpStream::connect(&**address).await.map_err(failed)?;
+    send_at_once(&socket).map_err(failed)?;
+    Ok(socket)
 }
 
 fn random() -> u32 {

@@ -13,6 +13,7 @@
 //! | `link` | `PeerLink`, the actor that keeps a link to a peer open |
 //! | `connection` | `PeerConnection`, the actor of a connection that a peer has opened |
 //! | `handshake` | both sides prove who they are |
+//! | `tls` | [`LinkTls`]: encryption, if it is configured |
 //! | `drive` | the read and write loops of an open connection |
 //! | `session` | an open connection: its bounded send queue, and requests that wait for answers |
 //! | `state` | [`LinkState`]: whether a link is up, and if not, why |
@@ -41,6 +42,7 @@ mod session;
 mod state;
 #[cfg(all(test, feature = "chaos"))]
 mod tests;
+mod tls;
 mod traffic;
 
 use std::ops::RangeInclusive;
@@ -49,6 +51,7 @@ use std::time::Duration;
 use klamm_config::Config;
 use klamm_model::{BrokerId, ClusterId, Incarnation};
 use klamm_protocol::peer::{PeerSecret, VERSIONS};
+use klamm_transport::TlsError;
 
 pub use drive::Timing;
 pub use handle::{PeerError, PeerHandle, PeerSocket, Peers};
@@ -56,6 +59,7 @@ pub use raft_transport::RaftLinks;
 pub use services::{PeerReceiver, PeerService, Services};
 pub use session::{PushError, Received, Session, SessionLimits};
 pub use state::{Down, LinkState};
+pub use tls::LinkTls;
 
 use session::assumed_frame_bytes_max;
 
@@ -81,6 +85,8 @@ pub struct PeerSettings {
     pub cluster_id: Option<ClusterId>,
     /// The same on all nodes of the cluster.
     pub secret: PeerSecret,
+    /// Whether links are encrypted.
+    pub tls: LinkTls,
     /// [`klamm_protocol::peer::VERSIONS`], except in tests.
     pub versions: RangeInclusive<u16>,
     /// Heartbeats and timeouts.
@@ -100,19 +106,19 @@ const DATA_SILENCE_FACTOR: u32 = 5;
 
 impl PeerSettings {
     /// From the config. `None` if it is that of a single node.
-    pub fn of(config: &Config, incarnation: Incarnation) -> Option<PeerSettings> {
+    pub fn of(config: &Config, incarnation: Incarnation) -> Result<Option<PeerSettings>, TlsError> {
         let cluster = &config.cluster;
-        let secret = cluster
-            .secret
-            .as_ref()
-            .filter(|_| cluster.is_configured())?;
+        let Some(secret) = cluster.secret.as_ref().filter(|_| cluster.is_configured()) else {
+            return Ok(None);
+        };
         let listener = &config.listeners.peer;
         let silent_after = Duration::from_millis(cluster.broker_session_timeout_ms);
-        Some(PeerSettings {
+        Ok(Some(PeerSettings {
             node: config.node.id,
             incarnation,
             cluster_id: None,
             secret: PeerSecret::new(secret.as_bytes()),
+            tls: LinkTls::new(listener.tls)?,
             versions: VERSIONS,
             timing: Timing {
                 alive_interval: Duration::from_millis(cluster.broker_heartbeat_interval_ms),
@@ -123,7 +129,7 @@ impl PeerSettings {
             frame_bytes_max: listener.frame_bytes_max,
             in_flight_bytes_max: listener.in_flight_bytes_max,
             handshake_timeout: Duration::from_millis(listener.handshake_timeout_ms),
-        })
+        }))
     }
 
     /// `peer_accepts` is the peer's `frame_bytes_max`. Earlier builds don't send it.

@@ -23,6 +23,7 @@ fn node(id: i32, silent_after: Duration) -> TestNode {
         incarnation: Incarnation::random(),
         cluster_id: None,
         secret: PeerSecret::new(b"a secret for tests, and long enough"),
+        tls: LinkTls::default(),
         versions: VERSIONS,
         timing: Timing {
             alive_interval: Duration::from_millis(50),

@@ -83,7 +83,7 @@ async fn join(args: &Args, group: &str, offset_reset: OffsetReset) -> Result<Con
 }
 
 async fn read(args: &Args, consumer: &mut Consumer, out: &mut impl Write) -> Result<(), CliError> {
-    let mut printer = Printer::new(args);
+    let mut printer = Printer::new(args)?;
     let mut left = args.max.unwrap_or(u64::MAX);
     // The first record of each partition that --max leaves unwritten.
     let mut unwritten: BTreeMap<TopicPartition, Offset> = BTreeMap::new();

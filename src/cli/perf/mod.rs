@@ -18,6 +18,7 @@ mod offsets;
 mod produce;
 mod report;
 mod request_loop;
+mod socket;
 mod spread;
 mod target;
 mod wire;

@@ -53,7 +53,7 @@ pub struct Ends<'a> {
 
 impl Ends<'_> {
     pub fn of(topic: &Topic) -> Result<Ends<'_>, CliError> {
-        let connect = |share: Share| Ok((Wire::connect(&share.address)?, share));
+        let connect = |share: Share| Ok((Wire::connect(&share.address, &topic.security)?, share));
         let leaders: Result<_, CliError> = topic.shares(1).into_iter().map(connect).collect();
         Ok(Ends {
             topic: &topic.name,

@@ -256,7 +256,7 @@ mod tests {
     #[test]
     fn a_closed_loop_limits_requests_in_flight() {
         let (address, broker) = reversing_broker(4);
-        let mut wire = Wire::connect(&address).unwrap();
+        let mut wire = Wire::connect(&address, &Default::default()).unwrap();
         let mut answered = 0;
         closed_loop::<describe_cluster::Api>(&mut wire, 4, requests(20), |_, _| {
             answered += 1;
@@ -271,7 +271,7 @@ mod tests {
     #[test]
     fn an_open_loop_keeps_its_rate_without_responses() {
         let (address, broker) = reversing_broker(20);
-        let mut wire = Wire::connect(&address).unwrap();
+        let mut wire = Wire::connect(&address, &Default::default()).unwrap();
         let interval = Duration::from_millis(5);
         let mut times = Vec::new();
         let done = |_, time| {

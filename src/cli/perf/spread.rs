@@ -65,7 +65,7 @@ pub fn on_connections<T: Send>(
         .into_iter()
         .enumerate()
         .map(|(index, share)| {
-            let wire = Wire::connect(&share.address)?;
+            let wire = Wire::connect(&share.address, &topic.security)?;
             Ok((
                 wire,
                 Connection {
@@ -137,6 +137,7 @@ mod tests {
         Topic {
             name: "t".into(),
             leaders: leaders.iter().map(|l| l.to_string()).collect(),
+            security: Default::default(),
         }
     }
 

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use super::super::connect::Bootstrap;
 use super::super::error::CliError;
 use super::wire::Wire;
+use klamm_client::Security;
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::{create_topics, metadata};
 
@@ -32,11 +33,16 @@ pub struct Target {
 pub struct Topic {
     pub name: String,
     pub leaders: Vec<String>,
+    /// How to connect to them.
+    pub security: Security,
 }
 
 impl Target {
     pub fn connect(&self) -> Result<Wire, CliError> {
-        Wire::connect(&self.bootstrap.bootstrap)
+        Wire::connect(
+            self.bootstrap.addresses()?,
+            self.bootstrap.security.client()?,
+        )
     }
 
     /// Creates the topic unless it exists, and waits until its partitions have leaders.
@@ -77,6 +83,7 @@ impl Target {
                     return Ok(Topic {
                         name: self.topic.clone(),
                         leaders,
+                        security: self.bootstrap.security.client()?.clone(),
                     })
                 }
                 Err(reason) if Instant::now() > deadline => return Err(CliError::failed(reason)),

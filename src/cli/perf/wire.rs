@@ -4,18 +4,20 @@
 //! returns all responses that have arrived.
 
 use std::collections::VecDeque;
-use std::io::{self, IoSlice, Read, Write};
+use std::io::{self, IoSlice};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 
 use super::super::error::CliError;
+use super::socket::Socket;
+use klamm_client::{Credentials, Security};
 use klamm_model::ErrorCode;
 use klamm_protocol::frame::FRAME_LENGTH_BYTES;
 use klamm_protocol::{
-    api_versions, decode_response, encode_request, split_frame, Api, ApiKey, RequestHeader,
-    Segments, FRAME_BYTES_MAX,
+    api_versions, decode_response, encode_request, sasl_authenticate, sasl_handshake, split_frame,
+    Api, ApiKey, Opaque, RequestHeader, Segments, FRAME_BYTES_MAX,
 };
 
 const CLIENT_ID: &str = "klamm-perf";
@@ -32,7 +34,7 @@ const COPY_BYTES_MAX: usize = 16 * 1024;
 
 /// A connection to a broker.
 pub struct Wire {
-    stream: TcpStream,
+    stream: Socket,
     peer: SocketAddr,
     /// As the user specified it, for error messages.
     address: String,
@@ -47,10 +49,10 @@ pub struct Wire {
 
 impl Wire {
     /// Connects to the first of the comma-separated addresses that answers an ApiVersions request.
-    pub fn connect(addresses: &str) -> Result<Wire, CliError> {
+    pub fn connect(addresses: &str, security: &Security) -> Result<Wire, CliError> {
         let mut last = CliError::Usage("--bootstrap needs an address".into());
         for address in addresses.split(',').map(str::trim) {
-            match Wire::connect_one(address) {
+            match Wire::connect_one(address, security) {
                 Ok(wire) => return Ok(wire),
                 Err(error) => last = error,
             }
@@ -58,15 +60,16 @@ impl Wire {
         Err(last)
     }
 
-    fn connect_one(address: &str) -> Result<Wire, CliError> {
+    fn connect_one(address: &str, security: &Security) -> Result<Wire, CliError> {
         let stream = dial(address)?;
         let failed = |error| CliError::io(address, error);
         stream.set_nodelay(true).map_err(failed)?;
         stream.set_read_timeout(Some(IO_TIMEOUT)).map_err(failed)?;
         stream.set_write_timeout(Some(IO_TIMEOUT)).map_err(failed)?;
         let peer = stream.peer_addr().map_err(failed)?;
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let mut wire = Wire {
-            stream,
+            stream: Socket::open(stream, host, security.tls()).map_err(failed)?,
             peer,
             address: address.to_owned(),
             received: BytesMut::new(),
@@ -80,7 +83,28 @@ impl Wire {
             client_software_version: env!("CARGO_PKG_VERSION").into(),
         })?;
         wire.check("ApiVersions", versions.error_code)?;
+        if let Some(credentials) = security.credentials() {
+            wire.log_in(credentials)?;
+        }
         Ok(wire)
+    }
+
+    /// Only once: a load must end within `security.session_lifetime_ms`.
+    fn log_in(&mut self, credentials: &Credentials) -> Result<(), CliError> {
+        let mechanism = credentials.mechanism().name().into();
+        let chosen = self.call::<sasl_handshake::Api>(&sasl_handshake::Request { mechanism })?;
+        self.check("SaslHandshake", chosen.error_code)?;
+        let (first, mut exchange) = credentials.begin(None);
+        let mut next = Some(first);
+        while let Some(message) = next {
+            let auth_bytes = Opaque(message.into());
+            let answer =
+                self.call::<sasl_authenticate::Api>(&sasl_authenticate::Request { auth_bytes })?;
+            self.check("SaslAuthenticate", answer.error_code)?;
+            let step = exchange.step(&answer.auth_bytes.0);
+            next = step.map_err(|error| CliError::failed(format!("{}: {error}", self.address)))?;
+        }
+        Ok(())
     }
 
     /// Sends a request and waits for its response. No other request may be in flight.
@@ -216,7 +240,7 @@ impl Wire {
 
     /// Whether the broker runs on this machine: then both ends have the same IP address.
     pub fn is_local(&self) -> bool {
-        let here = self.stream.local_addr().map(|address| address.ip());
+        let here = self.stream.tcp.local_addr().map(|address| address.ip());
         here.is_ok_and(|here| here == self.peer.ip())
     }
 

@@ -17,12 +17,13 @@ pub struct Encoding {
 impl Encoding {
     /// Gets the schemas from the registry, if there are any.
     pub fn of(args: &Args) -> Result<Encoding, CliError> {
+        let registry = args.registry.client(args.bootstrap.profile()?);
         let writer = |schema: &Option<String>, subject: &Option<String>, part: &str| {
             let subject = subject
                 .clone()
                 .unwrap_or_else(|| format!("{}-{part}", args.topic));
             let schema = schema.as_ref();
-            let writer = schema.map(|which| RecordWriter::new(&args.registry, &subject, which));
+            let writer = schema.map(|which| RecordWriter::new(&registry, &subject, which));
             writer.transpose()
         };
         Ok(Encoding {

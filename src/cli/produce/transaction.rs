@@ -6,9 +6,11 @@ use std::time::{Duration, Instant};
 use indicatif::ProgressBar;
 
 use super::{read_lines, send_all, Args, BatchLimit, Encoding};
+use crate::acl::{is_denied, TEMPORARY_ID_PREFIX};
 use crate::error::CliError;
 use crate::output::{per_second, thousands};
-use klamm_client::{ProducerRecord, TransactionConfig, TransactionError};
+use klamm_client::{Client, ProducerRecord, TransactionConfig, TransactionError};
+use klamm_model::{Operation, Resource};
 
 /// Ctrl-C also ends the program that writes the input, which then looks complete. The signal may be noticed so much later.
 const SIGNAL_DELAY: Duration = Duration::from_millis(50);
@@ -27,7 +29,14 @@ pub async fn produce(
         timeout: args.transaction_timeout,
     };
     let producer = client.transactional_producer(args.producer_config(&limit), config);
-    let transaction = producer.begin().await.map_err(failed)?;
+    let transaction = match producer.begin().await {
+        Ok(transaction) => transaction,
+        Err(error) => {
+            return Err(missing_right(args, &client)
+                .await
+                .unwrap_or_else(|| failed(error)))
+        }
+    };
     let start = Instant::now();
     let mut chunks = read_lines(source)?;
     let send =
@@ -73,6 +82,17 @@ pub async fn produce(
         thousands(per_second(records, seconds)),
     );
     Ok(())
+}
+
+/// The broker's refusal names an id that is used only once, but the ACL has to be for all of them.
+async fn missing_right(args: &Args, client: &Client) -> Option<CliError> {
+    let ids = Resource::transactional_id(TEMPORARY_ID_PREFIX);
+    is_denied(&args.bootstrap, client, Operation::Write, ids).await.then(|| {
+        CliError::failed(format!(
+            "this user may not use transactions; to allow it: klamm acl add --user NAME write transactional-id \
+             '{TEMPORARY_ID_PREFIX}*'"
+        ))
+    })
 }
 
 fn failed(error: TransactionError) -> CliError {

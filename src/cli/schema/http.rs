@@ -1,31 +1,55 @@
 //! Requests to a schema registry.
 
+use std::fmt::Display;
 use std::time::Duration;
 
+use base64::prelude::{Engine, BASE64_STANDARD};
 use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
 use serde::de::DeserializeOwned;
 use serde::Deserialize;
-use ureq::http::{Response, StatusCode};
-use ureq::{Agent, Body};
+use serde_json::Value;
+use ureq::config::RedirectAuthHeaders;
+use ureq::http::header::{AUTHORIZATION, CONTENT_TYPE};
+use ureq::http::{Method, Request, StatusCode};
+use ureq::Agent;
 
+use super::https;
 use crate::error::CliError;
+use crate::profile::Profile;
 
+const DEFAULT_ADDRESS: &str = "127.0.0.1:8081";
+/// The error code for a missing right.
+const DENIED: u32 = 40301;
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// More than a page of large schemas.
 const ANSWER_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// `--registry`, for every command that talks to a schema registry.
 #[derive(Clone, Debug, clap::Args)]
-pub struct Registry {
+pub struct RegistryAddress {
     /// Address of a schema registry, which every broker has. Of several, separated by commas, the first that can be
-    /// reached is used
-    #[arg(
-        long,
-        env = "KLAMM_REGISTRY",
-        default_value = "http://127.0.0.1:8081",
-        value_name = "URL"
-    )]
-    registry: String,
+    /// reached is used [default: the profile's, or http://127.0.0.1:8081; https:// with TLS]
+    #[arg(long, env = "KLAMM_REGISTRY", value_name = "URL")]
+    registry: Option<String>,
+}
+
+impl RegistryAddress {
+    /// A client with this profile's certificates and password. It connects for each request.
+    pub fn client(&self, profile: &Profile) -> Registry {
+        let given = self.registry.as_ref().or(profile.registry.as_ref());
+        Registry {
+            addresses: (given.cloned()).unwrap_or_else(|| with_scheme(DEFAULT_ADDRESS, profile)),
+            profile: profile.clone(),
+        }
+    }
+}
+
+/// A client of a schema registry.
+#[derive(Clone)]
+pub struct Registry {
+    /// Separated by commas.
+    addresses: String,
+    profile: Profile,
 }
 
 /// How a registry says why not.
@@ -35,35 +59,51 @@ struct Refusal {
     message: String,
 }
 
-type Answered = Result<Response<Body>, ureq::Error>;
+/// What a registry has answered.
+struct Answer {
+    status: StatusCode,
+    text: String,
+    /// The profile has a password, but the address has no TLS.
+    has_withheld_password: bool,
+}
+
+impl Answer {
+    fn refusal(&self) -> Option<Refusal> {
+        serde_json::from_str(&self.text).ok()
+    }
+
+    /// A caller without the right to a subject or an id isn't told whether it exists.
+    fn is_missing_or_hidden(&self) -> bool {
+        match self.status {
+            StatusCode::FORBIDDEN => self.refusal().is_some_and(|it| it.error_code == DENIED),
+            status => status == StatusCode::NOT_FOUND,
+        }
+    }
+}
 
 impl Registry {
-    /// `None` if the registry doesn't have it.
+    /// `None` if the registry doesn't have it, or doesn't show it to this user.
     pub fn find<T: DeserializeOwned>(
         &self,
         path: &[&str],
         query: &str,
     ) -> Result<Option<T>, CliError> {
-        let answered = agent().get(self.url(path, query)).call();
-        match &answered {
-            Ok(answer) if answer.status() == StatusCode::NOT_FOUND => Ok(None),
-            _ => self.read(answered).map(Some),
+        let answer = self.ask(Method::GET, path, query, None)?;
+        match answer.is_missing_or_hidden() {
+            true => Ok(None),
+            false => self.read(&answer).map(Some),
         }
     }
 
     pub fn get<T: DeserializeOwned>(&self, path: &[&str], query: &str) -> Result<T, CliError> {
-        self.read(agent().get(self.url(path, query)).call())
+        self.read(&self.ask(Method::GET, path, query, None)?)
     }
 
     pub fn delete<T: DeserializeOwned>(&self, path: &[&str], query: &str) -> Result<T, CliError> {
-        self.read(agent().delete(self.url(path, query)).call())
+        self.read(&self.ask(Method::DELETE, path, query, None)?)
     }
 
-    pub fn post<T: DeserializeOwned>(
-        &self,
-        path: &[&str],
-        body: &serde_json::Value,
-    ) -> Result<T, CliError> {
+    pub fn post<T: DeserializeOwned>(&self, path: &[&str], body: &Value) -> Result<T, CliError> {
         self.post_with(path, "", body)
     }
 
@@ -71,52 +111,127 @@ impl Registry {
         &self,
         path: &[&str],
         query: &str,
-        body: &serde_json::Value,
+        body: &Value,
     ) -> Result<T, CliError> {
-        let request = agent().post(self.url(path, query));
-        let request = request.content_type("application/json");
-        self.read(request.send(body.to_string()))
+        self.read(&self.ask(Method::POST, path, query, Some(body))?)
     }
 
-    /// At the first registry that answers. The request itself is sent only once, since it may delete something.
-    fn url(&self, path: &[&str], query: &str) -> String {
-        let all = self.registry.trim_end_matches([',', ' ']);
-        let mut addresses = all.split(',').map(str::trim);
-        let last = addresses.next_back().unwrap_or_default();
-        let answers = |address: &&str| agent().get(url(address, &[], "")).call().is_ok();
-        url(addresses.find(answers).unwrap_or(last), path, query)
-    }
-
-    fn read<T: DeserializeOwned>(&self, answered: Answered) -> Result<T, CliError> {
-        let failed = |error: String| CliError::failed(format!("{}: {error}", self.registry));
-        let mut answer = answered.map_err(|error| {
-            failed(format!(
-                "{error}. Set --registry or KLAMM_REGISTRY to a registry that runs"
-            ))
-        })?;
-        let status = answer.status();
-        let body = answer.body_mut().with_config().limit(ANSWER_BYTES_MAX);
-        let text = body.read_to_string();
-        let text = text.map_err(|error| failed(error.to_string()))?;
-        if status.is_success() {
-            return serde_json::from_str(&text).map_err(|error| failed(error.to_string()));
+    /// Sends the request only once, since it may delete something.
+    fn ask(
+        &self,
+        method: Method,
+        path: &[&str],
+        query: &str,
+        body: Option<&Value>,
+    ) -> Result<Answer, CliError> {
+        let address = self.address();
+        let agent = self.agent(&address)?;
+        let uri = url(&address, path, query);
+        let mut request = Request::builder().method(method).uri(uri);
+        let credentials = self.credentials();
+        if let Some(credentials) = credentials.as_ref().filter(|_| is_https(&address)) {
+            request = request.header(AUTHORIZATION, credentials);
         }
-        Err(match serde_json::from_str::<Refusal>(&text) {
-            Ok(refusal) => {
-                CliError::failed(format!("{} ({})", refusal.message, refusal.error_code))
+        let invalid = |error| self.failed(error);
+        let answered = match body {
+            None => agent.run(request.body(()).map_err(invalid)?),
+            Some(body) => {
+                let request = request.header(CONTENT_TYPE, "application/json");
+                agent.run(request.body(body.to_string()).map_err(invalid)?)
             }
-            Err(_) => failed(format!("{status}: {text}")),
+        };
+        let mut answer = answered.map_err(|error| match error {
+            ureq::Error::Io(error) if error.kind() == std::io::ErrorKind::InvalidData => {
+                self.failed(klamm_transport::explain(&error))
+            }
+            error => self.failed(format!(
+                "{error}. Set --registry or KLAMM_REGISTRY to a registry that runs"
+            )),
+        })?;
+        let body = answer.body_mut().with_config().limit(ANSWER_BYTES_MAX);
+        Ok(Answer {
+            text: body.read_to_string().map_err(|error| self.failed(error))?,
+            status: answer.status(),
+            has_withheld_password: credentials.is_some() && !is_https(&address),
         })
     }
+
+    /// The first that answers, with its scheme.
+    fn address(&self) -> String {
+        let all = self.addresses.trim_end_matches([',', ' ']).split(',');
+        let mut addresses = all.map(|address| with_scheme(address.trim(), &self.profile));
+        let last = addresses.next_back().unwrap_or_default();
+        let answers = |address: &String| {
+            let agent = self.agent(address);
+            agent.is_ok_and(|agent| agent.get(url(address, &[], "")).call().is_ok())
+        };
+        addresses.find(answers).unwrap_or(last)
+    }
+
+    /// Answers with an error status have a body that says why.
+    fn agent(&self, address: &str) -> Result<Agent, CliError> {
+        let tls = match is_https(address) {
+            true => https::of_profile(&self.profile)?,
+            false => https::trusting_nobody(),
+        };
+        let config = Agent::config_builder()
+            .tls_config(tls)
+            .redirect_auth_headers(RedirectAuthHeaders::Never)
+            .http_status_as_error(false)
+            .timeout_global(Some(TIMEOUT));
+        Ok(config.build().into())
+    }
+
+    /// The value of the header `Authorization`.
+    fn credentials(&self) -> Option<String> {
+        let (user, password) =
+            (self.profile.username.as_ref()).zip(self.profile.password.as_ref())?;
+        let encoded = BASE64_STANDARD.encode(format!("{user}:{password}"));
+        Some(format!("Basic {encoded}"))
+    }
+
+    fn read<T: DeserializeOwned>(&self, answer: &Answer) -> Result<T, CliError> {
+        let Answer { status, text, .. } = answer;
+        if status.is_success() {
+            return serde_json::from_str(text).map_err(|error| self.failed(error));
+        }
+        let hint = match *status {
+            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN if answer.has_withheld_password => {
+                ". The password wasn't sent, since the registry's address doesn't begin with https://"
+            }
+            _ => "",
+        };
+        Err(match answer.refusal() {
+            Some(Refusal {
+                error_code,
+                message,
+            }) => CliError::failed(format!("{message} ({error_code}){hint}")),
+            None => self.failed(format!("{status}: {text}{hint}")),
+        })
+    }
+
+    fn failed(&self, error: impl Display) -> CliError {
+        CliError::failed(format!("{}: {error}", self.addresses))
+    }
+}
+
+/// An address without a scheme has TLS if the profile has.
+fn with_scheme(address: &str, profile: &Profile) -> String {
+    match (address.contains("://"), profile.tls) {
+        (true, _) => address.to_owned(),
+        (false, true) => format!("https://{address}"),
+        (false, false) => format!("http://{address}"),
+    }
+}
+
+fn is_https(address: &str) -> bool {
+    let scheme = address.split_once("://");
+    scheme.is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("https"))
 }
 
 /// Subjects may have any characters.
 fn url(address: &str, path: &[&str], query: &str) -> String {
-    let mut url = String::new();
-    if !address.contains("://") {
-        url.push_str("http://");
-    }
-    url.push_str(address.trim_end_matches('/'));
+    let mut url = address.trim_end_matches('/').to_owned();
     for part in path {
         url.push('/');
         url.extend(utf8_percent_encode(part, NON_ALPHANUMERIC));
@@ -126,12 +241,4 @@ fn url(address: &str, path: &[&str], query: &str) -> String {
         url.push_str(query);
     }
     url
-}
-
-/// Answers with an error status have a body that says why.
-fn agent() -> Agent {
-    let config = Agent::config_builder()
-        .http_status_as_error(false)
-        .timeout_global(Some(TIMEOUT));
-    config.build().into()
 }

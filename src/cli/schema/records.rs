@@ -93,9 +93,9 @@ pub struct RecordReader {
 }
 
 impl RecordReader {
-    pub fn new(registry: &Registry) -> RecordReader {
+    pub fn new(registry: Registry) -> RecordReader {
         RecordReader {
-            registry: Some(registry.clone()),
+            registry: Some(registry),
             subjects: HashMap::new(),
             known: HashMap::new(),
             unknown_ids: 0,

@@ -14,8 +14,8 @@ use tokio::time::{sleep, timeout, Instant};
 
 use super::{lock, Client, FIRST_ATTEMPT_TIMEOUT};
 use crate::metadata::{BrokerAddress, TopicMetadata};
-use crate::ClientError;
-use klamm_model::{BrokerId, ErrorCode};
+use crate::{denial, ClientError};
+use klamm_model::{BrokerId, ErrorCode, Operation};
 use klamm_protocol::metadata;
 
 /// How long an unknown topic is retried: not every broker knows a new topic at once.
@@ -143,10 +143,12 @@ impl Client {
             .topics
             .iter()
             .find(|topic| topic.name.as_deref() == Some(name));
+        let code =
+            topic_result.map_or(ErrorCode::UnknownTopicOrPartition, |topic| topic.error_code);
         Err(ClientError::Topic {
             topic: name.to_string(),
-            code: topic_result.map_or(ErrorCode::UnknownTopicOrPartition, |topic| topic.error_code),
-            message: String::new(),
+            code,
+            message: denial::of_topic(code, Operation::Describe, name),
         })
     }
 

@@ -4,13 +4,12 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use tokio::io::AsyncReadExt;
-use tokio::net::tcp::{ReadHalf, WriteHalf};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 
 use super::{Outgoing, Shared};
 use klamm_protocol::{response_correlation_id, split_frame, Pieces, ANSWER_BYTES_MAX};
+use klamm_transport::{explain, Stream};
 
 /// How many requests are written at once.
 const REQUESTS_AT_ONCE_MAX: usize = 64;
@@ -21,28 +20,38 @@ const READ_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Reads and writes until either ends or the connection fails.
 pub(super) async fn run(
-    mut stream: TcpStream,
+    stream: Stream,
     requests: mpsc::UnboundedReceiver<Outgoing>,
     shared: Arc<Shared>,
     address: String,
 ) {
-    let (reading, writing) = stream.split();
-    let ended = tokio::select! {
-        read = read_responses(reading, &shared) => read,
-        written = write_requests(writing, requests) => written,
-        overdue = shared.overdue() => Err(overdue),
-        () = shared.failed.notified() => Ok(()),
+    let ended = match stream {
+        Stream::Plain(mut socket) => transfer(socket.split(), requests, &shared).await,
+        Stream::Tls(stream) => transfer(tokio::io::split(stream), requests, &shared).await,
     };
     let reason = match ended {
-        Ok(()) => "it was closed".to_string(),
-        Err(error) => error.to_string(),
+        Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => explain(&error),
+        _ => "it was closed".to_string(),
     };
     log::debug!("connection to {address} ended: {reason}");
     shared.fail(&address, &reason);
 }
 
+async fn transfer(
+    (reading, writing): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
+    requests: mpsc::UnboundedReceiver<Outgoing>,
+    shared: &Shared,
+) -> io::Result<()> {
+    tokio::select! {
+        read = read_responses(reading, shared) => read,
+        written = write_requests(writing, requests) => written,
+        overdue = shared.overdue() => Err(overdue),
+        () = shared.failed.notified() => Ok(()),
+    }
+}
+
 async fn write_requests(
-    mut stream: WriteHalf<'_>,
+    mut stream: impl AsyncWrite + Unpin,
     mut requests: mpsc::UnboundedReceiver<Outgoing>,
 ) -> io::Result<()> {
     let mut taken = Vec::new();
@@ -54,6 +63,7 @@ async fn write_requests(
             written.extend(request.written);
         }
         pieces.write_all(&mut stream).await?;
+        stream.flush().await?;
         for sender in written.drain(..) {
             let _ = sender.send(());
         }
@@ -61,7 +71,7 @@ async fn write_requests(
     Ok(())
 }
 
-async fn read_responses(mut stream: ReadHalf<'_>, shared: &Shared) -> io::Result<()> {
+async fn read_responses(mut stream: impl AsyncRead + Unpin, shared: &Shared) -> io::Result<()> {
     let invalid = |error: String| io::Error::new(io::ErrorKind::InvalidData, error);
     let mut buffer = BytesMut::new();
     loop {

@@ -27,7 +27,9 @@ async fn open(broker: &FakeBroker) -> Arc<Connection> {
         request_timeout: Duration::from_millis(50),
         ..ClientConfig::from(broker.address.as_str())
     };
-    Connection::open(&broker.address, &config).await.unwrap()
+    Connection::open(&broker.address, &config, &Security::default())
+        .await
+        .unwrap()
 }
 
 /// Waits until the connection's task has ended.

@@ -29,8 +29,9 @@ use super::{OffsetReset, Shared};
 use crate::aborted::AbortedTransactions;
 use crate::cluster::{leader_in, FOREVER, LATE_AFTER, LEADER_CHECK_INTERVAL};
 use crate::connection::Purpose;
+use crate::denial;
 use crate::ClientError;
-use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, TopicId};
+use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, Operation, TopicId};
 use klamm_protocol::fetch;
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use request::{fetch_request, FetchKind};
@@ -407,6 +408,6 @@ fn partition_error(request: &PartitionRequest, code: ErrorCode) -> ClientError {
         topic: request.key.0.to_string(),
         partition: request.key.1,
         code,
-        message: String::new(),
+        message: denial::of_topic(code, Operation::Read, &request.key.0),
     }
 }

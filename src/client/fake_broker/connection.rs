@@ -16,6 +16,10 @@ use klamm_model::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm_protocol::*;
 
 /// The fake broker's reaction to a request.
+#[expect(
+    clippy::large_enum_variant,
+    reason = "nearly all replies are responses"
+)]
 pub(super) enum Reply {
     Response(Response),
     Nothing,

@@ -1,5 +1,6 @@
 //! The identity by which brokers recognise resent batches (KIP-98).
 
+use crate::denial;
 use crate::{Client, ClientError};
 use klamm_model::ErrorCode;
 use klamm_protocol::init_producer_id;
@@ -30,7 +31,7 @@ impl Identity {
                 address: "the cluster".into(),
                 api: "InitProducerId",
                 code,
-                message: String::new(),
+                message: denial::of_idempotence(code),
             }),
         }
     }

@@ -61,7 +61,7 @@ pub use committed::CommitKind;
 pub use consumer::{
     ClassicMember, ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, ConsumerRecord,
     ConsumerSettings, CurrentAssignment, DescribedConsumer, DescribedConsumerGroup, GroupEpoch,
-    MemberMetadata, MemberState, MigrationPolicy, Partitions, ResolvedRegex, TargetEpoch,
+    MemberMetadata, MemberState, MigrationPolicy, Partitions, ResolvedRegex, TargetEpoch, Viewer,
     JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH,
 };
 pub use ids::{GroupId, MemberId};

@@ -5,9 +5,11 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::alter_acls::{create_acls, delete_acls};
 use super::alter_configs::{
     alter_topic_configs, replace_topic_configs, NewTopicConfigs, TopicConfigChanges,
 };
+use super::alter_credentials::{alter_credentials, CredentialChange};
 use super::alter_partition::{alter_partition, IsrChange};
 use super::broker_configs::{
     alter_broker_configs, replace_broker_configs, BrokerConfigChanges, NewBrokerConfigs,
@@ -27,7 +29,9 @@ use super::register_broker::{register_broker, BrokerRegistration};
 use super::sweep::is_full;
 use super::unregister_broker::unregister_broker;
 use super::{BrokerDefaults, BrokerEpoch, MetadataCommand, MetadataImage, MetadataLimits, Refusal};
-use klamm_model::{BrokerId, DirectoryId, LeaderEpoch, PartitionId, TopicPartition};
+use klamm_model::{
+    Acl, AclFilter, BrokerId, DirectoryId, LeaderEpoch, PartitionId, TopicPartition,
+};
 
 /// A requested change of the metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -129,6 +133,12 @@ pub enum Change {
         /// The leader epoch that the caller knows. The change is refused if it isn't the current one.
         seen: LeaderEpoch,
     },
+    /// Kafka's AlterUserScramCredentials, with verifiers in place of the salted passwords.
+    AlterCredentials(Vec<CredentialChange>),
+    /// Kafka's CreateAcls.
+    CreateAcls(Vec<Acl>),
+    /// Kafka's DeleteAcls.
+    DeleteAcls(Vec<AclFilter>),
 }
 
 /// Whether a change is applied or only validated.
@@ -179,6 +189,9 @@ impl Change {
             Change::AlterBrokerConfigs(brokers) => brokers.len(),
             Change::ElectLeaders { partitions, .. } => partitions.len(),
             Change::ReassignPartitions { partitions, .. } => partitions.len(),
+            Change::AlterCredentials(changes) => changes.len(),
+            Change::CreateAcls(acls) => acls.len(),
+            Change::DeleteAcls(filters) => filters.len(),
             Change::RegisterBroker(_)
             | Change::FenceBroker { .. }
             | Change::UnfenceBroker { .. }
@@ -266,6 +279,9 @@ impl Change {
                 let reassign = |asked| reassign_partition(image, asked, *factor, defaults);
                 partitions.iter().map(reassign).collect()
             }
+            Change::AlterCredentials(changes) => alter_credentials(image, changes, limits),
+            Change::CreateAcls(acls) => create_acls(image, acls, limits),
+            Change::DeleteAcls(filters) => delete_acls(image, filters, limits),
             _ => self.decide_single(image, defaults).into_iter().collect(),
         }
     }
@@ -310,7 +326,10 @@ impl Change {
             | Change::ReplaceBrokerConfigs(_)
             | Change::AlterBrokerConfigs(_)
             | Change::ElectLeaders { .. }
-            | Change::ReassignPartitions { .. } => return None,
+            | Change::ReassignPartitions { .. }
+            | Change::AlterCredentials(_)
+            | Change::CreateAcls(_)
+            | Change::DeleteAcls(_) => return None,
         };
         Some(decided)
     }

@@ -26,6 +26,7 @@
 //! | 6 | topic configs that earlier builds refuse |
 //! | 7 | topic configs for schema validation |
 //! | 8 | the topic `__transaction_state`, and with it transactions in all logs |
+//! | 9 | `SetCredential`, `DeleteCredential`, `CreateAcl`, `DeleteAcls` |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,12 +37,12 @@ use super::schema_configs::is_schema_config;
 use super::{BrokerEpoch, BrokerState, Endpoint};
 use crate::transaction::TRANSACTIONS_TOPIC;
 use klamm_model::{
-    BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
-    TopicId, TopicName,
+    Acl, BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
+    ScramCredential, ScramMechanism, TopicId, TopicName,
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 8;
+pub const METADATA_VERSION: u16 = 9;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
@@ -51,6 +52,8 @@ const VERSION_OF_ALL_TOPIC_CONFIGS: u16 = 6;
 const VERSION_OF_SCHEMA_VALIDATION: u16 = 7;
 /// The first version in which logs may have transactions. Earlier builds would take aborted records for committed.
 pub const VERSION_OF_TRANSACTIONS: u16 = 8;
+/// The first version with users and ACLs.
+pub const VERSION_OF_ACCESS: u16 = 9;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -179,6 +182,32 @@ pub enum MetadataCommand {
         /// No effect if it is lower than the image's version.
         version: u16,
     },
+    /// Sets or replaces a credential. The first one creates the user.
+    SetCredential {
+        /// The user's name.
+        user: String,
+        /// The credentials of other mechanisms stay the same.
+        mechanism: ScramMechanism,
+        /// What verifies the password.
+        credential: ScramCredential,
+    },
+    /// Deletes a credential, and with the last one the user. The user's ACLs remain.
+    DeleteCredential {
+        /// The user's name.
+        user: String,
+        /// No effect if the user has no credential for this mechanism.
+        mechanism: ScramMechanism,
+    },
+    /// Adds an ACL.
+    CreateAcl {
+        /// No effect if it exists.
+        acl: Acl,
+    },
+    /// Deletes ACLs.
+    DeleteAcls {
+        /// Those that don't exist are ignored.
+        acls: Vec<Acl>,
+    },
 }
 
 impl MetadataCommand {
@@ -208,6 +237,10 @@ impl MetadataCommand {
             MetadataCommand::ReadmitVoter { .. } => VERSION_OF_READMISSION,
             MetadataCommand::UnregisterBroker { .. } => VERSION_OF_UNREGISTRATION,
             MetadataCommand::SetBrokerConfigs { .. } => VERSION_OF_BROKER_CONFIGS,
+            MetadataCommand::SetCredential { .. }
+            | MetadataCommand::DeleteCredential { .. }
+            | MetadataCommand::CreateAcl { .. }
+            | MetadataCommand::DeleteAcls { .. } => VERSION_OF_ACCESS,
             MetadataCommand::SetMetadataVersion { version } => *version,
         }
     }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::command::VERSION_OF_FENCING;
 use super::{ProposalId, METADATA_VERSION};
+use crate::access::Access;
 use klamm_model::{
     BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
     TopicId, TopicName,
@@ -209,6 +210,7 @@ pub struct MetadataImage {
     pub(super) readmitted: Arc<BTreeMap<BrokerId, DirectoryId>>,
     /// The dynamic configs of each broker. The key `None` holds the cluster-wide defaults.
     pub(super) broker_configs: Arc<BrokerConfigs>,
+    pub(super) access: Arc<Access>,
 }
 
 type BrokerConfigs = BTreeMap<Option<BrokerId>, BTreeMap<String, String>>;
@@ -340,6 +342,11 @@ impl MetadataImage {
     pub fn next_producer_id(&self) -> i64 {
         self.next_producer_id
     }
+
+    /// The users and ACLs. Later images have the same `Arc` until one of them changes, or a snapshot is installed.
+    pub fn access(&self) -> &Arc<Access> {
+        &self.access
+    }
 }
 
 /// The serialised form of the image, without derived data. A field that is added later has `#[serde(default)]`.
@@ -358,6 +365,8 @@ struct StoredImage {
     readmitted: Arc<BTreeMap<BrokerId, DirectoryId>>,
     #[serde(default)]
     broker_configs: Arc<BrokerConfigs>,
+    #[serde(default, skip_serializing_if = "Access::is_empty")]
+    access: Arc<Access>,
 }
 
 impl Default for StoredImage {
@@ -373,6 +382,7 @@ impl Default for StoredImage {
             deleted_topics: Arc::default(),
             readmitted: Arc::default(),
             broker_configs: Arc::default(),
+            access: Arc::default(),
         }
     }
 }
@@ -393,6 +403,7 @@ impl From<StoredImage> for MetadataImage {
             deleted_topics: stored.deleted_topics,
             readmitted: stored.readmitted,
             broker_configs: stored.broker_configs,
+            access: stored.access,
         }
     }
 }
@@ -410,6 +421,7 @@ impl From<MetadataImage> for StoredImage {
             deleted_topics: image.deleted_topics,
             readmitted: image.readmitted,
             broker_configs: image.broker_configs,
+            access: image.access,
         }
     }
 }

@@ -15,6 +15,14 @@ pub struct MetadataLimits {
     pub message_bytes_max: usize,
     /// The key in the broker's config file that sets `message_bytes_max`.
     pub message_bytes_max_key: &'static str,
+    /// Users with a password in the whole cluster.
+    pub users_max: usize,
+    /// ACLs in the whole cluster.
+    pub acls_max: usize,
+    /// Credentials, ACLs or filters in one request, and ACLs that it deletes. Same as in Kafka's controller.
+    pub access_changes_per_request_max: usize,
+    /// Comparisons of a filter with an ACL in one request, during which the controller decides nothing else.
+    pub acl_comparisons_max: usize,
 }
 
 impl Default for MetadataLimits {
@@ -26,6 +34,10 @@ impl Default for MetadataLimits {
             config_value_bytes_max: 32_767,
             message_bytes_max: usize::MAX,
             message_bytes_max_key: "",
+            users_max: 100_000,
+            acls_max: 100_000,
+            access_changes_per_request_max: 10_000,
+            acl_comparisons_max: 1_000_000,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The cluster metadata: brokers, topics, and partition leaders.
+//! The cluster metadata: brokers, topics, partition leaders, users and ACLs.
 //!
 //! The module has two halves. Only commands pass between them:
 //!
@@ -13,7 +13,9 @@
 
 pub use klamm_model::Refusal;
 
+pub mod alter_acls;
 pub mod alter_configs;
+pub mod alter_credentials;
 pub mod alter_partition;
 pub mod broker_configs;
 pub mod change;
@@ -48,7 +50,9 @@ mod valid_value;
 #[cfg(test)]
 mod tests;
 
-pub use command::{MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_TRANSACTIONS};
+pub use command::{
+    MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_TRANSACTIONS,
+};
 pub use config_catalogue::{ConfigKey, BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS};
 pub use image::{Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, Partition, Topic};
 pub use limits::MetadataLimits;

@@ -12,7 +12,9 @@ use super::{
     Broker, BrokerEpoch, BrokerState, MetadataCommand, MetadataImage, Partition, PartitionChange,
     Topic,
 };
-use klamm_model::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName};
+use klamm_model::{
+    BrokerId, ClusterId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName,
+};
 
 impl MetadataImage {
     /// Applies a committed command to the image.
@@ -23,12 +25,7 @@ impl MetadataImage {
             C::BootstrapCluster {
                 cluster_id,
                 metadata_version,
-            } => {
-                if self.cluster_id.is_none() {
-                    self.cluster_id = Some(cluster_id.clone());
-                    self.metadata_version = *metadata_version;
-                }
-            }
+            } => self.bootstrap(cluster_id, *metadata_version),
             C::RegisterBroker {
                 id,
                 incarnation,
@@ -82,6 +79,45 @@ impl MetadataImage {
             C::SetMetadataVersion { version } => {
                 self.metadata_version = self.metadata_version.max(*version);
             }
+            C::SetCredential { .. }
+            | C::DeleteCredential { .. }
+            | C::CreateAcl { .. }
+            | C::DeleteAcls { .. } => self.change_access(command),
+        }
+    }
+
+    fn bootstrap(&mut self, cluster_id: &ClusterId, metadata_version: u16) {
+        if self.cluster_id.is_none() {
+            self.cluster_id = Some(cluster_id.clone());
+            self.metadata_version = metadata_version;
+        }
+    }
+
+    /// A command without effect keeps the `Arc`, so that the decisions which connections remember stay valid.
+    fn change_access(&mut self, command: &MetadataCommand) {
+        use MetadataCommand as C;
+        let access = &mut self.access;
+        match command {
+            C::SetCredential {
+                user,
+                mechanism,
+                credential,
+            } if access.credential(user, *mechanism) != Some(credential) => {
+                Arc::make_mut(access).set_credential(user, *mechanism, Some(credential.clone()));
+            }
+            C::DeleteCredential { user, mechanism }
+                if access.credential(user, *mechanism).is_some() =>
+            {
+                Arc::make_mut(access).set_credential(user, *mechanism, None);
+            }
+            C::CreateAcl { acl } if !access.acls().contains(acl) => {
+                Arc::make_mut(access).acls_mut().insert(acl.clone());
+            }
+            C::DeleteAcls { acls } if acls.iter().any(|acl| access.acls().contains(acl)) => {
+                let known = Arc::make_mut(access).acls_mut();
+                acls.iter().for_each(|acl| known.remove(acl));
+            }
+            _ => {}
         }
     }
 

@@ -16,6 +16,9 @@
 //! `Welcome` contains the acceptor's largest frame size since version 2: nodes may be configured
 //! differently, and a larger frame would end the connection.
 //!
+//! Inside TLS the proofs also cover the session's channel binding. A proxy that ends TLS has two sessions
+//! with different values, so the proofs that it passes on are invalid.
+//!
 //! `Ready` shows that the dialer was still running after the welcome. If a node restarts and the
 //! handshakes of both incarnations overlap, the earlier one never sends it.
 //!
@@ -209,6 +212,14 @@ impl Transcript {
             secret: secret.clone(),
             frames: BytesMut::new(),
         };
+        transcript.add(hello);
+        transcript
+    }
+
+    /// The same inside a TLS session with this channel binding. It is shorter than any hello, so no
+    /// transcript without TLS begins with the same bytes.
+    pub fn in_tls(secret: &PeerSecret, binding: &[u8; 32], hello: &[u8]) -> Transcript {
+        let mut transcript = Transcript::new(secret, binding);
         transcript.add(hello);
         transcript
     }

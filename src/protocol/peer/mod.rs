@@ -13,8 +13,8 @@
 //!
 //! Both sides prove that they know the cluster's secret, with an HMAC-SHA256 over all earlier frames,
 //! which include a nonce of each side. This authenticates the nodes when the connection is opened. It
-//! doesn't encrypt the traffic, or protect it from someone who can modify it: that takes TLS or a
-//! trusted network. The checksums detect accidental changes.
+//! doesn't encrypt the traffic, or protect it from someone who can modify it: that takes TLS
+//! (`listeners.peer.tls`) or a trusted network. The checksums detect accidental changes.
 
 mod body;
 mod fields;

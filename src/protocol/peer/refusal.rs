@@ -38,10 +38,12 @@ pub enum RefusalCode {
     TooManyConnections = 8,
     /// The node is shutting down.
     Stopping = 9,
+    /// One node requires TLS, and the other has none.
+    TlsMismatch = 10,
 }
 
 impl RefusalCode {
-    const ALL: [RefusalCode; 9] = [
+    const ALL: [RefusalCode; 10] = [
         RefusalCode::Malformed,
         RefusalCode::UnsupportedVersion,
         RefusalCode::ForeignCluster,
@@ -51,6 +53,7 @@ impl RefusalCode {
         RefusalCode::Superseded,
         RefusalCode::TooManyConnections,
         RefusalCode::Stopping,
+        RefusalCode::TlsMismatch,
     ];
 
     pub(super) fn from_number(number: u8) -> RefusalCode {
@@ -74,6 +77,7 @@ impl fmt::Display for RefusalCode {
             RefusalCode::Superseded => "superseded",
             RefusalCode::TooManyConnections => "too many connections",
             RefusalCode::Stopping => "stopping",
+            RefusalCode::TlsMismatch => "TLS mismatch",
         })
     }
 }

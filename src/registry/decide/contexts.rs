@@ -1,12 +1,23 @@
 //! Contexts: each has its own subjects and ids.
 
+use super::View;
 use crate::names::{self, DEFAULT_CONTEXT};
 use crate::records::Key;
 use crate::{Answer, ApiError, Decision, Page, Registry};
 
 impl Registry {
-    pub(super) fn list_contexts(&self, prefix: &str, page: Page) -> Result<Answer, ApiError> {
-        let contexts = self.state.contexts();
+    pub(super) fn list_contexts(
+        &self,
+        prefix: &str,
+        page: Page,
+        view: View<'_>,
+    ) -> Result<Answer, ApiError> {
+        let is_shown = |context: &&str| {
+            let name = names::join(context, "");
+            let mut subjects = self.state.subjects_under(&name);
+            name.is_empty() || view.shows(&name) || subjects.any(|(it, _)| view.shows(it))
+        };
+        let contexts = self.state.contexts().filter(is_shown);
         Answer::json(&page.of(contexts.filter(|context| context.starts_with(prefix))))
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::View;
 use crate::content::Guid;
 use crate::names::{self, DEFAULT_CONTEXT};
 use crate::state::Version;
@@ -28,18 +29,24 @@ impl Registry {
         format: &str,
         reference_format: &str,
         with_id_max: bool,
+        view: View<'_>,
     ) -> Result<Answer, ApiError> {
         let (subject, version) = self
-            .find_id(id)
+            .find_id(id, view)
             .ok_or_else(|| ApiError::no_such_schema(id.id))?;
         let id_max = with_id_max.then(|| self.state.id_max(names::context(subject)));
         let schema = self.describe_with_references(subject, version, format, reference_format)?;
         Answer::json(&schema.by_id(id.subject.is_some(), id_max))
     }
 
-    pub(super) fn get_text_by_id(&self, id: &SchemaId, format: &str) -> Result<Answer, ApiError> {
+    pub(super) fn get_text_by_id(
+        &self,
+        id: &SchemaId,
+        format: &str,
+        view: View<'_>,
+    ) -> Result<Answer, ApiError> {
         let (subject, version) = self
-            .find_id(id)
+            .find_id(id, view)
             .ok_or_else(|| ApiError::no_such_schema(id.id))?;
         Ok(self.describe(subject, version, format)?.text_alone())
     }
@@ -50,10 +57,13 @@ impl Registry {
         with_versions: bool,
         deleted: bool,
         page: Page,
+        view: View<'_>,
     ) -> Result<Answer, ApiError> {
-        let (subject, _) = self.find_id(id).ok_or_else(ApiError::schema_not_found)?;
+        let (subject, _) = self
+            .find_id(id, view)
+            .ok_or_else(ApiError::schema_not_found)?;
         let uses = self.uses(names::context(subject), id.id);
-        let uses = uses.filter(|(_, version)| deleted || !version.deleted);
+        let uses = uses.filter(|(name, version)| (deleted || !version.deleted) && view.shows(name));
         if with_versions {
             let uses = uses.map(|(subject, version)| Use {
                 subject,
@@ -66,20 +76,22 @@ impl Registry {
         Answer::json(&page.of(subjects))
     }
 
-    pub(super) fn get_by_guid(&self, guid: &str, format: &str) -> Result<Answer, ApiError> {
-        let (context, id) = self
-            .ids_of(guid)
-            .next()
-            .ok_or_else(|| ApiError::no_such_schema(guid))?;
+    pub(super) fn get_by_guid(
+        &self,
+        guid: &str,
+        format: &str,
+        view: View<'_>,
+    ) -> Result<Answer, ApiError> {
         let (subject, version) = self
-            .any_use(context, id)
+            .find_guid(guid, view)
             .ok_or_else(|| ApiError::no_such_schema(guid))?;
         Answer::json(&self.describe(subject, version, format)?.by_id(false, None))
     }
 
-    pub(super) fn list_ids(&self, guid: &str) -> Result<Answer, ApiError> {
+    pub(super) fn list_ids(&self, guid: &str, view: View<'_>) -> Result<Answer, ApiError> {
         let ids = self
             .ids_of(guid)
+            .filter(|(context, id)| self.shown_use(context, *id, view).is_some())
             .map(|(context, id)| ContextId { context, id });
         Answer::json(&ids.collect::<Vec<_>>())
     }
@@ -93,8 +105,26 @@ impl Registry {
         })
     }
 
-    /// A version with an id. Without a subject, any version of the context will do, since all of them have the same schema.
-    fn find_id(&self, wanted: &SchemaId) -> Option<(&Arc<str>, &Version)> {
+    pub(super) fn find_guid(&self, guid: &str, view: View<'_>) -> Option<(&Arc<str>, &Version)> {
+        let mut ids = self.ids_of(guid);
+        ids.find_map(|(context, id)| self.shown_use(context, id, view))
+    }
+
+    /// A version with an id, of a subject that the view shows.
+    pub(super) fn find_id(
+        &self,
+        wanted: &SchemaId,
+        view: View<'_>,
+    ) -> Option<(&Arc<str>, &Version)> {
+        let (subject, version) = self.find_id_in_all(wanted)?;
+        match view.shows(subject) {
+            true => Some((subject, version)),
+            false => self.shown_use(names::context(subject), wanted.id, view),
+        }
+    }
+
+    /// Without a subject, any version of the context will do, since all of them have the same schema.
+    fn find_id_in_all(&self, wanted: &SchemaId) -> Option<(&Arc<str>, &Version)> {
         let subject = self.actual(wanted.subject.as_deref().unwrap_or_default());
         let (context, name) = names::split(&subject);
         if name.is_empty() {
@@ -116,7 +146,11 @@ impl Registry {
 
     /// Rather one that isn't deleted.
     pub(crate) fn any_use(&self, context: &str, id: u32) -> Option<(&Arc<str>, &Version)> {
-        let mut uses = self.uses(context, id);
+        self.shown_use(context, id, View::All)
+    }
+
+    fn shown_use(&self, context: &str, id: u32, view: View<'_>) -> Option<(&Arc<str>, &Version)> {
+        let mut uses = self.uses(context, id).filter(|(name, _)| view.shows(name));
         let first = uses.next()?;
         if first.1.deleted {
             return uses.find(|(_, version)| !version.deleted).or(Some(first));

@@ -11,6 +11,7 @@ mod look_up;
 mod mode;
 mod register;
 mod reserved;
+mod rights;
 mod subjects;
 
 #[cfg(test)]
@@ -20,10 +21,23 @@ use klamm_schema::SchemaType;
 use serde_json::json;
 
 use crate::{Answer, ApiError, Decision, Registry, Request};
+use rights::View;
+
+pub use rights::{Denial, Rights};
 
 impl Registry {
     /// Says what to write and to answer. Nothing changes until the records are replayed.
     pub fn decide(&self, request: &Request) -> Result<Decision, ApiError> {
+        self.decide_in(request, View::All)
+    }
+
+    /// The same for a request that [`Registry::authorize`] has allowed. The answer has only subjects that the caller may
+    /// read.
+    pub fn decide_for(&self, request: &Request, rights: &dyn Rights) -> Result<Decision, ApiError> {
+        self.decide_in(request, View::ReadableWith(rights))
+    }
+
+    fn decide_in(&self, request: &Request, view: View<'_>) -> Result<Decision, ApiError> {
         use Request::*;
         match request {
             Register {
@@ -44,15 +58,15 @@ impl Registry {
                 force,
             } => self.set_mode(subject, mode.as_deref(), *force),
             DeleteMode { subject, recursive } => self.delete_mode(subject, *recursive),
-            _ => self.read(request).map(Decision::from),
+            _ => self.read(request, view).map(Decision::from),
         }
     }
 
     /// Answers a request that changes nothing.
-    fn read(&self, request: &Request) -> Result<Answer, ApiError> {
+    fn read(&self, request: &Request, view: View<'_>) -> Result<Answer, ApiError> {
         use Request::*;
         match request {
-            ListSubjects { filter, page } => self.list_subjects(filter, *page),
+            ListSubjects { filter, page } => self.list_subjects(filter, *page, view),
             ListVersions {
                 subject,
                 deleted,
@@ -77,7 +91,7 @@ impl Registry {
                 version,
                 deleted,
                 page,
-            } => self.list_referrers(version, *deleted, *page),
+            } => self.list_referrers(version, *deleted, *page, view),
             FindByMetadata {
                 subject,
                 properties,
@@ -91,12 +105,12 @@ impl Registry {
                 normalize,
                 verbose,
             } => self.test_compatibility(subject, *version, schema, *normalize, *verbose),
-            _ => self.read_without_subject(request),
+            _ => self.read_without_subject(request, view),
         }
     }
 
     /// Answers a request that changes nothing and isn't about the versions of one subject.
-    fn read_without_subject(&self, request: &Request) -> Result<Answer, ApiError> {
+    fn read_without_subject(&self, request: &Request, view: View<'_>) -> Result<Answer, ApiError> {
         use Request::*;
         match request {
             GetById {
@@ -104,30 +118,30 @@ impl Registry {
                 format,
                 only_text: true,
                 ..
-            } => self.get_text_by_id(id, format),
+            } => self.get_text_by_id(id, format, view),
             GetById {
                 id,
                 format,
                 reference_format,
                 with_id_max,
                 ..
-            } => self.get_by_id(id, format, reference_format, *with_id_max),
+            } => self.get_by_id(id, format, reference_format, *with_id_max, view),
             ListUses {
                 id,
                 with_versions,
                 deleted,
                 page,
-            } => self.list_uses(id, *with_versions, *deleted, *page),
-            GetByGuid { guid, format } => self.get_by_guid(guid, format),
-            ListIds { guid } => self.list_ids(guid),
+            } => self.list_uses(id, *with_versions, *deleted, *page, view),
+            GetByGuid { guid, format } => self.get_by_guid(guid, format, view),
+            ListIds { guid } => self.list_ids(guid, view),
             ListSchemas {
                 filter,
                 latest_only,
                 aliases,
                 rule_type,
                 page,
-            } => self.list_schemas(filter, *latest_only, *aliases, rule_type, *page),
-            ListContexts { prefix, page } => self.list_contexts(prefix, *page),
+            } => self.list_schemas(filter, *latest_only, *aliases, rule_type, *page, view),
+            ListContexts { prefix, page } => self.list_contexts(prefix, *page, view),
             GetConfig {
                 subject,
                 or_default,

@@ -2,16 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::View;
 use crate::answer::Described;
 use crate::state::Version;
 use crate::{names, Answer, ApiError, Deleted, Filter, Page, Registry, SubjectVersion, VersionId};
 
 impl Registry {
-    pub(super) fn list_subjects(&self, filter: &Filter, page: Page) -> Result<Answer, ApiError> {
+    pub(super) fn list_subjects(
+        &self,
+        filter: &Filter,
+        page: Page,
+        view: View<'_>,
+    ) -> Result<Answer, ApiError> {
         let subjects = self.state.subjects_with_prefix(&filter.prefix);
-        let subjects = subjects.filter(|(_, versions)| {
+        let subjects = subjects.filter(|(subject, versions)| {
             let is_deleted = versions.iter().all(|version| version.deleted);
-            filter.deleted.includes(is_deleted)
+            filter.deleted.includes(is_deleted) && view.shows(subject)
         });
         Answer::json(&page.of(subjects.map(|(subject, _)| &**subject)))
     }
@@ -61,12 +67,14 @@ impl Registry {
         which: &SubjectVersion,
         deleted: bool,
         page: Page,
+        view: View<'_>,
     ) -> Result<Answer, ApiError> {
         let (subject, version) = self.find_version(which, true)?;
         let referrers = self
             .state
             .referrers(&subject.into(), version.number, deleted);
         let ids: BTreeSet<(&str, u32)> = referrers
+            .filter(|(subject, _)| view.shows(subject))
             .map(|(subject, version)| (names::context(subject), version.id))
             .collect();
         Answer::json(&page.of(ids.into_iter().map(|(_, id)| id)))
@@ -103,9 +111,10 @@ impl Registry {
         with_aliases: bool,
         rule_type: &str,
         page: Page,
+        view: View<'_>,
     ) -> Result<Answer, ApiError> {
         let aliases = match with_aliases {
-            true => self.aliases(&filter.prefix),
+            true => self.aliases(&filter.prefix, view),
             false => BTreeMap::new(),
         };
         let matching = self.state.subjects_with_prefix(&filter.prefix);
@@ -115,6 +124,7 @@ impl Registry {
             subjects.sort_unstable();
             subjects.dedup();
         }
+        subjects.retain(|subject| view.shows(subject));
         let has_rule = |version: &&Version| {
             let rules = version.content.rule_set.as_ref();
             rule_type.is_empty() || rules.is_some_and(|rules| rules.has_type(rule_type))
@@ -139,10 +149,10 @@ impl Registry {
     }
 
     /// The names that begin with a prefix and stand for another subject, by that subject.
-    fn aliases(&self, prefix: &str) -> BTreeMap<String, Vec<&str>> {
+    fn aliases(&self, prefix: &str, view: View<'_>) -> BTreeMap<String, Vec<&str>> {
         let mut aliases = BTreeMap::<String, Vec<&str>>::new();
         for (name, alias) in self.state.aliases() {
-            if names::has_prefix(name, prefix) {
+            if names::has_prefix(name, prefix) && view.shows(name) {
                 aliases
                     .entry(names::relative_to(name, alias))
                     .or_default()
@@ -153,7 +163,7 @@ impl Registry {
     }
 
     /// Looks in all contexts if the subject names none.
-    fn find_version(
+    pub(super) fn find_version(
         &self,
         which: &SubjectVersion,
         deleted: bool,

@@ -18,25 +18,34 @@ mod series;
 mod threads;
 mod topics;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use actix::ArbiterHandle;
 use axum::extract::State;
 use axum::http::{header::CONTENT_TYPE, StatusCode};
 use axum::response::{IntoResponse, Response};
+use axum::Extension;
+use klamm_api::authorization::Authorizer;
 use klamm_api::ApiContext;
 use klamm_config::HttpListener;
+use klamm_engine::access::Access;
+use klamm_model::{Caller, Operation, Resource};
+use klamm_registry::ApiError;
 use prometheus::{TextEncoder, TEXT_FORMAT};
 use tokio::sync::Mutex;
 
 use crate::blocking::BlockingJobs;
 use crate::broker::Services;
+use crate::registry::refusal;
 use groups::Groups;
 use threads::ThreadLoad;
 
 /// Shared by all scrapes.
 pub struct Metrics {
     services: Arc<Services>,
+    /// The listener's.
+    bind: SocketAddr,
     detail: Detail,
     threads: ThreadLoad,
     /// One scrape at a time, so that scrapes can't fill the coordinators' mailboxes.
@@ -55,6 +64,7 @@ impl Metrics {
     pub fn new(services: Arc<Services>, config: &HttpListener, arbiters: &[ArbiterHandle]) -> Self {
         Metrics {
             services,
+            bind: config.bind,
             detail: match config.partition_metrics {
                 true => Detail::Partitions,
                 false => Detail::Topics,
@@ -87,10 +97,17 @@ impl Metrics {
 }
 
 /// All metrics of this node as of now.
-pub async fn answer(State(metrics): State<Arc<Metrics>>) -> Response {
+pub async fn answer(
+    State(metrics): State<Arc<Metrics>>,
+    Extension(caller): Extension<Caller>,
+) -> Response {
     let Some(broker) = metrics.services.broker.get() else {
         return (StatusCode::SERVICE_UNAVAILABLE, "the broker is starting\n").into_response();
     };
+    let access = broker.context.images.borrow().access().clone();
+    if let Err(error) = authorize(metrics.bind, &broker.context.authorizer, &access, &caller) {
+        return refusal(&error);
+    }
     let _turn = metrics.turn.lock().await;
     let groups = groups::collect(broker).await;
     let (shared, context) = (metrics.clone(), broker.context.clone());
@@ -105,4 +122,48 @@ pub async fn answer(State(metrics): State<Arc<Metrics>>) -> Response {
     };
     log::error!("can't write the metrics: {error}");
     (StatusCode::INTERNAL_SERVER_ERROR, error).into_response()
+}
+
+/// The metrics name all topics and groups, so they need a right where other machines can reach the listener.
+fn authorize(
+    bind: SocketAddr,
+    authorizer: &Authorizer,
+    access: &Access,
+    caller: &Caller,
+) -> Result<(), ApiError> {
+    if bind.ip().to_canonical().is_loopback() {
+        return Ok(());
+    }
+    let (operation, cluster) = (Operation::Describe, Resource::CLUSTER);
+    let allowed = authorizer.require(access, caller, "/metrics", operation, cluster);
+    allowed.map_err(|_| ApiError::new(40301, "User is denied operation Describe on the cluster"))
+}
+
+#[cfg(test)]
+mod tests {
+    use klamm_engine::access::Policy;
+    use klamm_model::{Authorization, Principal};
+
+    use super::*;
+
+    #[test]
+    fn a_scrape_needs_a_right_unless_the_listener_is_on_loopback() {
+        for (bind, mode, user, refusal) in [
+            ("0.0.0.0:1", Authorization::Acls, "eve", Some(40301)),
+            ("[::]:1", Authorization::Acls, "eve", Some(40301)),
+            ("0.0.0.0:1", Authorization::Acls, "admin", None),
+            ("0.0.0.0:1", Authorization::Off, "eve", None),
+            ("127.0.0.1:1", Authorization::Acls, "eve", None),
+            ("[::1]:1", Authorization::Acls, "eve", None),
+        ] {
+            let policy = Policy {
+                super_users: vec![Principal::user("admin")],
+                ..Policy::default()
+            };
+            let (authorizer, access) = (Authorizer::new(mode, policy), Access::default());
+            let caller = Caller::new(Principal::user(user), [127, 0, 0, 1].into());
+            let allowed = authorize(bind.parse().unwrap(), &authorizer, &access, &caller);
+            assert_eq!(allowed.err().map(|it| it.code), refusal, "{bind} {user}");
+        }
+    }
 }

@@ -5,6 +5,7 @@
 //! | `routes` | from HTTP to a request of the core ([`klamm_registry`]), and back |
 //! | `body` | reads requests within a memory budget |
 //! | `handle` | starts the registry when it is needed |
+//! | `query` | a request with its caller, whose rights it checks |
 //! | `state` | the schemas that this node knows, shared between threads |
 //! | `store` | reads `_schemas` into the state |
 //! | `validator` | checks the records of producers |
@@ -16,6 +17,7 @@
 
 mod body;
 mod handle;
+mod query;
 mod routes;
 mod state;
 mod store;
@@ -29,16 +31,17 @@ use actix::Addr;
 use klamm_api::ApiContext;
 use klamm_client::Client;
 use klamm_engine::metadata::SCHEMAS_TOPIC as TOPIC;
-use klamm_registry::{Answer, ApiError, Request};
+use klamm_registry::{Answer, ApiError};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use query::Query;
 use state::SharedState;
 use store::Store;
 use writer::{Change, Writer};
 
 pub use handle::RegistryHandle;
-pub use routes::{answer, RestApi};
+pub use routes::{answer, refusal, RestApi};
 
 /// How long a request waits for the latest changes before it is tried on the schemas that this node knows.
 const FRESHNESS_WAIT: Duration = Duration::from_secs(3);
@@ -62,23 +65,23 @@ impl SchemaRegistry {
 
     /// A request sees all changes that any node has acknowledged. While `_schemas` can't be read, the known schemas are
     /// still served, but nothing is reported as missing.
-    async fn answer(&self, request: Request) -> Result<Answer, ApiError> {
+    async fn answer(&self, query: Query) -> Result<Answer, ApiError> {
         let state = &self.store.state;
-        if let Some(answer) = state.look_up_id(&request) {
+        if let Some(answer) = state.look_up_id(&query) {
             return Ok(answer);
         }
-        let request = Arc::new(request);
+        let query = Arc::new(query);
         let caught_up = timeout(FRESHNESS_WAIT, self.store.catch_up()).await;
-        let mut decided = state.decide(&request).await;
+        let mut decided = state.decide(&query).await;
         if decided.is_err() && !matches!(caught_up, Ok(Ok(()))) {
             self.store.catch_up().await?;
-            decided = state.decide(&request).await;
+            decided = state.decide(&query).await;
         }
         let (decision, _) = decided?;
         if decision.records.is_empty() {
             return Ok(decision.answer);
         }
-        let changed = self.writer.send(Change(request)).await;
+        let changed = self.writer.send(Change(query)).await;
         changed.unwrap_or_else(|_| Err(ApiError::store("the registry's writer has ended")))
     }
 }

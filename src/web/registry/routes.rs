@@ -6,10 +6,13 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{header::CONTENT_TYPE, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
+use axum::Extension;
 
 use super::body::{BodyBudget, SMALL_BODY_BYTES};
-use super::{panicked, RegistryHandle};
+use super::{panicked, Query};
 use crate::blocking::BlockingJobs;
+use crate::broker::Services;
+use klamm_model::Caller;
 use klamm_registry::{Answer, ApiError, Request};
 
 /// The first of the types that Confluent's registry offers.
@@ -17,22 +20,28 @@ const JSON: &str = "application/vnd.schemaregistry.v1+json";
 
 /// Shared by all requests to the registry.
 pub struct RestApi {
-    registry: Arc<RegistryHandle>,
+    services: Arc<Services>,
     budget: BodyBudget,
     /// Parses large bodies.
     parser: BlockingJobs,
 }
 
 impl RestApi {
-    pub fn new(registry: Arc<RegistryHandle>) -> RestApi {
+    pub fn new(services: Arc<Services>) -> RestApi {
         RestApi {
-            registry,
+            services,
             budget: BodyBudget::default(),
             parser: BlockingJobs::new(1),
         }
     }
 
-    async fn answer(&self, method: Method, uri: Uri, body: Body) -> Result<Answer, ApiError> {
+    async fn answer(
+        &self,
+        caller: Caller,
+        method: Method,
+        uri: Uri,
+        body: Body,
+    ) -> Result<Answer, ApiError> {
         let (body, _charged) = self.budget.read(body).await?;
         let is_small = body.len() <= SMALL_BODY_BYTES;
         let parse = move || {
@@ -43,19 +52,32 @@ impl RestApi {
             true => parse()?,
             false => self.parser.run(parse).await.map_err(panicked)??,
         };
-        self.registry.running().await?.answer(request).await
+        let registry = self.services.registry.running().await?;
+        let starting = || ApiError::new(503, "The broker is starting");
+        let broker = self.services.broker.get().ok_or_else(starting)?;
+        let query = Query::new(request, caller, broker.context.clone());
+        registry.answer(query).await
     }
 }
 
 /// Answers any path of the registry, and 404 to all others.
 pub async fn answer(
     State(api): State<Arc<RestApi>>,
+    Extension(caller): Extension<Caller>,
     method: Method,
     uri: Uri,
     body: Body,
 ) -> Response {
-    let answered = api.answer(method, uri, body).await;
-    let answer = answered.unwrap_or_else(|error| Answer::from(&error));
+    let answered = api.answer(caller, method, uri, body).await;
+    answered.map_or_else(|error| refusal(&error), response)
+}
+
+/// An error in the form of Confluent's registry.
+pub fn refusal(error: &ApiError) -> Response {
+    response(Answer::from(error))
+}
+
+fn response(answer: Answer) -> Response {
     let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     (status, [(CONTENT_TYPE, JSON)], answer.body).into_response()
 }

@@ -13,7 +13,7 @@ use klamm_registry::{Answer, ApiError, Decision, Registry, Request};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{panicked, TOPIC};
+use super::{panicked, Query, TOPIC};
 use crate::blocking::BlockingJobs;
 
 /// How long a request waits for the state to be up to date.
@@ -52,13 +52,13 @@ impl SharedState {
     }
 
     /// Answers the most frequent request on this thread: for the stored text of a known id, which never changes.
-    pub fn look_up_id(&self, request: &Request) -> Option<Answer> {
-        match request {
+    pub fn look_up_id(&self, query: &Query) -> Option<Answer> {
+        match &query.request {
             Request::GetById {
                 format,
                 with_id_max: false,
                 ..
-            } if format.is_empty() => Some(self.try_read()?.decide(request).ok()?.answer),
+            } if format.is_empty() => Some(query.try_decide(&*self.try_read()?)?.answer),
             _ => None,
         }
     }
@@ -66,14 +66,14 @@ impl SharedState {
     /// Decides on the present state. Returns the offset that follows it too.
     pub async fn decide(
         self: &Arc<Self>,
-        request: &Arc<Request>,
+        query: &Arc<Query>,
     ) -> Result<(Decision, Offset), ApiError> {
         self.replayed_to(Offset(0)).await?;
-        let (state, request) = (self.clone(), request.clone());
+        let (state, query) = (self.clone(), query.clone());
         let decided = self.decisions.run(move || {
             let _turn = state.turns.blocking_read();
             let next = state.replayed.borrow().unwrap_or(Offset(0));
-            Ok((state.read().decide(&request)?, next))
+            Ok((query.decide(&state.read())?, next))
         });
         decided.await.map_err(panicked)?
     }

@@ -8,11 +8,11 @@ use tokio::sync::Mutex;
 use tokio::time::{timeout, Instant};
 
 use super::store::Store;
-use super::{panicked, TOPIC};
+use super::{panicked, Query, TOPIC};
 use klamm_actors::status::{ActorStatus, Kind, NoGauges, Registration, Registry as Actors};
 use klamm_client::{Appender, ClientError, NewTopic, ProducerRecord};
 use klamm_model::{ErrorCode, Offset};
-use klamm_registry::{Answer, ApiError, Record, Request};
+use klamm_registry::{Answer, ApiError, Record};
 
 /// How long a change is decided again because other nodes were faster.
 const TIME_MAX: Duration = Duration::from_secs(20);
@@ -51,15 +51,15 @@ impl Actor for Writer {
 /// A request that may change something.
 #[derive(Message)]
 #[rtype(result = "Result<Answer, ApiError>")]
-pub(crate) struct Change(pub Arc<Request>);
+pub(crate) struct Change(pub Arc<Query>);
 
 impl Handler<Change> for Writer {
     type Result = AtomicResponse<Self, Result<Answer, ApiError>>;
 
-    fn handle(&mut self, Change(request): Change, _: &mut Self::Context) -> Self::Result {
+    fn handle(&mut self, Change(query): Change, _: &mut Self::Context) -> Self::Result {
         self.status.message_handled();
         let (store, appender) = (self.store.clone(), self.appender.clone());
-        let changed = async move { change(&store, &mut *appender.lock().await, &request).await };
+        let changed = async move { change(&store, &mut *appender.lock().await, &query).await };
         // As a task of its own, so that a panic fails this request and not the actor.
         let changed = async { actix_rt::spawn(changed).await.map_err(panicked)? };
         AtomicResponse::new(Box::pin(changed.into_actor(self)))
@@ -70,12 +70,12 @@ impl Handler<Change> for Writer {
 async fn change(
     store: &Store,
     appender: &mut Appender,
-    request: &Arc<Request>,
+    query: &Arc<Query>,
 ) -> Result<Answer, ApiError> {
     let mut deadline = Instant::now() + TIME_MAX;
     let mut first_answer = None;
     while Instant::now() < deadline {
-        let (decision, next) = store.state.decide(request).await?;
+        let (decision, next) = store.state.decide(query).await?;
         let answer = first_answer.clone().unwrap_or(decision.answer);
         if decision.records.is_empty() {
             return Ok(answer);

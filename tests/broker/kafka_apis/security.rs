@@ -1,4 +1,4 @@
-//! ACLs, users and quotas, of which the broker has none.
+//! ACLs, users and quotas on a broker without authentication and authorization.
 
 use klamm::model::ErrorCode;
 use klamm::protocol::alter_user_scram_credentials::{
@@ -6,8 +6,9 @@ use klamm::protocol::alter_user_scram_credentials::{
 };
 use klamm::protocol::{
     alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
-    describe_client_quotas, describe_user_scram_credentials,
+    describe_client_quotas, describe_user_scram_credentials, Opaque,
 };
+use klamm_harness::wire::Wire;
 use klamm_harness::Setup;
 
 use super::ask;
@@ -43,31 +44,29 @@ fn acls_are_refused_as_without_an_authorizer() {
     }
 }
 
+/// Each user with its error code, and its mechanisms with their iterations.
+fn describe_users(wire: &mut Wire, users: Option<&[&str]>) -> Vec<String> {
+    let user = |name: &&str| describe_user_scram_credentials::UserName {
+        name: (*name).into(),
+    };
+    let request = describe_user_scram_credentials::Request {
+        users: users.map(|users| users.iter().map(user).collect()),
+    };
+    let returned = ask::<describe_user_scram_credentials::Api>(wire, 0, &request);
+    assert_eq!(returned.error_code, ErrorCode::None);
+    let results = returned.results.iter().map(|result| {
+        let infos = result.credential_infos.iter();
+        let infos: Vec<_> = infos.map(|it| (it.mechanism, it.iterations)).collect();
+        format!("{} {} {infos:?}", result.user, result.error_code.code())
+    });
+    results.collect()
+}
+
 #[test]
-fn there_are_no_users_and_none_can_be_made() {
+fn each_user_of_a_request_has_its_own_result() {
     let broker = Setup::new().start();
     let mut wire = broker.connect_kafka();
-    let mut describe = |users: Option<&[&str]>| -> Vec<(String, ErrorCode)> {
-        let user = |name: &&str| describe_user_scram_credentials::UserName {
-            name: (*name).into(),
-        };
-        let request = describe_user_scram_credentials::Request {
-            users: users.map(|users| users.iter().map(user).collect()),
-        };
-        let returned = ask::<describe_user_scram_credentials::Api>(&mut wire, 0, &request);
-        assert_eq!(returned.error_code, ErrorCode::None);
-        let returned = returned.results.into_iter();
-        returned
-            .map(|result| (result.user, result.error_code))
-            .collect()
-    };
-    assert_eq!(describe(None), []);
-    assert_eq!(describe(Some(&[])), []);
-    let expected = [
-        ("a".to_owned(), ErrorCode::ResourceNotFound),
-        ("b".to_owned(), ErrorCode::DuplicateResource),
-    ];
-    assert_eq!(describe(Some(&["b", "a", "b"])), expected);
+    assert!(describe_users(&mut wire, None).is_empty());
 
     let deletion = |name: &str, mechanism| ScramCredentialDeletion {
         name: name.into(),
@@ -77,7 +76,8 @@ fn there_are_no_users_and_none_can_be_made() {
         name: name.into(),
         mechanism,
         iterations,
-        ..Default::default()
+        salt: Opaque("salt".into()),
+        salted_password: Opaque(vec![7; 64].into()),
     };
     let request = alter_user_scram_credentials::Request {
         deletions: vec![
@@ -85,11 +85,16 @@ fn there_are_no_users_and_none_can_be_made() {
             deletion("twice", SCRAM_SHA_256),
         ],
         upsertions: vec![
-            upsertion("", SCRAM_SHA_256, 4096),
-            upsertion("few", SCRAM_SHA_256, 4095),
-            upsertion("new", SCRAM_SHA_512, 4096),
+            upsertion("", SCRAM_SHA_512, 4096),
+            upsertion("ANONYMOUS", SCRAM_SHA_512, 4096),
+            upsertion("few", SCRAM_SHA_512, 4095),
+            upsertion("few", SCRAM_SHA_512, 4096),
+            upsertion("long hash", SCRAM_SHA_256, 4096),
+            upsertion("many", SCRAM_SHA_512, 16385),
+            upsertion("negative", SCRAM_SHA_512, -1),
+            upsertion("new", SCRAM_SHA_512, 16384),
             upsertion("odd", 3, 4096),
-            upsertion("twice", SCRAM_SHA_256, 4096),
+            upsertion("twice", SCRAM_SHA_512, 4096),
         ],
     };
     let altered = ask::<alter_user_scram_credentials::Api>(&mut wire, 0, &request);
@@ -97,13 +102,23 @@ fn there_are_no_users_and_none_can_be_made() {
     let returned: Vec<_> = returned.map(|r| (&*r.user, r.error_code)).collect();
     let expected = [
         ("", ErrorCode::UnacceptableCredential),
+        ("ANONYMOUS", ErrorCode::UnacceptableCredential),
         ("few", ErrorCode::UnacceptableCredential),
         ("gone", ErrorCode::ResourceNotFound),
-        ("new", ErrorCode::UnsupportedVersion),
+        ("long hash", ErrorCode::UnacceptableCredential),
+        ("many", ErrorCode::UnacceptableCredential),
+        ("negative", ErrorCode::UnacceptableCredential),
+        ("new", ErrorCode::None),
         ("odd", ErrorCode::UnsupportedSaslMechanism),
         ("twice", ErrorCode::DuplicateResource),
     ];
     assert_eq!(returned, expected);
+
+    let new = "new 0 [(2, 16384)]";
+    assert_eq!(describe_users(&mut wire, None), [new]);
+    assert_eq!(describe_users(&mut wire, Some(&[])), [new]);
+    let named = describe_users(&mut wire, Some(&["b", "a", "b", "new"]));
+    assert_eq!(named, ["a 91 []", "b 92 []", new]);
 }
 
 #[test]

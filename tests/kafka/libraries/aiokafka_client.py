@@ -8,12 +8,13 @@ import sys
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.errors import ProducerFenced
+from security import security
 
 
 async def produce(bootstrap, topic, codec):
     compression = None if codec == "none" else codec
     async with AIOKafkaProducer(
-        bootstrap_servers=bootstrap, compression_type=compression
+        bootstrap_servers=bootstrap, compression_type=compression, **security()
     ) as producer:
         sent = [await producer.send(topic, line.rstrip(b"\n")) for line in sys.stdin.buffer]
         await asyncio.gather(*sent)
@@ -26,6 +27,7 @@ async def consume(bootstrap, topic, group, count):
         group_id=group,
         auto_offset_reset="earliest",
         enable_auto_commit=False,
+        **security(),
     ) as consumer:
         for _ in range(int(count)):
             message = await consumer.getone()

@@ -15,7 +15,7 @@ var franzCodecs = map[string]kgo.CompressionCodec{
 }
 
 func franzProduce(ctx context.Context, bootstrap, topic, codec string, lines [][]byte) error {
-	client, err := kgo.NewClient(
+	client, err := franzClient(
 		kgo.SeedBrokers(bootstrap),
 		kgo.DefaultProduceTopic(topic),
 		kgo.ProducerBatchCompression(franzCodecs[codec]),
@@ -32,7 +32,7 @@ func franzProduce(ctx context.Context, bootstrap, topic, codec string, lines [][
 }
 
 func franzConsume(ctx context.Context, bootstrap, topic, group string, count int, each func([]byte)) error {
-	client, err := kgo.NewClient(
+	client, err := franzClient(
 		kgo.SeedBrokers(bootstrap),
 		kgo.ConsumeTopics(topic),
 		kgo.ConsumerGroup(group),

@@ -8,11 +8,14 @@ import sys
 
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.errors import InvalidProducerEpochError, ProducerFencedError
+from security import security
 
 
 def produce(bootstrap, topic, codec):
     producer = KafkaProducer(
-        bootstrap_servers=bootstrap, compression_type=None if codec == "none" else codec
+        bootstrap_servers=bootstrap,
+        compression_type=None if codec == "none" else codec,
+        **security(),
     )
     sent = [producer.send(topic, line.rstrip(b"\n")) for line in sys.stdin.buffer]
     for future in sent:
@@ -27,6 +30,7 @@ def consume(bootstrap, topic, group, count):
         group_id=group,
         auto_offset_reset="earliest",
         enable_auto_commit=False,
+        **security(),
     )
     for _, message in zip(range(int(count)), consumer):
         sys.stdout.buffer.write(message.value + b"\n")

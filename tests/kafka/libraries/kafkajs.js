@@ -4,7 +4,10 @@ const { Kafka, CompressionTypes, logLevel } = require('kafkajs');
 
 const codecs = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP };
 const [command, bootstrap, topic, ...rest] = process.argv.slice(2);
-const kafka = new Kafka({ brokers: [bootstrap], logLevel: logLevel.ERROR });
+// With a mechanism it uses TLS and SASL. Node.js finds the authority in NODE_EXTRA_CA_CERTS.
+const { SASL_MECHANISM: mechanism, SASL_USERNAME: username, SASL_PASSWORD: password } = process.env;
+const security = mechanism ? { ssl: true, sasl: { mechanism: mechanism.toLowerCase(), username, password } } : {};
+const kafka = new Kafka({ brokers: [bootstrap], logLevel: logLevel.ERROR, ...security });
 
 async function produce(codec) {
   const lines = require('fs').readFileSync(0, 'utf8').split('\n').slice(0, -1);

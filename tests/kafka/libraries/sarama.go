@@ -15,7 +15,7 @@ var saramaCodecs = map[string]sarama.CompressionCodec{
 }
 
 func saramaProduce(_ context.Context, bootstrap, topic, codec string, lines [][]byte) error {
-	config := sarama.NewConfig()
+	config := saramaConfig()
 	config.Producer.Return.Successes = true
 	config.Producer.Compression = saramaCodecs[codec]
 	producer, err := sarama.NewSyncProducer([]string{bootstrap}, config)
@@ -57,7 +57,7 @@ func (member *saramaMember) ConsumeClaim(session sarama.ConsumerGroupSession, cl
 }
 
 func saramaConsume(ctx context.Context, bootstrap, topic, group string, count int, each func([]byte)) error {
-	config := sarama.NewConfig()
+	config := saramaConfig()
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	config.Consumer.Offsets.AutoCommit.Enable = false
 	consumers, err := sarama.NewConsumerGroup([]string{bootstrap}, group, config)

@@ -14,7 +14,9 @@ var segmentCodecs = map[string]kafka.Compression{
 }
 
 func segmentProduce(ctx context.Context, bootstrap, topic, codec string, lines [][]byte) error {
+	transport, _ := segmentSecurity()
 	writer := &kafka.Writer{
+		Transport:    transport,
 		Addr:         kafka.TCP(bootstrap),
 		Topic:        topic,
 		Compression:  segmentCodecs[codec],
@@ -31,7 +33,9 @@ func segmentProduce(ctx context.Context, bootstrap, topic, codec string, lines [
 }
 
 func segmentConsume(ctx context.Context, bootstrap, topic, group string, count int, each func([]byte)) error {
+	_, dialer := segmentSecurity()
 	reader := kafka.NewReader(kafka.ReaderConfig{
+		Dialer:      dialer,
 		Brokers:     []string{bootstrap},
 		Topic:       topic,
 		GroupID:     group,

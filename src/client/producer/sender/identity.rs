@@ -3,6 +3,7 @@
 use tokio::time::{sleep, timeout_at, Instant};
 
 use super::{Sender, SequenceCheck};
+use crate::denial::is_denial;
 use crate::producer::identity::Identity;
 use crate::producer::transaction::Progress;
 use crate::ProduceError;
@@ -101,6 +102,9 @@ impl Sender {
         };
         let identity = match self.request_identity(first.opened_at).await {
             Ok(identity) => identity,
+            Err(ProduceError::Client(error)) if error.code().is_some_and(is_denial) => {
+                return self.fail_all(&error.into());
+            }
             Err(error) => return self.give_up_all(error.to_string()),
         };
         self.identity = Some(identity);

@@ -7,6 +7,7 @@ use tokio::time::error::Elapsed;
 use tokio::time::{sleep_until, timeout_at, Instant};
 
 use super::{leader_replaced, Sender, SequenceCheck, Transmitted, NO_ANSWER};
+use crate::denial::is_denial;
 use crate::producer::attempt::{count_if_removed, outcome, Failure, Metadata, SentBatch};
 use crate::ProduceError;
 use klamm_model::ErrorCode;
@@ -74,8 +75,10 @@ impl Sender {
                 self.renew_identity().await;
                 return ControlFlow::Continue(());
             }
-            // The topic's rules may have changed since an earlier attempt was appended.
-            Failure::Refused(code @ ErrorCode::InvalidRecord, message) if first.in_doubt => {
+            // The topic's rules or the ACLs may have changed since an earlier attempt was appended.
+            Failure::Refused(code, message)
+                if first.in_doubt && (code == ErrorCode::InvalidRecord || is_denial(code)) =>
+            {
                 self.give_up_all(format!("{code}: {message}"));
             }
             Failure::Refused(code, message) => {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::super::{GroupId, GroupRecord};
 use super::settings::{RECORDS_OF_A_WRITE_MAX, WEIGHT_OF_A_WRITE_MAX};
 use super::stored::ConsumerRecord;
+use super::viewer::Viewers;
 use super::{ConsumerSettings, ConsumerState};
 use crate::metadata::MetadataImage;
 use klamm_model::Timestamp;
@@ -19,6 +20,7 @@ pub(in super::super) struct Moment<'a> {
     pub image: &'a Arc<MetadataImage>,
     /// The metadata that the group was last checked against. `None`: this coordinator hasn't checked it yet.
     pub seen: Option<&'a Arc<MetadataImage>>,
+    pub viewers: &'a Viewers,
     /// How many more bytes of metadata the members may send.
     pub room_bytes: usize,
 }
@@ -30,10 +32,11 @@ impl Moment<'_> {
         self.seen.is_none_or(|seen| seen.version() != version)
     }
 
-    /// Whether topics may have been created or deleted since the last check.
+    /// Whether topics may have been created, deleted, allowed or denied since the last check.
     pub fn sees_other_topics(&self) -> bool {
-        self.seen
-            .is_none_or(|seen| !seen.has_same_topics(self.image))
+        self.seen.is_none_or(|seen| {
+            !seen.has_same_topics(self.image) || !Arc::ptr_eq(seen.access(), self.image.access())
+        })
     }
 }
 

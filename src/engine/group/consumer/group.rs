@@ -16,7 +16,8 @@ use super::migration::{downgrade, downgrade_if_due};
 use super::settings::{TIME_OUT_RETRY_MS, WAITING_MAX};
 use super::stored::MemberState;
 use super::target::retarget;
-use super::{classic_members, heartbeat, membership, ConsumerState};
+use super::viewer::Viewers;
+use super::{classic_members, heartbeat, membership, ConsumerState, Viewer};
 use crate::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Timestamp};
 
@@ -61,6 +62,7 @@ pub(in super::super) struct ConsumerGroup<T> {
     deadlines: BTreeMap<(MemberId, Wait), Deadline>,
     /// The cluster metadata that the group was last checked against.
     seen: Option<Arc<MetadataImage>>,
+    viewers: Viewers,
 }
 
 /// A change of a member's deadlines that results from a decision. Deadlines aren't stored in records.
@@ -94,6 +96,7 @@ impl<T> ConsumerGroup<T> {
             elsewhere: None,
             deadlines: BTreeMap::new(),
             seen: None,
+            viewers: Viewers::new(),
         }
     }
 
@@ -201,6 +204,7 @@ impl<T> ConsumerGroup<T> {
         let state = &self.state;
         self.deadlines
             .retain(|(member, _), _| state.members().contains_key(member));
+        (self.viewers).retain(|member, _| state.members().contains_key(member));
     }
 
     /// Starts the members' sessions after the conversion from a classic group, whose deadlines no longer apply.
@@ -271,6 +275,7 @@ impl<T> ConsumerGroup<T> {
         request: &Request,
     ) -> Option<Answer> {
         let before = draft.save();
+        let replaced = self.note_viewer(request);
         if draft.records().is_empty() {
             draft.begin_with(&self.prelude);
         }
@@ -296,6 +301,11 @@ impl<T> ConsumerGroup<T> {
         match outcome {
             Outcome::Refused(answer) => {
                 draft.take_back(before);
+                match replaced {
+                    Some((member, Some(viewer))) => drop(self.viewers.insert(member, viewer)),
+                    Some((member, None)) => drop(self.viewers.remove(&member)),
+                    None => {}
+                }
                 Some(answer)
             }
             Outcome::Elsewhere => None,
@@ -312,6 +322,23 @@ impl<T> ConsumerGroup<T> {
         }
     }
 
+    /// If a heartbeat has another sender than its member's last one, the expressions must be resolved again. Returns
+    /// the member, and its former sender.
+    fn note_viewer(&mut self, request: &Request) -> Option<(MemberId, Option<Viewer>)> {
+        let Request::ConsumerHeartbeat(heartbeat) = request else {
+            return None;
+        };
+        let (member, viewer) = (&heartbeat.member, heartbeat.viewer.as_ref()?);
+        if heartbeat.epoch < JOIN_EPOCH || self.viewers.get(member) == Some(viewer) {
+            return None;
+        }
+        self.seen = None;
+        Some((
+            member.clone(),
+            self.viewers.insert(member.clone(), viewer.clone()),
+        ))
+    }
+
     fn moment<'a>(
         &'a self,
         context: &'a Context<T>,
@@ -324,6 +351,7 @@ impl<T> ConsumerGroup<T> {
             settings: &context.settings.consumer,
             image,
             seen: self.seen.as_ref(),
+            viewers: &self.viewers,
             room_bytes: context.room_bytes().saturating_sub(draft.weight()),
         }
     }

@@ -231,26 +231,33 @@ pub(super) fn update(
     }
     let subscribes_anew = metadata.topic_names != before.metadata.topic_names
         || metadata.topic_regex != before.metadata.topic_regex;
+    // With ACLs, an expression's topics depend on its members.
+    let changes_viewers =
+        !moment.viewers.is_empty() && metadata.topic_regex != before.metadata.topic_regex;
     if is_new || metadata != before.metadata {
         draft.record(ConsumerRecord::Member(id.clone(), Some(metadata)));
     }
     if subscribes_anew || draft.state().epoch() == 0 {
-        resolve_if_needed(draft, moment);
+        resolve_if_needed(draft, moment, changes_viewers);
         begin_epoch(draft, moment);
     } else if moment.sees_other_metadata() {
-        resolve_if_needed(draft, moment);
-        let hash = metadata_hash(draft.state(), moment.image);
-        if hash != draft.state().metadata_hash() {
+        let records = draft.records().len();
+        resolve_if_needed(draft, moment, changes_viewers);
+        // The hash misses a topic that an expression gains or loses while another member has it by name.
+        let changes_visibility = !moment.viewers.is_empty() && draft.records().len() > records;
+        if changes_visibility
+            || metadata_hash(draft.state(), moment.image) != draft.state().metadata_hash()
+        {
             begin_epoch(draft, moment);
         }
     }
     Ok(())
 }
 
-fn resolve_if_needed(draft: &mut Draft, moment: Moment<'_>) {
+fn resolve_if_needed(draft: &mut Draft, moment: Moment<'_>, changes_viewers: bool) {
     let is_up_to_date = is_resolved(draft.state())
         && (draft.state().regexes().is_empty() || !moment.sees_other_topics());
-    if !is_up_to_date {
+    if changes_viewers || !is_up_to_date {
         resolve(draft, moment);
     }
 }

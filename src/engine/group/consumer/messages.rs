@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::super::{ConsumerGroupState, GroupId, MemberId};
 use super::stored::{CurrentAssignment, MemberMetadata};
-use super::Partitions;
+use super::{Partitions, Viewer};
 use crate::metadata::MetadataImage;
 
 /// The member epoch in a request to join.
@@ -42,6 +42,8 @@ pub struct ConsumerHeartbeatRequest {
     pub client_host: Arc<str>,
     /// The current cluster metadata.
     pub image: Arc<MetadataImage>,
+    /// The sender. `None` if every caller may see all topics.
+    pub viewer: Option<Viewer>,
 }
 
 /// Kafka's ConsumerGroupHeartbeat response.

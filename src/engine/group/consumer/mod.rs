@@ -18,6 +18,7 @@
 //! | `heartbeat.rs` | handling of the members' heartbeats |
 //! | `membership.rs` | joining, rejoining, leaving |
 //! | `subscription.rs` | subscriptions by name and by regular expression, and detection of topic changes |
+//! | `viewer.rs` | which topics a member may see |
 //! | `target.rs` | the target assignment |
 //! | `reconcile.rs` | a member's next step towards its target |
 //! | `state.rs`, `stored.rs`, `records.rs` | a group's state, and its records in Kafka's formats |
@@ -45,6 +46,7 @@ mod subscription;
 mod target;
 #[cfg(test)]
 mod tests;
+mod viewer;
 
 pub(super) use group::{ConsumerGroup, Wait};
 pub(super) use heartbeat::check as check_heartbeat;
@@ -61,3 +63,4 @@ pub use stored::{
     AssignmentEpochs, ClassicMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata,
     MemberState, ResolvedRegex, TargetEpoch, STATIC_LEAVE_EPOCH,
 };
+pub use viewer::Viewer;

@@ -4,8 +4,11 @@
 //! The coordinator resolves the expressions and records the matching topics. A hash of the subscribed topics shows
 //! whether they have changed since the group epoch began: a topic was created or deleted, got more partitions, or its
 //! replicas moved to other racks.
+//!
+//! With ACLs, an expression has only the topics that all its members may describe. It is resolved again before a
+//! heartbeat is answered, if that has a new sender or the ACLs have changed. So no member is assigned another topic.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use regex::Regex;
@@ -14,7 +17,7 @@ use super::draft::{Draft, Moment};
 use super::stored::{ConsumerRecord, ResolvedRegex};
 use super::ConsumerState;
 use crate::metadata::{MetadataImage, Topic};
-use klamm_model::Refusal;
+use klamm_model::{Refusal, ACL_WILDCARD};
 
 /// Compiles an expression for topic names.
 pub(super) fn compile(expression: &str) -> Result<Regex, Refusal> {
@@ -42,7 +45,8 @@ pub(super) fn resolve(draft: &mut Draft, moment: Moment<'_>) {
         let is_meant = |name: &str| compiled.as_ref().is_some_and(|regex| regex.is_match(name));
         let names = moment.image.topics().map(|topic| &topic.name);
         let names = names.filter(|name| is_meant(name.as_str()));
-        let topics: BTreeSet<Arc<str>> = names.map(|name| name.clone().into()).collect();
+        let mut topics: BTreeSet<Arc<str>> = names.map(|name| name.clone().into()).collect();
+        retain_visible(&mut topics, &regex, draft.state(), moment);
         let known = draft.state().regexes().get(&regex);
         if known.is_none_or(|known| known.topics != topics) {
             let resolved = ResolvedRegex {
@@ -53,6 +57,33 @@ pub(super) fn resolve(draft: &mut Draft, moment: Moment<'_>) {
             draft.record(ConsumerRecord::Regex(regex, Some(resolved)));
         }
     }
+}
+
+/// Removes the topics that a member with this expression may not describe. A member from which this coordinator hasn't
+/// heard yet counts as allowed those that the expression has.
+fn retain_visible(
+    topics: &mut BTreeSet<Arc<str>>,
+    regex: &Arc<str>,
+    state: &ConsumerState,
+    moment: Moment<'_>,
+) {
+    if moment.viewers.is_empty() {
+        return;
+    }
+    let members = state.members().iter();
+    let users = members.filter(|(_, member)| member.metadata.topic_regex.as_ref() == Some(regex));
+    let viewers = users.map(|(id, _)| moment.viewers.get(id));
+    let mut acls = moment.image.access().acls().iter();
+    let by_address = acls.any(|acl| acl.host.as_str() != ACL_WILDCARD);
+    let keyed = viewers.map(|viewer| (viewer.map(|it| it.key(by_address)), viewer));
+    let distinct: BTreeMap<_, _> = keyed.collect();
+    let before = state.regexes().get(regex);
+    topics.retain(|topic| {
+        distinct.values().all(|viewer| match viewer {
+            Some(viewer) => viewer.may_describe(moment.image.access(), topic),
+            None => before.is_some_and(|before| before.topics.contains(topic)),
+        })
+    });
 }
 
 /// Whether all used expressions are resolved, and no unused ones are stored.

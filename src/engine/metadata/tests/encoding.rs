@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use super::*;
-use klamm_model::{DirectoryId, LeaderEpoch, PartitionId};
+use klamm_model::{DirectoryId, LeaderEpoch, PartitionId, ScramMechanism};
 
 /// A command and the name of its line in `commands.golden`.
 type Named = (&'static str, MetadataCommand);
@@ -15,6 +15,7 @@ fn every_command() -> Vec<Named> {
     commands.extend(topic_commands());
     commands.extend(broker_commands());
     commands.extend(versioned_config_commands());
+    commands.extend(access_commands());
     commands
 }
 
@@ -148,6 +149,30 @@ fn versioned_config_commands() -> Vec<Named> {
             "CreateTransactionsTopic",
             create("__transaction_state", 3, &[&[1, 2]]),
         ),
+    ]
+}
+
+fn access_commands() -> Vec<Named> {
+    use MetadataCommand as C;
+    let acl = access::acl("a", "t");
+    vec![
+        (
+            "SetCredential",
+            C::SetCredential {
+                user: "a".into(),
+                mechanism: ScramMechanism::Sha256,
+                credential: access::credential(1),
+            },
+        ),
+        (
+            "DeleteCredential",
+            C::DeleteCredential {
+                user: "a".into(),
+                mechanism: ScramMechanism::Sha512,
+            },
+        ),
+        ("CreateAcl", C::CreateAcl { acl: acl.clone() }),
+        ("DeleteAcls", C::DeleteAcls { acls: vec![acl] }),
     ]
 }
 

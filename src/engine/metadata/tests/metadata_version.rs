@@ -17,7 +17,7 @@ fn registration_of(id: i32, incarnation: u128, known: Option<u16>) -> BrokerRegi
 }
 
 /// A cluster that speaks this version, with brokers 1, 2, … that know these.
-fn speaking(metadata_version: u16, known: &[Option<u16>]) -> MetadataImage {
+pub fn speaking(metadata_version: u16, known: &[Option<u16>]) -> MetadataImage {
     let mut image = image(&[MetadataCommand::BootstrapCluster {
         cluster_id: ClusterId("klamm-1".into()),
         metadata_version,

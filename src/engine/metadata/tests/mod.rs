@@ -8,6 +8,7 @@ use super::*;
 use crate::metadata::register_broker::{BrokerRegistration, PreviousRun};
 use klamm_model::{BrokerId, ClusterId, Incarnation, TopicId};
 
+mod access;
 mod broker_configs;
 mod configs;
 mod decisions;

@@ -127,6 +127,24 @@ fn a_proof_is_valid_for_one_handshake_only() {
 }
 
 #[test]
+fn a_proof_is_valid_in_one_tls_session_only() {
+    let secret = PeerSecret::new(SECRET);
+    let greeting = hello().encode();
+    let transcript = |binding: Option<u8>| match binding {
+        Some(byte) => Transcript::in_tls(&secret, &[byte; 32], inner(&greeting)),
+        None => Transcript::new(&secret, inner(&greeting)),
+    };
+    let bindings = [None, Some(1), Some(2)];
+    for (ours, theirs) in bindings.iter().flat_map(|a| bindings.map(|b| (*a, b))) {
+        let (mut acceptor, mut dialer) = (transcript(ours), transcript(theirs));
+        let answer = acceptor.encode_challenge(&challenge());
+        let (_, is_proved) = dialer.decode_challenge(inner(&answer)).unwrap();
+        assert_eq!(is_proved, ours == theirs);
+        assert_eq!(acceptor.verify(&dialer.proof()), ours == theirs);
+    }
+}
+
+#[test]
 fn secrets_are_hidden_in_debug_output() {
     let secret = PeerSecret::new(SECRET);
     let transcript = Transcript::new(&secret, b"x");

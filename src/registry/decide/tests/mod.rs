@@ -15,6 +15,7 @@ mod records;
 mod references;
 mod register;
 mod replay;
+mod rights;
 mod validation;
 
 use crate::{Answer, ApiError, Record, Registry, Request};

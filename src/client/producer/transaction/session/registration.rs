@@ -180,6 +180,7 @@ impl Registration {
                 | ErrorCode::InvalidProducerEpoch
                 | ErrorCode::InvalidProducerIdMapping
                 | ErrorCode::CoordinatorLoadInProgress
+                | ErrorCode::TransactionalIdAuthorizationFailed
         ) {
             *in_doubt = was_in_doubt;
         }

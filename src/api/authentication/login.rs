@@ -1,0 +1,334 @@
+//! The stages of a connection's authentication, and which requests each one admits.
+//!
+//! | Stage | When | Admits |
+//! |---|---|---|
+//! | stranger | until a login, unless the listener accepts `none` or the client's certificate | ApiVersions and SASL |
+//! | undecided | otherwise at first | everything; SaslHandshake makes it a stranger |
+//! | without login | after any other request | everything; SASL gets ILLEGAL_SASL_STATE |
+//! | logged in | after a login | everything until the session ends; SASL, to log in again (KIP-368) |
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::exchange::{Exchange, Next, Step};
+use super::Authenticator;
+use crate::ListenerSettings;
+use klamm_model::{cut_message, ErrorCode, Principal, Refusal};
+use klamm_protocol::sasl::Mechanism;
+use klamm_protocol::{sasl_authenticate, sasl_handshake, ApiKey, Encoding, Opaque};
+
+/// Enough for ApiVersions twice, SaslHandshake and two messages.
+const STRANGER_REQUESTS_MAX: u8 = 8;
+/// The least time between two renewals of a session, as in Kafka.
+const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+/// What a connection's TLS handshake has established.
+#[derive(Debug)]
+pub struct TlsSession {
+    /// The value that only its two ends know.
+    pub binding: [u8; 32],
+    /// The subject of the client's verified certificate.
+    pub subject: Option<String>,
+}
+
+/// The authentication of one connection.
+pub struct Login {
+    listener: Arc<ListenerSettings>,
+    /// `None` without TLS.
+    binding: Option<[u8; 32]>,
+    session_lifetime: Option<Duration>,
+    stage: Stage,
+    /// `None` also while a message is being checked.
+    exchange: Option<Exchange>,
+    /// After version 0 of Kafka's SaslHandshake, the messages are frames without a header.
+    is_unframed: bool,
+}
+
+enum Stage {
+    Stranger {
+        requests: u8,
+    },
+    Undecided,
+    WithoutLogin,
+    LoggedIn {
+        mechanism: Mechanism,
+        principal: Principal,
+        ends: Option<Instant>,
+        renewed: Option<Instant>,
+    },
+}
+
+/// What the connection does after it has sent a response of the login.
+pub enum Progress {
+    /// It goes on as before.
+    Unchanged,
+    /// The client has logged in for the first time.
+    LoggedIn(Principal),
+    /// It closes, for this reason.
+    Failed(String),
+}
+
+impl Login {
+    /// Also returns the principal until a login. Fails if the client's certificate gives no user, and the client has no
+    /// other way to connect.
+    pub fn new(
+        authenticator: &Authenticator,
+        listener: Arc<ListenerSettings>,
+        tls: Option<TlsSession>,
+    ) -> Result<(Login, Principal), String> {
+        let allowed = listener.authentication;
+        let subject = tls.as_ref().and_then(|tls| tls.subject.as_deref());
+        let subject = subject.filter(|_| allowed.certificate);
+        let principal = subject.and_then(|it| authenticator.principal_of_certificate(it));
+        if let (Some(subject), None, false) = (subject, &principal, allowed.scram || allowed.plain)
+        {
+            return Err(format!(
+                "no rule of security.principal_mapping_rules gives a name to the certificate {:?}",
+                cut_message(subject)
+            ));
+        }
+        let is_admitted = principal.is_some() || (allowed.none && subject.is_none());
+        let login = Login {
+            listener,
+            binding: tls.map(|tls| tls.binding),
+            session_lifetime: authenticator.settings.session_lifetime,
+            stage: match is_admitted {
+                true => Stage::Undecided,
+                false => Stage::Stranger { requests: 0 },
+            },
+            exchange: None,
+            is_unframed: false,
+        };
+        Ok((login, principal.unwrap_or_else(Principal::anonymous)))
+    }
+
+    /// Whether the client must log in before anything else.
+    pub fn is_stranger(&self) -> bool {
+        matches!(self.stage, Stage::Stranger { .. })
+    }
+
+    /// Whether the next frame is a message of the mechanism instead of a request.
+    pub fn is_unframed(&self) -> bool {
+        self.is_unframed
+    }
+
+    /// Decides about a request before it is decoded. After a refusal the connection closes.
+    pub fn admit(&mut self, frame: &[u8], now: Instant) -> Result<(), Refusal> {
+        let api = || self.listener.encoding.api_of(frame);
+        let is_sasl = || {
+            matches!(
+                api(),
+                Some(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)
+            )
+        };
+        let is_greeting = || is_sasl() || api() == Some(ApiKey::ApiVersions);
+        let reason = match self.stage {
+            Stage::Stranger { requests } if requests < STRANGER_REQUESTS_MAX && is_greeting() => {
+                let requests = requests + 1;
+                self.stage = Stage::Stranger { requests };
+                return Ok(());
+            }
+            Stage::Stranger { .. } => self.missing_login(),
+            Stage::Undecided if !is_greeting() => {
+                self.stage = Stage::WithoutLogin;
+                return Ok(());
+            }
+            Stage::LoggedIn {
+                ends: Some(end), ..
+            } if now > end && !is_sasl() => {
+                "the client hasn't logged in again within security.session_lifetime_ms".into()
+            }
+            _ => return Ok(()),
+        };
+        Err(Refusal::new(ErrorCode::SaslAuthenticationFailed, reason))
+    }
+
+    fn missing_login(&self) -> String {
+        let mut ways = self.offered();
+        if self.listener.authentication.certificate {
+            ways.push("a client certificate".into());
+        }
+        let ways = match ways.is_empty() {
+            true => "PLAIN over TLS".into(),
+            false => ways.join(", "),
+        };
+        let name = self.listener.name;
+        format!("the client hasn't authenticated: listener {name} accepts {ways}")
+    }
+
+    /// Answers SaslHandshake.
+    pub fn handshake(
+        &mut self,
+        request: &sasl_handshake::Request,
+        version: i16,
+    ) -> (sasl_handshake::Response, Progress) {
+        let mut all = Mechanism::WITH_PASSWORD
+            .into_iter()
+            .chain([Mechanism::Node]);
+        let chosen = all.find(|it| it.name() == request.mechanism && self.accepts(*it));
+        let mechanisms = self.offered();
+        let (error_code, progress) = match (chosen, &self.stage) {
+            (_, Stage::WithoutLogin) => (ErrorCode::IllegalSaslState, Progress::Unchanged),
+            (None, Stage::Undecided) if mechanisms.is_empty() => {
+                (ErrorCode::IllegalSaslState, Progress::Unchanged)
+            }
+            (None, _) => {
+                let (name, key) = (cut_message(&request.mechanism), self.listener.name);
+                let reason = format!(
+                    "the client asks for the mechanism {name:?}, which listeners.{key}.authentication doesn't allow on \
+                     this connection"
+                );
+                (
+                    ErrorCode::UnsupportedSaslMechanism,
+                    Progress::Failed(reason),
+                )
+            }
+            (Some(mechanism), _) => match self.begin(mechanism, version) {
+                Ok(()) => (ErrorCode::None, Progress::Unchanged),
+                Err(reason) => (ErrorCode::IllegalSaslState, Progress::Failed(reason.into())),
+            },
+        };
+        (
+            sasl_handshake::Response {
+                error_code,
+                mechanisms,
+            },
+            progress,
+        )
+    }
+
+    fn begin(&mut self, chosen: Mechanism, version: i16) -> Result<(), &'static str> {
+        let is_unframed = self.listener.encoding == Encoding::Kafka && version == 0;
+        match &mut self.stage {
+            _ if self.exchange.is_some() => {
+                return Err("the client begins a login during another one")
+            }
+            Stage::LoggedIn { mechanism, .. } if *mechanism != chosen || is_unframed => {
+                return Err("the client logs in again in another way");
+            }
+            Stage::LoggedIn { renewed, .. } => {
+                let last = renewed.replace(Instant::now());
+                if last.is_some_and(|last| last.elapsed() < RENEWAL_INTERVAL_MIN) {
+                    return Err("the client logs in again more than once a second");
+                }
+            }
+            Stage::Stranger { .. } => {}
+            stage => *stage = Stage::Stranger { requests: 0 },
+        }
+        self.exchange = Some(Exchange::new(chosen, self.binding));
+        self.is_unframed = is_unframed;
+        Ok(())
+    }
+
+    /// The exchange that the client's next message belongs to. The error is the answer if there is none.
+    pub fn take_exchange(&mut self) -> Result<Exchange, (sasl_authenticate::Response, Progress)> {
+        self.exchange.take().ok_or_else(|| {
+            let reason = "SaslAuthenticate isn't expected now";
+            let progress = match self.is_stranger() {
+                true => Progress::Failed(reason.into()),
+                false => Progress::Unchanged,
+            };
+            (
+                refusal(ErrorCode::IllegalSaslState, reason.into()),
+                progress,
+            )
+        })
+    }
+
+    /// Answers SaslAuthenticate.
+    pub fn finish(&mut self, step: Step) -> (sasl_authenticate::Response, Progress) {
+        let Step {
+            mechanism,
+            user,
+            outcome,
+        } = step;
+        let outcome = outcome.map_err(|error| error.to_string());
+        let outcome = outcome.and_then(|(message, next)| match next {
+            Next::Continue(exchange) => {
+                self.exchange = Some(exchange);
+                Ok((message, None, Progress::Unchanged))
+            }
+            Next::Done(principal) => {
+                let lifetime = self.session_lifetime.filter(|_| !principal.is_node());
+                Ok((
+                    message,
+                    lifetime,
+                    self.log_in(mechanism, principal, lifetime)?,
+                ))
+            }
+        });
+        match outcome {
+            Ok((message, lifetime, progress)) => {
+                let response = sasl_authenticate::Response {
+                    auth_bytes: Opaque(message.into()),
+                    session_lifetime_ms: lifetime.map_or(0, |it| it.as_millis() as i64),
+                    ..Default::default()
+                };
+                (response, progress)
+            }
+            Err(error) => {
+                let of = user.map(|user| format!(" of {:?}", cut_message(&user)));
+                let reason = format!(
+                    "the login{} with {mechanism} has failed: {error}",
+                    of.unwrap_or_default()
+                );
+                let message = format!("Authentication failed: {error}");
+                (
+                    refusal(ErrorCode::SaslAuthenticationFailed, message),
+                    Progress::Failed(reason),
+                )
+            }
+        }
+    }
+
+    fn log_in(
+        &mut self,
+        mechanism: Mechanism,
+        new: Principal,
+        lifetime: Option<Duration>,
+    ) -> Result<Progress, String> {
+        let end = lifetime.map(|lifetime| Instant::now() + lifetime);
+        self.is_unframed = false;
+        match &mut self.stage {
+            Stage::LoggedIn {
+                principal, ends, ..
+            } if *principal == new => {
+                *ends = end;
+                Ok(Progress::Unchanged)
+            }
+            Stage::LoggedIn { .. } => Err("a connection can't change its user".into()),
+            stage => {
+                *stage = Stage::LoggedIn {
+                    mechanism,
+                    principal: new.clone(),
+                    ends: end,
+                    renewed: None,
+                };
+                Ok(Progress::LoggedIn(new))
+            }
+        }
+    }
+
+    fn accepts(&self, mechanism: Mechanism) -> bool {
+        match mechanism {
+            Mechanism::Scram(_) => self.listener.authentication.scram,
+            Mechanism::Plain => self.listener.authentication.plain && self.binding.is_some(),
+            Mechanism::Node => self.listener.encoding == Encoding::MessagePack,
+        }
+    }
+
+    /// The names of the mechanisms for users.
+    fn offered(&self) -> Vec<String> {
+        let all = Mechanism::WITH_PASSWORD.into_iter();
+        let offered = all.filter(|mechanism| self.accepts(*mechanism));
+        offered.map(|mechanism| mechanism.to_string()).collect()
+    }
+}
+
+fn refusal(error_code: ErrorCode, message: String) -> sasl_authenticate::Response {
+    sasl_authenticate::Response {
+        error_code,
+        error_message: Some(message),
+        ..Default::default()
+    }
+}

@@ -1,0 +1,91 @@
+//! Checks passwords that clients send as they are: SASL's PLAIN and HTTP's Basic.
+//!
+//! Hashing one takes milliseconds. A single thread does it, so that strangers can't take more than a core. HTTP sends
+//! the password with each request, so a right one is remembered for a while.
+
+use std::collections::HashMap;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::Checkers;
+use klamm_engine::access::Access;
+use klamm_model::ScramMechanism;
+use klamm_protocol::sasl::node::NodeKey;
+use klamm_protocol::sasl::scram::is_password;
+
+const REMEMBERED_FOR: Duration = Duration::from_secs(60);
+/// About a second of work.
+const LOGINS_MAX: usize = 256;
+
+pub struct Passwords {
+    node_key: NodeKey,
+    thread: Checkers,
+    /// Callers queue here and not at the thread, so that a cancelled check leaves no work behind.
+    turn: Arc<Semaphore>,
+    logins: Semaphore,
+    /// The keyed hashes of right passwords with their credentials, and when they were checked.
+    remembered: Mutex<HashMap<[u8; 32], Instant>>,
+}
+
+impl Passwords {
+    pub fn start(node_key: NodeKey) -> io::Result<Passwords> {
+        Ok(Passwords {
+            node_key,
+            thread: Checkers::start(1)?,
+            turn: Arc::new(Semaphore::new(1)),
+            logins: Semaphore::new(LOGINS_MAX),
+            remembered: Mutex::default(),
+        })
+    }
+
+    /// A place for a login with PLAIN, whose connection doesn't notice meanwhile if its client has gone. `None` if too
+    /// many wait.
+    pub fn admit_login(&self) -> Option<SemaphorePermit<'_>> {
+        self.logins.try_acquire().ok()
+    }
+
+    /// An unknown user takes as long as a wrong password.
+    pub async fn check(&self, access: &Access, user: &str, password: &str) -> bool {
+        let stored = |mechanism| Some((mechanism, access.credential(user, mechanism)?.clone()));
+        let (mechanism, credential) = (ScramMechanism::ALL.into_iter().find_map(stored))
+            .unwrap_or_else(|| (ScramMechanism::Sha256, self.node_key.decoy(user, "")));
+        let parts = [&credential.stored_key[..], password.as_bytes()];
+        let hash = self.node_key.sign("remembered password", &parts);
+        if self.is_remembered(&hash) {
+            return true;
+        }
+        let turn = self.turn.clone().acquire_owned().await;
+        // Another connection of this user may just have had its turn.
+        if self.is_remembered(&hash) {
+            return true;
+        }
+        let password = password.to_owned();
+        let job = move || {
+            (
+                is_password(mechanism, &credential, password.as_bytes()),
+                turn,
+            )
+        };
+        let Some((true, _turn)) = self.thread.run(job).await else {
+            return false;
+        };
+        let mut remembered = self.remembered();
+        remembered.retain(|_, checked| checked.elapsed() < REMEMBERED_FOR);
+        remembered.insert(hash, Instant::now());
+        true
+    }
+
+    fn is_remembered(&self, hash: &[u8; 32]) -> bool {
+        let checked = self.remembered().get(hash).copied();
+        checked.is_some_and(|checked| checked.elapsed() < REMEMBERED_FOR)
+    }
+
+    fn remembered(&self) -> MutexGuard<'_, HashMap<[u8; 32], Instant>> {
+        self.remembered
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+}

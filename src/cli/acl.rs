@@ -1,0 +1,292 @@
+//! `klamm acl`: lists, adds and removes ACLs.
+
+mod explain;
+pub mod notation;
+mod suggest;
+
+use serde::Serialize;
+
+use klamm_client::{Client, ClientError};
+use klamm_model::{
+    Acl, AclFilter, Addresses, ErrorCode, Host, Operation, PatternFilter, Permission, Principal,
+    Resource, ResourceType, CLUSTER_RESOURCE_NAME,
+};
+
+use super::connect::{block_on, Bootstrap};
+use super::error::CliError;
+use super::output::{print, table, Column, Output};
+use notation::{in_words, with_prefix_of_star};
+
+/// The beginning of the transactional ids that the commands make up.
+pub const TEMPORARY_ID_PREFIX: &str = "klamm-rust-";
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// List ACLs
+    List(List),
+    /// Allow or deny operations: klamm acl add --user alice read,write topic orders
+    Add(Change),
+    /// Remove ACLs, given as for `add`
+    Remove(Change),
+    /// Say whether a user may do something, and which rule decides it
+    Explain(explain::Args),
+    /// Print the commands that would allow what the brokers have denied
+    Suggest(suggest::Args),
+}
+
+/// `--user` or `--principal`.
+#[derive(Debug, clap::Args)]
+struct Who {
+    /// The user's name; '*' in an ACL stands for everybody
+    #[arg(long, value_name = "NAME", conflicts_with = "principal", value_parser = bare_name)]
+    user: Option<String>,
+    /// A principal with its type, instead of --user
+    #[arg(long, value_name = "TYPE:NAME")]
+    principal: Option<Principal>,
+}
+
+/// `--user User:alice` would be an ACL for nobody.
+fn bare_name(name: &str) -> Result<String, String> {
+    match name.starts_with("User:") {
+        true => Err("leave out \"User:\", or write --principal".into()),
+        false => Ok(name.to_owned()),
+    }
+}
+
+impl Who {
+    fn principal(&self) -> Option<Principal> {
+        let user = self.user.as_deref().map(Principal::user);
+        user.or_else(|| self.principal.clone())
+    }
+}
+
+#[derive(Debug, clap::Args)]
+pub struct List {
+    #[command(flatten)]
+    who: Who,
+    /// Only ACLs for this type of resource: topic, group, transactional-id or cluster
+    #[arg(value_name = "TYPE")]
+    kind: Option<ResourceType>,
+    /// Only ACLs that cover the resource with this name, also by a prefix or by '*'
+    name: Option<String>,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    #[command(flatten)]
+    output: Output,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Change {
+    #[command(flatten)]
+    who: Who,
+    /// Separated by commas: read, write, create, delete, alter, describe, describe-configs, alter-configs,
+    /// cluster-action, idempotent-write, all
+    #[arg(value_parser = operations)]
+    operations: Operations,
+    /// topic, group, transactional-id or cluster
+    #[arg(value_name = "TYPE")]
+    kind: ResourceType,
+    /// The resource's name, 'PREFIX*', or '*' for all. The cluster needs none
+    name: Option<String>,
+    /// The '*' at the end of NAME is a part of the name
+    #[arg(long)]
+    literal: bool,
+    /// Deny instead of allow. It overrides all ACLs that allow
+    #[arg(long)]
+    deny: bool,
+    /// Only for clients with this IP address
+    #[arg(long, value_name = "ADDRESS", default_value = "*")]
+    host: String,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+}
+
+#[derive(Clone, Debug)]
+struct Operations(Vec<Operation>);
+
+fn operations(list: &str) -> Result<Operations, String> {
+    let operations: Result<_, _> = list.split(',').map(str::parse).collect();
+    operations.map(Operations)
+}
+
+impl Change {
+    /// One for each operation.
+    fn acls(&self) -> Result<Vec<Acl>, CliError> {
+        let nobody =
+            || CliError::Usage("say whom the ACL is for, with --user or --principal".into());
+        let principal = self.who.principal().ok_or_else(nobody)?;
+        let resource = resource(self.kind, self.name.as_deref())?;
+        let acls = self.operations.0.iter().map(|operation| {
+            let mut acl = Acl::allow(principal.clone(), *operation, resource);
+            acl.host = Host::from(self.host.as_str());
+            if self.deny {
+                acl.permission = Permission::Deny;
+            }
+            match self.literal {
+                true => acl,
+                false => with_prefix_of_star(acl),
+            }
+        });
+        Ok(acls.collect())
+    }
+}
+
+/// The resource of the arguments TYPE and NAME.
+fn resource(kind: ResourceType, name: Option<&str>) -> Result<Resource<'_>, CliError> {
+    match (kind, name) {
+        (ResourceType::Cluster, None | Some(CLUSTER_RESOURCE_NAME)) => Ok(Resource::CLUSTER),
+        (ResourceType::Cluster, Some(_)) => {
+            Err(CliError::Usage("the cluster takes no name".into()))
+        }
+        (_, None | Some("")) => Err(CliError::Usage(format!("the {kind} needs a name"))),
+        (_, Some(name)) => Ok(Resource { kind, name }),
+    }
+}
+
+/// Whether the ACLs deny this to a client that authenticates. Asking isn't counted as a denial.
+pub async fn is_denied(
+    bootstrap: &Bootstrap,
+    client: &Client,
+    operation: Operation,
+    resource: Resource<'_>,
+) -> bool {
+    let profile = bootstrap.profile();
+    if !profile.is_ok_and(|it| it.username.is_some() || it.certificate_file.is_some()) {
+        return false;
+    }
+    let answer = client
+        .admin()
+        .explain_access(None, None, operation, resource)
+        .await;
+    answer.is_ok_and(|answer| !answer.allowed)
+}
+
+pub fn run(command: Command) -> Result<(), CliError> {
+    let result = block_on(async {
+        match command {
+            Command::List(args) => list(args).await,
+            Command::Add(args) => add(args).await,
+            Command::Remove(args) => remove(args).await,
+            Command::Explain(args) => explain::run(args).await,
+            Command::Suggest(args) => suggest::run(args).await,
+        }
+    });
+    result.map_err(|error| match &error {
+        CliError::Client(cause) if is_disabled(cause) => disabled(),
+        _ => error,
+    })
+}
+
+/// Whether a request has failed because the broker has no ACLs.
+pub fn is_disabled(error: &ClientError) -> bool {
+    error.code() == Some(ErrorCode::SecurityDisabled)
+}
+
+/// The error for [`is_disabled`].
+pub fn disabled() -> CliError {
+    CliError::failed(
+        "the broker has no ACLs, since security.authorization is \"off\": set it to \"acls\" or \"report\"",
+    )
+}
+
+/// An ACL in JSON.
+#[derive(Serialize)]
+struct Listed {
+    principal: String,
+    permission: &'static str,
+    operation: &'static str,
+    resource_type: &'static str,
+    pattern_type: &'static str,
+    resource_name: String,
+    host: String,
+}
+
+impl From<&Acl> for Listed {
+    fn from(acl: &Acl) -> Listed {
+        Listed {
+            principal: acl.principal.as_str().to_owned(),
+            permission: acl.permission.name(),
+            operation: acl.operation.name(),
+            resource_type: acl.resource_type.name(),
+            pattern_type: acl.pattern_type.name(),
+            resource_name: acl.resource_name.clone(),
+            host: acl.host.to_string(),
+        }
+    }
+}
+
+async fn list(args: List) -> Result<(), CliError> {
+    let filter = AclFilter {
+        resource_type: args.kind,
+        pattern: PatternFilter::Match,
+        resource_name: args.name,
+        principal: args.who.principal().map(|it| it.as_str().to_owned()),
+        ..AclFilter::default()
+    };
+    let admin = args.bootstrap.connect().await?.admin();
+    let mut acls = admin.describe_acls(&filter).await?;
+    acls.sort_by(|a, b| a.principal.cmp(&b.principal));
+    let listed: Vec<Listed> = acls.iter().map(Listed::from).collect();
+    let headings = [
+        "PRINCIPAL",
+        "PERMISSION",
+        "OPERATION",
+        "TYPE",
+        "PATTERN",
+        "NAME",
+        "HOST",
+    ];
+    args.output.print(&listed, |listed| {
+        let rows = listed.iter().map(|acl| {
+            let cells: [&str; 7] = [
+                &acl.principal,
+                acl.permission,
+                acl.operation,
+                acl.resource_type,
+                acl.pattern_type,
+                &acl.resource_name,
+                &acl.host,
+            ];
+            cells.map(str::to_owned).into()
+        });
+        table(&headings.map(Column::Left), rows)
+    })
+}
+
+async fn add(args: Change) -> Result<(), CliError> {
+    let acls = args.acls()?;
+    if Host::from(args.host.as_str()).addresses() == Addresses::None {
+        return Err(CliError::Usage(format!(
+            "--host {:?} would apply to nobody: it takes an IP address, and no name or network",
+            args.host
+        )));
+    }
+    let admin = args.bootstrap.connect().await?.admin();
+    admin.create_acls(&acls).await?;
+    print_each("added", &acls)
+}
+
+async fn remove(args: Change) -> Result<(), CliError> {
+    let acls = args.acls()?;
+    let admin = args.bootstrap.connect().await?.admin();
+    let mut missing = Vec::new();
+    for acl in &acls {
+        let removed = admin.delete_acls(&acl.into()).await?;
+        print_each("removed", &removed)?;
+        if removed.is_empty() {
+            missing.push(in_words(acl));
+        }
+    }
+    match missing.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::failed(format!(
+            "there is no such ACL: {}",
+            missing.join("; ")
+        ))),
+    }
+}
+
+/// Prints a line for each ACL, with what has happened to it.
+pub fn print_each(verb: &str, acls: &[Acl]) -> Result<(), CliError> {
+    (acls.iter()).try_for_each(|acl| print(&format!("{verb}: {}", in_words(acl))))
+}

@@ -1,0 +1,126 @@
+//! `klamm acl explain`: says whether a user may do something, by which rule, and how to allow it.
+
+use std::net::IpAddr;
+
+use serde::Serialize;
+
+use klamm_client::Explanation;
+use klamm_model::{Operation, Resource, ResourceType};
+use klamm_protocol::explain_access::{
+    REASON_ACL, REASON_AUTHORIZATION_OFF, REASON_NO_ACL, REASON_OPEN_RESOURCE, REASON_SUPER_USER,
+};
+
+use super::notation::{action_in_words, allowing, command, in_words, is_printable};
+use super::{resource, Listed, Who};
+use crate::connect::Bootstrap;
+use crate::error::CliError;
+use crate::output::{printable, Output};
+
+/// Without --user or --principal, the question is about the caller.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(flatten)]
+    who: Who,
+    /// Such as read, write, create, delete, alter or describe
+    operation: Operation,
+    /// topic, group, transactional-id or cluster
+    #[arg(value_name = "TYPE")]
+    kind: ResourceType,
+    /// The resource's name. The cluster needs none
+    name: Option<String>,
+    /// The IP address that the user connects from [default: that of this command]
+    #[arg(long, value_name = "ADDRESS")]
+    host: Option<IpAddr>,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    #[command(flatten)]
+    output: Output,
+}
+
+#[derive(Serialize)]
+struct Explained<'a> {
+    principal: &'a str,
+    address: IpAddr,
+    allowed: bool,
+    enforced: bool,
+    reason: &'a str,
+    /// The ACL that decides.
+    acl: Option<Listed>,
+    nearest: Option<Listed>,
+    /// Why the nearest ACL doesn't apply.
+    mismatch: Option<&'a str>,
+    /// Removes what denies it, or adds what allows it.
+    command: Option<String>,
+}
+
+pub async fn run(args: Args) -> Result<(), CliError> {
+    let (operation, resource) = (args.operation, resource(args.kind, args.name.as_deref())?);
+    let admin = args.bootstrap.connect().await?.admin();
+    let principal = args.who.principal();
+    let answer = admin.explain_access(principal.as_ref(), args.host, operation, resource);
+    let answer = answer.await?;
+    let nearest = answer.nearest.as_ref();
+    let explained = Explained {
+        principal: answer.principal.as_str(),
+        address: answer.address,
+        allowed: answer.allowed,
+        enforced: answer.enforced,
+        reason: &answer.reason,
+        acl: answer.acl.as_ref().map(Listed::from),
+        nearest: nearest.map(|(acl, _)| acl.into()),
+        mismatch: nearest.map(|(_, mismatch)| mismatch.as_str()),
+        command: remedy(&answer, operation, resource),
+    };
+    let action = action_in_words(operation, resource);
+    (args.output).print(&explained, |it| {
+        text(&answer, &action, it.command.as_deref())
+    })
+}
+
+fn remedy(answer: &Explanation, operation: Operation, resource: Resource<'_>) -> Option<String> {
+    match (answer.allowed, answer.reason.as_str()) {
+        (false, REASON_NO_ACL) => {
+            allowing(&answer.principal, operation, resource).map(|acl| command("add", &acl))
+        }
+        (false, _) => {
+            let denying = answer.acl.as_ref().filter(|acl| is_printable(acl));
+            denying.map(|acl| command("remove", acl))
+        }
+        (true, _) => None,
+    }
+}
+
+fn text(answer: &Explanation, action: &str, remedy: Option<&str>) -> String {
+    let (principal, address) = (&answer.principal, answer.address);
+    let verdict = match answer.allowed {
+        true => format!("allowed: {principal} may {action} from {address}"),
+        false => format!("denied: {principal} may not {action} from {address}"),
+    };
+    let mut lines = vec![verdict, format!("reason: {}", reason(answer))];
+    if let Some((acl, mismatch)) = &answer.nearest {
+        let (acl, mismatch) = (in_words(acl), printable(mismatch));
+        lines.push(format!("nearest ACL, for another {mismatch}: {acl}"));
+    }
+    lines.extend(remedy.map(|command| match answer.acl {
+        Some(_) => format!("to remove that ACL: {command}"),
+        None => format!("to allow it: {command}"),
+    }));
+    if !answer.allowed && !answer.enforced {
+        lines.push("not enforced: security.authorization is \"report\"".into());
+    }
+    lines.join("\n")
+}
+
+fn reason(answer: &Explanation) -> String {
+    match (answer.reason.as_str(), &answer.acl) {
+        (REASON_ACL, Some(acl)) => format!("the ACL \"{}\"", in_words(acl)),
+        (REASON_ACL, None) => "an ACL; seeing it needs describe on the cluster".into(),
+        (REASON_NO_ACL, _) => "no ACL allows it".into(),
+        (REASON_SUPER_USER, _) => "security.super_users may do everything".into(),
+        (REASON_OPEN_RESOURCE, _) => {
+            "the resource has no ACL, and security.allow_everyone_if_no_acl_found is true".into()
+        }
+        (REASON_AUTHORIZATION_OFF, _) => "security.authorization is \"off\"".into(),
+        (other, _) => printable(other),
+    }
+}

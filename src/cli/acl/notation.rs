@@ -1,0 +1,197 @@
+//! ACLs as people read and write them: in words, and as commands for a shell.
+
+use klamm_model::{
+    Acl, Addresses, Operation, PatternType, Permission, Principal, Resource, ResourceType,
+    ACL_EVERYONE, ACL_WILDCARD,
+};
+
+use crate::output::printable;
+
+/// Turns the literal name `orders-*` into the prefix `orders-`. The name `*` stays the wildcard.
+pub fn with_prefix_of_star(mut acl: Acl) -> Acl {
+    if ends_with_star(&acl.resource_name) {
+        acl.resource_name.pop();
+        acl.pattern_type = PatternType::Prefixed;
+    }
+    acl
+}
+
+fn ends_with_star(name: &str) -> bool {
+    name.ends_with('*') && name != ACL_WILDCARD
+}
+
+/// `write topic orders`, or `alter cluster`.
+pub fn action_in_words(operation: Operation, resource: Resource<'_>) -> String {
+    match resource.kind {
+        ResourceType::Cluster => format!("{operation} cluster"),
+        kind => format!("{operation} {kind} {}", printable(resource.name)),
+    }
+}
+
+/// `allow User:alice write topic orders-* from 10.0.0.1`.
+pub fn in_words(acl: &Acl) -> String {
+    let (kind, name) = (acl.resource_type, acl.resource_name.as_str());
+    let action = action_in_words(acl.operation, Resource { kind, name });
+    let pattern = match acl.pattern_type {
+        PatternType::Prefixed if kind != ResourceType::Cluster => "*",
+        PatternType::Literal if ends_with_star(name) => " (literal)",
+        _ => "",
+    };
+    let from = match acl.host.addresses() {
+        Addresses::All => String::new(),
+        _ => format!(" from {}", printable(acl.host.as_str())),
+    };
+    format!(
+        "{} {} {action}{pattern}{from}",
+        acl.permission, acl.principal
+    )
+}
+
+/// The ACL that allows exactly this. The names come from clients, so there is none if one of them would be a wildcard
+/// in an ACL, or has control characters.
+pub fn allowing(
+    principal: &Principal,
+    operation: Operation,
+    resource: Resource<'_>,
+) -> Option<Acl> {
+    let acl = Acl::allow(principal.clone(), operation, resource);
+    let has_wildcard = resource.name == ACL_WILDCARD || principal.as_str() == ACL_EVERYONE;
+    (!has_wildcard && is_printable(&acl) && acl.validate().is_ok()).then_some(acl)
+}
+
+/// Whether its [`command`] can be shown on a terminal.
+pub fn is_printable(acl: &Acl) -> bool {
+    let texts = [
+        acl.resource_name.as_str(),
+        acl.principal.as_str(),
+        acl.host.as_str(),
+    ];
+    !texts.iter().any(|text| text.contains(char::is_control))
+}
+
+/// `klamm acl add …` or `klamm acl remove …` for this ACL, quoted for a POSIX shell.
+pub fn command(verb: &str, acl: &Acl) -> String {
+    let quoted = arguments(acl).into_iter().map(|word| quote(&word));
+    format!("klamm acl {verb} {}", Vec::from_iter(quoted).join(" "))
+}
+
+fn arguments(acl: &Acl) -> Vec<String> {
+    let mut words = match acl.principal.user_name() {
+        Some(user) => option("--user", user),
+        None => option("--principal", acl.principal.as_str()),
+    };
+    if acl.host.addresses() != Addresses::All {
+        words.extend(option("--host", acl.host.as_str()));
+    }
+    if acl.permission == Permission::Deny {
+        words.push("--deny".into());
+    }
+    let mut name = acl.resource_name.clone();
+    match acl.pattern_type {
+        PatternType::Prefixed => name.push('*'),
+        PatternType::Literal if ends_with_star(&name) => words.push("--literal".into()),
+        PatternType::Literal => {}
+    }
+    if name.starts_with('-') {
+        words.push("--".into());
+    }
+    words.extend([acl.operation.to_string(), acl.resource_type.to_string()]);
+    if (acl.resource_type, acl.pattern_type) != (ResourceType::Cluster, PatternType::Literal) {
+        words.push(name);
+    }
+    words
+}
+
+/// A value that starts with `-` would be taken for another option if it were a word of its own.
+fn option(name: &str, value: &str) -> Vec<String> {
+    match value.starts_with('-') {
+        true => vec![format!("{name}={value}")],
+        false => vec![name.to_owned(), value.to_owned()],
+    }
+}
+
+fn quote(word: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:/@".contains(c);
+    match !word.is_empty() && word.chars().all(is_plain) {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+    use crate::acl::Change;
+
+    #[derive(Parser)]
+    struct Add {
+        #[command(flatten)]
+        change: Change,
+    }
+
+    #[test]
+    fn the_arguments_of_an_acl_parse_to_the_same_acl() {
+        let names = ["orders", "a*", "*", "**", "-x", "--deny", "it's $HOME"];
+        for (name, pattern_type) in names
+            .into_iter()
+            .flat_map(|name| PatternType::ALL.iter().map(move |it| (name, *it)))
+        {
+            for principal in [format!("User:{name}"), format!("Role:{name}")] {
+                let resource = Resource::group(name);
+                let acl = Acl {
+                    pattern_type,
+                    host: "::1".into(),
+                    ..Acl::allow(principal.parse().unwrap(), Operation::Read, resource)
+                };
+                let words = ["add".to_owned()].into_iter().chain(arguments(&acl));
+                let parsed = Add::try_parse_from(words).unwrap();
+                assert_eq!(parsed.change.acls().unwrap(), [acl]);
+            }
+        }
+    }
+
+    #[test]
+    fn commands_are_quoted_for_a_shell() {
+        let alice = Principal::user("CN=alice, O=shop");
+        let acl = Acl::allow(alice, Operation::Read, Resource::group("it's $x*"));
+        assert_eq!(
+            command("add", &acl),
+            r"klamm acl add --user 'CN=alice, O=shop' --literal read group 'it'\''s $x*'"
+        );
+        let acl = Acl {
+            permission: Permission::Deny,
+            ..Acl::allow(
+                Principal::user("bob"),
+                Operation::AlterConfigs,
+                Resource::CLUSTER,
+            )
+        };
+        assert_eq!(
+            command("remove", &acl),
+            "klamm acl remove --user bob --deny alter-configs cluster"
+        );
+    }
+
+    #[test]
+    fn no_suggestion_allows_more_than_was_asked_for() {
+        let allowed = |user, topic| {
+            allowing(
+                &Principal::user(user),
+                Operation::Write,
+                Resource::topic(topic),
+            )
+        };
+        for (user, topic) in [
+            ("a", "*"),
+            ("*", "t"),
+            ("a", ""),
+            ("a", "t\n"),
+            ("\x1b", "t"),
+        ] {
+            assert_eq!(allowed(user, topic), None);
+        }
+        assert!(!allowed("a", "t*").unwrap().covers_name("tt"));
+    }
+}

@@ -1,0 +1,130 @@
+//! A profile: the file that tells the commands where a cluster is, and who they are.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use config::{File, FileFormat};
+use serde::Deserialize;
+
+use super::error::CliError;
+use klamm_client::{ClientTls, Credentials, Security};
+use klamm_config::text_file;
+use klamm_protocol::sasl::Mechanism;
+
+/// The name of the profile among a client's files.
+pub const PROFILE_FILE: &str = "profile.toml";
+/// A longer file is probably the wrong one, and a login has a limit too.
+const PASSWORD_BYTES_MAX: usize = 1024;
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Profile {
+    pub bootstrap: Option<String>,
+    /// Only for the files of Kafka's clients that `klamm user create` writes.
+    pub kafka_bootstrap: Option<String>,
+    pub registry: Option<String>,
+    pub tls: bool,
+    pub ca_file: Option<PathBuf>,
+    pub certificate_file: Option<PathBuf>,
+    pub key_file: Option<PathBuf>,
+    pub username: Option<String>,
+    pub password: Option<String>,
+    pub sasl_mechanism: Option<String>,
+}
+
+impl Profile {
+    /// `path` may also be the profile's directory, where its relative paths begin.
+    pub fn read(path: &Path) -> Result<Profile, CliError> {
+        let path = match path.is_dir() {
+            true => path.join(PROFILE_FILE),
+            false => path.to_owned(),
+        };
+        let failed =
+            |reason: String| CliError::failed(format!("profile {}: {reason}", path.display()));
+        let text = text_file::read(&path).map_err(failed)?;
+        let source = File::from_str(&text, FileFormat::Toml);
+        // The parser's further lines quote the text, which may be the password.
+        let first_line = |error: config::ConfigError| error.to_string().lines().take(1).collect();
+        let parsed = config::Config::builder().add_source(source).build();
+        let parsed = parsed.and_then(config::Config::try_deserialize::<Profile>);
+        let mut profile = parsed.map_err(first_line).map_err(failed)?;
+        let files = [
+            &mut profile.ca_file,
+            &mut profile.certificate_file,
+            &mut profile.key_file,
+        ];
+        for file in files.into_iter().flatten() {
+            *file = path.with_file_name(&*file);
+        }
+        Ok(profile)
+    }
+
+    pub fn mechanism(&self) -> Result<Mechanism, CliError> {
+        let named = self.sasl_mechanism.as_deref().map(str::parse).transpose();
+        Ok(named.map_err(CliError::Usage)?.unwrap_or_default())
+    }
+
+    /// Reads the certificates.
+    pub fn security(&self) -> Result<Security, CliError> {
+        let mut security = Security::default();
+        if self.tls {
+            security = security.with_tls(self.client_tls()?);
+        }
+        if let Some((user, password)) = self.username.as_ref().zip(self.password.as_ref()) {
+            security = security.with_credentials(match self.mechanism()? {
+                Mechanism::Scram(mechanism) => Credentials::scram(mechanism, user, password),
+                _ if self.tls => Credentials::plain(user, password),
+                _ => {
+                    return Err(CliError::Usage(
+                        "PLAIN sends the password itself, so it needs TLS".into(),
+                    ))
+                }
+            });
+        }
+        Ok(security)
+    }
+
+    fn client_tls(&self) -> Result<ClientTls, CliError> {
+        let tls = match &self.ca_file {
+            Some(file) => ClientTls::trusting(file)?,
+            None => ClientTls::trusting_system()?,
+        };
+        match (&self.certificate_file, &self.key_file) {
+            (Some(certificate), Some(key)) => Ok(tls.with_certificate(certificate, key)?),
+            (None, None) => Ok(tls),
+            _ => Err(CliError::failed(
+                "a profile needs both certificate_file and key_file, or neither",
+            )),
+        }
+    }
+}
+
+impl fmt::Debug for Profile {
+    /// Leaves out the password.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Profile")
+            .field("username", &self.username)
+            .finish_non_exhaustive()
+    }
+}
+
+/// The password in a file, without the line's end. Without a file it is asked for at the terminal.
+pub fn read_password(file: Option<&Path>, prompt: &str) -> Result<String, CliError> {
+    let text = match file {
+        Some(file) => {
+            text_file::read(file).map_err(|reason| format!("{}: {reason}", file.display()))
+        }
+        None => rpassword::prompt_password(prompt)
+            .map_err(|error| format!("can't ask for a password ({error}): give it in a file")),
+    };
+    let text = text.map_err(CliError::Failed)?;
+    let password = text.trim_end_matches(['\r', '\n']);
+    if password.is_empty()
+        || password.len() > PASSWORD_BYTES_MAX
+        || password.contains(char::is_control)
+    {
+        let rule = format!("a password must be one line of 1 to {PASSWORD_BYTES_MAX} bytes, without control characters");
+        return Err(CliError::failed(rule));
+    }
+    Ok(password.to_owned())
+}

@@ -1,0 +1,210 @@
+//! `klamm user`: creates, lists and deletes users with a password.
+
+mod login;
+mod rights;
+
+use serde::Serialize;
+
+use klamm_client::Admin;
+use klamm_model::{validate_user_name, Acl, AclFilter, Principal};
+
+use super::acl::{disabled, is_disabled, print_each};
+use super::connect::{block_on, Bootstrap};
+use super::error::CliError;
+use super::output::{joined, print, printable, table, Column, Output};
+use login::{Login, LoginArgs};
+use rights::Rights;
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Create a user with a password and ACLs, and write the files that its clients need
+    Create(Create),
+    /// Give a user a new password, and write the files that its clients need
+    Password(Password),
+    /// List the users that have a password
+    List(List),
+    /// Delete a user and its ACLs
+    Delete(Delete),
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Create {
+    /// The user's name
+    #[arg(value_parser = new_user_name)]
+    name: String,
+    #[command(flatten)]
+    rights: Rights,
+    #[command(flatten)]
+    login: LoginArgs,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Password {
+    /// The user's name
+    #[arg(value_parser = user_name)]
+    name: String,
+    #[command(flatten)]
+    login: LoginArgs,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct List {
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    #[command(flatten)]
+    output: Output,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Delete {
+    /// The user's name
+    #[arg(value_parser = user_name)]
+    name: String,
+    /// Keep the ACLs that name the user. They apply to a certificate or a later user with this name
+    #[arg(long)]
+    keep_acls: bool,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+}
+
+fn user_name(name: &str) -> Result<String, String> {
+    validate_user_name(name).map(|()| name.to_owned())
+}
+
+/// Also refuses names that Kafka's API accepts, but that are a mistake or don't work with all clients.
+fn new_user_name(name: &str) -> Result<String, String> {
+    let is_keyword =
+        |text: &str| !text.is_empty() && text.bytes().all(|it| it.is_ascii_uppercase());
+    if name
+        .split_once('=')
+        .is_some_and(|(start, _)| is_keyword(start))
+    {
+        return Err("it would have the rights of the certificate with this subject".into());
+    }
+    if name.contains(':') || name.trim() != name {
+        return Err("HTTP can't have a \":\" in a name, and kcat no space at its ends".into());
+    }
+    user_name(name)
+}
+
+pub fn run(command: Command) -> Result<(), CliError> {
+    block_on(async {
+        match command {
+            Command::Create(args) => create(args).await,
+            Command::Password(args) => change_password(args).await,
+            Command::List(args) => list(args).await,
+            Command::Delete(args) => delete(args).await,
+        }
+    })
+}
+
+async fn create(args: Create) -> Result<(), CliError> {
+    let (name, shown) = (&args.name, printable(&args.name));
+    let acls = args.rights.acls(name)?;
+    let admin = args.bootstrap.connect().await?.admin();
+    if admin.describe_user(name).await?.is_some() {
+        return Err(CliError::failed(format!(
+            "user {shown} exists already; see \"klamm user password\" and \"klamm acl add\""
+        )));
+    }
+    let login = args.login.prepare(name, &args.bootstrap)?;
+    let earlier = match admin.describe_acls(&acls_of(name)).await {
+        Ok(earlier) => earlier,
+        Err(error) if !is_disabled(&error) => return Err(error.into()),
+        Err(_) if acls.is_empty() => Vec::new(),
+        Err(_) => return Err(disabled()),
+    };
+    if let Err(error) = create_with(&admin, name, &login, &acls).await {
+        // Its password may be lost, and it would be in the way of another attempt.
+        if matches!(admin.delete_user(name).await, Ok(true)) {
+            eprintln!("klamm: deleted the incomplete user {shown}");
+        }
+        return Err(error);
+    }
+    print(&format!("created user {shown}"))?;
+    print_each("added", &acls)?;
+    let kept: Vec<Acl> = earlier
+        .into_iter()
+        .filter(|acl| !acls.contains(acl))
+        .collect();
+    print_each("existed already", &kept)?;
+    if args.rights.consumes_without_group() {
+        eprintln!(
+            "klamm: without --group, user {shown} can't consume in a group or commit offsets"
+        );
+    }
+    Ok(())
+}
+
+async fn create_with(
+    admin: &Admin,
+    name: &str,
+    login: &Login,
+    acls: &[Acl],
+) -> Result<(), CliError> {
+    admin.set_password(name, login.password()).await?;
+    admin.create_acls(acls).await?;
+    login.write_files()
+}
+
+async fn change_password(args: Password) -> Result<(), CliError> {
+    let (name, shown) = (&args.name, printable(&args.name));
+    let admin = args.bootstrap.connect().await?.admin();
+    if admin.describe_user(name).await?.is_none() {
+        return Err(CliError::failed(format!("user {shown} doesn't exist")));
+    }
+    let login = args.login.prepare(name, &args.bootstrap)?;
+    admin.set_password(name, login.password()).await?;
+    login.write_files()?;
+    print(&format!("changed the password of user {shown}"))
+}
+
+#[derive(Serialize)]
+struct Listed {
+    name: String,
+    mechanisms: Vec<&'static str>,
+}
+
+async fn list(args: List) -> Result<(), CliError> {
+    let admin = args.bootstrap.connect().await?.admin();
+    let users = admin.list_users().await?.into_iter().map(|user| Listed {
+        mechanisms: user.mechanisms.keys().map(|it| it.name()).collect(),
+        name: user.name,
+    });
+    args.output.print(&Vec::from_iter(users), |users| {
+        let row = |user: &Listed| vec![user.name.clone(), joined(&user.mechanisms)];
+        let columns = [Column::Left("NAME"), Column::Left("MECHANISMS")];
+        table(&columns, users.iter().map(row))
+    })
+}
+
+/// The password goes first: without its ACLs that deny, the user might be allowed more than before.
+async fn delete(args: Delete) -> Result<(), CliError> {
+    let (name, shown) = (&args.name, printable(&args.name));
+    let admin = args.bootstrap.connect().await?.admin();
+    if !admin.delete_user(name).await? {
+        return Err(CliError::failed(format!("user {shown} doesn't exist")));
+    }
+    print(&format!("deleted user {shown}"))?;
+    if args.keep_acls {
+        return Ok(());
+    }
+    match admin.delete_acls(&acls_of(name)).await {
+        Ok(removed) => print_each("removed", &removed),
+        Err(error) if is_disabled(&error) => Ok(()),
+        Err(error) => Err(CliError::failed(format!(
+            "the ACLs of user {shown} may remain; see \"klamm acl list\": {error}"
+        ))),
+    }
+}
+
+fn acls_of(user: &str) -> AclFilter {
+    AclFilter {
+        principal: Some(Principal::user(user).as_str().to_owned()),
+        ..AclFilter::default()
+    }
+}

@@ -1,0 +1,52 @@
+//! The options of `klamm user create` that become ACLs.
+
+use klamm_model::{Acl, Operation, Principal, Resource, ResourceType};
+
+use crate::acl::notation::with_prefix_of_star;
+use crate::error::CliError;
+
+/// The same rights as `kafka-acls --producer` and `--consumer` give. Describe is implied.
+#[derive(Debug, clap::Args)]
+pub struct Rights {
+    /// Allow writing to this topic, and creating it. In all four options, 'PREFIX*' is a prefix and '*' is every name
+    #[arg(long, value_name = "TOPIC")]
+    produce: Vec<String>,
+    /// Allow reading this topic
+    #[arg(long, value_name = "TOPIC")]
+    consume: Vec<String>,
+    /// Allow consuming in this group
+    #[arg(long, value_name = "GROUP")]
+    group: Vec<String>,
+    /// Allow transactions with this id
+    #[arg(long, value_name = "ID")]
+    transactional_id: Vec<String>,
+}
+
+impl Rights {
+    pub fn acls(&self, user: &str) -> Result<Vec<Acl>, CliError> {
+        let granted = [
+            (&self.produce, Operation::Write, ResourceType::Topic),
+            (&self.produce, Operation::Create, ResourceType::Topic),
+            (&self.consume, Operation::Read, ResourceType::Topic),
+            (&self.group, Operation::Read, ResourceType::Group),
+            (
+                &self.transactional_id,
+                Operation::Write,
+                ResourceType::TransactionalId,
+            ),
+        ];
+        let mut acls = Vec::new();
+        for (names, operation, kind) in granted {
+            for name in names {
+                let acl = Acl::allow(Principal::user(user), operation, Resource { kind, name });
+                acl.validate().map_err(CliError::Usage)?;
+                acls.push(with_prefix_of_star(acl));
+            }
+        }
+        Ok(acls)
+    }
+
+    pub fn consumes_without_group(&self) -> bool {
+        !self.consume.is_empty() && self.group.is_empty()
+    }
+}

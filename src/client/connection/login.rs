@@ -1,0 +1,123 @@
+//! Logs a connection in, and again before its session ends (KIP-368).
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tokio::task::AbortHandle;
+use tokio::time::sleep;
+
+use super::Connection;
+use crate::{ClientError, Security};
+use klamm_model::ErrorCode;
+use klamm_protocol::sasl::{Credentials, Mechanism};
+use klamm_protocol::{sasl_authenticate, sasl_handshake, ApiKey, Opaque};
+
+/// The part of a session after which the client logs in again.
+const RENEWAL_SHARE: f64 = 0.75;
+
+/// The task that renews a session. It ends with its connection.
+#[derive(Debug)]
+pub(super) struct Renewal(AbortHandle);
+
+impl Drop for Renewal {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Connection {
+    /// Does nothing for a client without credentials.
+    pub(super) async fn log_in(self: &Arc<Self>, security: &Security) -> Result<(), ClientError> {
+        let is_unsupported = !self.versions.contains_key(&ApiKey::SaslHandshake);
+        let credentials = security.credentials();
+        let Some(credentials) = credentials.filter(|_| !(is_unsupported && security.is_optional))
+        else {
+            return Ok(());
+        };
+        if let Some(lifetime) = self.authenticate(credentials).await? {
+            let task = tokio::spawn(renew(Arc::downgrade(self), credentials.clone(), lifetime));
+            self.renewal.get_or_init(|| Renewal(task.abort_handle()));
+        }
+        Ok(())
+    }
+
+    /// Returns the lifetime of the session, if it has one.
+    async fn authenticate(
+        self: &Arc<Self>,
+        credentials: &Credentials,
+    ) -> Result<Option<Duration>, ClientError> {
+        self.choose(credentials.mechanism()).await?;
+        let (mut message, mut exchange) = credentials.begin(self.binding);
+        loop {
+            let auth_bytes = Opaque(message.into());
+            let request = sasl_authenticate::Request { auth_bytes };
+            let response = self
+                .call::<sasl_authenticate::Api>(&request, Duration::ZERO)
+                .await?;
+            if !response.error_code.is_ok() {
+                let message = response.error_message.unwrap_or_default();
+                return Err(self.login_refused(response.error_code, message));
+            }
+            let next =
+                exchange
+                    .step(&response.auth_bytes.0)
+                    .map_err(|error| ClientError::Garbled {
+                        address: self.address.to_string(),
+                        api: ApiKey::SaslAuthenticate.name(),
+                        reason: error.to_string(),
+                    })?;
+            let Some(next) = next else {
+                let lifetime_ms = u64::try_from(response.session_lifetime_ms).ok();
+                return Ok(lifetime_ms.filter(|it| *it > 0).map(Duration::from_millis));
+            };
+            message = next;
+        }
+    }
+
+    async fn choose(self: &Arc<Self>, mechanism: Mechanism) -> Result<(), ClientError> {
+        if mechanism == Mechanism::Plain && self.binding.is_none() {
+            let reason = "PLAIN sends the password itself, so it needs TLS";
+            return Err(ClientError::Invalid(reason.into()));
+        }
+        let request = sasl_handshake::Request {
+            mechanism: mechanism.name().into(),
+        };
+        let response = self
+            .call::<sasl_handshake::Api>(&request, Duration::ZERO)
+            .await?;
+        let message = match &response.mechanisms[..] {
+            _ if response.error_code.is_ok() => return Ok(()),
+            [] => "its listener accepts no passwords".into(),
+            accepted => format!("its listener accepts {}", accepted.join(", ")),
+        };
+        Err(self.login_refused(response.error_code, message))
+    }
+
+    fn login_refused(&self, code: ErrorCode, message: String) -> ClientError {
+        ClientError::Refused {
+            address: self.address.to_string(),
+            api: "the login",
+            code,
+            message,
+        }
+    }
+}
+
+/// After a failure the client opens another connection, whose login reports the error.
+async fn renew(connection: Weak<Connection>, credentials: Credentials, mut lifetime: Duration) {
+    loop {
+        sleep(lifetime.mul_f64(RENEWAL_SHARE)).await;
+        let Some(connection) = connection.upgrade() else {
+            return;
+        };
+        match connection.authenticate(&credentials).await {
+            Ok(Some(next)) => lifetime = next,
+            Ok(None) => return,
+            Err(error) => {
+                return connection
+                    .shared
+                    .fail(&connection.address, &error.to_string())
+            }
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! `[tls]` and `[security]`, and the keys with which a listener says who may connect.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::checks::{at_least, at_most, require};
+use super::{Config, ConfigError};
+use klamm_model::Principal;
+
+pub use klamm_model::{Authentication, Authorization};
+
+/// Clients may log in again once a second at most, as in Kafka.
+const SESSION_LIFETIME_MS_MIN: u64 = 2_000;
+/// A year.
+const SESSION_LIFETIME_MS_MAX: u64 = 365 * 24 * 60 * 60 * 1000;
+
+section! {
+    /// `[tls]`: this node's certificate. The files are in PEM, and are read again when they change. Relative
+    /// paths begin in the directory of the config file.
+    Tls {
+        /// The certificate, followed by those of intermediate authorities.
+        certificate_file: Option<PathBuf> = None,
+        /// The certificate's private key, without a password.
+        key_file: Option<PathBuf> = None,
+        /// The authorities whose client certificates are accepted.
+        ca_file: Option<PathBuf> = None,
+    }
+}
+
+section! {
+    /// `[security]`: who callers are, and what they may do.
+    Security {
+        /// What ACLs do.
+        authorization: Authorization = Authorization::Off,
+        /// Kafka's `super.users`: principals that may do everything, separated by `;`.
+        super_users: SuperUsers = SuperUsers::default(),
+        /// Kafka's `allow.everyone.if.no.acl.found`.
+        allow_everyone_if_no_acl_found: bool = false,
+        /// Kafka's `ssl.principal.mapping.rules`: how a certificate's subject becomes a user's name.
+        principal_mapping_rules: String = "DEFAULT".to_owned(),
+        /// Kafka's `connections.max.reauth.ms`: the time after which a client must log in again; 0 for never.
+        session_lifetime_ms: u64 = 0,
+    }
+}
+
+impl Tls {
+    /// Makes relative paths begin in this directory.
+    pub(super) fn resolve_from(&mut self, dir: &Path) {
+        let files = [
+            &mut self.certificate_file,
+            &mut self.key_file,
+            &mut self.ca_file,
+        ];
+        for file in files.into_iter().flatten() {
+            *file = dir.join(&*file);
+        }
+    }
+}
+
+/// Whether a listener's connections are encrypted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum TlsMode {
+    /// Plaintext only.
+    #[default]
+    Off,
+    /// Both on one port, while clients or nodes move to TLS.
+    Optional,
+    /// TLS only.
+    Required,
+}
+
+/// Principals, separated by `;`, since the name of a certificate has commas.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct SuperUsers(pub Vec<Principal>);
+
+impl TryFrom<String> for SuperUsers {
+    type Error = String;
+
+    fn try_from(list: String) -> Result<SuperUsers, String> {
+        let principals = list.split(';').map(str::trim).filter(|it| !it.is_empty());
+        let principals: Result<_, _> = principals.map(str::parse).collect();
+        principals.map(SuperUsers)
+    }
+}
+
+impl From<SuperUsers> for String {
+    fn from(users: SuperUsers) -> String {
+        Vec::from_iter(users.0.iter().map(Principal::as_str)).join(";")
+    }
+}
+
+/// The keys about security of an enabled listener for clients.
+struct ListenerKeys {
+    name: &'static str,
+    bind: SocketAddr,
+    tls: TlsMode,
+    authentication: Option<Authentication>,
+}
+
+impl Config {
+    /// Fails for a listener that other machines can reach, if its section doesn't say who may connect.
+    pub fn check_open_listeners(&self) -> Result<(), ConfigError> {
+        self.listener_keys().try_for_each(|listener| {
+            let ListenerKeys { name, bind, .. } = listener;
+            require(
+                listener.authentication.is_some() || bind.ip().to_canonical().is_loopback(),
+                &format!("listeners.{name}.authentication"),
+                format!(
+                    "must be set, since bind is {bind}: run \"klamm security init\", or set it to \"none\" if \
+                     everybody who reaches the port may connect"
+                ),
+            )
+        })
+    }
+
+    /// Whether any key restricts who may connect or what they may do, or turns on TLS for clients.
+    pub fn has_security(&self) -> bool {
+        let restricts = |it: ListenerKeys| {
+            it.authentication
+                .is_some_and(|it| it != Authentication::NONE)
+        };
+        self.security.authorization != Authorization::Off
+            || self.has_tls_listener()
+            || self.listener_keys().any(restricts)
+    }
+
+    /// Whether a listener for clients uses the certificate.
+    pub fn has_tls_listener(&self) -> bool {
+        self.listener_keys().any(|it| it.tls != TlsMode::Off)
+    }
+
+    fn listener_keys(&self) -> impl Iterator<Item = ListenerKeys> + '_ {
+        let all = &self.listeners;
+        let clients = [("native", &all.native), ("kafka", &all.kafka)].into_iter();
+        let clients = clients.filter(|(_, it)| it.enabled);
+        let clients = clients.map(|(name, it)| (name, it.bind, it.tls, it.authentication));
+        let http = all
+            .http()
+            .map(|it| ("http", it.bind, it.tls, it.authentication));
+        (clients.chain(http)).map(|(name, bind, tls, authentication)| ListenerKeys {
+            name,
+            bind,
+            tls,
+            authentication,
+        })
+    }
+}
+
+pub(super) fn validate(config: &Config) -> Result<(), ConfigError> {
+    for listener in config.listener_keys() {
+        validate_listener(&listener, &config.tls)?;
+    }
+    let lifetime = config.security.session_lifetime_ms;
+    if lifetime != 0 {
+        let key = "security.session_lifetime_ms";
+        at_least(key, lifetime, SESSION_LIFETIME_MS_MIN)?;
+        at_most(key, lifetime, SESSION_LIFETIME_MS_MAX)?;
+    }
+    Ok(())
+}
+
+fn validate_listener(listener: &ListenerKeys, tls: &Tls) -> Result<(), ConfigError> {
+    let name = listener.name;
+    let has_tls = listener.tls != TlsMode::Off;
+    for (key, file) in [
+        ("tls.certificate_file", &tls.certificate_file),
+        ("tls.key_file", &tls.key_file),
+    ] {
+        let reason = format!("must be set, since listeners.{name}.tls isn't \"off\"");
+        require(!has_tls || file.is_some(), key, reason)?;
+    }
+    let allowed = listener.authentication.unwrap_or(Authentication::NONE);
+    let key = format!("listeners.{name}.authentication");
+    for (method, is_allowed) in [
+        ("plain", allowed.plain),
+        ("certificate", allowed.certificate),
+    ] {
+        let reason =
+            format!("has \"{method}\", which needs TLS, but listeners.{name}.tls is \"off\"");
+        require(has_tls || !is_allowed, &key, reason)?;
+    }
+    require(
+        !allowed.certificate || tls.ca_file.is_some(),
+        "tls.ca_file",
+        format!("must be set, since {key} has \"certificate\""),
+    )?;
+    require(
+        name != "http" || !allowed.scram,
+        &key,
+        "can't have \"scram\", which HTTP lacks: \"plain\" accepts the same passwords",
+    )
+}

@@ -1,0 +1,121 @@
+//! The decision whether a caller may do something. The first rule that applies decides:
+//!
+//! 1. A super user, or a node of the cluster, may do everything.
+//! 2. An ACL that denies it.
+//! 3. An ACL that allows it.
+//! 4. If the policy says so, everyone may use a resource that no ACL covers, whomever that ACL is for.
+//! 5. It is denied.
+
+use super::acl_set::Pattern;
+use super::Access;
+use klamm_model::{
+    Acl, Caller, Operation, PatternType, Permission, Principal, Resource, ResourceType,
+};
+
+/// The rules from the broker's config.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Policy {
+    /// Kafka's `super.users`.
+    pub super_users: Vec<Principal>,
+    /// Kafka's `allow.everyone.if.no.acl.found`.
+    pub allow_everyone_if_no_acl_found: bool,
+}
+
+/// The outcome of a decision, by the rule that decided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decision<'a> {
+    /// Allowed, because the caller is a super user or a node of the cluster.
+    SuperUser,
+    /// Allowed or denied by this ACL.
+    Acl(&'a Acl),
+    /// Allowed, because no ACL covers the resource, and the policy opens such resources to everyone.
+    OpenResource,
+    /// Denied, because no ACL allows it.
+    NoAcl,
+}
+
+impl Decision<'_> {
+    /// Whether the caller may do it.
+    pub fn is_allowed(&self) -> bool {
+        match self {
+            Decision::SuperUser | Decision::OpenResource => true,
+            Decision::Acl(acl) => acl.permission == Permission::Allow,
+            Decision::NoAcl => false,
+        }
+    }
+}
+
+impl Access {
+    /// Decides whether the caller may apply the operation to the resource.
+    pub fn decide(
+        &self,
+        policy: &Policy,
+        caller: &Caller,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Decision<'_> {
+        decide_by(self.acls.covering(resource), policy, caller, operation)
+    }
+
+    /// Whether the caller may apply the operation to at least one resource of this type, which needn't exist
+    /// (KIP-679). It may have to look at every pattern of the type.
+    pub fn may_any(
+        &self,
+        policy: &Policy,
+        caller: &Caller,
+        operation: Operation,
+        kind: ResourceType,
+    ) -> bool {
+        // No ACL has an empty name, so this is the decision for all names that only the wildcard covers.
+        match self.decide(policy, caller, operation, Resource { kind, name: "" }) {
+            Decision::NoAcl => {}
+            decided => return decided.is_allowed(),
+        }
+        let patterns = self.acls.patterns_of(kind);
+        let acls = patterns.flat_map(|pattern| pattern.acls_for(caller));
+        let mut allowing = acls
+            .filter(|acl| acl.permission == Permission::Allow && acl.covers_operation(operation));
+        allowing.any(|acl| {
+            let name = &acl.resource_name;
+            let resource = Resource { kind, name };
+            let decision = match acl.pattern_type {
+                PatternType::Literal => self.decide(policy, caller, operation, resource),
+                // ACLs that deny single names or longer prefixes leave other names with this prefix.
+                PatternType::Prefixed => {
+                    let patterns = self.acls.covering_prefix(resource);
+                    decide_by(patterns, policy, caller, operation)
+                }
+            };
+            decision.is_allowed()
+        })
+    }
+}
+
+/// `patterns` are all that cover the resource.
+fn decide_by<'a>(
+    patterns: impl Iterator<Item = &'a Pattern>,
+    policy: &Policy,
+    caller: &Caller,
+    operation: Operation,
+) -> Decision<'a> {
+    if caller.principal.is_node() || policy.super_users.contains(&caller.principal) {
+        return Decision::SuperUser;
+    }
+    let mut is_covered = false;
+    let mut allowing = None;
+    for pattern in patterns {
+        is_covered = true;
+        for acl in pattern.acls_for(caller) {
+            match acl.permission {
+                _ if !acl.covers_operation(operation) => {}
+                Permission::Deny => return Decision::Acl(acl),
+                Permission::Allow => allowing = allowing.or(Some(acl)),
+            }
+        }
+    }
+    match allowing {
+        Some(acl) => Decision::Acl(acl),
+        None if !is_covered && policy.allow_everyone_if_no_acl_found => Decision::OpenResource,
+        None => Decision::NoAcl,
+    }
+}

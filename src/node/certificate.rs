@@ -1,0 +1,101 @@
+//! Keeps the listeners' certificate up to date with its files, and warns before it expires.
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use tokio::signal::unix::{signal, Signal, SignalKind};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use super::NodeError;
+use klamm_config::{Config, TlsMode};
+use klamm_transport::{ServerFiles, ServerTls};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+/// There is a warning each time that fewer days than these are left.
+const WARNING_DAYS: [u32; 3] = [1, 7, 30];
+
+/// Loads the certificate, if a listener uses it, and starts a task that follows its files.
+pub fn start(config: &Config) -> Result<Option<Arc<ServerTls>>, NodeError> {
+    let tls = config.tls.clone();
+    let pair = tls.certificate_file.zip(tls.key_file);
+    let Some((certificate, key)) = pair.filter(|_| config.has_tls_listener()) else {
+        return Ok(None);
+    };
+    let files = ServerFiles {
+        certificate,
+        key,
+        client_authorities: tls.ca_file,
+    };
+    let server = Arc::new(ServerTls::load(&files)?);
+    let watcher = Watcher {
+        server: server.clone(),
+        files,
+        hosts: advertised_hosts(config),
+        last_error: None,
+        last_warning: None,
+    };
+    actix_rt::spawn(watcher.run(signal(SignalKind::hangup())?));
+    Ok(Some(server))
+}
+
+/// The hosts to which clients with TLS are told to connect.
+fn advertised_hosts(config: &Config) -> Vec<String> {
+    let listeners = [&config.listeners.native, &config.listeners.kafka].into_iter();
+    let with_tls = listeners.filter(|it| it.enabled && it.tls != TlsMode::Off);
+    with_tls.map(|it| it.advertised(it.bind).0).collect()
+}
+
+struct Watcher {
+    server: Arc<ServerTls>,
+    files: ServerFiles,
+    hosts: Vec<String>,
+    /// Each is logged once.
+    last_error: Option<String>,
+    last_warning: Option<String>,
+}
+
+impl Watcher {
+    async fn run(mut self, mut hangup: Signal) -> io::Result<()> {
+        loop {
+            self.warn();
+            let _ = timeout(CHECK_INTERVAL, hangup.recv()).await;
+            self = spawn_blocking(|| self.reload()).await?;
+        }
+    }
+
+    fn reload(mut self) -> Watcher {
+        let reloaded = self.server.reload(&self.files, &self.hosts);
+        let error = reloaded.as_ref().err().map(ToString::to_string);
+        if reloaded == Ok(true) {
+            log::info!("the files in [tls] have changed, and new connections use them");
+        } else if let Some(error) = error.as_ref().filter(|_| error != self.last_error) {
+            log::error!(
+                "the files in [tls] have changed, but the previous ones stay in use: {error}"
+            );
+        }
+        self.last_error = error;
+        self
+    }
+
+    fn warn(&mut self) {
+        let warning = self.server.flaw(&self.hosts).or_else(|| {
+            let left = self
+                .server
+                .expiry()?
+                .duration_since(SystemTime::now())
+                .ok()?;
+            let days = WARNING_DAYS.into_iter().find(|days| left < *days * DAY)?;
+            Some(match days {
+                1 => "the certificate expires within a day".into(),
+                days => format!("the certificate expires within {days} days"),
+            })
+        });
+        if let Some(warning) = warning.as_ref().filter(|_| warning != self.last_warning) {
+            log::warn!("{warning}: replace {}", self.files.certificate.display());
+        }
+        self.last_warning = warning;
+    }
+}

@@ -1,0 +1,105 @@
+//! Turns the config's keys about security into what listeners and requests use.
+
+use std::fs::{set_permissions, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix::{Arbiter, ArbiterHandle};
+
+use super::process::runtime;
+use super::{certificate, NodeError};
+use klamm_api::authentication::AuthenticationSettings;
+use klamm_api::authorization::Authorizer;
+use klamm_client::Security as ClientSecurity;
+use klamm_config::{Config, ConfigError, TlsMode};
+use klamm_engine::access::Policy;
+use klamm_protocol::sasl::node::NodeKey;
+use klamm_server::ListenerTls;
+use klamm_storage::data_dir::DataDir;
+use klamm_storage::fs::RealFs;
+use klamm_transport::ServerTls;
+
+/// A node's security. It is checked before the data directory is opened, so that a mistake in it changes nothing.
+pub struct Security {
+    pub authentication: AuthenticationSettings,
+    /// With the thread for handshakes. `None` if no listener has TLS.
+    tls: Option<(Arc<ServerTls>, Arbiter)>,
+}
+
+impl Security {
+    pub fn start(config: &Config) -> Result<Security, NodeError> {
+        check_open_listeners(config)?;
+        let security = &config.security;
+        let mapping_rules = security.principal_mapping_rules.parse();
+        let mapping_rules = mapping_rules.map_err(|reason| ConfigError::Value {
+            key: "security.principal_mapping_rules".into(),
+            reason: format!("is invalid: {reason}"),
+        })?;
+        let secret = config.cluster.secret.as_ref();
+        let authentication = AuthenticationSettings {
+            node_key: secret.map_or_else(NodeKey::random, |it| NodeKey::new(it.as_bytes())),
+            mapping_rules,
+            session_lifetime: Some(Duration::from_millis(security.session_lifetime_ms))
+                .filter(|lifetime| !lifetime.is_zero()),
+        };
+        let tls = certificate::start(config)?.map(|it| (it, Arbiter::with_tokio_rt(runtime)));
+        Ok(Security {
+            authentication,
+            tls,
+        })
+    }
+
+    /// The certificate, and the thread for handshakes.
+    pub fn tls(&self) -> Option<(Arc<ServerTls>, ArbiterHandle)> {
+        let (server, thread) = self.tls.as_ref()?;
+        Some((server.clone(), thread.handle()))
+    }
+
+    pub fn listener_tls(&self, mode: TlsMode) -> Option<ListenerTls> {
+        let (server, thread) = self.tls().filter(|_| mode != TlsMode::Off)?;
+        Some(ListenerTls {
+            server,
+            is_required: mode == TlsMode::Required,
+            thread,
+        })
+    }
+
+    /// How this node connects to the native listeners of its cluster.
+    pub fn own_client(&self, config: &Config) -> ClientSecurity {
+        let key = self.authentication.node_key.clone();
+        match config.listeners.native.tls {
+            TlsMode::Off => ClientSecurity::of_node(key),
+            mode => ClientSecurity::of_node_with_tls(key, mode == TlsMode::Required),
+        }
+    }
+}
+
+/// A broker from before there was authentication goes on after its upgrade: its config couldn't have the key. That
+/// ends once it has any security, when an open listener is probably a forgotten one.
+fn check_open_listeners(config: &Config) -> Result<(), ConfigError> {
+    config.check_open_listeners().or_else(|error| {
+        if config.has_security() || !DataDir::predates_authentication(&RealFs, &config.node.data_dir) {
+            return Err(error);
+        }
+        log::warn!("{error}. This broker starts without it, since an earlier build has created its data directory");
+        Ok(())
+    })
+}
+
+pub fn authorizer(config: &Config) -> Authorizer {
+    let security = &config.security;
+    let policy = Policy {
+        super_users: security.super_users.0.clone(),
+        allow_everyone_if_no_acl_found: security.allow_everyone_if_no_acl_found,
+    };
+    Authorizer::new(security.authorization, policy)
+}
+
+/// Keeps the machine's other users out of the metadata, which contain the verifiers of passwords.
+pub fn protect_metadata(dir: &Path) {
+    if let Err(error) = set_permissions(dir, Permissions::from_mode(0o700)) {
+        log::warn!("can't restrict {} to its owner: {error}", dir.display());
+    }
+}

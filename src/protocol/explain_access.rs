@@ -1,0 +1,77 @@
+//! ExplainAccess (Klamm's own): says whether a principal may do something, and which rule decides it.
+
+use klamm_kafka_derive::Kafka;
+use serde::{Deserialize, Serialize};
+
+use klamm_model::ErrorCode;
+
+/// Identifies this API as a type.
+pub struct Api;
+
+/// `reason`: the broker doesn't authorize requests.
+pub const REASON_AUTHORIZATION_OFF: &str = "authorization_off";
+/// `reason`: the principal is a super user, or a node of the cluster.
+pub const REASON_SUPER_USER: &str = "super_user";
+/// `reason`: an ACL allows or denies it.
+pub const REASON_ACL: &str = "acl";
+/// `reason`: the resource has no ACLs, and the broker allows everyone to use such resources.
+pub const REASON_OPEN_RESOURCE: &str = "open_resource";
+/// `reason`: no ACL allows it.
+pub const REASON_NO_ACL: &str = "no_acl";
+
+/// The body of the request.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Request {
+    /// Such as `User:alice`. Nil is the caller. Any other principal needs Describe on the cluster.
+    pub principal: Option<String>,
+    /// The IP address that the principal connects from. Nil is the caller's address.
+    pub address: Option<String>,
+    /// Kafka's `AclOperation`.
+    pub operation: i8,
+    /// Kafka's `ResourceType`.
+    pub resource_type: i8,
+    /// The name of the resource, which needn't exist. The cluster's is `kafka-cluster`.
+    pub resource_name: String,
+}
+
+/// The body of the response.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Response {
+    /// 0 if there is no error.
+    pub error_code: ErrorCode,
+    /// Details of the error, for people.
+    pub error_message: Option<String>,
+    /// The principal that the answer is about.
+    pub principal: String,
+    /// The address that the answer is about.
+    pub address: String,
+    /// The decision.
+    pub allowed: bool,
+    /// Whether the broker refuses what is denied: `security.authorization` is `acls`.
+    pub enforced: bool,
+    /// `authorization_off`, `super_user`, `acl`, `open_resource` or `no_acl`.
+    pub reason: String,
+    /// For `acl` the ACL that decides, for `no_acl` the nearest one. Nil without Describe on the cluster.
+    pub acl: Option<ExplainedAcl>,
+    /// Why the nearest ACL doesn't apply: `host`, `operation`, `resource` or `principal`.
+    pub mismatch: Option<String>,
+}
+
+/// An ACL.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct ExplainedAcl {
+    /// Kafka's `ResourceType`.
+    pub resource_type: i8,
+    /// The name or pattern of the resource.
+    pub resource_name: String,
+    /// Kafka's `PatternType`.
+    pub pattern_type: i8,
+    /// The user, such as `User:alice`.
+    pub principal: String,
+    /// The client's address, or `*`.
+    pub host: String,
+    /// Kafka's `AclOperation`.
+    pub operation: i8,
+    /// Kafka's `AclPermissionType`: deny or allow.
+    pub permission_type: i8,
+}

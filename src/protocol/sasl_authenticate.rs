@@ -1,0 +1,31 @@
+//! SaslAuthenticate: one step of a login.
+
+use klamm_kafka_derive::Kafka;
+use serde::{Deserialize, Serialize};
+
+use super::Opaque;
+use klamm_model::ErrorCode;
+
+/// Identifies this API as a type.
+pub struct Api;
+
+/// The body of the request.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Request {
+    /// The client's message, as the mechanism defines it.
+    pub auth_bytes: Opaque,
+}
+
+/// The body of the response.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Response {
+    /// 0 if there is no error. After an error the broker closes the connection.
+    pub error_code: ErrorCode,
+    /// Details of the error, for people.
+    pub error_message: Option<String>,
+    /// The broker's message, as the mechanism defines it.
+    pub auth_bytes: Opaque,
+    /// The time in which the client must log in again, or 0 if it needn't (KIP-368).
+    #[kafka("1+")]
+    pub session_lifetime_ms: i64,
+}

@@ -1,0 +1,111 @@
+//! Starts a connection's actor, its reader and its writer.
+
+use std::cell::Cell;
+use std::collections::HashMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use actix::prelude::*;
+use tokio::sync::{mpsc, Semaphore};
+
+use super::answers::Replies;
+use super::close_silent::close_on_request;
+use super::{Connection, ConnectionGauges, Reading};
+use crate::budget::Reservation;
+use crate::listener::{Accepted, ConnectionPermit};
+use crate::reader::{arrivals, FrameLimit};
+use crate::request_order::RequestOrder;
+use crate::socket::{SocketReader, SocketWriter};
+use crate::writer::{write_and_close, Outbox};
+use crate::ConnectionLimits;
+use klamm_actors::status::{ActorStatus, Kind};
+use klamm_api::authentication::Login;
+use klamm_api::Session;
+use klamm_model::Caller;
+
+impl Connection {
+    /// Starts the actor on the current arbiter. The error is the reason why the connection is closed instead.
+    pub(crate) fn start(accepted: Accepted) -> Result<(), String> {
+        let (listener, context, address) = (accepted.listener, accepted.context, accepted.peer);
+        let (settings, limits) = (listener.settings.clone(), listener.limits.clone());
+        let encoding = settings.encoding;
+        let (login, principal) =
+            Login::new(&context.authenticator, settings.clone(), accepted.tls)?;
+        let caller = Caller::new(principal, address.ip());
+        let session = Session::new(&context, settings, caller, limits.in_flight_bytes_max);
+        let in_flight = Arc::new(Semaphore::new(limits.in_flight_bytes_max));
+        let reservation = Rc::new(Reservation::new(listener.budget.clone()));
+        let frame_limit = Rc::new(Cell::new(match login.is_stranger() {
+            true => FrameLimit::BeforeLogin,
+            false => FrameLimit::BeforeApiVersions,
+        }));
+        let (silent, close_request) = accepted.silent;
+        let silent = Rc::new(Cell::new(Some(silent)));
+        let gauges = Arc::new(ConnectionGauges::default());
+        let status = ActorStatus::new(Kind::Connection, address.to_string(), gauges.clone());
+        let halves = accepted
+            .socket
+            .into_split()
+            .map_err(|error| error.to_string())?;
+        let (reader, outbox) = start_writer(halves, &in_flight, &limits, accepted.permit);
+        let arrivals = arrivals(
+            reader.clone(),
+            limits,
+            frame_limit.clone(),
+            silent.clone(),
+            in_flight.clone(),
+            reservation.clone(),
+        );
+        Connection::create(|actor| {
+            actor.add_stream(arrivals);
+            actor.spawn(close_on_request(close_request, reader));
+            status.started();
+            #[cfg(feature = "chaos")]
+            status.faults.connect(actor.address().recipient());
+            Connection {
+                encoding,
+                order: RequestOrder::new(encoding),
+                _registration: context.registry.register(status.clone()),
+                context,
+                address,
+                outbox,
+                in_flight,
+                reservation,
+                session,
+                login,
+                requests: HashMap::new(),
+                frame_limit,
+                silent,
+                listener,
+                replies: Arc::new(Replies {
+                    connection: actor.address(),
+                    status: status.clone(),
+                }),
+                status,
+                gauges,
+                reading: Reading::Requests,
+            }
+        });
+        Ok(())
+    }
+}
+
+/// The writer shares the reading half, which it drains at the end.
+fn start_writer(
+    (reader, writer): (SocketReader, SocketWriter),
+    in_flight: &Arc<Semaphore>,
+    limits: &ConnectionLimits,
+    permit: ConnectionPermit,
+) -> (Rc<SocketReader>, Outbox) {
+    let (outbox, to_write) = mpsc::unbounded_channel();
+    let reader = Rc::new(reader);
+    actix_rt::spawn(write_and_close(
+        writer,
+        reader.clone(),
+        to_write,
+        in_flight.clone(),
+        limits.idle_timeout,
+        permit,
+    ));
+    (reader, outbox)
+}

@@ -1,0 +1,158 @@
+//! Reads and writes the records of a TLS session.
+//!
+//! The reader and the writer of a connection run on one thread, so they share the session without a lock. rustls would
+//! read 4 KiB with each system call, so the bytes are read into a larger buffer first. Records that reading leaves to be
+//! sent, such as a key update, go with the next response.
+
+use std::cell::{Cell, RefCell};
+use std::io::{self, BufRead, IoSlice, Write};
+
+use bytes::{Buf, BytesMut};
+use tokio::net::TcpStream;
+
+use klamm_protocol::{try_receive, Pieces};
+use klamm_transport::rustls::Connection;
+
+/// The largest record. A read takes so much more than the caller has room for, so that it can fill that.
+const RECORD_BYTES: usize = 17 * 1024;
+/// What stays in the CPU's cache.
+const READ_BYTES_MAX: usize = 256 * 1024;
+/// So much is encrypted before it is written.
+const WRITE_BYTES_MAX: usize = 256 * 1024;
+
+pub struct Tls {
+    session: RefCell<Connection>,
+    /// Read from the socket, and not decrypted yet.
+    incoming: RefCell<BytesMut>,
+    /// The last read has given much less than it took. Records without data cost time, and no limit counts them.
+    should_yield: Cell<bool>,
+}
+
+impl Tls {
+    pub fn new(mut session: Connection) -> Tls {
+        session.set_buffer_limit(Some(WRITE_BYTES_MAX));
+        Tls {
+            session: RefCell::new(session),
+            incoming: RefCell::default(),
+            should_yield: Cell::new(false),
+        }
+    }
+
+    /// Lets the thread's other tasks run, if this connection's records have had little in them.
+    pub async fn yield_if_needed(&self) {
+        if self.should_yield.take() {
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Whether a read may return something although the socket has nothing.
+    pub fn has_buffered_bytes(&self) -> bool {
+        !self.incoming.borrow().is_empty() || !self.session.borrow().wants_read()
+    }
+
+    /// Fills the buffer's free capacity as far as possible. Fails with `WouldBlock` if there is nothing to read.
+    pub fn try_read(&self, socket: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
+        let before = buffer.len();
+        let mut decrypted_bytes = 0;
+        let filled = self.fill(socket, buffer, &mut decrypted_bytes);
+        self.should_yield
+            .set(decrypted_bytes > 2 * (buffer.len() - before));
+        let mut incoming = self.incoming.borrow_mut();
+        if incoming.is_empty() {
+            // An idle connection keeps no memory.
+            *incoming = BytesMut::new();
+        }
+        match (filled, buffer.len() - before) {
+            (Err(error), 0) => Err(error),
+            // The next read finds an error again, or the end of the stream.
+            (_, read) => Ok(read),
+        }
+    }
+
+    /// Succeeds when the buffer is full or the stream has ended. It reads from the socket at most once.
+    fn fill(
+        &self,
+        socket: &TcpStream,
+        buffer: &mut BytesMut,
+        decrypted_bytes: &mut usize,
+    ) -> io::Result<()> {
+        let mut has_read = false;
+        let (mut session, mut incoming) = (self.session.borrow_mut(), self.incoming.borrow_mut());
+        while let room @ 1.. = buffer.capacity() - buffer.len() {
+            let mut decrypted = session.reader();
+            match decrypted.fill_buf() {
+                Ok([]) => break,
+                Ok(bytes) => {
+                    let taken = bytes.len().min(room);
+                    buffer.extend_from_slice(&bytes[..taken]);
+                    decrypted.consume(taken);
+                    continue;
+                }
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                Err(error) => return Err(error),
+            }
+            if incoming.is_empty() {
+                if std::mem::replace(&mut has_read, true) {
+                    return Err(io::ErrorKind::WouldBlock.into());
+                }
+                incoming.reserve(room.min(READ_BYTES_MAX) + RECORD_BYTES);
+                if try_receive(socket, &mut incoming)? == 0 {
+                    break;
+                }
+            }
+            let taken = session.read_tls(&mut &incoming[..])?;
+            // Not before an error, so that the next read finds it again.
+            session.process_new_packets().map_err(io::Error::other)?;
+            incoming.advance(taken);
+            *decrypted_bytes += taken;
+        }
+        Ok(())
+    }
+
+    pub async fn write_all(&self, socket: &TcpStream, pieces: &mut Pieces) -> io::Result<()> {
+        while !pieces.is_empty() {
+            pieces.write_some(&mut self.session.borrow_mut().writer())?;
+            self.flush(socket).await?;
+        }
+        Ok(())
+    }
+
+    /// Tells the client that no more records follow.
+    pub async fn close(&self, socket: &TcpStream) -> io::Result<()> {
+        self.session.borrow_mut().send_close_notify();
+        self.flush(socket).await
+    }
+
+    async fn flush(&self, socket: &TcpStream) -> io::Result<()> {
+        while self.session.borrow().wants_write() {
+            socket.writable().await?;
+            match self
+                .session
+                .borrow_mut()
+                .write_tls(&mut NonBlocking(socket))
+            {
+                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+                Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Writes to a socket, or fails with `WouldBlock`.
+struct NonBlocking<'a>(&'a TcpStream);
+
+impl Write for NonBlocking<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.try_write(bytes)
+    }
+
+    fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.0.try_write_vectored(slices)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

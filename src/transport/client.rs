@@ -1,0 +1,145 @@
+//! The client's side of TLS.
+
+use std::fmt;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::Resumption;
+use rustls::crypto::{verify_tls12_signature, verify_tls13_signature, WebPkiSupportedAlgorithms};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::sign::SingleCertAndKey;
+use rustls::{
+    ClientConfig, ClientConnection, DigitallySignedStruct, RootCertStore, SignatureScheme,
+};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+
+use super::pem::PemFile;
+use super::{crypto_provider, Stream, TlsError};
+
+/// The authorities that a client trusts, and its own certificate if it has one. Clones are cheap.
+#[derive(Clone)]
+pub struct ClientTls(Arc<ClientConfig>);
+
+impl ClientTls {
+    /// Trusts the authorities in this PEM file, and no others.
+    pub fn trusting(ca_file: impl AsRef<Path>) -> Result<ClientTls, TlsError> {
+        ClientTls::with_roots(PemFile::read(ca_file.as_ref())?.roots()?)
+    }
+
+    /// Trusts the operating system's authorities.
+    pub fn trusting_system() -> Result<ClientTls, TlsError> {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        match roots.is_empty() {
+            true => Err(TlsError(
+                "this system has no trusted authorities: name a CA file".into(),
+            )),
+            false => ClientTls::with_roots(roots),
+        }
+    }
+
+    fn with_roots(roots: RootCertStore) -> Result<ClientTls, TlsError> {
+        let config = ClientConfig::builder_with_provider(crypto_provider())
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots)
+            .with_no_client_auth();
+        Ok(ClientTls(Arc::new(config)))
+    }
+
+    /// TLS 1.3 with any server. This is safe only if the server then proves itself with the
+    /// [`channel_binding`](Stream::channel_binding).
+    pub fn unverified() -> ClientTls {
+        let provider = crypto_provider();
+        let verifier = AnyCertificate(provider.signature_verification_algorithms);
+        let mut config = ClientConfig::builder_with_provider(provider)
+            .with_protocol_versions(&[&rustls::version::TLS13])
+            .expect("the provider supports TLS 1.3")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier))
+            .with_no_client_auth();
+        config.resumption = Resumption::disabled();
+        ClientTls(Arc::new(config))
+    }
+
+    /// Shows this certificate to servers that ask for one. Both files are PEM.
+    pub fn with_certificate(
+        self,
+        certificate_file: impl AsRef<Path>,
+        key_file: impl AsRef<Path>,
+    ) -> Result<ClientTls, TlsError> {
+        let key = PemFile::read(key_file.as_ref())?;
+        let pair = PemFile::read(certificate_file.as_ref())?.with_key(&key)?;
+        let mut config = Arc::unwrap_or_clone(self.0);
+        config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(pair));
+        config.resumption = Resumption::disabled();
+        Ok(ClientTls(Arc::new(config)))
+    }
+
+    /// Does the handshake with the server of this name or IP address. The caller limits its time.
+    pub async fn connect(&self, host: &str, socket: TcpStream) -> io::Result<Stream> {
+        let connector = TlsConnector::from(self.0.clone());
+        let stream = connector.connect(server_name(host)?, socket).await?;
+        Ok(Stream::Tls(Box::new(stream.into())))
+    }
+
+    /// A session before its handshake, for a blocking socket.
+    pub fn session(&self, host: &str) -> io::Result<ClientConnection> {
+        ClientConnection::new(self.0.clone(), server_name(host)?).map_err(io::Error::other)
+    }
+}
+
+/// An IPv6 address may be in brackets.
+fn server_name(host: &str) -> io::Result<ServerName<'static>> {
+    ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(|_| {
+        let reason = format!("no certificate can have the name {host:?}");
+        io::Error::new(io::ErrorKind::InvalidInput, reason)
+    })
+}
+
+impl fmt::Debug for ClientTls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ClientTls")
+    }
+}
+
+/// Checks only that the server has the key of its certificate.
+#[derive(Debug)]
+struct AnyCertificate(WebPkiSupportedAlgorithms);
+
+impl ServerCertVerifier for AnyCertificate {
+    fn verify_server_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls12_signature(message, certificate, signature, &self.0)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, certificate, signature, &self.0)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.supported_schemes()
+    }
+}

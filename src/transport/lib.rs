@@ -1,0 +1,45 @@
+//! TLS for brokers and clients, by rustls: streams, certificates that are read again when their files change, and with
+//! the feature `issue` a certificate authority.
+
+mod certificate;
+mod client;
+mod error;
+mod explain;
+#[cfg(feature = "issue")]
+mod issue;
+mod pem;
+mod server;
+mod stream;
+mod subject;
+
+#[cfg(test)]
+mod tests;
+
+use std::sync::{Arc, LazyLock};
+
+use rustls::crypto::aws_lc_rs::{cipher_suite, default_provider};
+use rustls::crypto::CryptoProvider;
+
+pub use client::ClientTls;
+pub use error::TlsError;
+pub use explain::explain;
+#[cfg(feature = "issue")]
+pub use issue::{Authority, Issued};
+pub use rustls;
+pub use server::{ServerFiles, ServerTls};
+pub use stream::{begins_with_tls, Stream};
+
+/// The algorithms that Klamm uses. AES-128-GCM comes first, since it is the fastest.
+pub fn crypto_provider() -> Arc<CryptoProvider> {
+    static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
+        let fastest = [
+            cipher_suite::TLS13_AES_128_GCM_SHA256,
+            cipher_suite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+            cipher_suite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+        ];
+        let mut provider = default_provider();
+        (provider.cipher_suites).sort_by_key(|suite| !fastest.contains(suite));
+        Arc::new(provider)
+    });
+    PROVIDER.clone()
+}

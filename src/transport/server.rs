@@ -1,0 +1,168 @@
+//! The server's side of TLS, with a certificate that can be replaced while it runs.
+
+use std::fmt;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use arc_swap::ArcSwap;
+use rustls::pki_types::CertificateDer;
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::ServerConfig;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsAcceptor;
+
+use super::certificate::{flaw, Validity};
+use super::pem::PemFile;
+use super::{crypto_provider, Stream, TlsError};
+
+/// The PEM files of a server.
+#[derive(Clone, Debug)]
+pub struct ServerFiles {
+    /// Its certificate, followed by those of intermediate authorities.
+    pub certificate: PathBuf,
+    /// The certificate's key.
+    pub key: PathBuf,
+    /// The authorities of client certificates. Without any, clients aren't asked for one.
+    pub client_authorities: Option<PathBuf>,
+}
+
+/// Accepts TLS 1.2 and 1.3. Sessions aren't resumed, so each connection is checked against the present files.
+pub struct ServerTls(ArcSwap<Loaded>);
+
+struct Loaded {
+    config: Arc<ServerConfig>,
+    /// The same, but it asks for client certificates if there are authorities for them.
+    asking: Arc<ServerConfig>,
+    certificate: CertificateDer<'static>,
+    /// `None` for a certificate that was never in a file.
+    contents: Option<Contents>,
+}
+
+#[derive(PartialEq)]
+struct Contents {
+    certificate: PemFile,
+    key: PemFile,
+    client_authorities: Option<PemFile>,
+}
+
+impl Contents {
+    fn read(files: &ServerFiles) -> Result<Contents, TlsError> {
+        let client_authorities = files.client_authorities.as_deref().map(PemFile::read);
+        Ok(Contents {
+            certificate: PemFile::read(&files.certificate)?,
+            key: PemFile::read(&files.key)?,
+            client_authorities: client_authorities.transpose()?,
+        })
+    }
+
+    fn load(self) -> Result<Loaded, TlsError> {
+        let pair = self.certificate.with_key(&self.key)?;
+        let loaded = Loaded::new(pair, self.client_authorities.as_ref())?;
+        Ok(Loaded {
+            contents: Some(self),
+            ..loaded
+        })
+    }
+}
+
+impl Loaded {
+    fn new(pair: CertifiedKey, client_authorities: Option<&PemFile>) -> Result<Loaded, TlsError> {
+        let verifier = match client_authorities {
+            None => WebPkiClientVerifier::no_client_auth(),
+            Some(file) => {
+                WebPkiClientVerifier::builder_with_provider(file.roots()?.into(), crypto_provider())
+                    .allow_unauthenticated()
+                    .build()
+                    .map_err(|error| file.error(error))?
+            }
+        };
+        let certificate = pair.end_entity_cert()?.clone().into_owned();
+        let pair = Arc::new(SingleCertAndKey::from(pair));
+        let config = |verifier| -> Result<_, TlsError> {
+            let mut config = ServerConfig::builder_with_provider(crypto_provider())
+                .with_safe_default_protocol_versions()?
+                .with_client_cert_verifier(verifier)
+                .with_cert_resolver(pair.clone());
+            config.ignore_client_order = true;
+            config.session_storage = Arc::new(NoServerSessionStorage {});
+            config.send_tls13_tickets = 0;
+            Ok(Arc::new(config))
+        };
+        Ok(Loaded {
+            config: config(WebPkiClientVerifier::no_client_auth())?,
+            asking: config(verifier)?,
+            certificate,
+            contents: None,
+        })
+    }
+}
+
+impl ServerTls {
+    /// Reads the files.
+    pub fn load(files: &ServerFiles) -> Result<ServerTls, TlsError> {
+        Ok(ServerTls(ArcSwap::from_pointee(
+            Contents::read(files)?.load()?,
+        )))
+    }
+
+    /// A server with a new certificate that nobody can verify, for clients that recognise it in another way.
+    #[cfg(feature = "issue")]
+    pub fn self_signed() -> Result<ServerTls, TlsError> {
+        let loaded = Loaded::new(super::issue::self_signed()?, None)?;
+        Ok(ServerTls(ArcSwap::from_pointee(loaded)))
+    }
+
+    /// Reads the files again, and returns whether they have changed. Only new connections use them. After an error the
+    /// previous ones stay in use. That includes a certificate with a [`flaw`](Self::flaw), unless the previous one has
+    /// one too.
+    pub fn reload(&self, files: &ServerFiles, hosts: &[String]) -> Result<bool, TlsError> {
+        let contents = Contents::read(files)?;
+        if self.0.load().contents.as_ref() == Some(&contents) {
+            return Ok(false);
+        }
+        let loaded = contents.load()?;
+        if let (Some(flaw), None) = (flaw(&loaded.certificate, hosts), self.flaw(hosts)) {
+            return Err(TlsError::in_file(&files.certificate, flaw));
+        }
+        self.0.store(Arc::new(loaded));
+        Ok(true)
+    }
+
+    /// Why clients that connect to these hosts would refuse the certificate: its time, or its names.
+    pub fn flaw(&self, hosts: &[String]) -> Option<String> {
+        flaw(&self.0.load().certificate, hosts)
+    }
+
+    /// When the certificate expires.
+    pub fn expiry(&self) -> Option<SystemTime> {
+        Validity::of(&self.0.load().certificate).map(|validity| validity.end)
+    }
+
+    /// Does the handshake. The caller limits its time.
+    pub async fn accept(&self, socket: TcpStream) -> io::Result<Stream> {
+        self.accept_asking(socket, false).await
+    }
+
+    /// The same. If `for_certificate`, the client may show one, which must then be valid.
+    pub async fn accept_asking(
+        &self,
+        socket: TcpStream,
+        for_certificate: bool,
+    ) -> io::Result<Stream> {
+        let acceptor = TlsAcceptor::from(match for_certificate {
+            true => self.0.load().asking.clone(),
+            false => self.0.load().config.clone(),
+        });
+        let stream = acceptor.accept(socket).await?;
+        Ok(Stream::Tls(Box::new(stream.into())))
+    }
+}
+
+impl fmt::Debug for ServerTls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ServerTls")
+    }
+}

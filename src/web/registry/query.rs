@@ -1,0 +1,97 @@
+//! [`Query`]: a request to the registry with its caller, whose rights are checked at each decision.
+
+use std::sync::{Arc, Once};
+
+use klamm_api::ApiContext;
+use klamm_engine::access::{Access, Policy};
+use klamm_model::{Authorization, Caller, Operation, Resource};
+use klamm_registry::{ApiError, Decision, Denial, Registry, Request, Rights};
+
+/// A request may be decided several times, on later and later states.
+pub struct Query {
+    pub request: Request,
+    caller: Caller,
+    broker: Arc<ApiContext>,
+    /// A denial is logged and counted only once.
+    reported: Once,
+}
+
+/// The ACLs as they are now, also in the mode `report`, in which the authorizer allows everything.
+struct Acls<'a> {
+    access: Arc<Access>,
+    policy: &'a Policy,
+    caller: &'a Caller,
+}
+
+impl Rights for Acls<'_> {
+    fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        let decision = (self.access).decide(self.policy, self.caller, operation, resource);
+        decision.is_allowed()
+    }
+}
+
+impl Query {
+    pub fn new(request: Request, caller: Caller, broker: Arc<ApiContext>) -> Query {
+        Query {
+            request,
+            caller,
+            broker,
+            reported: Once::new(),
+        }
+    }
+
+    /// Checks the rights and decides on the same state, so that no alias can change in between.
+    pub fn decide(&self, registry: &Registry) -> Result<Decision, ApiError> {
+        let Some(acls) = self.acls() else {
+            return registry.decide(&self.request);
+        };
+        let allowed = registry.authorize(&self.request, &acls);
+        if let Err(denial) = &allowed {
+            self.reported.call_once(|| self.report(&acls, denial));
+        }
+        if self.broker.authorizer.mode() == Authorization::Acls {
+            allowed.map_err(|denial| denial.error)?;
+        }
+        self.decide_allowed(registry, &acls)
+    }
+
+    /// The same on a state that may be out of date. `None` instead of any error, and nothing is reported.
+    pub fn try_decide(&self, registry: &Registry) -> Option<Decision> {
+        let Some(acls) = self.acls() else {
+            return registry.decide(&self.request).ok();
+        };
+        registry.authorize(&self.request, &acls).ok()?;
+        self.decide_allowed(registry, &acls).ok()
+    }
+
+    fn decide_allowed(&self, registry: &Registry, acls: &Acls<'_>) -> Result<Decision, ApiError> {
+        match self.broker.authorizer.mode() {
+            Authorization::Acls => registry.decide_for(&self.request, acls),
+            Authorization::Report | Authorization::Off => registry.decide(&self.request),
+        }
+    }
+
+    /// `None` if authorization is off.
+    fn acls(&self) -> Option<Acls<'_>> {
+        let authorizer = &self.broker.authorizer;
+        (authorizer.mode() != Authorization::Off).then(|| Acls {
+            access: self.broker.images.borrow().access().clone(),
+            policy: authorizer.policy(),
+            caller: &self.caller,
+        })
+    }
+
+    fn report(&self, acls: &Acls<'_>, denial: &Denial) {
+        match denial.missing() {
+            // It isn't counted: `klamm acl suggest` would turn it into the right to read the topic's records.
+            None | Some((Operation::Read, _)) => {
+                log::debug!("{} lacks a right to read a schema", self.caller.principal);
+            }
+            Some((operation, resource)) => {
+                let (authorizer, action) = (&self.broker.authorizer, "the schema registry");
+                // The caller gets the denial's own message, which names nothing that is hidden from it.
+                let _ = authorizer.require(&acls.access, &self.caller, action, operation, resource);
+            }
+        }
+    }
+}
