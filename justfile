@@ -37,9 +37,13 @@ compare-kafka-cluster:
 compare-transactions:
     benches/write-section.sh docs/PERFORMANCE.md transactions benches/compare-transactions.sh
 
+# What TLS costs the broker, beside Kafka, as a table
+compare-tls:
+    benches/write-section.sh docs/PERFORMANCE.md tls benches/compare-tls.sh
+
 # The Schema Registry beside Apicurio's, /metrics and schema validation, as tables; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-registry *JOBS:
-    benches/write-section.sh docs/PERFORMANCE.md registry benches/registry/main.py {{JOBS}}
+    {{ if JOBS == "" { "benches/write-section.sh docs/PERFORMANCE.md registry" } else { "" } }} benches/registry/main.py {{JOBS}}
 
 # How long writers wait when a node goes
 failover ROUNDS='20':
