@@ -12,7 +12,7 @@ use rdkafka::admin::AdminClient;
 use rdkafka::client::DefaultClientContext;
 use rdkafka::config::FromClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
-use rdkafka::error::KafkaResult;
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Headers as _, Message, OwnedHeaders};
 use rdkafka::producer::{DeliveryFuture, FutureProducer, FutureRecord};
 use rdkafka::topic_partition_list::TopicPartitionList;
@@ -149,9 +149,14 @@ pub fn next_message(consumer: &BaseConsumer) -> BorrowedMessage<'_> {
     next_event(consumer).unwrap()
 }
 
-/// The next record or error.
+/// The next record or error. One notice that all brokers are down is skipped, since librdkafka closes its bootstrap
+/// connection itself and may have no other yet. A failed connection has an error of its own.
 pub fn next_event(consumer: &BaseConsumer) -> KafkaResult<BorrowedMessage<'_>> {
-    consumer.poll(WAIT).expect("something comes in time")
+    let next = || consumer.poll(WAIT).expect("something comes in time");
+    match next() {
+        Err(KafkaError::MessageConsumption(RDKafkaErrorCode::AllBrokersDown)) => next(),
+        event => event,
+    }
 }
 
 pub fn entry(message: &BorrowedMessage) -> Entry {
