@@ -295,7 +295,7 @@ api_versions() {
     at BrokerApiVersionsCommand >"$work/described"
     says "^$klamm_kafka \(id: 1 rack: null isFenced: false\)" '^.Produce\(0\): 0 to 13 \[usable: 13\]' <"$work/described"
     # A key and its versions, as the document has them. Produce is advertised from 0.
-    sed -n 's/^| \([A-Za-z]*\) | \([0-9]*\) | \([0-9]* to [0-9]*\) |$/\1(\2): \3/p' docs/KAFKA.md |
+    sed -n 's/^| \([A-Za-z]*\) | \([0-9]*\) | \([0-9]* to [0-9]*\) | .*/\1(\2): \3/p' docs/KAFKA.md |
         sed 's/^Produce(0): 3 /Produce(0): 0 /' >"$work/expected"
     sed -n 's/^.\([A-Za-z]*([0-9]*): [0-9]*\( to [0-9]*\)\{0,1\}\) \[usable: [0-9]*\],\{0,1\}$/\1/p' "$work/described" |
         sed 's/: \([0-9]*\)$/: \1 to \1/' | diff "$work/expected" -
