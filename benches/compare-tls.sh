@@ -110,7 +110,7 @@ run_rounds
 
 cat <<T
 - **Systems:** one node of Apache Kafka $kafka_version (${broker_heap[*]}, its defaults) and of Klamm $(git describe --always --dirty 2>/dev/null || true), with the same P-256
-  certificate. Each chooses its cipher: Klamm AES-128-GCM, Kafka AES-256-GCM. Klamm syncs before it acknowledges, and Kafka doesn't.
+  certificate. Each chooses its preferred cipher. Klamm syncs before it acknowledges, and Kafka doesn't.
 $(machine_line)
 - **Load:** Kafka's ProducerPerformance (acks=all, batch.size=262144) and ConsumerPerformance, $((row_bytes / 1000000)) MB of large records or half as much
   of small ones, to $partitions partitions. Handshakes are those of \`openssl s_time -new\`, one after the other.
