@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose,
+    Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256,
 };
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::sign::CertifiedKey;
@@ -36,7 +36,7 @@ impl Authority {
         let mut params = params(AUTHORITY_NAME, Vec::new(), from_now(lifetime))?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let issued = Issued {
             certificate: params.self_signed(&key)?.pem(),
             key: key.serialize_pem(),
@@ -74,7 +74,7 @@ impl Authority {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![purpose];
         params.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         Ok(Issued {
             certificate: params.signed_by(&key, &self.0)?.pem(),
             key: key.serialize_pem(),
@@ -83,7 +83,7 @@ impl Authority {
 }
 
 pub(crate) fn self_signed() -> Result<CertifiedKey, TlsError> {
-    let key = KeyPair::generate()?;
+    let key = new_key()?;
     let certificate = CertificateParams::default().self_signed(&key)?;
     let key = PrivatePkcs8KeyDer::from(key.serialize_der());
     let chain = vec![certificate.der().clone()];
@@ -92,6 +92,11 @@ pub(crate) fn self_signed() -> Result<CertifiedKey, TlsError> {
         key.into(),
         &crypto_provider(),
     )?)
+}
+
+/// rcgen's default is P-384, with which a handshake takes longer.
+fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
 }
 
 fn from_now(lifetime: Duration) -> Range<SystemTime> {

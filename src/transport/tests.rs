@@ -205,3 +205,10 @@ fn files_from_other_systems_work_or_get_their_cause_named() {
         );
     }
 }
+
+#[test]
+fn new_keys_are_p256() {
+    let key = Pki::new().authority.client("alice", DAY).unwrap().key;
+    let key = rcgen::KeyPair::from_pem(&key).unwrap();
+    assert_eq!(key.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
+}
