@@ -31,6 +31,7 @@ prepare_kafka() {
     cat >>"$home/1/server.properties" <<P
 listeners=PLAINTEXT://${clients[0]},SSL://$tls_address,CONTROLLER://${all_peers#*@}
 advertised.listeners=PLAINTEXT://${clients[0]},SSL://$tls_address
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT
 ssl.keystore.type=PEM
 ssl.keystore.location=$home/1/node.pem
 P
@@ -113,7 +114,7 @@ cat <<T
   certificate. Each chooses its preferred cipher. Klamm syncs before it acknowledges, and Kafka doesn't.
 $(machine_line)
 - **Load:** Kafka's ProducerPerformance (acks=all, batch.size=262144) and ConsumerPerformance, $((row_bytes / 1000000)) MB of large records or half as much
-  of small ones, to $partitions partitions. Handshakes are those of \`openssl s_time -new\`, one after the other.
+  of small ones, to $partitions partitions. Handshakes are those of \`openssl s_time -new\`, one after the other, with the key exchange that its config prefers.
 - **Figures:** the broker's CPU time; medians of the rounds ($rounds), with the range in brackets; $((($(now_ms) - begin) / 1000)) s.
 
 $(table)
