@@ -41,6 +41,18 @@ compare-transactions:
 compare-tls:
     benches/write-section.sh docs/PERFORMANCE.md tls benches/compare-tls.sh
 
+# What connections that never log in cost the broker, as a table
+bench-strangers:
+    benches/write-section.sh docs/PERFORMANCE.md strangers benches/strangers.py
+
+# How closely the broker keeps quotas, as a table
+bench-quotas:
+    benches/write-section.sh docs/PERFORMANCE.md quotas benches/quotas.sh
+
+# Two binaries of Klamm under the same short loads in turns, as a table
+compare-builds EARLIER LATER:
+    benches/write-section.sh docs/PERFORMANCE.md builds benches/compare-builds.py {{EARLIER}} {{LATER}}
+
 # The Schema Registry beside Apicurio's, /metrics and schema validation, as tables; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-registry *JOBS:
     {{ if JOBS == "" { "benches/write-section.sh docs/PERFORMANCE.md registry" } else { "" } }} benches/registry/main.py {{JOBS}}

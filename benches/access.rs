@@ -2,8 +2,10 @@
 //! Each figure is the smallest, median and largest of several rounds, on warm memory.
 
 use std::hint::black_box;
+use std::sync::Arc;
 use std::time::Instant;
 
+use klamm::api::authorization::Decisions;
 use klamm::engine::access::{Access, Policy};
 use klamm::engine::metadata::{MetadataCommand, MetadataImage};
 use klamm::model::{Acl, Caller, Operation, PatternType, Principal, Resource, ResourceType};
@@ -70,8 +72,20 @@ fn bench(shape: &str, acl: impl Fn(Acl) -> Acl) {
     });
 }
 
+/// A connection that uses ten topics.
+fn bench_remembered() {
+    let (decisions, access) = (Decisions::default(), Arc::<Access>::default());
+    let topics = Vec::from_iter((0..10).map(topic));
+    measure("a remembered decision", ACLS, || {
+        for topic in topics.iter().cycle().take(ACLS) {
+            assert!(decisions.get(&access, Operation::Write, black_box(topic), || true));
+        }
+    });
+}
+
 fn main() {
     println!("{:<56} {:>10} {:>10} {:>10}", "ns", "min", "median", "max");
+    bench_remembered();
     bench("a topic for each user", |acl| acl);
     bench("a prefix for each user", |acl| Acl {
         pattern_type: PatternType::Prefixed,

@@ -78,7 +78,7 @@ records() {
 }
 
 connect_repeatedly() {
-    openssl s_time -connect "${addresses[TLS]}" -new -time $handshake_seconds >"$work/handshakes"
+    OPENSSL_CONF=$work/openssl.cnf openssl s_time -connect "${addresses[TLS]}" -new -time $handshake_seconds >"$work/handshakes"
 }
 
 handshakes() {
@@ -107,6 +107,8 @@ export KLAMM__TLS__CERTIFICATE_FILE=$certificates/node.crt KLAMM__TLS__KEY_FILE=
 export KLAMM__LISTENERS__KAFKA__TLS=optional KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS=0
 : >"$work/plaintext.properties"
 printf '%s\n' security.protocol=SSL ssl.truststore.type=PEM "ssl.truststore.location=$certificates/ca.crt" >"$work/TLS.properties"
+# The key exchange that Kafka's clients prefer, whatever this machine's config of OpenSSL says.
+printf '%s\n' openssl_conf=init '[init]' ssl_conf=ssl '[ssl]' system_default=tls '[tls]' Groups=X25519:P-256 >"$work/openssl.cnf"
 run_rounds
 
 cat <<T
@@ -114,7 +116,7 @@ cat <<T
   certificate. Each chooses its preferred cipher. Klamm syncs before it acknowledges, and Kafka doesn't.
 $(machine_line)
 - **Load:** Kafka's ProducerPerformance (acks=all, batch.size=262144) and ConsumerPerformance, $((row_bytes / 1000000)) MB of large records or half as much
-  of small ones, to $partitions partitions. Handshakes are those of \`openssl s_time -new\`, one after the other, with the key exchange that its config prefers.
+  of small ones, to $partitions partitions. Handshakes are those of \`openssl s_time -new\`, one after the other, with X25519.
 - **Figures:** the broker's CPU time; medians of the rounds ($rounds), with the range in brackets; $((($(now_ms) - begin) / 1000)) s.
 
 $(table)

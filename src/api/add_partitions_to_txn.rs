@@ -1,6 +1,7 @@
 //! AddPartitionsToTxn. The response is sent when the coordinator has committed the partitions. As in Kafka, one that
 //! doesn't exist, or that the caller may not write, fails the whole request.
 
+use super::audit::is_audit_topic;
 use super::transaction_errors::{code_for_client, FENCED_VERSION};
 use super::{ApiContext, Session};
 use klamm_actors::group_coordinator::is_internal_topic;
@@ -79,12 +80,11 @@ pub fn find(
     topic: &str,
     partition: i32,
 ) -> Result<TopicPartition, ErrorCode> {
-    if topic == TRANSACTIONS_TOPIC {
+    let known = image.topic_by_name(topic);
+    if topic == TRANSACTIONS_TOPIC || known.is_some_and(|it| is_audit_topic(it)) {
         return Err(ErrorCode::InvalidTopicException);
     }
-    let known = image
-        .topic_by_name(topic)
-        .filter(|it| it.partition(partition).is_some());
+    let known = known.filter(|it| it.partition(partition).is_some());
     let topic = known
         .ok_or(ErrorCode::UnknownTopicOrPartition)?
         .name

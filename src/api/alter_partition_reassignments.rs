@@ -14,7 +14,7 @@ use klamm_protocol::alter_partition_reassignments::{
 /// The maximum number of replicas that a reassignment may contain.
 const REPLICAS_MAX: usize = 100;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let allow_replication_factor_change = request.allow_replication_factor_change;
     let response = Response {
         allow_replication_factor_change,
@@ -38,7 +38,7 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
     for requested in requested.chunks(PARTITIONS_AT_ONCE_MAX) {
         let reassignments = requested.iter().map(RequestedPartition::check).collect();
         let change = |partitions| Change::ReassignPartitions { factor, partitions };
-        decided.extend(change_valid(context, Intent::Apply, reassignments, change).await);
+        decided.extend(change_valid(context, session, Intent::Apply, reassignments, change).await);
     }
     let results = requested
         .into_iter()

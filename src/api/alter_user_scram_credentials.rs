@@ -15,9 +15,9 @@ use klamm_protocol::alter_user_scram_credentials::{
 };
 use klamm_protocol::sasl::scram;
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let (users, changes): (Vec<_>, Vec<_>) = changes_by_user(&request).into_iter().unzip();
-    let decided = change_access(context, changes, Change::AlterCredentials).await;
+    let decided = change_access(context, session, changes, Change::AlterCredentials).await;
     let outcomes = users.into_iter().zip(decided.into_iter().map(outcome));
     let results =
         outcomes.map(

@@ -1,32 +1,50 @@
-//! Finds out who a caller is: by a password, a certificate, or the cluster's secret.
+//! Finds out who a caller is: by a password, a token, a certificate, or the cluster's secret.
 //!
 //! The [`Authenticator`] belongs to the node, and each connection has a [`Login`].
 
+mod admission;
 mod exchange;
+mod identity;
+mod issuer;
+mod key_set;
 mod login;
 mod mapping;
+mod own_tokens;
 mod passwords;
+mod tokens;
+mod users;
 
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::{watch, Mutex};
 use tokio::time::sleep;
 
 use super::ApiContext;
 use klamm_engine::access::Access;
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{Principal, ScramMechanism};
+use klamm_model::Principal;
 use klamm_protocol::sasl::node::NodeKey;
 
+pub use admission::Admission;
 pub use exchange::{Exchange, Step};
+pub use identity::{Identity, LoginEnd};
+pub use issuer::{IssuerSettings, KeySource};
+pub use key_set::KeySet;
 pub use login::{Login, Progress, TlsSession};
 pub use mapping::MappingRules;
+pub use tokens::TokenError;
 
+pub(crate) use identity::{Password, Proof};
+pub(crate) use own_tokens::{random_key, Claims};
+pub(crate) use tokens::TOKEN_ROLES_MAX;
+
+use issuer::Issuer;
 use passwords::Passwords;
+use users::Users;
 
-/// The pause before a wrong password is refused, which slows down guessing: Kafka's
+/// The pause before a wrong password or token is refused, which slows down guessing: Kafka's
 /// `connection.failed.authentication.delay.ms`.
 const FAILURE_DELAY: Duration = Duration::from_millis(100);
 
@@ -38,43 +56,60 @@ pub struct AuthenticationSettings {
     pub mapping_rules: MappingRules,
     /// The time after which a user must log in again.
     pub session_lifetime: Option<Duration>,
+    /// Whether any listener has `token`.
+    pub accepts_tokens: bool,
+    /// The outside issuer of tokens.
+    pub issuer: Option<(IssuerSettings, KeySource)>,
 }
 
 /// Verifies credentials.
 pub struct Authenticator {
     settings: AuthenticationSettings,
     passwords: Passwords,
+    users: Arc<Users>,
+    issuer: Option<Issuer>,
+    /// Held by a CreateToken while it asks the controller, so that they all take one place in its queue.
+    pub(crate) token_turn: Mutex<()>,
     /// Changes only with users and ACLs, so that other metadata don't wake every connection.
     access: watch::Receiver<Arc<Access>>,
-}
-
-/// A user whose password is right.
-#[derive(Clone, Debug)]
-pub struct PasswordLogin {
-    /// `User:name`.
-    pub principal: Principal,
 }
 
 impl Authenticator {
     /// Starts a task that follows the metadata.
     pub fn start(
-        settings: AuthenticationSettings,
+        mut settings: AuthenticationSettings,
         mut images: watch::Receiver<Arc<MetadataImage>>,
     ) -> io::Result<Authenticator> {
-        let (sender, access) = watch::channel(images.borrow_and_update().access().clone());
+        let image = images.borrow_and_update().clone();
+        let (sender, access) = watch::channel(image.access().clone());
+        let users = Arc::new(Users::new(&image));
+        let following = users.clone();
         tokio::spawn(async move {
             while images.changed().await.is_ok() {
-                let latest = images.borrow_and_update().access().clone();
-                if !Arc::ptr_eq(&latest, &sender.borrow()) {
-                    sender.send_replace(latest);
+                let latest = images.borrow_and_update().clone();
+                following.advance(&latest);
+                if !Arc::ptr_eq(latest.access(), &sender.borrow()) {
+                    sender.send_replace(latest.access().clone());
                 }
             }
         });
+        let issuer = settings.issuer.take();
+        let issuer = issuer.map(|(settings, keys)| Issuer::start(settings, keys));
         Ok(Authenticator {
+            users,
+            token_turn: Mutex::default(),
+            issuer: issuer.transpose()?,
             passwords: Passwords::start(settings.node_key.clone())?,
             settings,
             access,
         })
+    }
+
+    /// Reports the changes of users and ACLs from now on.
+    pub(crate) fn access_changes(&self) -> watch::Receiver<Arc<Access>> {
+        let mut changes = self.access.clone();
+        changes.mark_unchanged();
+        changes
     }
 
     /// Checks a password that a client has sent, on another thread. `None` after a pause if it is wrong.
@@ -83,13 +118,17 @@ impl Authenticator {
         image: &MetadataImage,
         user: &str,
         password: &str,
-    ) -> Option<PasswordLogin> {
-        if !self.passwords.check(image.access(), user, password).await {
+    ) -> Option<Identity> {
+        let checked = self.passwords.check(image.access(), user, password).await;
+        if checked.is_none() {
             sleep(FAILURE_DELAY).await;
-            return None;
         }
-        let principal = Principal::user(user);
-        Some(PasswordLogin { principal })
+        checked.map(Identity::of_password)
+    }
+
+    /// Whether a listener of this node accepts tokens.
+    pub(crate) fn accepts_tokens(&self) -> bool {
+        self.settings.accepts_tokens
     }
 
     /// The user of a verified certificate with this subject. `None` if no mapping rule gives a name.
@@ -99,18 +138,11 @@ impl Authenticator {
     }
 }
 
-/// Returns when the user has no password any more.
-pub async fn user_deleted(context: &ApiContext, user: &str) {
-    let exists = || {
-        let image = context.image();
-        let mut all = ScramMechanism::ALL.into_iter();
-        all.any(|mechanism| image.access().credential(user, mechanism).is_some())
-    };
-    let mut access = context.authenticator.access.clone();
-    while exists() {
-        if access.changed().await.is_err() {
-            // The node stops, and still answers the requests in flight.
-            return std::future::pending().await;
-        }
+/// Checks a token that a client has sent. A refusal comes after a pause.
+pub async fn check_token(context: &ApiContext, token: &str) -> Result<Identity, TokenError> {
+    let verified = tokens::verify(context, token).await;
+    if verified.is_err() {
+        sleep(FAILURE_DELAY).await;
     }
+    verified
 }

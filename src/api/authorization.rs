@@ -22,9 +22,9 @@ use klamm_model::{Authorization, Caller, ErrorCode, Operation, Refusal, Resource
 pub use decisions::Decisions;
 pub use denials::Denial;
 
-pub(crate) use checks::CURRENT_API;
 pub(crate) use refusals::refused;
 
+use crate::audit::Audit;
 #[cfg(doc)]
 use crate::ApiContext;
 use denials::Denials;
@@ -34,6 +34,7 @@ pub struct Authorizer {
     mode: Authorization,
     policy: Arc<Policy>,
     denials: Denials,
+    audit: Audit,
 }
 
 impl Authorizer {
@@ -43,7 +44,13 @@ impl Authorizer {
             mode,
             policy: Arc::new(policy),
             denials: Denials::default(),
+            audit: Audit::default(),
         }
+    }
+
+    /// Also records each denial there.
+    pub fn with_audit(self, audit: Audit) -> Authorizer {
+        Authorizer { audit, ..self }
     }
 
     /// `security.authorization`.
@@ -119,6 +126,7 @@ impl Authorizer {
         operation: Operation,
         resource: Resource<'_>,
     ) -> Result<(), Refusal> {
+        (self.audit).denial(caller, action, operation, resource, self.enforces());
         let message = || message::denied(&caller.principal, operation, resource);
         if self.denials.count(&caller.principal, operation, resource) {
             let verb = match self.enforces() {

@@ -1,6 +1,8 @@
 //! Changes of the metadata that consist of several parts, each with its own result.
+//!
+//! Each change that a request asks for passes here, where the audit records it.
 
-use super::ApiContext;
+use super::{audit, ApiContext, Session};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_model::{ErrorCode, Refusal};
 
@@ -14,10 +16,15 @@ pub fn outcome(decided: Decided) -> (ErrorCode, Option<String>) {
 
 /// Asks the controller for a change, and returns the result of each part. If the whole change fails, each part gets the
 /// same error.
-async fn change_each(context: &ApiContext, intent: Intent, change: Change) -> Vec<Decided> {
+async fn ask_controller(context: &ApiContext, intent: Intent, change: Change) -> Vec<Decided> {
     let parts = change.parts();
     if parts == 0 {
         return Vec::new();
+    }
+    // An active controller of an earlier build can't decode the change, so it couldn't name the nodes to upgrade.
+    let check_supported = |version| context.image().check_brokers_support(version);
+    if let Some(Err(refusal)) = change.introduced_with().map(check_supported) {
+        return vec![Err(refusal); parts];
     }
     match context.controller.change(change, intent).await {
         Ok(decided) => decided,
@@ -25,9 +32,35 @@ async fn change_each(context: &ApiContext, intent: Intent, change: Change) -> Ve
     }
 }
 
+/// The same for a caller, whose change is audited, and can't harm the audit topic.
+async fn change_each(
+    context: &ApiContext,
+    session: &Session,
+    intent: Intent,
+    mut change: Change,
+) -> Vec<Decided> {
+    let audited = match intent {
+        Intent::Apply => audit::metadata::begin(context, session, &change),
+        Intent::ValidateOnly => Default::default(),
+    };
+    let refused = audit::remove_refused(context, &mut change);
+    let decided = in_order(refused, ask_controller(context, intent, change).await);
+    audit::metadata::finish(audited, &decided);
+    decided
+}
+
+/// Asks the controller for a change that has one part.
+pub async fn change_one(context: &ApiContext, session: &Session, change: Change) -> Decided {
+    let decided = change_each(context, session, Intent::Apply, change)
+        .await
+        .pop();
+    decided.unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()))
+}
+
 /// Asks the controller for a change of the valid parts, and returns the results of all parts in order.
 pub async fn change_valid<P>(
     context: &ApiContext,
+    session: &Session,
     intent: Intent,
     parts: Vec<Result<P, Refusal>>,
     change: impl FnOnce(Vec<P>) -> Change,
@@ -37,9 +70,15 @@ pub async fn change_valid<P>(
     for part in parts {
         refused.push(part.map(|part| valid.push(part)).err());
     }
-    let mut decided = change_each(context, intent, change(valid))
-        .await
-        .into_iter();
+    in_order(
+        refused,
+        change_each(context, session, intent, change(valid)).await,
+    )
+}
+
+/// The results of all parts. `decided` has those of the parts without a refusal.
+fn in_order(refused: Vec<Option<Refusal>>, decided: Vec<Decided>) -> Vec<Decided> {
+    let mut decided = decided.into_iter();
     let decided = |refusal: Option<Refusal>| match refusal {
         Some(refusal) => Err(refusal),
         None => (decided.next()).unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into())),

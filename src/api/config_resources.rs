@@ -67,8 +67,8 @@ pub async fn change<C>(
             }
         });
     }
-    let topics = change_valid(context, intent, topics, change_topics).await;
-    let brokers = change_valid(context, intent, brokers, change_brokers).await;
+    let topics = change_valid(context, session, intent, topics, change_topics).await;
+    let brokers = change_valid(context, session, intent, brokers, change_brokers).await;
     let (mut topics, mut brokers) = (topics.into_iter(), brokers.into_iter());
     let decided = outcomes.into_iter().map(|outcome| {
         let decided = match outcome {

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::audit::Audit;
 use super::authentication::Authenticator;
 use super::authorization::Authorizer;
 use super::produce::SchemaValidator;
+use super::quotas::QuotaBuckets;
 use super::{Checkers, FetchSessions, InternalTopic, ProducerIds};
 use klamm_actors::controller::ControllerHandle;
 use klamm_actors::group_coordinator::GroupCoordinators;
@@ -35,6 +37,8 @@ pub struct ApiContext {
     pub authenticator: Authenticator,
     /// Decides what a caller may do.
     pub authorizer: Authorizer,
+    /// Records what callers do.
+    pub audit: Audit,
     /// The committed metadata, as far as this node has received it.
     pub images: watch::Receiver<Arc<MetadataImage>>,
     /// This broker's replicas.
@@ -55,6 +59,8 @@ pub struct ApiContext {
     pub producer_ids: ProducerIds,
     /// The limits for all fetch sessions together (KIP-227).
     pub fetch_sessions: Arc<FetchSessions>,
+    /// How much of their quotas the clients have used.
+    pub quota_buckets: Arc<QuotaBuckets>,
     /// The data directory, for DescribeLogDirs.
     pub log_dir: LogDir,
     /// The threads that check compressed batches.
@@ -77,6 +83,8 @@ pub struct ApiSettings {
     pub message_max_bytes: usize,
     /// The configs of topics that don't set them.
     pub defaults: BrokerDefaults,
+    /// Kafka's name for the security of the listener for its clients, such as `SASL_SSL`.
+    pub security_protocol: &'static str,
     /// The other configs of this broker, for DescribeConfigs.
     pub static_configs: Vec<StaticConfig>,
 }

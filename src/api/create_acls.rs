@@ -7,10 +7,10 @@ use klamm_engine::metadata::change::Change;
 use klamm_model::{Acl, ErrorCode, Refusal};
 use klamm_protocol::create_acls::{AclCreation, AclCreationResult, Request, Response};
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let creations = request.creations.into_iter();
     let acls = creations.map(|it| valid_acl(context, it)).collect();
-    let decided = change_access(context, acls, Change::CreateAcls).await;
+    let decided = change_access(context, session, acls, Change::CreateAcls).await;
     let result = |(error_code, error_message)| AclCreationResult {
         error_code,
         error_message,

@@ -2,14 +2,18 @@
 //! id depends on their number, so their state would be lost.
 
 use super::create_topics::await_leaders;
-use super::{change_valid, outcome, ApiContext, Session};
+use super::quotas::{change_partitions, OverQuota};
+use super::{outcome, ApiContext, Session};
 use klamm_actors::group_coordinator::is_internal_topic;
-use klamm_engine::metadata::change::{Change, Decided, Intent};
+use klamm_engine::metadata::change::{Decided, Intent};
 use klamm_engine::metadata::create_partitions::NewPartitions;
 use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::create_partitions::{
     CreatePartitionsTopic, CreatePartitionsTopicResult, Request, Response,
 };
+
+/// First version with THROTTLING_QUOTA_EXCEEDED.
+const QUOTA_VERSION: i16 = 3;
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let intent = Intent::from_flag(request.validate_only);
@@ -19,7 +23,8 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         more_partitions(topic)
     });
     let topics: Vec<_> = topics.collect();
-    let decided = change_valid(context, intent, topics, Change::CreatePartitions).await;
+    let over_quota = OverQuota::by_version(session, QUOTA_VERSION);
+    let decided = change_partitions(context, session, over_quota, intent, topics).await;
     if intent == Intent::Apply {
         await_leaders(context, &decided, request.timeout_ms).await;
     }

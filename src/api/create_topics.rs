@@ -4,7 +4,8 @@ use futures_util::future::join_all;
 
 use super::described_config::describe_entry;
 use super::internal_topics::check_creatable;
-use super::{change_valid, wait_time, ApiContext, Session};
+use super::quotas::{change_partitions, OverQuota};
+use super::{wait_time, ApiContext, Session};
 use klamm_actors::group_coordinator::OFFSETS_TOPIC;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::create_topics::NewTopic;
@@ -19,6 +20,8 @@ use klamm_protocol::describe_quorum::METADATA_TOPIC;
 
 /// How long a Metadata request waits for the topics that it creates.
 const AUTO_CREATION_TIMEOUT_MS: i32 = 5_000;
+/// First version with THROTTLING_QUOTA_EXCEEDED.
+const QUOTA_VERSION: i16 = 6;
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let intent = Intent::from_flag(request.validate_only);
@@ -27,7 +30,9 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         require_create(context, session, &topic.name)?;
         Ok(new_topic(topic))
     });
-    let decided = create(context, topics.collect(), intent).await;
+    let over_quota = OverQuota::by_version(session, QUOTA_VERSION);
+    let topics = creatable(context, topics);
+    let decided = change_partitions(context, session, over_quota, intent, topics).await;
     if intent == Intent::Apply {
         await_leaders(context, &decided, request.timeout_ms).await;
     }
@@ -47,13 +52,14 @@ pub fn require_create(context: &ApiContext, session: &Session, name: &str) -> Re
 }
 
 /// Creates topics for a Metadata request: `auto.create.topics.enable`.
-pub async fn auto_create(context: &ApiContext, names: &[&str]) {
+pub async fn auto_create(context: &ApiContext, session: &Session, names: &[&str]) {
     let topics = names.iter().map(|name| match *name {
         OFFSETS_TOPIC => context.offsets_topic.new_topic(),
         TRANSACTIONS_TOPIC => context.transactions_topic.new_topic(),
         name => with_defaults(name),
     });
-    let decided = create(context, topics.map(Ok).collect(), Intent::Apply).await;
+    let topics = creatable(context, topics.map(Ok));
+    let decided = change_partitions(context, session, OverQuota::Skip, Intent::Apply, topics).await;
     for refusal in decided.iter().filter_map(|decided| decided.as_ref().err()) {
         log::debug!("can't create a topic automatically: {refusal}");
     }
@@ -81,11 +87,11 @@ fn with_defaults(name: &str) -> NewTopic {
     }
 }
 
-async fn create(
+/// Applies the rules for internal topics.
+fn creatable(
     context: &ApiContext,
-    topics: Vec<Result<NewTopic, Refusal>>,
-    intent: Intent,
-) -> Vec<Decided> {
+    topics: impl Iterator<Item = Result<NewTopic, Refusal>>,
+) -> Vec<Result<NewTopic, Refusal>> {
     let check = |topic: NewTopic| match &*topic.name {
         // DescribeQuorum uses this name for the log of the metadata.
         METADATA_TOPIC => {
@@ -95,8 +101,7 @@ async fn create(
         SCHEMAS_TOPIC => Ok(with_registry_defaults(topic)),
         name => check_creatable(context, name).map(|()| topic),
     };
-    let topics = topics.into_iter().map(|topic| topic.and_then(check));
-    change_valid(context, intent, topics.collect(), Change::CreateTopics).await
+    topics.map(|topic| topic.and_then(check)).collect()
 }
 
 /// The registry reads one partition, whose records must not expire.

@@ -7,12 +7,12 @@ use klamm_engine::metadata::change::{Change, Decided};
 use klamm_model::AclFilter;
 use klamm_protocol::delete_acls::{DeleteAclsFilter, DeleteAclsFilterResult, Request, Response};
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let valid = |filter: DeleteAclsFilter| {
         check_acls_enabled(context).and_then(|()| AclFilter::try_from(filter))
     };
     let filters = request.filters.into_iter().map(valid).collect();
-    let decided = change_access(context, filters, Change::DeleteAcls).await;
+    let decided = change_access(context, session, filters, Change::DeleteAcls).await;
     Response {
         filter_results: decided.into_iter().map(result).collect(),
         ..Default::default()

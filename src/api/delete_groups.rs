@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use futures_util::future::join_all;
 
-use super::{ApiContext, Session};
+use super::{audit, ApiContext, Session};
 use klamm_engine::group::{self, Answer};
 use klamm_model::{ErrorCode, Operation, Resource};
 use klamm_protocol::delete_groups::{DeletableGroupResult, Request, Response};
@@ -31,9 +31,15 @@ async fn delete(context: &ApiContext, session: &Session, group: &str) -> ErrorCo
     if let Err(refusal) = context.require(session, Operation::Delete, Resource::group(group)) {
         return refusal.code;
     }
+    let mut audited = match audit::groups::begin_deletion(context, session, group, None).await {
+        Ok(audited) => audited,
+        Err(code) => return code,
+    };
     let delete = group::Request::Delete(group.into());
-    match context.groups.ask_to_write(group, delete).await {
+    let code = match context.groups.ask_to_write(group, delete).await {
         Ok(Answer::Code(code)) | Err(code) => code,
         Ok(_) => ErrorCode::UnknownServerError,
-    }
+    };
+    audited.finish(code);
+    code
 }

@@ -1,8 +1,10 @@
 //! DeleteRecords: raises a partition's log start offset. It fails for topics that are only compacted, since it would
 //! delete the last values of keys, and for internal topics, since coordinators load their state from them.
 
+use serde_json::json;
 use tokio::time::Instant;
 
+use super::audit::{text, ChangeEvent, Outcome};
 use super::{wait_time, ApiContext, Session};
 use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_actors::partition::{DeleteRecords, PartitionHandle};
@@ -22,7 +24,7 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         for partition in topic.partitions {
             let index = partition.partition_index;
             let deleted = match &allowed {
-                Ok(()) => delete(context, &topic.name, partition, deadline).await,
+                Ok(()) => delete(context, session, &topic.name, partition, deadline).await,
                 Err(refusal) => Err(refusal.code.into()),
             };
             partitions.push(result(index, deleted));
@@ -41,16 +43,31 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
 /// Returns the new log start offset.
 async fn delete(
     context: &ApiContext,
+    session: &Session,
     topic: &str,
     requested: DeleteRecordsPartition,
     deadline: Instant,
 ) -> Result<Offset, Refusal> {
-    let delete = DeleteRecords {
-        before: requested.offset,
+    let (partition, before) = (requested.partition_index, requested.offset);
+    let replica = deletable(context, topic, partition);
+    let mut audited = context.begin_changes(session, || {
+        let topic = text(topic);
+        let details = json!({ "topic": topic, "partition": partition, "offset": before });
+        let log_start = replica.as_ref().ok().map(|it| it.gauges().log_start());
+        let log_start = log_start.map(|offset| json!({ "log_start_offset": offset }));
+        [ChangeEvent::new("delete_records", details).replacing(log_start)]
+    });
+    let replica = replica.inspect_err(|refusal| audited.finish(Outcome::Refused(refusal.code)))?;
+    let deleted = match replica.delete_records(DeleteRecords { before }).await {
+        Ok(deleted) => deleted.everywhere(deadline).await,
+        Err(refusal) => Err(refusal),
     };
-    let replica = deletable(context, topic, requested.partition_index)?;
-    let deleted = replica.delete_records(delete).await?;
-    deleted.everywhere(deadline).await
+    audited.finish(
+        deleted
+            .as_ref()
+            .map_or_else(|it| it.code, |_| ErrorCode::None),
+    );
+    deleted
 }
 
 fn result(partition_index: i32, deleted: Result<Offset, Refusal>) -> DeleteRecordsPartitionResult {
@@ -77,6 +94,7 @@ fn deletable(
         let message = format!("Records of the internal topic {topic} can't be deleted.");
         return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
     }
+    context.check_not_audit_topic(topic, "delete records of")?;
     let replica = context.replica(topic, partition)?;
     let directory = context.partitions.current();
     let policy = directory.topic(topic).map(|it| it.config.cleanup_policy);

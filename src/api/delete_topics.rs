@@ -2,12 +2,16 @@
 
 use std::collections::HashMap;
 
-use super::{change_valid, ApiContext, Session};
-use klamm_engine::metadata::change::{Change, Decided, Intent};
+use super::quotas::{change_partitions, OverQuota};
+use super::{ApiContext, Session};
+use klamm_engine::metadata::change::{Decided, Intent};
 use klamm_engine::metadata::delete_topics::TopicRef;
 use klamm_engine::metadata::{MetadataCommand, MetadataImage};
 use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicId};
 use klamm_protocol::delete_topics::{DeletableTopicResult, DeleteTopicState, Request, Response};
+
+/// First version with THROTTLING_QUOTA_EXCEEDED.
+const QUOTA_VERSION: i16 = 5;
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     // The response needs the names of the topics, which a later image doesn't have.
@@ -22,7 +26,8 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         Ok(topic)
     });
     let refs = refs.collect();
-    let decided = change_valid(context, Intent::Apply, refs, Change::DeleteTopics);
+    let over_quota = OverQuota::by_version(session, QUOTA_VERSION);
+    let decided = change_partitions(context, session, over_quota, Intent::Apply, refs);
     let results = requested.into_iter().zip(decided.await);
     Response {
         responses: results

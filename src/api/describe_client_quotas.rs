@@ -1,18 +1,21 @@
-//! DescribeClientQuotas. There are no quotas yet, but invalid filters are refused as in Kafka.
+//! DescribeClientQuotas: lists the quotas of the entities that a filter selects.
 
+use super::quota_entities::EntityFilter;
 use super::{ApiContext, Session};
-use std::collections::HashSet;
+use klamm_engine::quota::EntityQuotas;
+use klamm_model::quota_value;
+use klamm_protocol::describe_client_quotas::{EntityData, EntryData, Request, Response, ValueData};
 
-use super::quota_entities::{IP, TYPES};
-use klamm_model::{ErrorCode, Refusal};
-use klamm_protocol::describe_client_quotas::{
-    ComponentData, Request, Response, MATCH_DEFAULT, MATCH_EXACT, MATCH_SPECIFIED,
-};
-
-pub async fn answer(_: &ApiContext, request: Request, _: &Session) -> Response {
-    match check(&request.components) {
-        Ok(()) => Response {
-            entries: Some(Vec::new()),
+pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+    let image = context.image();
+    let entries = EntityFilter::of(&request).map(|filter| {
+        let all = image.quotas().iter();
+        let selected = all.filter(|quotas| filter.matches(&quotas.entity));
+        selected.map(entry).collect()
+    });
+    match entries {
+        Ok(entries) => Response {
+            entries: Some(entries),
             ..Default::default()
         },
         Err(refusal) => Response {
@@ -24,34 +27,18 @@ pub async fn answer(_: &ApiContext, request: Request, _: &Session) -> Response {
     }
 }
 
-fn check(components: &[ComponentData]) -> Result<(), Refusal> {
-    let invalid = |message: String| Err(Refusal::new(ErrorCode::InvalidRequest, message));
-    let mut types = HashSet::new();
-    for component in components {
-        let entity_type = &*component.entity_type;
-        if entity_type.is_empty() {
-            return invalid("Invalid empty entity type.".into());
-        }
-        if !TYPES.contains(&entity_type) {
-            let message = format!("Unsupported entity type {entity_type}");
-            return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
-        }
-        if !types.insert(entity_type) {
-            return invalid(format!(
-                "Entity type {entity_type} cannot appear more than once in the filter."
-            ));
-        }
-        match (component.match_type, &component.match_name) {
-            (MATCH_EXACT, Some(_)) | (MATCH_DEFAULT | MATCH_SPECIFIED, None) => {}
-            (MATCH_EXACT, None) => return invalid("An exact match needs a name.".into()),
-            (MATCH_DEFAULT | MATCH_SPECIFIED, Some(_)) => {
-                return invalid("Only an exact match has a name.".into())
-            }
-            (other, _) => return invalid(format!("Unknown match type {other}")),
-        }
+fn entry(quotas: &EntityQuotas) -> EntryData {
+    let parts = quotas.entity.parts().into_iter();
+    let parts = parts.map(|(entity_type, entity_name)| EntityData {
+        entity_type: entity_type.into(),
+        entity_name,
+    });
+    let values = (quotas.thousandths.iter()).map(|(kind, thousandths)| ValueData {
+        key: kind.name().into(),
+        value: quota_value(*thousandths),
+    });
+    EntryData {
+        entity: parts.collect(),
+        values: values.collect(),
     }
-    if types.contains(IP) && types.len() > 1 {
-        return invalid("A filter for IP addresses can't include users or client IDs.".into());
-    }
-    Ok(())
 }

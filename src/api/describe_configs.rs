@@ -126,10 +126,7 @@ fn advertised_listeners(context: &ApiContext) -> StaticConfig {
     let image = context.image();
     let broker = image.broker(context.node);
     let endpoint = broker.and_then(|broker| broker.endpoint(KAFKA_LISTENER));
-    let mut configs = context.settings.static_configs.iter();
-    let bound = configs.find(|config| config.name == "listeners");
-    let protocol = bound.and_then(|config| config.value.as_deref()?.split("://").next());
-    let protocol = protocol.unwrap_or("PLAINTEXT");
+    let protocol = context.settings.security_protocol;
     let address = endpoint.map(|endpoint| match endpoint.host.contains(':') {
         true => format!("{protocol}://[{}]:{}", endpoint.host, endpoint.port),
         false => format!("{protocol}://{}:{}", endpoint.host, endpoint.port),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 
-use super::authorization::{refused, CURRENT_API};
+use super::authorization::refused;
 use super::*;
 use klamm_model::Resource;
 use klamm_protocol::api::Needs;
@@ -28,14 +28,12 @@ pub struct Answer {
 
 /// Answers any request except Produce.
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Answer {
-    let api = request.key();
     if let Request::Fetch(request) = request {
         // Its permit depends on the size of the records.
-        let fetched = fetch::answer(context, request, session);
-        return CURRENT_API.scope(api, fetched).await;
+        return fetch::answer(context, request, session).await;
     }
     let permit = session.limits.acquire_response().await;
-    let mut handled = pin!(CURRENT_API.scope(api, handle(context, request, session)));
+    let mut handled = pin!(handle(context, request, session));
     if let Ok(response) = timeout(PREPARATION_MAX, &mut handled).await {
         return Answer { response, permit };
     }
@@ -74,12 +72,14 @@ handlers! {
     AlterConfigs => alter_configs,
     AlterPartitionReassignments => alter_partition_reassignments,
     AlterReplicaLogDirs => alter_replica_log_dirs,
+    AlterRoles => alter_roles,
     AlterUserScramCredentials => alter_user_scram_credentials,
     ApiVersions => api_versions,
     ConsumerGroupDescribe => consumer_group_describe,
     ConsumerGroupHeartbeat => consumer_group_heartbeat,
     CreateAcls => create_acls,
     CreatePartitions => create_partitions,
+    CreateToken => create_token,
     CreateTopics => create_topics,
     DeleteAcls => delete_acls,
     DeleteGroups => delete_groups,
@@ -94,6 +94,7 @@ handlers! {
     DescribeLogDirs => describe_log_dirs,
     DescribeProducers => describe_producers,
     DescribeQuorum => describe_quorum,
+    DescribeRoles => describe_roles,
     DescribeTopicPartitions => describe_topic_partitions,
     DescribeTransactions => describe_transactions,
     DescribeUserScramCredentials => describe_user_scram_credentials,
@@ -119,6 +120,7 @@ handlers! {
     OffsetForLeaderEpoch => offset_for_leader_epoch,
     ReadmitVoter => readmit_voter,
     RemoveRaftVoter => remove_raft_voter,
+    RevokeTokens => revoke_tokens,
     SyncGroup => sync_group,
     TxnOffsetCommit => txn_offset_commit,
     UnregisterBroker => unregister_broker,

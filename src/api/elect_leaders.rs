@@ -14,7 +14,7 @@ use klamm_protocol::elect_leaders::{
     ELECTION_UNCLEAN,
 };
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let requested = request.topic_partitions.iter().flatten();
     if let Err(refusal) = check_count(requested.map(|topic| topic.partitions.len())) {
         return refuse(refusal, Vec::new());
@@ -29,8 +29,8 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
         }
     };
     let elected = match request.topic_partitions {
-        Some(named) => elect(context, election, names(named)).await,
-        None => elect_all(context, election).await,
+        Some(named) => elect(context, session, election, names(named)).await,
+        None => elect_all(context, session, election).await,
     };
     Response {
         replica_election_results: results(elected),
@@ -52,14 +52,18 @@ fn names(topics: Vec<TopicPartitions>) -> Vec<PartitionName> {
 
 /// Elects leaders for all partitions that need it, up to the limit of a request. As in Kafka, the response omits
 /// partitions that got a leader in the meantime.
-async fn elect_all(context: &ApiContext, election: ElectionType) -> Vec<(PartitionName, Decided)> {
+async fn elect_all(
+    context: &ApiContext,
+    session: &Session,
+    election: ElectionType,
+) -> Vec<(PartitionName, Decided)> {
     let image = context.image();
     let needing = needing_election(&image, election).take(PARTITIONS_MAX);
     let needing = needing.map(|needing| PartitionName {
         topic: needing.topic.into(),
         partition: needing.partition,
     });
-    let mut elected = elect(context, election, needing.collect()).await;
+    let mut elected = elect(context, session, election, needing.collect()).await;
     elected.retain(|(_, decided)| {
         let refusal = decided.as_ref().err();
         refusal.is_none_or(|refusal| refusal.code != ErrorCode::ElectionNotNeeded)
@@ -69,6 +73,7 @@ async fn elect_all(context: &ApiContext, election: ElectionType) -> Vec<(Partiti
 
 async fn elect(
     context: &ApiContext,
+    session: &Session,
     election: ElectionType,
     names: Vec<PartitionName>,
 ) -> Vec<(PartitionName, Decided)> {
@@ -79,7 +84,7 @@ async fn elect(
             election,
             partitions,
         };
-        decided.extend(change_valid(context, Intent::Apply, partitions, change).await);
+        decided.extend(change_valid(context, session, Intent::Apply, partitions, change).await);
     }
     names.into_iter().zip(decided).collect()
 }

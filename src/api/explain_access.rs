@@ -1,14 +1,17 @@
 //! ExplainAccess: the decision that a request would get on this broker, and the rule behind it.
 //!
-//! Anybody may ask about their own principal. Questions about others need Describe on the cluster, as DescribeAcls
-//! does, and only callers with that right are shown ACLs.
+//! Anybody may ask about their own principal. Questions about others or about further roles need Describe on the
+//! cluster, as DescribeAcls does, and only callers with that right are shown ACLs.
 
 use super::{ApiContext, Session};
 use klamm_engine::access::Decision;
-use klamm_model::{Authorization, Caller, ErrorCode, Operation, Refusal, Resource, ResourceType};
+use klamm_model::{
+    validate_role_name, Authorization, Caller, ErrorCode, Operation, Principal, Refusal, Resource,
+    ResourceType,
+};
 use klamm_protocol::explain_access::{
     Request, Response, REASON_ACL, REASON_AUTHORIZATION_OFF, REASON_NO_ACL, REASON_OPEN_RESOURCE,
-    REASON_SUPER_USER,
+    REASON_SUPER_USER, ROLES_MAX, VERSION_OF_ROLES,
 };
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
@@ -25,7 +28,7 @@ fn explain(
     session: &Session,
 ) -> Result<Response, Refusal> {
     let own = session.caller().principal.as_str();
-    if request.principal.as_deref().is_some_and(|it| it != own) {
+    if request.principal.as_deref().is_some_and(|it| it != own) || !request.roles.is_empty() {
         context.require(session, Operation::Describe, Resource::CLUSTER)?;
     }
     let caller = subject(request, session.caller())?;
@@ -43,10 +46,14 @@ fn explain(
         return Ok(response);
     }
     let image = context.image();
-    let access = image.access();
-    let decision = access.decide(context.authorizer.policy(), &caller, operation, resource);
+    let (access, policy) = (image.access(), context.authorizer.policy());
+    let decision = access.decide(policy, &caller, operation, resource);
     response.allowed = decision.is_allowed();
     response.reason = reason(decision).to_owned();
+    if session.version() >= VERSION_OF_ROLES {
+        let role = access.deciding_role(policy, &caller, decision);
+        response.role = role.and_then(Principal::role_name).map(str::to_owned);
+    }
     if !context.allows(session, Operation::Describe, Resource::CLUSTER) {
         return Ok(response);
     }
@@ -62,9 +69,13 @@ fn explain(
     Ok(response)
 }
 
-/// The caller that the question is about.
+/// The caller that the question is about. Callers that ask about themselves keep the roles of their token.
 fn subject(request: &Request, asking: &Caller) -> Result<Caller, Refusal> {
-    let principal = match &request.principal {
+    if request.roles.len() > ROLES_MAX {
+        let limit = format!("A question may name at most {ROLES_MAX} roles.");
+        return Err(invalid(limit));
+    }
+    let principal: Principal = match &request.principal {
         Some(text) => text.parse().map_err(invalid)?,
         None => asking.principal.clone(),
     };
@@ -72,7 +83,15 @@ fn subject(request: &Request, asking: &Caller) -> Result<Caller, Refusal> {
         Some(text) => (text.parse()).map_err(|_| invalid(format!("{text:?} is no IP address")))?,
         None => asking.address,
     };
-    Ok(Caller::new(principal, address))
+    let mut roles = Vec::new();
+    for name in &request.roles {
+        validate_role_name(name).map_err(invalid)?;
+        roles.push(Principal::role(name));
+    }
+    if principal == asking.principal {
+        roles.extend_from_slice(&asking.roles);
+    }
+    Ok(Caller::new(principal, address).with_roles(roles))
 }
 
 fn action(request: &Request) -> Result<(Operation, Resource<'_>), Refusal> {

@@ -21,7 +21,7 @@ use klamm_actors::partition::{
 use klamm_engine::fetch_session::{
     FetchKey, PartitionFetch, PartitionResult, SessionRequest, NO_SESSION,
 };
-use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, Refusal, TopicId, TopicName};
+use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, Operation, Refusal, TopicId, TopicName};
 use klamm_protocol::fetch::{
     AbortedTransaction, FetchPartition, FetchableTopicResponse, PartitionData, Request, Response,
 };
@@ -55,21 +55,26 @@ pub async fn answer(
     };
     let fetch_id = (fetching.session_id, fetching.kind);
     let isolation = isolation_of(request.isolation_level);
+    let quota = session.throttle().fetch_quota(request.max_wait_ms);
     let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0);
     let bytes_max = bytes_max.min(session.listener.fetch_bytes_max);
+    let bytes_max = quota.map_or(bytes_max, |quota| quota.bytes_max.min(bytes_max));
     let wanted = resolve(context, session, fetch_id.0, fetching.wanted);
     let found = wait(context, session, &request, &wanted, bytes_max).await;
 
-    let planned = found.iter().flatten().filter_map(plan);
-    let planned = planned.map(PlannedRead::bytes_max).sum::<usize>();
+    let mut limit = RemainingLimit::new(bytes_max, FirstBatch::Always);
+    let mut turn = None;
+    if let Some(quota) = quota.filter(|_| plans(&found).any(|plan| !plan.is_empty())) {
+        turn = Box::pin(session.throttle().fetch_turn(context, session, quota)).await;
+        if turn.is_none() {
+            limit = RemainingLimit::new(0, FirstBatch::IfFits);
+        }
+    }
+    let planned = plans(&found).map(PlannedRead::bytes_max).sum::<usize>();
     let planned = planned.min(bytes_max).max(first_batch_bytes(&found).await);
     let Some(permit) = session.limits.acquire_records(planned).await else {
         // The connection has ended, so the response won't be sent.
         return without_records(topics.into_response(fetch_id.0));
-    };
-    let mut limit = RemainingLimit {
-        bytes_left: bytes_max,
-        first: FirstBatch::Always,
     };
     let mut leaders = CurrentLeaders::new(context, session);
     for (wanted, found) in wanted.iter().zip(found) {
@@ -78,18 +83,15 @@ pub async fn answer(
             Ok(reply) => read(wanted, reply, isolation, &mut limit).await,
             Err(refusal) => refused(wanted.key.partition, refusal.code),
         };
-        data.current_leader = leaders.after_error(
-            data.error_code,
-            &wanted.key.topic,
-            wanted.key.topic_id,
-            wanted.key.partition,
-        );
-        if session
-            .fetch_session
-            .must_report(fetch_id, &wanted.key, partition_result(&data))
-        {
-            topics.push(&wanted.key, data);
+        let key = &wanted.key;
+        data.current_leader =
+            leaders.after_error(data.error_code, &key.topic, key.topic_id, key.partition);
+        if (session.fetch_session).must_report(fetch_id, key, partition_result(&data)) {
+            topics.push(key, data);
         }
+    }
+    if let Some(turn) = turn {
+        turn.charge(topics.record_bytes());
     }
     let response = Response {
         node_endpoints: leaders.into_endpoints(),
@@ -145,7 +147,7 @@ async fn wait(
         }
         tokio::select! {
             () = more.notified() => {}
-            () = rights.changed(context) => {}
+            () = rights.changed() => {}
             () = sleep_until(deadline) => return found,
             () = context.stopping.cancelled() => return found,
         }
@@ -239,6 +241,11 @@ impl Topics {
         self.topics[place].partitions.push(data);
     }
 
+    fn record_bytes(&self) -> usize {
+        let partitions = self.topics.iter().flat_map(|topic| &topic.partitions);
+        partitions.map(|data| data.records.0.len()).sum()
+    }
+
     fn into_response(self, session_id: i32) -> Response {
         Response {
             session_id,
@@ -285,6 +292,12 @@ struct RemainingLimit {
     first: FirstBatch,
 }
 
+impl RemainingLimit {
+    fn new(bytes_left: usize, first: FirstBatch) -> RemainingLimit {
+        RemainingLimit { bytes_left, first }
+    }
+}
+
 /// Gets the plan of each partition. `more` is notified when one of them has more records.
 async fn plan_all(
     context: &ApiContext,
@@ -297,6 +310,7 @@ async fn plan_all(
     join_all(wanted.iter().map(|wanted| async {
         let name = wanted.readable(context, session)?;
         let replica = context.replica(name, wanted.key.partition)?;
+        context.audit_access(session, Operation::Read, name);
         let bytes_max = usize::try_from(wanted.ask.partition_max_bytes).unwrap_or(0);
         let read = Read {
             current_leader_epoch: wanted.ask.current_leader_epoch,
@@ -343,10 +357,13 @@ fn plan(reply: &ReadReply) -> Option<&PlannedRead> {
     }
 }
 
+fn plans(found: &[PlanResult]) -> impl Iterator<Item = &PlannedRead> {
+    found.iter().flatten().filter_map(plan)
+}
+
 /// The size of the first batch, which is returned whole even if it exceeds the requested size.
 async fn first_batch_bytes(found: &[PlanResult]) -> usize {
-    let mut plans = found.iter().flatten().filter_map(plan);
-    match plans.find(|plan| !plan.is_empty()) {
+    match plans(found).find(|plan| !plan.is_empty()) {
         Some(plan) if plan.is_limited() => plan.measure().await.first_batch,
         _ => 0,
     }

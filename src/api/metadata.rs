@@ -7,6 +7,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
+use super::audit::is_audit_topic;
 use super::create_topics::{auto_create, require_create};
 use super::{authorized_operations, ApiContext, Session};
 use klamm_actors::group_coordinator::is_internal_topic;
@@ -117,7 +118,7 @@ async fn create_missing<'a>(
         missing.partition(|name| require_create(context, session, name).is_ok());
     refused.extend(denied);
     if !allowed.is_empty() {
-        auto_create(context, &allowed).await;
+        auto_create(context, session, &allowed).await;
     }
 }
 
@@ -200,7 +201,7 @@ pub fn describe(
         error_code: ErrorCode::None,
         name: Some(topic.name.to_string()),
         topic_id: TopicId(topic.id.0),
-        is_internal: is_internal_topic(topic.name.as_str()),
+        is_internal: is_internal_topic(topic.name.as_str()) || is_audit_topic(topic),
         partitions: partitions.collect(),
         ..Default::default()
     }

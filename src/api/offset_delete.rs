@@ -1,6 +1,8 @@
 //! OffsetDelete (KIP-496). The response is sent when the deletion is committed.
 
-use super::{ApiContext, Session};
+use std::sync::Arc;
+
+use super::{audit, ApiContext, Session};
 use klamm_engine::group::{self, Answer, CommitAnswer, OffsetDeletion};
 use klamm_model::{ErrorCode, Operation, Resource};
 use klamm_protocol::offset_delete::{
@@ -20,22 +22,13 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
     let allowed: Vec<bool> = request.topics.iter().map(|it| may_read(&it.name)).collect();
     let mut partitions = Vec::new();
     for (topic, _) in request.topics.iter().zip(&allowed).filter(|(_, it)| **it) {
-        let name: std::sync::Arc<str> = topic.name.as_str().into();
+        let name: Arc<str> = topic.name.as_str().into();
         let indexes = topic.partitions.iter().map(|p| p.partition_index);
         partitions.extend(indexes.map(|index| (name.clone(), index)));
     }
-    let deletion = group::Request::DeleteOffsets(OffsetDeletion {
-        group: request.group_id.as_str().into(),
-        partitions,
-    });
-    let answer = context
-        .groups
-        .ask_to_write(&request.group_id, deletion)
-        .await;
-    let codes = match answer {
-        Ok(Answer::Commit(CommitAnswer(codes))) => codes,
-        Ok(Answer::Code(code)) | Err(code) => return refused(code),
-        Ok(_) => return refused(ErrorCode::UnknownServerError),
+    let codes = match delete(context, session, &request.group_id, partitions).await {
+        Ok(codes) => codes,
+        Err(code) => return refused(code),
     };
     let image = context.image();
     let mut codes = codes.into_iter();
@@ -67,6 +60,32 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         topics: topics.collect(),
         ..Default::default()
     }
+}
+
+/// Returns the code of each partition.
+async fn delete(
+    context: &ApiContext,
+    session: &Session,
+    group: &str,
+    partitions: Vec<(Arc<str>, i32)>,
+) -> Result<Vec<ErrorCode>, ErrorCode> {
+    let audited = audit::groups::begin_deletion(context, session, group, Some(&partitions));
+    let mut audited = audited.await?;
+    let deletion = group::Request::DeleteOffsets(OffsetDeletion {
+        group: group.into(),
+        partitions,
+    });
+    let codes = match context.groups.ask_to_write(group, deletion).await {
+        Ok(Answer::Commit(CommitAnswer(codes))) => Ok(codes),
+        Ok(Answer::Code(code)) | Err(code) => Err(code),
+        Ok(_) => Err(ErrorCode::UnknownServerError),
+    };
+    audited.finish(match &codes {
+        Ok(codes) if codes.contains(&ErrorCode::None) => ErrorCode::None,
+        Ok(codes) => codes.first().copied().unwrap_or_default(),
+        Err(code) => *code,
+    });
+    codes
 }
 
 fn refused(error_code: ErrorCode) -> Response {

@@ -123,6 +123,7 @@ pub fn begin(
         let name = of_transaction.clone().and_then(|()| {
             context.require_topic(session, Operation::Write, &topic.name, topic.topic_id)
         });
+        let name = name.and_then(|name| context.audit_write(session, &topic.name, name));
         let target = name.and_then(|name| Target::find(context, &directory, &topic, name, now));
         pending.begin_topic(topic.name, topic.topic_id, topic.partition_data.len());
         for data in topic.partition_data {
@@ -198,7 +199,7 @@ fn prepare<'a>(
     inline_bytes_left: &mut usize,
 ) -> Result<Prepared<'a>, AppendRefusal> {
     let acks = match (target, pending.acks) {
-        (Err(refusal), _) if is_denial(refusal.code) => Err(refusal.clone()),
+        (Err(refusal), _) if refusal.code.is_denial() => Err(refusal.clone()),
         (_, acks) => acks.map_err(Refusal::from),
     }?;
     let Target { name, local } = target.as_ref().map_err(Clone::clone)?;
@@ -219,13 +220,6 @@ fn prepare<'a>(
         rules: rules.clone(),
         acks,
     })
-}
-
-fn is_denial(code: ErrorCode) -> bool {
-    matches!(
-        code,
-        ErrorCode::TopicAuthorizationFailed | ErrorCode::TransactionalIdAuthorizationFailed
-    )
 }
 
 impl PendingProduce {

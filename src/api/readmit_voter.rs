@@ -1,12 +1,13 @@
 //! ReadmitVoter: lets a voter that has lost its disk vote again, with a new copy of the metadata.
 
+use super::changes::change_one;
 use super::{ApiContext, Session};
 use klamm_engine::metadata::change::{Change, Decided};
 use klamm_model::{DirectoryId, ErrorCode, Refusal};
 use klamm_protocol::readmit_voter::{Request, Response};
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
-    match readmit(context, &request).await {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    match readmit(context, session, &request).await {
         Ok(_) => Response {
             error_code: ErrorCode::None,
             error_message: None,
@@ -18,7 +19,7 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
     }
 }
 
-async fn readmit(context: &ApiContext, request: &Request) -> Decided {
+async fn readmit(context: &ApiContext, session: &Session, request: &Request) -> Decided {
     let directory = request.directory.parse().map_err(|_| {
         let message = format!(
             "The ID of the copy must be a UUID, but is {:?}.",
@@ -35,5 +36,5 @@ async fn readmit(context: &ApiContext, request: &Request) -> Decided {
         voter: request.voter,
         directory: DirectoryId(directory),
     };
-    context.controller.change_one(change).await
+    change_one(context, session, change).await
 }

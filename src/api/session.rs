@@ -7,13 +7,16 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::audit::SeenTopics;
+use super::authentication::{Identity, Proof};
 use super::authorization::Decisions;
 use super::produce::UnconfirmedBatches;
+use super::quotas::Throttle;
 use super::temporary_ids::TemporaryIds;
 use super::{ApiContext, ConnectionFetchSession};
 use klamm_engine::transaction::ConnectionId;
-use klamm_model::{Authentication, Caller, Principal, TransactionVersion};
-use klamm_protocol::Encoding;
+use klamm_model::{Authentication, Caller, TransactionVersion};
+use klamm_protocol::{ApiKey, Encoding};
 
 /// The maximum number of responses to a client that are being prepared or sent, except those to Produce and Fetch. One
 /// response, such as the metadata of all topics, can have a megabyte.
@@ -34,7 +37,7 @@ pub struct ListenerSettings {
     pub fetch_bytes_max: usize,
 }
 
-/// A client's connection, as requests see it. Clones share the state, except for the request's version.
+/// A client's connection, as requests see it. Clones share the state, except for the request's API and version.
 #[derive(Clone)]
 pub struct Session {
     /// The listener that has accepted the connection.
@@ -43,14 +46,27 @@ pub struct Session {
     pub(crate) fetch_session: Rc<ConnectionFetchSession>,
     pub(crate) unconfirmed: Rc<UnconfirmedBatches>,
     pub(crate) temporary_ids: Rc<TemporaryIds>,
+    pub(crate) seen_topics: Rc<SeenTopics>,
     pub(crate) connection: ConnectionId,
-    /// From the last request.
-    client_id: Rc<RefCell<Arc<str>>>,
+    client: Rc<Client>,
     caller: Rc<Caller>,
+    /// What the caller has authenticated with.
+    pub(crate) proof: Rc<Proof>,
+    /// Whether the connection is encrypted.
+    pub is_tls: bool,
     /// The decisions about this caller that are remembered.
     pub(crate) decisions: Rc<Decisions>,
-    /// The version of the request that is being handled.
+    /// The API of the request that is being handled. Only Produce is handled without a clone.
+    pub(crate) api: ApiKey,
+    /// The version of that request.
     version: i16,
+}
+
+/// The part of a session that depends on the client ID.
+struct Client {
+    /// From the last request.
+    id: RefCell<Arc<str>>,
+    throttle: Rc<Throttle>,
 }
 
 impl Session {
@@ -67,17 +83,25 @@ impl Session {
             fetch_session: Rc::new(ConnectionFetchSession::new(context.fetch_sessions.clone())),
             unconfirmed: Rc::default(),
             temporary_ids: Rc::new(TemporaryIds::new(context)),
+            seen_topics: Rc::default(),
             connection: ConnectionId(CONNECTIONS.fetch_add(1, Relaxed)),
-            client_id: Rc::default(),
+            client: Rc::new(Client {
+                id: RefCell::default(),
+                throttle: Rc::new(Throttle::new(context)),
+            }),
             caller: Rc::new(caller),
+            proof: Rc::default(),
+            is_tls: false,
             decisions: Rc::default(),
+            api: ApiKey::Produce,
             version: i16::MAX,
         }
     }
 
-    /// A clone for the task of a request of this version.
-    pub fn for_request(&self, version: i16) -> Session {
+    /// A clone for the task of a request.
+    pub fn for_request(&self, api: ApiKey, version: i16) -> Session {
         Session {
+            api,
             version,
             ..self.clone()
         }
@@ -88,15 +112,22 @@ impl Session {
         &self.caller
     }
 
-    /// The client has logged in. Requests that have started keep their caller.
-    pub fn set_principal(&mut self, principal: Principal) {
-        self.caller = Rc::new(Caller::new(principal, self.caller.address));
+    /// The client has authenticated. Requests that have started keep their caller.
+    pub fn set_principal(&mut self, identity: Identity) {
+        let caller = Caller::new(identity.principal, self.caller.address);
+        self.caller = Rc::new(caller.with_roles(identity.roles));
+        self.proof = Rc::new(identity.proof);
         self.decisions = Rc::default();
     }
 
     /// Sets the version without a clone, for Produce. It is valid until the connection handles another request.
     pub fn set_version(&mut self, version: i16) {
         self.version = version;
+    }
+
+    /// The version of the request, in its listener's encoding.
+    pub(crate) fn version(&self) -> i16 {
+        self.version
     }
 
     /// Whether the request comes from a Kafka client, in a version below this one. The native listener always has the
@@ -116,13 +147,24 @@ impl Session {
     /// Stores the `client_id` of a request. It rarely changes.
     pub fn set_client_id(&self, client_id: Option<String>) {
         let client_id = client_id.unwrap_or_default();
-        if **self.client_id.borrow() != *client_id {
-            *self.client_id.borrow_mut() = client_id.into();
+        if **self.client.id.borrow() != *client_id {
+            *self.client.id.borrow_mut() = client_id.into();
         }
     }
 
     pub(crate) fn client_id(&self) -> Arc<str> {
-        self.client_id.borrow().clone()
+        self.client.id.borrow().clone()
+    }
+
+    /// Enforces the client's quotas.
+    pub fn throttle(&self) -> &Rc<Throttle> {
+        &self.client.throttle
+    }
+
+    /// From now on the quotas of the current caller and client ID apply.
+    pub fn find_quotas(&self) {
+        let client_id = self.client.id.borrow();
+        (self.throttle()).set_client(&self.caller.principal, &client_id);
     }
 
     /// The connection has ended, and with it all waiting for the limits, and its temporary transactional ids.

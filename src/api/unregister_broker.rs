@@ -1,14 +1,15 @@
 //! UnregisterBroker: removes a broker from the metadata after it has left the cluster for good.
 
+use super::changes::change_one;
 use super::{outcome, ApiContext, Session};
 use klamm_engine::metadata::change::Change;
 use klamm_protocol::unregister_broker::{Request, Response};
 
-pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let change = Change::UnregisterBroker {
         broker: request.broker_id,
     };
-    let (error_code, error_message) = outcome(context.controller.change_one(change).await);
+    let (error_code, error_message) = outcome(change_one(context, session, change).await);
     Response {
         error_code,
         error_message,

@@ -1,7 +1,10 @@
 //! WriteTxnMarkers, by which an operator ends a hanging transaction. Coordinators send their markers over the links
 //! between nodes instead.
 
+use serde_json::json;
+
 use super::add_partitions_to_txn::find;
+use super::audit::{text, ChangeEvent};
 use super::{ApiContext, Session};
 use klamm_actors::partition::MarkerRequest;
 use klamm_model::{
@@ -27,7 +30,9 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
             let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
             for &partition_index in &topic.partition_indexes {
                 let written = match &allowed {
-                    Ok(()) => write(context, marker, &topic.name, partition_index).await,
+                    Ok(()) => {
+                        write_audited(context, session, marker, &topic.name, partition_index).await
+                    }
                     Err(refusal) => Err(refusal.code),
                 };
                 let error_code = written.err().unwrap_or_default();
@@ -46,6 +51,27 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         });
     }
     Response { markers }
+}
+
+async fn write_audited(
+    context: &ApiContext,
+    session: &Session,
+    marker: &WritableTxnMarker,
+    topic: &str,
+    partition: i32,
+) -> Result<(), ErrorCode> {
+    let mut audited = context.begin_changes(session, || {
+        let details = json!({
+            "topic": text(topic),
+            "partition": partition,
+            "producer_id": marker.producer_id,
+            "committed": marker.transaction_result,
+        });
+        [ChangeEvent::new("end_transaction", details)]
+    });
+    let written = write(context, marker, topic, partition).await;
+    audited.finish(written.err().unwrap_or_default());
+    written
 }
 
 async fn write(

@@ -15,6 +15,7 @@ use klamm_model::{
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::output::{print, table, Column, Output};
+use super::role::{bare_role_name, role_name};
 use notation::{in_words, with_prefix_of_star};
 
 /// The beginning of the transactional ids that the commands make up.
@@ -46,7 +47,7 @@ struct Who {
 }
 
 /// `--user User:alice` would be an ACL for nobody.
-fn bare_name(name: &str) -> Result<String, String> {
+pub fn bare_name(name: &str) -> Result<String, String> {
     match name.starts_with("User:") {
         true => Err("leave out \"User:\", or write --principal".into()),
         false => Ok(name.to_owned()),
@@ -60,10 +61,27 @@ impl Who {
     }
 }
 
+/// Whom an ACL is for: `--user`, `--principal` or `--role`.
+#[derive(Debug, clap::Args)]
+struct Grantee {
+    #[command(flatten)]
+    who: Who,
+    /// A role, instead of --user. Its ACLs apply to its members, and to tokens that name it
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["user", "principal"], value_parser = bare_role_name)]
+    role: Option<String>,
+}
+
+impl Grantee {
+    fn principal(&self) -> Option<Principal> {
+        let role = self.role.as_deref().map(Principal::role);
+        role.or_else(|| self.who.principal())
+    }
+}
+
 #[derive(Debug, clap::Args)]
 pub struct List {
     #[command(flatten)]
-    who: Who,
+    who: Grantee,
     /// Only ACLs for this type of resource: topic, group, transactional-id or cluster
     #[arg(value_name = "TYPE")]
     kind: Option<ResourceType>,
@@ -78,7 +96,7 @@ pub struct List {
 #[derive(Debug, clap::Args)]
 pub struct Change {
     #[command(flatten)]
-    who: Who,
+    who: Grantee,
     /// Separated by commas: read, write, create, delete, alter, describe, describe-configs, alter-configs,
     /// cluster-action, idempotent-write, all
     #[arg(value_parser = operations)]
@@ -112,8 +130,9 @@ fn operations(list: &str) -> Result<Operations, String> {
 impl Change {
     /// One for each operation.
     fn acls(&self) -> Result<Vec<Acl>, CliError> {
-        let nobody =
-            || CliError::Usage("say whom the ACL is for, with --user or --principal".into());
+        let nobody = || {
+            CliError::Usage("say whom the ACL is for, with --user, --role or --principal".into())
+        };
         let principal = self.who.principal().ok_or_else(nobody)?;
         let resource = resource(self.kind, self.name.as_deref())?;
         let acls = self.operations.0.iter().map(|operation| {
@@ -151,7 +170,7 @@ pub async fn is_denied(
     resource: Resource<'_>,
 ) -> bool {
     let profile = bootstrap.profile();
-    if !profile.is_ok_and(|it| it.username.is_some() || it.certificate_file.is_some()) {
+    if !profile.is_ok_and(|it| it.logs_in() || it.certificate_file.is_some()) {
         return false;
     }
     let answer = client
@@ -255,6 +274,9 @@ async fn list(args: List) -> Result<(), CliError> {
 
 async fn add(args: Change) -> Result<(), CliError> {
     let acls = args.acls()?;
+    if let Some(role) = &args.who.role {
+        role_name(role).map_err(CliError::Usage)?;
+    }
     if Host::from(args.host.as_str()).addresses() == Addresses::None {
         return Err(CliError::Usage(format!(
             "--host {:?} would apply to nobody: it takes an IP address, and no name or network",

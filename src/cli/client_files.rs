@@ -1,4 +1,6 @@
 //! The files with which a client connects: one for each family of clients, and copies of its certificates.
+//!
+//! A client with a token has no file for librdkafka, which takes tokens only from a callback or an identity provider.
 
 use std::fmt::Write;
 use std::path::{absolute, Path};
@@ -15,6 +17,13 @@ const LIBRDKAFKA_FILE: &str = "kcat.properties";
 pub const CA_FILE: &str = "ca.crt";
 pub const CERTIFICATE_FILE: &str = "client.crt";
 pub const KEY_FILE: &str = "client.key";
+pub const TOKEN_FILE: &str = "token";
+
+const JAVA_SECURITY: &str = "org.apache.kafka.common.security";
+/// Kafka's Java client reads a token only from a URL in this system property.
+const JAVA_ALLOWED_URLS: &str = "org.apache.kafka.sasl.oauthbearer.allowed.urls";
+/// Besides letters and digits. Kafka's Java client decodes no escapes in a token's URL.
+const SIGNS_IN_URL: &str = "/._-+@~";
 
 type Settings = Vec<(&'static str, String)>;
 
@@ -37,24 +46,44 @@ pub fn write(dir: &Path, profile: &Profile) -> Result<(), CliError> {
         secret_file::write(&dir.join(name), pem)?;
     }
     let whole = absolute(dir).map_err(|error| CliError::io(dir.display().to_string(), error))?;
-    for (name, text, purpose) in [
+    let mut files = vec![
         (PROFILE_FILE, own(profile), "klamm --profile"),
         (
             JAVA_FILE,
-            java(profile, &pems)?,
+            java(profile, &pems, &whole)?,
             "Kafka's Java client, and its tools with --command-config",
         ),
-        (
-            LIBRDKAFKA_FILE,
-            librdkafka(profile, &whole)?,
-            "librdkafka, and kcat -F",
-        ),
-    ] {
+    ];
+    if !profile.has_token() {
+        let text = librdkafka(profile, &whole)?;
+        files.push((LIBRDKAFKA_FILE, text, "librdkafka, and kcat -F"));
+    }
+    for (name, text, purpose) in files {
         let file = dir.join(name);
         secret_file::write(&file, &text)?;
         print(&format!("{}: for {purpose}", file.display()))?;
     }
+    if profile.has_token() {
+        print(&java_hint(&whole))?;
+    }
     Ok(())
+}
+
+/// The token's file in this absolute directory.
+fn token_url(dir: &Path) -> String {
+    format!("file://{}", dir.join(TOKEN_FILE).display())
+}
+
+/// What Kafka's Java client needs to read the token in this absolute directory.
+fn java_hint(dir: &Path) -> String {
+    let is_plain = |c: char| c.is_alphanumeric() || SIGNS_IN_URL.contains(c);
+    let url = token_url(dir);
+    match dir.to_string_lossy().chars().find(|c| !is_plain(*c)) {
+        None => format!("Java also needs: export KAFKA_OPTS=-D{JAVA_ALLOWED_URLS}={url}"),
+        Some(sign) => format!(
+            "Java may not read a token whose path has {sign:?}: choose another directory with --out"
+        ),
+    }
 }
 
 /// The contents of a profile's certificates and key.
@@ -102,6 +131,7 @@ fn own(profile: &Profile) -> String {
         ("username", profile.username.as_deref()),
         ("password", profile.password.as_deref()),
         ("sasl_mechanism", profile.sasl_mechanism.as_deref()),
+        ("token_file", profile.has_token().then_some(TOKEN_FILE)),
     ];
     let line =
         |(key, value): (&str, Option<&str>)| Some(format!("{key} = {}\n", toml_string(value?)));
@@ -123,21 +153,21 @@ fn common(profile: &Profile) -> Result<Settings, CliError> {
             .clone()
             .map(|it| ("bootstrap.servers", it)),
     );
-    let protocol = match (profile.username.is_some(), profile.tls) {
+    let protocol = match (profile.logs_in(), profile.tls) {
         (false, false) => "PLAINTEXT",
         (false, true) => "SSL",
         (true, false) => "SASL_PLAINTEXT",
         (true, true) => "SASL_SSL",
     };
     settings.push(("security.protocol", protocol.into()));
-    if profile.username.is_some() {
+    if profile.logs_in() {
         settings.push(("sasl.mechanism", profile.mechanism()?.to_string()));
     }
     Ok(settings)
 }
 
-/// The file contains the certificates, so it can be moved.
-fn java(profile: &Profile, pems: &Pems) -> Result<String, CliError> {
+/// The file contains the certificates, so it can be moved. It names a token by its path.
+fn java(profile: &Profile, pems: &Pems, dir: &Path) -> Result<String, CliError> {
     let mut settings = common(profile)?;
     if let Some((user, password)) = profile.username.as_ref().zip(profile.password.as_ref()) {
         let module = match profile.mechanism()? {
@@ -146,8 +176,17 @@ fn java(profile: &Profile, pems: &Pems) -> Result<String, CliError> {
         };
         let [user, password] =
             [user, password].map(|it| it.replace('\\', r"\\").replace('"', "\\\""));
-        let login = format!("org.apache.kafka.common.security.{module} required username=\"{user}\" password=\"{password}\";");
+        let login = format!(
+            "{JAVA_SECURITY}.{module} required username=\"{user}\" password=\"{password}\";"
+        );
         settings.push(("sasl.jaas.config", login));
+    }
+    if profile.has_token() {
+        let login = format!("{JAVA_SECURITY}.oauthbearer.OAuthBearerLoginModule required;");
+        let handler = format!("{JAVA_SECURITY}.oauthbearer.OAuthBearerLoginCallbackHandler");
+        settings.push(("sasl.jaas.config", login));
+        settings.push(("sasl.login.callback.handler.class", handler));
+        settings.push(("sasl.oauthbearer.token.endpoint.url", token_url(dir)));
     }
     if let Some(ca) = &pems.ca {
         settings.push(("ssl.truststore.type", "PEM".into()));
@@ -209,13 +248,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_option_for_java_is_printed_only_if_it_is_one_word_and_one_url() {
+        let hint = |dir| java_hint(Path::new(dir));
+        assert!(hint("/home/zoë/ci-1").ends_with(".urls=file:///home/zoë/ci-1/token"));
+        for dir in ["/a b", "/a,b", "/a%20b", "/$(a)", "/a#b"] {
+            assert!(!hint(dir).contains("export"), "{dir}");
+        }
+    }
+
+    #[test]
     fn a_password_stays_one_value_in_each_format() {
         let profile = Profile {
             username: Some("zoë".into()),
             password: Some(r#"a"b\c"#.into()),
             ..Profile::default()
         };
-        let java = java(&profile, &Pems::read(&profile).unwrap()).unwrap();
+        let java = java(&profile, &Pems::read(&profile).unwrap(), Path::new("/")).unwrap();
         assert!(
             java.contains(r#"username="zo\u00eb" password="a\\"b\\\\c";"#),
             "{java}"

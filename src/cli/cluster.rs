@@ -1,7 +1,9 @@
 //! `klamm cluster`: shows the state of brokers, partitions and metadata voters, and manages brokers.
 
+mod certificates;
 mod drain;
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -138,6 +140,8 @@ struct ShownBroker {
     process_id: Option<u32>,
     uptime_ms: Option<i64>,
     version: Option<String>,
+    /// Time until its certificate expires. Null without TLS.
+    certificate_expires_in_ms: Option<i64>,
 }
 
 pub fn run(command: Command) -> Result<(), CliError> {
@@ -172,6 +176,10 @@ async fn status(args: Status) -> Result<(), CliError> {
         eprintln!("klamm: can't get the state of the metadata voters: {error}");
     }
     let partitions: Vec<_> = topics.iter().flat_map(|topic| &topic.partitions).collect();
+    let times_left = match args.bootstrap.security.client()?.tls() {
+        Some(tls) => certificates::times_left(tls, &cluster.brokers).await,
+        None => HashMap::new(),
+    };
     let shown = Shown {
         cluster_id: cluster.cluster_id,
         controller: cluster.controller_id.0,
@@ -196,6 +204,7 @@ async fn status(args: Status) -> Result<(), CliError> {
                     process_id: answers.then_some(broker.process_id),
                     uptime_ms: answers.then_some(broker.uptime_ms),
                     version: answers.then_some(broker.software_version),
+                    certificate_expires_in_ms: times_left.get(&id).copied(),
                 }
             })
             .collect(),
@@ -249,8 +258,10 @@ fn text(shown: &Shown) -> String {
         .quorum
         .as_ref()
         .map_or_else(|| "metadata: no leader".to_owned(), quorum_text);
+    let warning = |it: &ShownBroker| certificates::warning(it.id, it.certificate_expires_in_ms?);
+    let certificates = String::from_iter(shown.brokers.iter().filter_map(warning));
     format!(
-        "cluster {}\n\n{brokers}\n\n{quorum}\n\n{} topics, {} partitions: {} without a leader, {} under-replicated",
+        "cluster {}\n\n{brokers}{certificates}\n\n{quorum}\n\n{} topics, {} partitions: {} without a leader, {} under-replicated",
         shown.cluster_id,
         shown.topics,
         shown.partitions,

@@ -4,13 +4,14 @@ use std::future::Future;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use klamm_client::{Client, Security};
+use klamm_client::{parse_token, Client, Security};
 
 use super::error::CliError;
 use super::profile::{read_password, Profile};
 
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:7070";
 const PASSWORD_VARIABLE: &str = "KLAMM_PASSWORD";
+const TOKEN_VARIABLE: &str = "KLAMM_TOKEN";
 
 /// `--bootstrap` and the options of the connection, for every command that talks to a broker.
 #[derive(Clone, Debug, clap::Args)]
@@ -44,7 +45,7 @@ impl Bootstrap {
 /// The options for TLS and the login. They override the profile.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SecurityArgs {
-    /// File with a client's addresses, certificates and password, as `klamm user create` writes it; or its directory
+    /// File with a client's addresses, certificates and password or token, as `klamm user create` writes it; or its directory
     #[arg(
         long,
         env = "KLAMM_CLIENT_PROFILE",
@@ -88,7 +89,15 @@ pub struct SecurityArgs {
     /// SCRAM-SHA-256 (the default), SCRAM-SHA-512 or PLAIN
     #[arg(long, value_name = "NAME", help_heading = "Security")]
     sasl_mechanism: Option<String>,
-    /// A command asks for a password only once, and reads each file once.
+    /// Log in with the token in this file, which is read again for each login. KLAMM_TOKEN can hold a token instead
+    #[arg(
+        long,
+        value_name = "FILE",
+        conflicts_with_all = ["username", "password_file", "sasl_mechanism"],
+        help_heading = "Security"
+    )]
+    token_file: Option<PathBuf>,
+    /// A command asks for a password only once, and reads each file but a token's once.
     #[arg(skip)]
     loaded: OnceLock<Profile>,
     #[arg(skip)]
@@ -119,6 +128,7 @@ impl SecurityArgs {
             ..file
         };
         profile.tls |= self.tls || profile.ca_file.is_some() || profile.certificate_file.is_some();
+        self.apply_token(&mut profile)?;
         profile.password = match (&profile.username, &self.password_file) {
             (None, None) => None,
             (None, Some(_)) => {
@@ -135,6 +145,25 @@ impl SecurityArgs {
             },
         };
         Ok(profile)
+    }
+
+    /// A client has a user or a token. The options come first, then the variable, then the profile.
+    fn apply_token(&self, profile: &mut Profile) -> Result<(), CliError> {
+        if self.username.is_some() {
+            profile.token_file = None;
+        } else if let Some(file) = &self.token_file {
+            profile.token_file = Some(file.clone());
+        } else if let Some(text) = std::env::var_os(TOKEN_VARIABLE) {
+            // An empty one is refused: the command would otherwise run with the profile's rights.
+            let invalid = |error| CliError::failed(format!("{TOKEN_VARIABLE}: {error}"));
+            let text = text.to_string_lossy();
+            profile.token = Some(parse_token(&text).map_err(invalid)?.to_owned());
+            profile.token_file = None;
+        }
+        if profile.has_token() {
+            profile.username = None;
+        }
+        Ok(())
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod acl;
 mod actors;
+mod audit;
 mod choices;
 mod client_files;
 mod cluster;
@@ -25,11 +26,14 @@ mod perf;
 mod placement;
 mod produce;
 mod profile;
+mod quota;
 mod reassign;
+mod role;
 mod schema;
 mod secret_file;
 mod security;
 mod server;
+mod token;
 mod topic;
 mod txn;
 mod user;
@@ -76,9 +80,20 @@ enum Command {
     /// Create, list and delete users, and change their passwords
     #[command(subcommand)]
     User(user::Command),
+    /// Add users to roles, remove them, and list them
+    #[command(subcommand)]
+    Role(role::Command),
+    /// Create short-lived tokens, and revoke them
+    #[command(subcommand)]
+    Token(token::Command),
     /// List, add, remove, explain and suggest ACLs
     #[command(subcommand)]
     Acl(acl::Command),
+    /// Set, list and remove quotas of users, client IDs and addresses
+    #[command(subcommand)]
+    Quota(quota::Command),
+    /// Print who has logged in, was denied, or has changed something
+    Audit(audit::Args),
     /// Make certificates and configs for a secure cluster
     #[command(subcommand)]
     Security(security::Command),
@@ -120,7 +135,11 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Txn(command) => txn::run(command),
         Command::Schema(command) => schema::run(command),
         Command::User(command) => user::run(command),
+        Command::Role(command) => role::run(command),
+        Command::Token(command) => token::run(command),
         Command::Acl(command) => acl::run(command),
+        Command::Quota(command) => quota::run(command),
+        Command::Audit(args) => audit::run(args),
         Command::Security(command) => security::run(command),
         Command::Perf(command) => perf::run(command),
         Command::Cluster(command) => cluster::run(command),

@@ -7,7 +7,7 @@ use config::{File, FileFormat};
 use serde::Deserialize;
 
 use super::error::CliError;
-use klamm_client::{ClientTls, Credentials, Security};
+use klamm_client::{read_token, ClientTls, Credentials, Security};
 use klamm_config::text_file;
 use klamm_protocol::sasl::Mechanism;
 
@@ -30,6 +30,10 @@ pub struct Profile {
     pub username: Option<String>,
     pub password: Option<String>,
     pub sasl_mechanism: Option<String>,
+    pub token_file: Option<PathBuf>,
+    /// From the environment.
+    #[serde(skip)]
+    pub token: Option<String>,
 }
 
 impl Profile {
@@ -48,10 +52,14 @@ impl Profile {
         let parsed = config::Config::builder().add_source(source).build();
         let parsed = parsed.and_then(config::Config::try_deserialize::<Profile>);
         let mut profile = parsed.map_err(first_line).map_err(failed)?;
+        if profile.username.is_some() && profile.token_file.is_some() {
+            return Err(failed("it has both username and token_file".into()));
+        }
         let files = [
             &mut profile.ca_file,
             &mut profile.certificate_file,
             &mut profile.key_file,
+            &mut profile.token_file,
         ];
         for file in files.into_iter().flatten() {
             *file = path.with_file_name(&*file);
@@ -59,7 +67,38 @@ impl Profile {
         Ok(profile)
     }
 
+    /// The addresses, the authority and the mechanism for passwords, but nothing that identifies a client.
+    pub fn without_identity(&self) -> Profile {
+        Profile {
+            certificate_file: None,
+            key_file: None,
+            username: None,
+            password: None,
+            token_file: None,
+            token: None,
+            ..self.clone()
+        }
+    }
+
+    pub fn has_token(&self) -> bool {
+        self.token_file.is_some() || self.token.is_some()
+    }
+
+    /// Whether it has a password or a token.
+    pub fn logs_in(&self) -> bool {
+        self.username.is_some() || self.has_token()
+    }
+
+    /// Reads its file each time.
+    pub fn current_token(&self) -> Result<Option<String>, CliError> {
+        let of_file = self.token_file.as_ref().map(read_token).transpose()?;
+        Ok(of_file.or_else(|| self.token.clone()))
+    }
+
     pub fn mechanism(&self) -> Result<Mechanism, CliError> {
+        if self.has_token() {
+            return Ok(Mechanism::OAuthBearer);
+        }
         let named = self.sasl_mechanism.as_deref().map(str::parse).transpose();
         Ok(named.map_err(CliError::Usage)?.unwrap_or_default())
     }
@@ -70,7 +109,14 @@ impl Profile {
         if self.tls {
             security = security.with_tls(self.client_tls()?);
         }
-        if let Some((user, password)) = self.username.as_ref().zip(self.password.as_ref()) {
+        if self.has_token() && !self.tls {
+            return Err(needs_tls());
+        }
+        if let Some(file) = &self.token_file {
+            security = security.with_token_file(file)?;
+        } else if let Some(token) = &self.token {
+            security = security.with_credentials(Credentials::token(token));
+        } else if let Some((user, password)) = self.username.as_ref().zip(self.password.as_ref()) {
             security = security.with_credentials(match self.mechanism()? {
                 Mechanism::Scram(mechanism) => Credentials::scram(mechanism, user, password),
                 _ if self.tls => Credentials::plain(user, password),
@@ -100,12 +146,18 @@ impl Profile {
 }
 
 impl fmt::Debug for Profile {
-    /// Leaves out the password.
+    /// Leaves out the password and the token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Profile")
             .field("username", &self.username)
             .finish_non_exhaustive()
     }
+}
+
+/// The error for a token without TLS.
+pub fn needs_tls() -> CliError {
+    let reason = "a token is enough to log in, so it needs TLS: use --tls, --tls-ca or a profile";
+    CliError::Usage(reason.into())
 }
 
 /// The password in a file, without the line's end. Without a file it is asked for at the terminal.

@@ -114,7 +114,7 @@ fn init(args: InitArgs) -> Result<(), CliError> {
         &dir.join(ADMIN),
         dir,
         &authority.client(ADMIN, lifetime)?,
-        plan.addresses(),
+        &plan.addresses(),
     )
 }
 
@@ -124,7 +124,7 @@ fn certificate(args: &CertificateArgs) -> Result<(), CliError> {
     if let Some(name) = &args.client {
         // Its own addresses if it has a profile, else the administrator's.
         let own = Profile::read(&args.out);
-        if !own.as_ref().is_ok_and(|it| it.username.is_none()) {
+        if !own.as_ref().is_ok_and(|it| !it.logs_in()) {
             client_files::check_free(&args.out)?;
         }
         let known = own.or_else(|_| Profile::read(&dir.join(ADMIN)));
@@ -132,7 +132,7 @@ fn certificate(args: &CertificateArgs) -> Result<(), CliError> {
             &args.out,
             dir,
             &authority.client(name, lifetime)?,
-            known.unwrap_or_default(),
+            &known.unwrap_or_default(),
         );
     }
     let issued = authority.server(&with_loopback(&args.host), lifetime)?;
@@ -159,7 +159,7 @@ fn write_client(
     dir: &Path,
     authority: &Path,
     issued: &Issued,
-    addresses: Profile,
+    addresses: &Profile,
 ) -> Result<(), CliError> {
     save(dir, [CERTIFICATE_FILE, KEY_FILE], issued)?;
     let profile = Profile {
@@ -167,9 +167,7 @@ fn write_client(
         ca_file: Some(authority.join(CA_FILE)),
         certificate_file: Some(dir.join(CERTIFICATE_FILE)),
         key_file: Some(dir.join(KEY_FILE)),
-        username: None,
-        password: None,
-        ..addresses
+        ..addresses.without_identity()
     };
     client_files::write(dir, &profile)
 }

@@ -3,27 +3,30 @@
 mod login;
 mod rights;
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
-use klamm_client::Admin;
-use klamm_model::{validate_user_name, Acl, AclFilter, Principal};
+use klamm_client::{Admin, ClientError};
+use klamm_model::{validate_user_name, Acl, AclFilter, Permission, Principal, RoleChange};
 
 use super::acl::{disabled, is_disabled, print_each};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::output::{joined, print, printable, table, Column, Output};
+use super::role::{self, membership, role_name, roles_of};
 use login::{Login, LoginArgs};
 use rights::Rights;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Create a user with a password and ACLs, and write the files that its clients need
+    /// Create a user with a password, ACLs and roles, and write the files that its clients need
     Create(Create),
     /// Give a user a new password, and write the files that its clients need
     Password(Password),
     /// List the users that have a password
     List(List),
-    /// Delete a user and its ACLs
+    /// Delete a user, its memberships in roles, and its ACLs except those that deny
     Delete(Delete),
 }
 
@@ -34,6 +37,9 @@ pub struct Create {
     name: String,
     #[command(flatten)]
     rights: Rights,
+    /// Make the user a member of this role; may be repeated
+    #[arg(long, value_name = "NAME", value_parser = role_name)]
+    role: Vec<String>,
     #[command(flatten)]
     login: LoginArgs,
     #[command(flatten)]
@@ -64,7 +70,7 @@ pub struct Delete {
     /// The user's name
     #[arg(value_parser = user_name)]
     name: String,
-    /// Keep the ACLs that name the user. They apply to a certificate or a later user with this name
+    /// Keep the ACLs that name the user, and its roles. They apply to a certificate or a later user with this name
     #[arg(long)]
     keep_acls: bool,
     #[command(flatten)]
@@ -118,20 +124,22 @@ async fn create(args: Create) -> Result<(), CliError> {
         Err(_) if acls.is_empty() => Vec::new(),
         Err(_) => return Err(disabled()),
     };
-    if let Err(error) = create_with(&admin, name, &login, &acls).await {
-        // Its password may be lost, and it would be in the way of another attempt.
-        if matches!(admin.delete_user(name).await, Ok(true)) {
-            eprintln!("klamm: deleted the incomplete user {shown}");
-        }
+    let earlier_roles = BTreeSet::from_iter(roles_of(&admin, name).await?);
+    let new_roles = &BTreeSet::from_iter(args.role) - &earlier_roles;
+    let joining = memberships(new_roles, name, true);
+    if let Err(error) = create_with(&admin, name, &login, &acls, &joining).await {
+        undo_create(&admin, name, joining).await;
         return Err(error);
     }
     print(&format!("created user {shown}"))?;
     print_each("added", &acls)?;
+    role::print_each("added", &joining)?;
     let kept: Vec<Acl> = earlier
         .into_iter()
         .filter(|acl| !acls.contains(acl))
         .collect();
     print_each("existed already", &kept)?;
+    role::print_each("existed already", &memberships(earlier_roles, name, true))?;
     if args.rights.consumes_without_group() {
         eprintln!(
             "klamm: without --group, user {shown} can't consume in a group or commit offsets"
@@ -145,10 +153,33 @@ async fn create_with(
     name: &str,
     login: &Login,
     acls: &[Acl],
+    joining: &[RoleChange],
 ) -> Result<(), CliError> {
     admin.set_password(name, login.password()).await?;
+    admin.alter_roles(joining).await?;
     admin.create_acls(acls).await?;
     login.write_files()
+}
+
+/// The user's password may be lost, and the user would be in the way of another attempt.
+async fn undo_create(admin: &Admin, name: &str, mut joined: Vec<RoleChange>) {
+    let shown = printable(name);
+    if matches!(admin.delete_user(name).await, Ok(true)) {
+        eprintln!("klamm: deleted the incomplete user {shown}");
+    }
+    joined.iter_mut().for_each(|it| it.is_member = false);
+    if admin.alter_roles(&joined).await.is_err() {
+        eprintln!("klamm: the roles of user {shown} may remain; see \"klamm role list\"");
+    }
+}
+
+fn memberships(
+    roles: impl IntoIterator<Item = String>,
+    user: &str,
+    is_member: bool,
+) -> Vec<RoleChange> {
+    let change = |role: String| membership(&role, user, is_member);
+    roles.into_iter().map(change).collect()
 }
 
 async fn change_password(args: Password) -> Result<(), CliError> {
@@ -182,7 +213,7 @@ async fn list(args: List) -> Result<(), CliError> {
     })
 }
 
-/// The password goes first: without its ACLs that deny, the user might be allowed more than before.
+/// The password goes first: without a role that an ACL denies something, the user might be allowed more than before.
 async fn delete(args: Delete) -> Result<(), CliError> {
     let (name, shown) = (&args.name, printable(&args.name));
     let admin = args.bootstrap.connect().await?.admin();
@@ -190,16 +221,42 @@ async fn delete(args: Delete) -> Result<(), CliError> {
         return Err(CliError::failed(format!("user {shown} doesn't exist")));
     }
     print(&format!("deleted user {shown}"))?;
+    eprintln!("klamm: tokens that others have created for {shown} stay valid; see \"klamm token revoke-all\"");
     if args.keep_acls {
         return Ok(());
     }
-    match admin.delete_acls(&acls_of(name)).await {
-        Ok(removed) => print_each("removed", &removed),
+    let left = leave_roles(&admin, name).await.map_err(|error| {
+        CliError::failed(format!(
+            "the roles and ACLs of user {shown} may remain; see \"klamm role list\": {error}"
+        ))
+    })?;
+    role::print_each("removed", &left)?;
+    match remove_allowing(&admin, name).await {
+        Ok((removed, kept)) => {
+            print_each("removed", &removed).and_then(|()| print_each("kept", &kept))
+        }
         Err(error) if is_disabled(&error) => Ok(()),
         Err(error) => Err(CliError::failed(format!(
             "the ACLs of user {shown} may remain; see \"klamm acl list\": {error}"
         ))),
     }
+}
+
+/// Returns the removed ACLs and the kept ones. Those that deny stay, since they may be what stops a token or a
+/// certificate with this name.
+async fn remove_allowing(admin: &Admin, user: &str) -> Result<(Vec<Acl>, Vec<Acl>), ClientError> {
+    let allowing = AclFilter {
+        permission: Some(Permission::Allow),
+        ..acls_of(user)
+    };
+    let removed = admin.delete_acls(&allowing).await?;
+    Ok((removed, admin.describe_acls(&acls_of(user)).await?))
+}
+
+async fn leave_roles(admin: &Admin, user: &str) -> Result<Vec<RoleChange>, ClientError> {
+    let leaving = memberships(roles_of(admin, user).await?, user, false);
+    admin.alter_roles(&leaving).await?;
+    Ok(leaving)
 }
 
 fn acls_of(user: &str) -> AclFilter {

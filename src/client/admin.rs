@@ -9,6 +9,9 @@ mod lag;
 mod members;
 mod offsets;
 mod placement;
+mod quotas;
+mod roles;
+mod tokens;
 mod topics;
 mod transactions;
 mod users;
@@ -25,6 +28,9 @@ pub use configs::{ConfigChange, Resource};
 pub use lag::PartitionLag;
 pub use members::{GroupMember, GroupMembers};
 pub use placement::{Election, PartitionOutcome, PartitionTarget, Reassigning};
+pub use quotas::EntityQuotas;
+pub use roles::Role;
+pub use tokens::{NewToken, Token};
 pub use topics::NewTopic;
 pub use transactions::{OpenTransaction, TransactionDescription};
 pub use users::User;
@@ -35,7 +41,8 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Administrates a cluster. Clones share the client.
 ///
 /// Changes are never retried automatically: after an error the cluster may have made the change all the same.
-/// [`ClientError::is_retriable`] says whether another attempt can succeed.
+/// [`ClientError::is_retriable`] says whether another attempt can succeed. The exception is a change of partitions
+/// that a quota has refused: it is repeated for 30 seconds.
 #[derive(Clone, Debug)]
 pub struct Admin {
     pub(super) client: Client,

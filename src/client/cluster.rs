@@ -351,11 +351,15 @@ impl Client {
         request: &A::Request,
         extra: Duration,
     ) -> Result<A::Response, ClientError> {
-        let connection = match self.controller().await {
-            Some(connection) => connection,
-            None => self.any_connection().await?,
-        };
+        let connection = self.controller_or_any().await?;
         connection.call::<A>(request, extra).await
+    }
+
+    pub(super) async fn controller_or_any(&self) -> Result<Arc<Connection>, ClientError> {
+        match self.controller().await {
+            Some(connection) => Ok(connection),
+            None => self.any_connection().await,
+        }
     }
 
     /// A connection to the controller. If the known one can't be reached, to its successor.

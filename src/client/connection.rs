@@ -3,15 +3,18 @@
 //!
 //! A connection that fails is never repaired: all its pending calls get the error, and the client opens a new
 //! connection. A request that isn't answered in time fails its whole connection, even if its caller has gone, since
-//! a broker that hangs answers no other request either.
+//! a broker that hangs answers no other request either. The time counts from the end of the last pause that the broker
+//! has announced because of a quota, since it reads no requests until then.
 
 mod dial;
 mod login;
+mod progress;
 mod task;
 
 use std::collections::HashMap;
 use std::io;
 use std::marker::PhantomData;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -20,6 +23,7 @@ use tokio::sync::{mpsc, oneshot, Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout, timeout_at, Instant};
 
 use super::{ClientConfig, ClientError, Security};
+use klamm_protocol::kafka::Field;
 use klamm_protocol::{
     api_versions, decode_response, encode_request, Api, ApiKey, RequestHeader, Segments,
 };
@@ -30,6 +34,9 @@ use login::Renewal;
 /// How often the connection looks for overdue requests without a caller. Also how much later than a caller it gives
 /// up.
 const OVERDUE_CHECK: Duration = Duration::from_secs(1);
+
+/// How long a broker may let a Fetch wait because of a quota, once it has announced a pause.
+const FETCH_QUOTA_WAIT: Duration = Duration::from_secs(10);
 
 /// The use of a connection. Produce requests and long polls don't wait for each other, nor for anything else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -62,6 +69,8 @@ struct Shared {
     pending: Mutex<Pending>,
     /// Ends the task.
     failed: Notify,
+    /// The number of writes to the socket.
+    writes: AtomicU64,
 }
 
 /// A request to be written.
@@ -79,6 +88,8 @@ struct Pending {
     last_correlation_id: i32,
     /// Why the connection was lost.
     lost: Option<String>,
+    /// The end of the last pause plus the request timeout. No call is overdue before.
+    throttled_deadline: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -201,18 +212,22 @@ impl Connection {
         })
     }
 
-    /// Sends a request that has no response, and waits until it is written.
+    /// Sends a request that has no response, and waits until it is written. It times out only if the socket takes
+    /// nothing: a broker may read slowly because of a quota.
     pub(super) async fn send_one_way<A: Api>(
         &self,
         request: &A::Request,
     ) -> Result<(), ClientError> {
         let _in_flight = self.permit().await?;
-        let (written, is_written) = oneshot::channel();
+        let (written, mut is_written) = oneshot::channel();
         self.enqueue::<A>(request, None, Some(written))?;
-        match timeout(self.request_timeout, is_written).await {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(_)) => Err(self.lost()),
-            Err(_) => Err(self.timed_out(A::KEY.name(), self.request_timeout)),
+        loop {
+            let writes = self.shared.writes.load(Relaxed);
+            match timeout(self.request_timeout, &mut is_written).await {
+                Ok(written) => return written.map_err(|_| self.lost()),
+                Err(_) if self.shared.writes.load(Relaxed) != writes => {}
+                Err(_) => return Err(self.timed_out(A::KEY.name(), self.request_timeout)),
+            }
         }
     }
 
@@ -284,7 +299,15 @@ impl Connection {
     fn decode<A: Api>(&self, frame: &Bytes) -> Result<A::Response, ClientError> {
         let api = A::KEY.name();
         match decode_response::<A>(frame) {
-            Ok((_, Ok(response))) => Ok(response),
+            Ok((_, Ok(mut response))) => {
+                if let Some(pause) = pause_in(&mut response) {
+                    let wait = FETCH_QUOTA_WAIT * u32::from(A::KEY == ApiKey::Fetch);
+                    let deadline = Instant::now() + pause + wait + self.request_timeout;
+                    let known = &mut self.pending().throttled_deadline;
+                    *known = Some(deadline).max(*known);
+                }
+                Ok(response)
+            }
             Ok((_, Err(refusal))) => Err(ClientError::Refused {
                 address: self.address.to_string(),
                 api,
@@ -323,13 +346,25 @@ impl Connection {
 impl<A: Api> Call<A> {
     /// Waits for the response. Cancel-safe.
     pub(super) async fn answer(&mut self) -> Result<A::Response, ClientError> {
-        let frame = match timeout_at(self.deadline, &mut self.reply).await {
-            Ok(Ok(frame)) => frame?,
-            Ok(Err(_)) => return Err(self.connection.lost()),
-            Err(_) => return Err(self.connection.timed_out(A::KEY.name(), self.after)),
-        };
-        self.connection.decode::<A>(&frame)
+        loop {
+            match timeout_at(self.deadline, &mut self.reply).await {
+                Ok(Ok(frame)) => return self.connection.decode::<A>(&frame?),
+                Ok(Err(_)) => return Err(self.connection.lost()),
+                Err(_) => {}
+            }
+            let throttled = self.connection.pending().throttled_deadline;
+            match throttled.filter(|it| *it > self.deadline) {
+                Some(deadline) => self.deadline = deadline,
+                None => return Err(self.connection.timed_out(A::KEY.name(), self.after)),
+            }
+        }
     }
+}
+
+/// The pause that a response announces because of a quota.
+pub(super) fn pause_in(response: &mut impl Field) -> Option<Duration> {
+    let ms = u64::try_from(*response.throttle_time_ms()?).ok()?;
+    (ms > 0).then(|| Duration::from_millis(ms))
 }
 
 /// The highest version of each API that both sides support.
@@ -377,6 +412,7 @@ impl Shared {
             let limit = Instant::now() - OVERDUE_CHECK;
             let pending = self.pending();
             let overdue = pending.calls.values().find(|it| it.deadline <= limit);
+            let overdue = overdue.filter(|_| pending.throttled_deadline <= Some(limit));
             if let Some(overdue) = overdue {
                 let reason = format!("the broker did not answer {} in time", overdue.api.name());
                 return io::Error::new(io::ErrorKind::TimedOut, reason);

@@ -2,17 +2,6 @@
 
 use klamm_model::{ErrorCode, Operation};
 
-/// Whether the broker has refused because of its ACLs. No retry helps then.
-pub(crate) fn is_denial(code: ErrorCode) -> bool {
-    matches!(
-        code,
-        ErrorCode::TopicAuthorizationFailed
-            | ErrorCode::GroupAuthorizationFailed
-            | ErrorCode::ClusterAuthorizationFailed
-            | ErrorCode::TransactionalIdAuthorizationFailed
-    )
-}
-
 /// Whether the broker has refused the connection's login, and so hasn't seen the request.
 pub(crate) fn is_failed_login(code: ErrorCode) -> bool {
     matches!(

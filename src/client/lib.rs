@@ -97,6 +97,7 @@ mod metadata;
 mod partitioner;
 mod producer;
 mod security;
+mod token_file;
 
 #[cfg(test)]
 mod fake_broker;
@@ -104,10 +105,11 @@ mod fake_broker;
 mod tests;
 
 pub use admin::{
-    Admin, ConfigChange, Denial, Denials, Election, Explanation, GroupMember, GroupMembers,
-    NewTopic, OpenTransaction, PartitionLag, PartitionOutcome, PartitionTarget, Reassigning,
-    Resource, TransactionDescription, User,
+    Admin, ConfigChange, Denial, Denials, Election, EntityQuotas, Explanation, GroupMember,
+    GroupMembers, NewTopic, OpenTransaction, PartitionLag, PartitionOutcome, PartitionTarget,
+    Reassigning, Resource, TransactionDescription, User,
 };
+pub use admin::{NewToken, Role, Token};
 pub use cluster::{Client, ClientConfig};
 pub use consumer::{
     Assignor, Batches, Commits, Consumer, ConsumerConfig, FetchedBatch, FetchedRecords,
@@ -115,7 +117,7 @@ pub use consumer::{
 };
 pub use error::{ClientError, ProduceError};
 pub use groups::GroupOffsets;
-pub use klamm_model::{Isolation, ScramMechanism};
+pub use klamm_model::{Isolation, QuotaEntity, QuotaKind, ScramMechanism};
 pub use klamm_protocol::sasl::Credentials;
 pub use klamm_transport::{ClientTls, TlsError};
 pub use metadata::{BrokerAddress, PartitionMetadata, TopicMetadata};
@@ -126,3 +128,4 @@ pub use producer::{
     TransactionError,
 };
 pub use security::Security;
+pub use token_file::{parse_token, read_token};

@@ -1,5 +1,8 @@
 //! How a client encrypts its connections, and who it logs in as.
 
+use std::path::Path;
+
+use crate::{token_file, ClientError};
 use klamm_protocol::sasl::node::NodeKey;
 use klamm_protocol::sasl::Credentials;
 use klamm_transport::ClientTls;
@@ -41,6 +44,12 @@ impl Security {
             credentials,
             ..self
         }
+    }
+
+    /// Logs in with the token in this file, which needs TLS. The file is read again for each login, so a client goes on
+    /// if the token is replaced before it expires. Fails if the file has no token now.
+    pub fn with_token_file(self, file: impl AsRef<Path>) -> Result<Security, ClientError> {
+        Ok(self.with_credentials(token_file::credentials(file.as_ref())?))
     }
 
     /// For a node that is a client of its own cluster, in plaintext.

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use klamm_model::BrokerId;
 
+pub use audit::{Audit, AUDIT_BATCH_BYTES_MAX};
 pub use cluster::{
     Cluster, ClusterNode, ClusterNodes, ReplicaSelector, Secret, Voters, SECRET_BYTES_MIN,
 };
@@ -24,7 +25,7 @@ pub use listeners::{
 };
 pub use load::ConfigError;
 pub use log::{FlushPolicy, Log, TimestampType};
-pub use security::{Authentication, Authorization, Security, SuperUsers, Tls, TlsMode};
+pub use security::{Authentication, Authorization, OAuth, Security, SuperUsers, Tls, TlsMode};
 pub use transactions::Transactions;
 
 /// Declares a section with the default of each key.
@@ -43,6 +44,7 @@ macro_rules! section {
     };
 }
 
+mod audit;
 mod checks;
 mod choices;
 mod cluster;
@@ -68,6 +70,8 @@ section! {
         tls: Tls = Tls::default(),
         /// Who callers are, and what they may do.
         security: Security = Security::default(),
+        /// The record of what callers have done.
+        audit: Audit = Audit::default(),
         /// How partitions are stored.
         log: Log = Log::default(),
         /// Defaults and limits of topics.

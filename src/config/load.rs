@@ -84,6 +84,7 @@ impl Config {
         config.cluster.read_secret_file()?;
         if let Some(dir) = file.and_then(Path::parent) {
             config.tls.resolve_from(dir);
+            config.security.oauth.resolve_from(dir);
         }
         Ok(config)
     }

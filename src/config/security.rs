@@ -1,5 +1,7 @@
 //! `[tls]` and `[security]`, and the keys with which a listener says who may connect.
 
+mod oauth;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -10,6 +12,7 @@ use super::{Config, ConfigError};
 use klamm_model::Principal;
 
 pub use klamm_model::{Authentication, Authorization};
+pub use oauth::OAuth;
 
 /// Clients may log in again once a second at most, as in Kafka.
 const SESSION_LIFETIME_MS_MIN: u64 = 2_000;
@@ -42,6 +45,8 @@ section! {
         principal_mapping_rules: String = "DEFAULT".to_owned(),
         /// Kafka's `connections.max.reauth.ms`: the time after which a client must log in again; 0 for never.
         session_lifetime_ms: u64 = 0,
+        /// An outside issuer of tokens.
+        oauth: OAuth = OAuth::default(),
     }
 }
 
@@ -133,6 +138,12 @@ impl Config {
         self.listener_keys().any(|it| it.tls != TlsMode::Off)
     }
 
+    /// Whether a listener accepts tokens.
+    pub fn has_token_listener(&self) -> bool {
+        let mut all = self.listener_keys();
+        all.any(|it| it.authentication.is_some_and(|it| it.token))
+    }
+
     fn listener_keys(&self) -> impl Iterator<Item = ListenerKeys> + '_ {
         let all = &self.listeners;
         let clients = [("native", &all.native), ("kafka", &all.kafka)].into_iter();
@@ -160,7 +171,7 @@ pub(super) fn validate(config: &Config) -> Result<(), ConfigError> {
         at_least(key, lifetime, SESSION_LIFETIME_MS_MIN)?;
         at_most(key, lifetime, SESSION_LIFETIME_MS_MAX)?;
     }
-    Ok(())
+    config.security.oauth.validate()
 }
 
 fn validate_listener(listener: &ListenerKeys, tls: &Tls) -> Result<(), ConfigError> {
@@ -177,6 +188,7 @@ fn validate_listener(listener: &ListenerKeys, tls: &Tls) -> Result<(), ConfigErr
     let key = format!("listeners.{name}.authentication");
     for (method, is_allowed) in [
         ("plain", allowed.plain),
+        ("token", allowed.token),
         ("certificate", allowed.certificate),
     ] {
         let reason =

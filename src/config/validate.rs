@@ -2,8 +2,8 @@
 
 use super::checks::{at_least, at_most, interval, require, TIMEOUT_MS_MAX};
 use super::{
-    cluster, groups, listeners, log, security, transactions, Actors, Config, ConfigError, Metadata,
-    Node, Shutdown, Topics,
+    audit, cluster, groups, listeners, log, security, transactions, Actors, Config, ConfigError,
+    Metadata, Node, Shutdown, Topics,
 };
 
 /// actix's default of 16 makes messages between threads 12 times as expensive.
@@ -24,6 +24,7 @@ impl Config {
         }
         security::validate(self)?;
         log::validate(&self.log)?;
+        audit::validate(self)?;
         validate_topics(&self.topics)?;
         groups::validate(&self.groups)?;
         transactions::validate(&self.transactions)?;

@@ -10,6 +10,7 @@ pub mod fetch_session;
 pub mod group;
 pub mod metadata;
 pub mod pattern;
+pub mod quota;
 pub mod replica;
 pub mod supervision;
 pub mod transaction;

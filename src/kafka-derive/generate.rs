@@ -23,6 +23,7 @@ pub fn kafka(input: &DeriveInput) -> Result<TokenStream> {
     let default = default(&fields);
     let encode = encode(&fields, adapted);
     let decode = decode(&fields, adapted);
+    let throttle_time = throttle_time(&fields);
     Ok(quote! {
         impl ::core::default::Default for #name {
             fn default() -> Self {
@@ -33,6 +34,7 @@ pub fn kafka(input: &DeriveInput) -> Result<TokenStream> {
         impl crate::kafka::Field for #name {
             #encode
             #decode
+            #throttle_time
         }
 
         impl crate::kafka::NullableField for #name {
@@ -118,6 +120,18 @@ fn default(fields: &[DescribedField<'_>]) -> TokenStream {
     let names = fields.iter().map(|field| field.name);
     let defaults = fields.iter().map(DescribedField::default);
     quote! { Self { #(#names: #defaults,)* } }
+}
+
+/// The method `Field::throttle_time_ms`, if the struct has that field.
+fn throttle_time(fields: &[DescribedField<'_>]) -> Option<TokenStream> {
+    let has_field = fields.iter().any(|field| field.name == "throttle_time_ms");
+    has_field.then(|| {
+        quote! {
+            fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+                Some(&mut self.throttle_time_ms)
+            }
+        }
+    })
 }
 
 /// The method `Field::encode`.

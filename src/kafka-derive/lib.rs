@@ -27,7 +27,7 @@
 //! `Adapt`, whose methods are called after decoding and before encoding.
 //!
 //! The derive implements `Field` and `NullableField` of `crate::kafka`, and `Default` with the default
-//! of each field.
+//! of each field. A field named `throttle_time_ms` can be reached through `Field`.
 
 mod attributes;
 mod generate;

@@ -14,6 +14,8 @@ pub struct Authentication {
     pub scram: bool,
     /// `plain`: the password itself, over TLS only. SASL's PLAIN, or HTTP's Basic.
     pub plain: bool,
+    /// `token`: a bearer token, over TLS only. SASL's OAUTHBEARER, or HTTP's Bearer.
+    pub token: bool,
     /// `certificate`: a client certificate from an authority in `tls.ca_file`.
     pub certificate: bool,
 }
@@ -24,14 +26,16 @@ impl Authentication {
         none: true,
         scram: false,
         plain: false,
+        token: false,
         certificate: false,
     };
 
-    fn methods(&mut self) -> [(&'static str, &mut bool); 4] {
+    fn methods(&mut self) -> [(&'static str, &mut bool); 5] {
         [
             ("none", &mut self.none),
             ("scram", &mut self.scram),
             ("plain", &mut self.plain),
+            ("token", &mut self.token),
             ("certificate", &mut self.certificate),
         ]
     }
@@ -42,7 +46,7 @@ impl TryFrom<String> for Authentication {
 
     fn try_from(list: String) -> Result<Authentication, String> {
         const CHOICES: &str =
-            "one or more of scram, plain, certificate and none, separated by commas";
+            "one or more of scram, plain, token, certificate and none, separated by commas";
         let mut all = Authentication::default();
         for name in list.split(',').map(str::trim).filter(|it| !it.is_empty()) {
             let mut methods = all.methods().into_iter();

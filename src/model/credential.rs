@@ -1,4 +1,4 @@
-//! What a broker stores of a password.
+//! What a broker stores of a password, and the key of its tokens.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -60,5 +60,29 @@ pub struct ScramCredential {
 impl fmt::Debug for ScramCredential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("ScramCredential(hidden)")
+    }
+}
+
+/// The secret with which a cluster signs and verifies its own tokens. `Debug` doesn't show it.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct TokenKey([u8; 32]);
+
+impl TokenKey {
+    /// The key for HMAC.
+    pub fn as_bytes(&self) -> &[u8; 32] {
+        &self.0
+    }
+}
+
+impl From<[u8; 32]> for TokenKey {
+    fn from(random: [u8; 32]) -> TokenKey {
+        TokenKey(random)
+    }
+}
+
+impl fmt::Debug for TokenKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("TokenKey(hidden)")
     }
 }

@@ -170,6 +170,17 @@ impl ErrorCode {
     pub fn is_retriable(self) -> bool {
         matches!(self.retry(), Retry::Retriable)
     }
+
+    /// Whether the caller lacks a right on a topic, a group, a transactional id or the cluster.
+    pub fn is_denial(self) -> bool {
+        matches!(
+            self,
+            ErrorCode::TopicAuthorizationFailed
+                | ErrorCode::GroupAuthorizationFailed
+                | ErrorCode::ClusterAuthorizationFailed
+                | ErrorCode::TransactionalIdAuthorizationFailed
+        )
+    }
 }
 
 impl From<ErrorCode> for i16 {

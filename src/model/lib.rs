@@ -4,14 +4,17 @@
 //! other crate of the workspace.
 
 mod acl;
+mod audit;
 mod authentication;
 mod credential;
 mod error_code;
 mod ids;
 mod offset;
 mod principal;
+mod quota;
 mod refusal;
 mod resource;
+mod role;
 mod schema_rule;
 mod settings;
 mod transaction;
@@ -20,8 +23,9 @@ pub use acl::{
     validate_user_name, Acl, AclFilter, Addresses, Host, PatternFilter, ACL_EVERYONE,
     ACL_TEXT_BYTES_MAX, ACL_WILDCARD, USER_NAME_BYTES_MAX,
 };
+pub use audit::AUDIT_TOPIC;
 pub use authentication::Authentication;
-pub use credential::{ScramCredential, ScramMechanism, SCRAM_ITERATIONS};
+pub use credential::{ScramCredential, ScramMechanism, TokenKey, SCRAM_ITERATIONS};
 pub use error_code::ErrorCode;
 pub use ids::{
     BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
@@ -29,10 +33,12 @@ pub use ids::{
 };
 pub use offset::{Offset, Timestamp};
 pub use principal::{Caller, Principal};
+pub use quota::{quota_value, QuotaEntity, QuotaKind, QUOTA_NAME_BYTES_MAX, QUOTA_UNLIMITED};
 pub use refusal::{cut_message, Refusal, ERROR_MESSAGE_BYTES_MAX};
 pub use resource::{
     Operation, PatternType, Permission, Resource, ResourceType, CLUSTER_RESOURCE_NAME,
 };
+pub use role::{validate_role_name, RoleChange, ROLE_NAME_BYTES_MAX};
 pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};
 pub use settings::{Authorization, MigrationPolicy, ReplicaSelector, TimestampType};
 pub use transaction::{Isolation, Marker, Outcome, ProducerIdentity, TransactionVersion};

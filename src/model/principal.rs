@@ -1,5 +1,6 @@
 //! Who sends a request.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -8,6 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 const USER_PREFIX: &str = "User:";
+const ROLE_PREFIX: &str = "Role:";
 const ANONYMOUS: &str = "User:ANONYMOUS";
 /// No login gives a principal of this type, except that with the cluster's secret.
 const NODE: &str = "Klamm:node";
@@ -21,6 +23,11 @@ impl Principal {
     /// `User:name`.
     pub fn user(name: &str) -> Principal {
         Principal(format!("{USER_PREFIX}{name}").into())
+    }
+
+    /// `Role:name`. In an ACL it stands for the role's members.
+    pub fn role(name: &str) -> Principal {
+        Principal(format!("{ROLE_PREFIX}{name}").into())
     }
 
     /// A client that hasn't authenticated.
@@ -46,6 +53,11 @@ impl Principal {
     /// The name, if the type is `User`.
     pub fn user_name(&self) -> Option<&str> {
         self.0.strip_prefix(USER_PREFIX)
+    }
+
+    /// The name, if the type is `Role`.
+    pub fn role_name(&self) -> Option<&str> {
+        self.0.strip_prefix(ROLE_PREFIX)
     }
 
     /// Type and name.
@@ -84,6 +96,8 @@ pub struct Caller {
     pub principal: Principal,
     /// Never an IPv4 address in IPv6's form.
     pub address: IpAddr,
+    /// The roles that the caller's token names, sorted. The roles whose member it is are in the metadata.
+    pub roles: Arc<[Principal]>,
 }
 
 impl Caller {
@@ -92,7 +106,15 @@ impl Caller {
         Caller {
             principal,
             address: address.to_canonical(),
+            roles: Arc::default(),
         }
+    }
+
+    /// Replaces the roles from a token. Principals of another type than `Role` are left out.
+    pub fn with_roles(self, roles: impl IntoIterator<Item = Principal>) -> Caller {
+        let roles = roles.into_iter().filter(|it| it.role_name().is_some());
+        let roles = BTreeSet::from_iter(roles).into_iter().collect();
+        Caller { roles, ..self }
     }
 }
 
@@ -105,5 +127,15 @@ mod tests {
         assert!(!Principal::user(NODE).is_node());
         assert_eq!(Principal::user("a\nb").to_string(), r"User:a\nb");
         assert!("alice".parse::<Principal>().is_err());
+    }
+
+    #[test]
+    fn a_token_gives_roles_and_no_other_identity() {
+        let [dev, ops] = ["dev", "ops"].map(Principal::role);
+        let others = [Principal::user("admin"), Principal::node()];
+        let named = [ops.clone(), dev.clone(), ops.clone()];
+        let caller = Caller::new(Principal::user("alice"), [10, 0, 0, 1].into());
+        let caller = caller.with_roles(named.into_iter().chain(others));
+        assert_eq!(*caller.roles, [dev, ops]);
     }
 }

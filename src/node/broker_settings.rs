@@ -300,11 +300,11 @@ fn migration_policy(config: &Config) -> &'static str {
 }
 
 /// Kafka's name for the most that the listener offers.
-fn security_protocol(config: &Config) -> &'static str {
+pub fn security_protocol(config: &Config) -> &'static str {
     let listener = &config.listeners.kafka;
     let has_sasl = listener
         .authentication
-        .is_some_and(|it| it.scram || it.plain);
+        .is_some_and(|it| it.scram || it.plain || it.token);
     match (has_sasl, listener.tls) {
         (false, TlsMode::Off) => "PLAINTEXT",
         (false, _) => "SSL",

@@ -3,6 +3,7 @@
 //! `start` shows the order of the start. A stop moves the leaderships to other brokers, waits for the requests in
 //! flight, closes the logs, and stops Raft. Only if all logs are closed, it marks the data directory as clean.
 
+mod audit;
 mod broker_settings;
 mod certificate;
 mod coordinators;
@@ -17,6 +18,7 @@ mod settings;
 mod start;
 mod stray_logs;
 mod supervision;
+mod token_issuer;
 mod versions;
 
 use std::io;
@@ -64,17 +66,31 @@ impl Node {
             described.collect::<io::Result<Vec<_>>>()?.join(", "),
             self.resources.data_dir.path().display()
         );
+        tokio::select! {
+            () = self.accept_all() => Ok(()),
+            fault = self.resources.raft.fault() => Err(NodeError::MetadataFault(fault)),
+        }
+    }
+
+    async fn accept_all(&self) {
         let arbiters = &self.resources.arbiters;
         let listeners = self.listeners.iter();
-        let accepting = listeners.map(|listener| listener.accept_all(&self.context, arbiters));
+        join_all(listeners.map(|listener| listener.accept_all(&self.context, arbiters))).await;
+    }
+
+    /// Returns whether all audit events are written. The listeners accept meanwhile, since the writer is their client.
+    async fn flush_audit(&self) -> bool {
         tokio::select! {
-            _ = join_all(accepting) => Ok(()),
-            fault = self.resources.raft.fault() => Err(NodeError::MetadataFault(fault)),
+            biased;
+            is_flushed = audit::flush(&self.context.audit) => is_flushed,
+            () = self.accept_all() => false,
         }
     }
 
     /// Stops the broker, and marks the data directory as clean if all logs are closed.
     async fn stop(&self) -> Result<(), NodeError> {
+        self.context.audit.stopping();
+        let is_flushed = self.flush_audit().await;
         if self.links.is_some() {
             let NodeResources {
                 controller,
@@ -83,6 +99,10 @@ impl Node {
                 ..
             } = &*self.resources;
             leave(controller, raft, *node, self.raft_heartbeat).await;
+            if is_flushed {
+                // The events of the time that this has taken.
+                self.flush_audit().await;
+            }
         }
         self.context.stopping.cancel();
         let closing = self.listeners.iter().map(BoundListener::all_closed);
@@ -97,6 +117,7 @@ impl Node {
         {
             log::warn!("some replicas are still changing between leader and follower");
         }
+        audit::report_unwritten(&self.context.audit);
         let closed = self.supervisor.close().await;
         self.resources.raft.shutdown().await;
         if let Some(links) = &self.links {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use actix::{Arbiter, ArbiterHandle};
 
 use super::process::runtime;
-use super::{certificate, NodeError};
+use super::{certificate, token_issuer, NodeError};
 use klamm_api::authentication::AuthenticationSettings;
 use klamm_api::authorization::Authorizer;
 use klamm_client::Security as ClientSecurity;
@@ -43,6 +43,8 @@ impl Security {
             mapping_rules,
             session_lifetime: Some(Duration::from_millis(security.session_lifetime_ms))
                 .filter(|lifetime| !lifetime.is_zero()),
+            accepts_tokens: config.has_token_listener(),
+            issuer: token_issuer::of_config(&security.oauth)?,
         };
         let tls = certificate::start(config)?.map(|it| (it, Arbiter::with_tokio_rt(runtime)));
         Ok(Security {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::broker_settings::{largest_batch, static_configs};
+use super::broker_settings::{largest_batch, security_protocol, static_configs};
 use klamm_actors::partition::LogKeeperSettings;
 use klamm_actors::supervisor::PartitionSettings;
 use klamm_api::ApiSettings;
@@ -43,6 +43,7 @@ pub fn api_settings(config: &Config, defaults: BrokerDefaults) -> ApiSettings {
         batch_bytes_max: largest_batch(config).0,
         message_max_bytes: config.log.message_max_bytes,
         defaults,
+        security_protocol: security_protocol(config),
         static_configs: static_configs(config),
     }
 }

@@ -20,7 +20,7 @@ use super::security::{authorizer, protect_metadata, Security};
 use super::settings::{api_settings, change_settings, partition_settings};
 use super::stray_logs::remove_stray_logs;
 use super::supervision::keep_supervisor_running;
-use super::{Node, NodeError, Versions};
+use super::{audit, Node, NodeError, Versions};
 use klamm_actors::controller::{keep_sessions, ChangeService, ControllerHandle, QuorumService};
 use klamm_actors::log_dir::LogDir;
 use klamm_actors::partition::{
@@ -65,6 +65,7 @@ impl Node {
         let native = BoundListener::native_address(&listeners);
         let native = native.map(|address| (address, security.own_client(&member.config)));
         let context = Arc::new(member.api_context(&resources, security.authentication)?);
+        audit::start_writer(&member.config, &context, native.as_ref());
         member.web.started(&context, native);
         let node = Node {
             resources,
@@ -272,13 +273,15 @@ impl Member {
             transactions.serve(&links.services);
         }
         let nodes = config.cluster.nodes.0.len().max(1);
+        let audit = audit::new(config);
         Ok(ApiContext {
             node: config.node.id,
             cluster_id: self.cluster_id.clone(),
             started: Timestamp::now(),
             settings: api_settings(config, resources.defaults.clone()),
             authenticator: Authenticator::start(authentication, self.raft.image())?,
-            authorizer: authorizer(config),
+            authorizer: authorizer(config).with_audit(audit.clone()),
+            audit,
             images: self.raft.image(),
             partitions: resources.partitions.clone(),
             controller: resources.controller.clone(),
@@ -289,6 +292,7 @@ impl Member {
             peers: self.peers(),
             producer_ids: ProducerIds::default(),
             fetch_sessions: Arc::default(),
+            quota_buckets: Arc::default(),
             log_dir: LogDir::new(resources.file_system.clone(), &config.node.data_dir),
             checkers: Checkers::start(cores())?,
             schemas: self.web.schema_validator(),

@@ -49,7 +49,7 @@ pub struct OpData {
 /// The body of the response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Response {
-    /// Always 0: requests aren't throttled.
+    /// For how long the connection is paused because of a quota; else 0.
     pub throttle_time_ms: i32,
     /// The results, one for each entity.
     pub entries: Vec<EntryResult>,

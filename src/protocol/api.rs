@@ -176,6 +176,11 @@ macro_rules! apis {
                 match self { $($(#[$attribute])* Response::$name(_) => ApiKey::$name,)* }
             }
 
+            /// The field `throttle_time_ms`, if the response has it.
+            pub fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+                match self { $($(#[$attribute])* Response::$name(body) => body.throttle_time_ms(),)* }
+            }
+
             /// Encodes the body in Kafka's encoding, in the version that `out` is set to.
             pub(super) fn encode_kafka(&self, out: &mut Encoder) {
                 match self { $($(#[$attribute])* Response::$name(body) => body.encode(out),)* }
@@ -358,8 +363,16 @@ apis! {
         needs Cluster(Alter);
     ReadmitVoter = 1002, readmit_voter, message_pack 0..=0,
         needs Cluster(Alter);
-    ExplainAccess = 1003, explain_access, message_pack 0..=0,
+    ExplainAccess = 1003, explain_access, message_pack 0..=1,
         needs Rules("Describe Cluster, unless callers ask about themselves");
     ListDenials = 1004, list_denials, message_pack 0..=0,
         needs Cluster(Describe);
+    AlterRoles = 1005, alter_roles, message_pack 0..=0,
+        needs Cluster(Alter);
+    DescribeRoles = 1006, describe_roles, message_pack 0..=0,
+        needs Cluster(Describe);
+    CreateToken = 1007, create_token, message_pack 0..=0,
+        needs Rules("Alter Cluster, unless callers ask for a token of their own without roles");
+    RevokeTokens = 1008, revoke_tokens, message_pack 0..=0,
+        needs Cluster(Alter);
 }

@@ -29,7 +29,7 @@ pub struct Response {
     pub error_code: ErrorCode,
     /// Sorted by key.
     pub api_keys: Vec<ApiVersion>,
-    /// Always 0: requests aren't throttled.
+    /// For how long the connection is paused because of a quota; else 0.
     #[kafka("1+")]
     pub throttle_time_ms: i32,
     /// The levels that this build supports (KIP-584).

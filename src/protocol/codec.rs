@@ -195,6 +195,7 @@ pub fn decode_response<A: Api>(frame: &Bytes) -> Result<(i32, Answer<A::Response
         | ApiKey::JoinGroup
         | ApiKey::SyncGroup
         | ApiKey::DescribeGroups
+        | ApiKey::CreateToken
         | ApiKey::SaslAuthenticate => Payload::Bytes,
         _ => Payload::None,
     };

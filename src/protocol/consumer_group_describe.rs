@@ -25,7 +25,7 @@ pub struct Request {
 /// The body of the response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Response {
-    /// Always 0: requests aren't throttled.
+    /// For how long the connection is paused because of a quota; else 0.
     pub throttle_time_ms: i32,
     /// One for each group, in the order of the request.
     pub groups: Vec<DescribedGroup>,

@@ -67,7 +67,7 @@ pub struct TopicPartitions {
 /// The body of the response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Response {
-    /// Always 0: requests aren't throttled.
+    /// For how long the connection is paused because of a quota; else 0.
     pub throttle_time_ms: i32,
     /// FENCED_MEMBER_EPOCH, UNKNOWN_MEMBER_ID: release all partitions, and join with epoch 0.
     pub error_code: ErrorCode,

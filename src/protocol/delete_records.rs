@@ -38,7 +38,7 @@ pub struct DeleteRecordsPartition {
 /// The body of the response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Response {
-    /// Always 0: requests aren't throttled.
+    /// For how long the connection is paused because of a quota; else 0.
     #[kafka("0+")]
     pub throttle_time_ms: i32,
     /// The results, by topic.

@@ -12,7 +12,7 @@ pub struct Api;
 pub const MATCH_EXACT: i8 = 0;
 /// `match_type`: the default of this type.
 pub const MATCH_DEFAULT: i8 = 1;
-/// `match_type`: any entity with a name.
+/// `match_type`: any entity of this type, including the default.
 pub const MATCH_SPECIFIED: i8 = 2;
 
 /// The body of the request.
@@ -38,7 +38,7 @@ pub struct ComponentData {
 /// The body of the response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Response {
-    /// Always 0: requests aren't throttled.
+    /// For how long the connection is paused because of a quota; else 0.
     pub throttle_time_ms: i32,
     /// 0 if there is no error.
     pub error_code: ErrorCode,

@@ -19,6 +19,11 @@ pub const REASON_OPEN_RESOURCE: &str = "open_resource";
 /// `reason`: no ACL allows it.
 pub const REASON_NO_ACL: &str = "no_acl";
 
+/// The first version with `roles` and `role`.
+pub const VERSION_OF_ROLES: i16 = 1;
+/// The most `roles` of a request.
+pub const ROLES_MAX: usize = 256;
+
 /// The body of the request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Request {
@@ -32,6 +37,10 @@ pub struct Request {
     pub resource_type: i8,
     /// The name of the resource, which needn't exist. The cluster's is `kafka-cluster`.
     pub resource_name: String,
+    /// From version 1 on, and may be left out: the names of roles that a token would add to the principal's own. They
+    /// need Describe on the cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub roles: Vec<String>,
 }
 
 /// The body of the response.
@@ -55,6 +64,10 @@ pub struct Response {
     pub acl: Option<ExplainedAcl>,
     /// Why the nearest ACL doesn't apply: `host`, `operation`, `resource` or `principal`.
     pub mismatch: Option<String>,
+    /// From version 1 on, and may be left out: the name of the role through which the ACL applies, or through which the
+    /// principal is a super user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
 }
 
 /// An ACL.

@@ -50,7 +50,7 @@ impl Adapt for Request {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 #[kafka(adapt)]
 pub struct Response {
-    /// Always 0: requests aren't throttled.
+    /// For how long the connection is paused because of a quota; else 0.
     #[kafka("1+")]
     pub throttle_time_ms: i32,
     /// This field and the four after it hold the only coordinator in older versions. They aren't used in

@@ -67,7 +67,7 @@ pub struct ListOffsetsPartition {
 /// The body of the response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Response {
-    /// Always 0: requests aren't throttled.
+    /// For how long the connection is paused because of a quota; else 0.
     #[kafka("2+")]
     pub throttle_time_ms: i32,
     /// The offsets, by topic.

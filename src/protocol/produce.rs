@@ -64,7 +64,7 @@ fn is_no_offset(offset: &Offset) -> bool {
 pub struct Response {
     /// The results, by topic.
     pub responses: Vec<TopicProduceResponse>,
-    /// Always 0: requests aren't throttled.
+    /// For how long the connection is paused because of a quota; else 0.
     #[kafka("1+")]
     pub throttle_time_ms: i32,
     /// The addresses of the leaders named above (KIP-951).

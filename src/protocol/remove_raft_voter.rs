@@ -22,7 +22,7 @@ pub struct Request {
 /// The body of the response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Response {
-    /// Always 0: requests aren't throttled.
+    /// For how long the connection is paused because of a quota; else 0.
     pub throttle_time_ms: i32,
     /// 0 if there is no error.
     pub error_code: ErrorCode,

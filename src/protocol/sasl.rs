@@ -2,6 +2,7 @@
 
 mod client;
 pub mod node;
+pub mod oauth;
 pub mod plain;
 pub mod scram;
 
@@ -25,6 +26,8 @@ pub enum Mechanism {
     Scram(ScramMechanism),
     /// The client sends the password (RFC 4616).
     Plain,
+    /// The client sends a token (RFC 7628).
+    OAuthBearer,
     /// Klamm's own, for a node that is a client of its cluster.
     Node,
 }
@@ -42,6 +45,7 @@ impl Mechanism {
         match self {
             Mechanism::Scram(mechanism) => mechanism.name(),
             Mechanism::Plain => "PLAIN",
+            Mechanism::OAuthBearer => "OAUTHBEARER",
             Mechanism::Node => "KLAMM-NODE",
         }
     }
@@ -81,6 +85,9 @@ pub enum SaslError {
     /// The client's proof is wrong, or there is no such user.
     #[error("invalid user name or password")]
     WrongCredentials,
+    /// The server doesn't accept the client's token, for this reason.
+    #[error("{0}")]
+    InvalidToken(&'static str),
     /// The client asks to act as another user.
     #[error("the authorization id differs from the user name")]
     OtherIdentity,

@@ -15,6 +15,7 @@ mod answers;
 mod close_silent;
 mod login;
 mod start;
+mod throttling;
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -41,6 +42,7 @@ use klamm_actors::partition::AppendReplies;
 use klamm_actors::status::{gauge, ActorStatus, Gauges, Registration};
 use klamm_api::authentication::Login;
 use klamm_api::produce::{Appends, PendingProduce, RequestAppends};
+use klamm_api::quotas::Throttle;
 use klamm_api::request_times::answered;
 use klamm_api::{self as api, ApiContext, Session};
 use klamm_protocol::{produce, Decoded, Encoding, Refused, Request, Response, Segments};
@@ -58,6 +60,8 @@ pub struct Connection {
     /// The connection's part of the common memory budget.
     reservation: Rc<Reservation>,
     session: Session,
+    /// The session's.
+    throttle: Rc<Throttle>,
     login: Login,
     requests: HashMap<u64, InFlight>,
     order: RequestOrder<WaitingRequest, Outgoing>,
@@ -111,6 +115,9 @@ impl Connection {
             Err(refused) => return self.refuse(refused, charge, actor),
         };
         self.session.set_client_id(client_id);
+        if self.throttle.is_active() {
+            self.charge_request(&request, frame.len());
+        }
         self.check_negotiated(&request);
         let ticket = |number| Ticket {
             number,
@@ -142,6 +149,10 @@ impl Connection {
     }
 
     fn refuse(&mut self, refused: Refused, charge: Charge, actor: &mut Context<Self>) {
+        if self.throttle.is_active() && !self.login.is_stranger() {
+            // Its decoding counts too.
+            self.session.find_quotas();
+        }
         log::debug!(
             "{}: a request was refused: {}",
             self.address,
@@ -249,8 +260,13 @@ impl Connection {
 
     /// Runs a request as a task, since it may have to wait.
     fn spawn(&self, ticket: &Ticket, request: Request, actor: &mut Context<Self>) -> AbortHandle {
+        if self.throttle.is_active() && self.throttle.delays_starts() {
+            return self.spawn_throttled(ticket, request, actor);
+        }
         let context = self.context.clone();
-        let session = self.session.for_request(ticket.envelope.version);
+        let session = self
+            .session
+            .for_request(request.key(), ticket.envelope.version);
         let id = ticket.number;
         let connection = actor.address();
         let status = self.status.clone();
@@ -294,10 +310,13 @@ impl Connection {
     fn respond(
         &mut self,
         ticket: Ticket,
-        response: Response,
+        mut response: Response,
         permit: Option<OwnedSemaphorePermit>,
         actor: &mut Context<Self>,
     ) {
+        if self.throttle.is_active() {
+            self.report_pause(&mut response);
+        }
         let segments = match self.encoding.encode(ticket.envelope, &response) {
             Ok(segments) => segments,
             Err(error) => {
@@ -365,6 +384,9 @@ impl StreamHandler<Arrival> for Connection {
                     }
                 }
                 self.append(appends, actor);
+                if self.throttle.is_active() && self.throttle.is_timed() {
+                    self.throttle.charge_time(arrived.elapsed());
+                }
                 self.finish_requests(actor);
             }
             Err(Ended::ByClient) => actor.stop(),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use actix::prelude::*;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::budget::Budget;
 use super::connection::Connection;
@@ -20,6 +20,7 @@ use super::socket::Socket;
 use super::warnings::Warnings;
 use klamm_actors::socket::send_at_once;
 use klamm_api::authentication::TlsSession;
+use klamm_api::quotas::{admit_connection, Admission};
 use klamm_api::{ApiContext, ListenerSettings};
 
 /// The delay after a failure to accept, since the usual reason, a lack of descriptors, doesn't end at once.
@@ -64,6 +65,37 @@ pub struct Accepted {
 }
 
 impl Accepted {
+    /// Starts the TLS handshake, or the actor.
+    fn open(self, tls: Option<&ListenerTls>) {
+        match tls {
+            Some(tls) => tls.accept(self),
+            None => self.start(),
+        }
+    }
+
+    fn open_after(mut self, wait: Duration, tls: Option<ListenerTls>) {
+        actix_rt::spawn(async move {
+            if self.hold(wait).await {
+                self.open(tls.as_ref());
+            }
+        });
+    }
+
+    fn close_after(mut self, wait: Duration) {
+        let reason = "its address opens too many (connection_creation_rate)";
+        self.listener.warnings.closed(self.peer, reason);
+        actix_rt::spawn(async move { self.hold(wait).await });
+    }
+
+    /// Waits, as a silent connection. `false` if it has to make room for another one, or the broker stops.
+    async fn hold(&mut self, wait: Duration) -> bool {
+        tokio::select! {
+            () = sleep(wait) => true,
+            _ = &mut self.silent.1 => false,
+            () = self.context.stopping.cancelled() => false,
+        }
+    }
+
     /// Starts the actor.
     pub fn start(self) {
         let (listener, peer) = (self.listener.clone(), self.peer);
@@ -123,7 +155,13 @@ impl Listener {
     pub async fn accept_all(&self, context: Arc<ApiContext>, arbiters: &[ArbiterHandle]) {
         for arbiter in arbiters.iter().cycle() {
             let (socket, peer) = self.accept().await;
-            let Some(permit) = self.permit(peer).await else {
+            let admission = admit_connection(&context, peer.ip());
+            let permit = match admission {
+                // No other connection is closed for one that is refused.
+                Admission::CloseAfter(_) => self.free_permit(peer),
+                _ => self.permit(peer).await,
+            };
+            let Some(permit) = permit else {
                 let refused = "the connection is refused: there are too many (connections_max, \
                                connections_per_address_max)";
                 self.state.warnings.log(peer, refused);
@@ -146,9 +184,10 @@ impl Listener {
                 silent: self.state.silent.add(peer.ip()),
                 arbiter: arbiter.clone(),
             };
-            match &self.tls {
-                Some(tls) => tls.accept(accepted),
-                None => accepted.start(),
+            match admission {
+                Admission::Now => accepted.open(self.tls.as_ref()),
+                Admission::After(wait) => accepted.open_after(wait, self.tls.clone()),
+                Admission::CloseAfter(wait) => accepted.close_after(wait),
             }
         }
     }
@@ -166,21 +205,28 @@ impl Listener {
                 Ok(accepted) => return accepted,
                 Err(error) => {
                     log::warn!("can't accept a connection: {error}");
-                    tokio::time::sleep(ACCEPT_BACK_OFF).await;
+                    sleep(ACCEPT_BACK_OFF).await;
                 }
             }
         }
     }
 
+    fn semaphore_of(&self, peer: SocketAddr) -> Arc<Semaphore> {
+        (self.addresses).semaphore(peer.ip(), self.connections_per_address_max)
+    }
+
+    fn free_permit(&self, peer: SocketAddr) -> Option<ConnectionPermit> {
+        let all = self.connections.clone().try_acquire_owned().ok()?;
+        let address = self.semaphore_of(peer).try_acquire_owned().ok()?;
+        Some(ConnectionPermit::new(all, address))
+    }
+
     /// A permit for a new connection. If none is free, silent connections are closed. `None` if that doesn't help.
     async fn permit(&self, peer: SocketAddr) -> Option<ConnectionPermit> {
-        let of_address = self
-            .addresses
-            .semaphore(peer.ip(), self.connections_per_address_max);
-        let free = self.connections.clone().try_acquire_owned().ok();
-        if let Some((all, address)) = free.zip(of_address.clone().try_acquire_owned().ok()) {
-            return Some(ConnectionPermit::new(all, address));
+        if let Some(permit) = self.free_permit(peer) {
+            return Some(permit);
         }
+        let of_address = self.semaphore_of(peer);
         let address_is_full = of_address.available_permits() == 0;
         let address = address_is_full.then_some(peer.ip());
         while let Some(declined) = self.state.silent.close_oldest(address) {

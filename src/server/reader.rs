@@ -2,7 +2,9 @@
 //!
 //! Memory is reserved for a large frame when its beginning has arrived, and before the rest is read. Small frames are
 //! read first, and reserved together. If the requests in flight use too much memory, those of this connection or those
-//! of all ([`Reservation`]), the reader waits and reads nothing.
+//! of all ([`Reservation`]), the reader waits and reads nothing. It also waits while the client is over a quota.
+
+mod pause;
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -20,6 +22,7 @@ use tokio::time::{timeout_at, Instant};
 use super::budget::{Reservation, UNBUDGETED_BYTES};
 use super::silent::SilentGuard;
 use super::socket::SocketReader;
+use klamm_api::quotas::Throttle;
 use klamm_protocol::frame::{split_frame, FrameError, FRAME_LENGTH_BYTES};
 
 /// The minimum and maximum size of a read, beside the rest of a large frame. The size grows while reads fill the
@@ -35,6 +38,8 @@ const REQUEST_OVERHEAD_BYTES: usize = 2 * 1024;
 
 /// The maximum size of a frame before the client has logged in.
 pub const STRANGER_FRAME_BYTES_MAX: usize = 8 * 1024;
+/// The same once it has chosen OAUTHBEARER: the largest token, and a kilobyte for the rest.
+pub const TOKEN_FRAME_BYTES_MAX: usize = 16 * 1024;
 
 /// For each of these bytes that have arrived, `frame_timeout` is granted once more.
 const BYTES_PER_TIMEOUT: usize = 16 * 1024 * 1024;
@@ -62,6 +67,7 @@ pub struct ConnectionLimits {
 #[derive(Clone, Copy, PartialEq)]
 pub enum FrameLimit {
     BeforeLogin,
+    BeforeToken,
     BeforeApiVersions,
     Full,
 }
@@ -119,6 +125,7 @@ pub fn arrivals(
     silent: Rc<Cell<Option<SilentGuard>>>,
     in_flight: Arc<Semaphore>,
     reservation: Rc<Reservation>,
+    throttle: Rc<Throttle>,
 ) -> impl Stream<Item = Arrival> {
     let reader = Reader {
         socket,
@@ -127,6 +134,7 @@ pub fn arrivals(
         silent,
         in_flight,
         reservation,
+        throttle,
         large: None,
         buffer: BytesMut::new(),
         frames: VecDeque::new(),
@@ -150,6 +158,7 @@ struct Reader {
     silent: Rc<Cell<Option<SilentGuard>>>,
     in_flight: Arc<Semaphore>,
     reservation: Rc<Reservation>,
+    throttle: Rc<Throttle>,
     large: Option<LargeFrame>,
     buffer: BytesMut,
     /// Complete frames that aren't returned yet.
@@ -166,6 +175,10 @@ impl Reader {
         }
         let mut frame_start = None;
         loop {
+            if self.throttle.refresh() && self.must_pause() {
+                Box::pin(self.pause()).await?;
+                frame_start = None;
+            }
             let split = self.split();
             if !self.frames.is_empty() {
                 // An error after these frames is found again by the next call.
@@ -200,6 +213,7 @@ impl Reader {
     fn frame_bytes_max(&self) -> usize {
         match self.frame_limit.get() {
             FrameLimit::BeforeLogin => STRANGER_FRAME_BYTES_MAX,
+            FrameLimit::BeforeToken => TOKEN_FRAME_BYTES_MAX,
             FrameLimit::BeforeApiVersions => self.limits.initial_frame_bytes_max,
             FrameLimit::Full => self.limits.frame_bytes_max,
         }
@@ -246,10 +260,14 @@ impl Reader {
     /// Waits until the connection may have these frames in flight.
     async fn take_small_frames(&mut self) -> Result<Vec<Received>, Ended> {
         let all = self.limits.in_flight_bytes_max as u32;
-        let mut received = Vec::with_capacity(self.frames.len());
+        let count = match self.throttle.is_active() {
+            true => self.frames_before_pause(),
+            false => self.frames.len(),
+        };
+        let mut received = Vec::with_capacity(count);
         let mut sum = 0;
-        while let Some(frame) = self.frames.front() {
-            let in_flight = self.cost(frame.len());
+        for _ in 0..count {
+            let in_flight = self.cost(self.frames[0].len());
             if sum + in_flight > all {
                 break;
             }
@@ -320,8 +338,8 @@ impl Reader {
             if let Ok(ready) = timeout_at(deadline, self.socket.readable()).await {
                 return Ok(ready?);
             }
-            // A client that waits for a response isn't idle.
-            if frame_start.is_none() && !self.awaits_response() {
+            // A client that waits for a response, or for the end of a pause, isn't idle.
+            if frame_start.is_none() && !self.awaits_response() && !self.must_pause() {
                 return Err(Ended::Idle);
             }
         }

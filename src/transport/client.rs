@@ -17,6 +17,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use super::pem::PemFile;
+use super::stream::limited;
 use super::{crypto_provider, Stream, TlsError};
 
 /// The authorities that a client trusts, and its own certificate if it has one. Clones are cheap.
@@ -81,6 +82,7 @@ impl ClientTls {
     /// Does the handshake with the server of this name or IP address. The caller limits its time.
     pub async fn connect(&self, host: &str, socket: TcpStream) -> io::Result<Stream> {
         let connector = TlsConnector::from(self.0.clone());
+        let socket = limited(socket, u64::MAX);
         let stream = connector.connect(server_name(host)?, socket).await?;
         Ok(Stream::Tls(Box::new(stream.into())))
     }

@@ -5,6 +5,7 @@ mod certificate;
 mod client;
 mod error;
 mod explain;
+mod flush;
 #[cfg(feature = "issue")]
 mod issue;
 mod pem;
@@ -23,8 +24,10 @@ use rustls::crypto::CryptoProvider;
 pub use client::ClientTls;
 pub use error::TlsError;
 pub use explain::explain;
+pub use flush::flush_records;
 #[cfg(feature = "issue")]
 pub use issue::{Authority, Issued};
+pub use pem::PemFile;
 pub use rustls;
 pub use server::{ServerFiles, ServerTls};
 pub use stream::{begins_with_tls, Stream};

@@ -25,6 +25,7 @@ pub struct PemFile {
 }
 
 impl PemFile {
+    /// Refuses a file that is too large, or in UTF-16.
     pub fn read(path: &Path) -> Result<PemFile, TlsError> {
         let mut bytes = Vec::new();
         File::open(path)
@@ -53,6 +54,7 @@ impl PemFile {
         }
     }
 
+    /// The first private key. It must have no password.
     pub fn key(&self) -> Result<PrivateKeyDer<'static>, TlsError> {
         if String::from_utf8_lossy(&self.bytes).contains("ENCRYPTED") {
             return Err(self.error("the key has a password: remove it with \"openssl pkey\""));
@@ -97,6 +99,7 @@ impl PemFile {
         ))
     }
 
+    /// An error that names the file.
     pub fn error(&self, reason: impl std::fmt::Display) -> TlsError {
         TlsError::in_file(&self.path, reason)
     }

@@ -16,7 +16,12 @@ use tokio_rustls::TlsAcceptor;
 
 use super::certificate::{flaw, Validity};
 use super::pem::PemFile;
+use super::stream::limited;
 use super::{crypto_provider, Stream, TlsError};
+
+/// The most that a client may send in its handshake and a record that follows at once, which bounds the memory of a
+/// stranger. A record has up to 16 KiB, and three certificates with 4,096-bit keys about 5 KiB.
+const HANDSHAKE_BYTES_MAX: u64 = 24 * 1024;
 
 /// The PEM files of a server.
 #[derive(Clone, Debug)]
@@ -156,7 +161,17 @@ impl ServerTls {
             true => self.0.load().asking.clone(),
             false => self.0.load().config.clone(),
         });
-        let stream = acceptor.accept(socket).await?;
+        let handshake = acceptor.accept(limited(socket, HANDSHAKE_BYTES_MAX));
+        // rustls takes the limit for the end of the stream, also if it has read on into the first data.
+        let mut stream = match handshake.into_fallible().await {
+            Ok(stream) if stream.get_ref().0.reader().limit() > 0 => stream,
+            Err((error, socket)) if socket.reader().limit() > 0 => return Err(error),
+            _ => {
+                let reason = format!("the client has sent more than {HANDSHAKE_BYTES_MAX} bytes");
+                return Err(io::Error::other(reason));
+            }
+        };
+        stream.get_mut().0.reader_mut().set_limit(u64::MAX);
         Ok(Stream::Tls(Box::new(stream.into())))
     }
 }

@@ -3,11 +3,15 @@
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::SystemTime;
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use rustls::pki_types::CertificateDer;
+use tokio::io::{join, AsyncRead, AsyncReadExt, AsyncWrite, Join, ReadBuf, Take};
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 
+use super::certificate::Validity;
 use super::subject::subject;
 
 /// The first byte of a TLS handshake. As the first byte of a frame's length it would mean more than 350 MiB.
@@ -15,13 +19,26 @@ const HANDSHAKE_RECORD: u8 = 0x16;
 /// From RFC 9266.
 const CHANNEL_BINDING_LABEL: &[u8] = b"EXPORTER-Channel-Binding";
 
+/// A socket from which only so many bytes are read.
+pub type LimitedSocket = Join<Take<OwnedReadHalf>, OwnedWriteHalf>;
+
+pub(crate) fn limited(socket: TcpStream, bytes_max: u64) -> LimitedSocket {
+    let (reader, writer) = socket.into_split();
+    join(reader.take(bytes_max), writer)
+}
+
+fn unlimited(socket: LimitedSocket) -> TcpStream {
+    let (reader, writer) = socket.into_inner();
+    (reader.into_inner().reunite(writer)).expect("they are the halves of one socket")
+}
+
 /// An open connection. With TLS, written bytes may stay in a buffer until they are flushed.
 #[derive(Debug)]
 pub enum Stream {
     /// Not encrypted.
     Plain(TcpStream),
     /// After the handshake.
-    Tls(Box<TlsStream<TcpStream>>),
+    Tls(Box<TlsStream<LimitedSocket>>),
 }
 
 /// Waits for the first byte, without consuming it, and tells whether it begins a TLS handshake.
@@ -38,7 +55,7 @@ impl Stream {
     pub fn tcp(&self) -> &TcpStream {
         match self {
             Stream::Plain(socket) => socket,
-            Stream::Tls(stream) => stream.get_ref().0,
+            Stream::Tls(stream) => stream.get_ref().0.writer().as_ref(),
         }
     }
 
@@ -62,9 +79,18 @@ impl Stream {
 
     /// The subject of the other side's certificate, in the form of RFC 2253.
     pub fn peer_subject(&self) -> Option<String> {
+        subject(self.peer_certificate()?)
+    }
+
+    /// When the other side's certificate expires.
+    pub fn peer_expiry(&self) -> Option<SystemTime> {
+        Some(Validity::of(self.peer_certificate()?)?.end)
+    }
+
+    fn peer_certificate(&self) -> Option<&CertificateDer<'static>> {
         match self {
             Stream::Plain(_) => None,
-            Stream::Tls(stream) => subject(stream.get_ref().1.peer_certificates()?.first()?),
+            Stream::Tls(stream) => stream.get_ref().1.peer_certificates()?.first(),
         }
     }
 
@@ -75,11 +101,11 @@ impl Stream {
             Stream::Tls(stream) => match *stream {
                 TlsStream::Client(stream) => {
                     let (socket, session) = stream.into_inner();
-                    (socket, Some(session.into()))
+                    (unlimited(socket), Some(session.into()))
                 }
                 TlsStream::Server(stream) => {
                     let (socket, session) = stream.into_inner();
-                    (socket, Some(session.into()))
+                    (unlimited(socket), Some(session.into()))
                 }
             },
         }

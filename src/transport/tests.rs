@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use rcgen::{DnType, ExtendedKeyUsagePurpose};
 use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::issue::params;
@@ -120,6 +121,27 @@ async fn a_server_refuses_foreign_and_expired_certificates_and_those_of_servers(
             .await
             .is_err());
     }
+}
+
+#[tokio::test]
+async fn a_handshake_is_limited_and_what_follows_it_is_not() {
+    let pki = Pki::new();
+    let server = ServerTls::load(&pki.files()).unwrap();
+    let long = pki.authority.client(&"a".repeat(30_000), DAY).unwrap();
+    let refused = connect(&server, &pki.client_with(&long), HOST).await;
+    assert!(refused
+        .unwrap_err()
+        .to_string()
+        .contains("more than 24576 bytes"));
+
+    let (mut accepted, mut connected) = connect(&server, &pki.client(), HOST).await.unwrap();
+    let (sent, mut received) = (vec![7; 100_000], vec![0; 100_000]);
+    let send = async {
+        connected.write_all(&sent).await?;
+        connected.flush().await
+    };
+    tokio::try_join!(send, accepted.read_exact(&mut received)).unwrap();
+    assert_eq!(received, sent);
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! Finds out who sends a request, before its body is read: by a password, by a client certificate, or as anonymous.
+//! Finds out who sends a request, before its body is read: by a password, a token or a client certificate.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,16 +14,20 @@ use base64::prelude::{Engine, BASE64_STANDARD};
 
 use crate::broker::Services;
 use crate::registry::refusal;
+use klamm_api::audit::{Audit, LoginEvent};
+use klamm_api::authentication::{check_token, Identity, TokenError};
 use klamm_api::ApiContext;
 use klamm_config::{Authentication, HttpListener};
 use klamm_model::{Caller, Principal};
+use klamm_protocol::sasl::oauth::bearer_token;
 use klamm_registry::ApiError;
 
 const UNAUTHORIZED: u32 = 401;
 const BASIC_CHALLENGE: &str = r#"Basic realm="klamm", charset="UTF-8""#;
-/// Where no password is accepted. It keeps clients from sending one, above all in plaintext.
+const BEARER_CHALLENGE: &str = r#"Bearer realm="klamm""#;
+/// Where no password or token is accepted. It keeps clients from sending one, above all in plaintext.
 const TLS_CHALLENGE: &str = r#"TLS realm="klamm""#;
-/// Between two warnings about wrong passwords. Those in between are logged at the level debug.
+/// Between two warnings about wrong credentials. Those in between are logged at the level debug.
 const WARNING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What a connection knows of its client. Each request has it as an extension.
@@ -51,43 +55,64 @@ impl Logins {
         }
     }
 
-    /// A password counts before a certificate. Credentials that aren't accepted never make a caller anonymous.
-    async fn principal(
+    /// A password or a token counts before a certificate. Credentials that aren't accepted never make a caller
+    /// anonymous.
+    async fn identify(
         &self,
         remote: &Remote,
         header: Option<&HeaderValue>,
-    ) -> Result<Principal, ApiError> {
+    ) -> Result<Identity, ApiError> {
+        let methods = self.methods;
         // The header may be meant for a proxy in front of the listener.
-        if self.methods == Authentication::NONE {
-            return Ok(Principal::anonymous());
+        if methods == Authentication::NONE {
+            return Ok(Principal::anonymous().into());
         }
         let starting = || ApiError::new(503, "The broker is starting");
         let context = &self.services.broker.get().ok_or_else(starting)?.context;
-        let subject = remote.subject.as_ref().filter(|_| self.methods.certificate);
-        match (header, subject) {
-            (Some(header), _) if self.methods.plain => self.log_in(context, remote, header).await,
-            (_, Some(subject)) => {
+        let subject = remote.subject.as_ref().filter(|_| methods.certificate);
+        let token = header.and_then(|it| bearer_token(it.to_str().ok()?));
+        let attempt = |method| Attempt {
+            audit: Some(&context.audit).filter(|it| it.is_on()),
+            remote,
+            method,
+        };
+        match (token, header, subject) {
+            (Some(token), ..) => {
+                attempt("Bearer").finish(self.by_token(context, remote, token).await)
+            }
+            (_, Some(header), _) if methods.plain => {
+                attempt("Basic").finish(self.by_password(context, remote, header).await)
+            }
+            (.., Some(subject)) => {
                 let principal = context.authenticator.principal_of_certificate(subject);
                 let reason = "no rule of security.principal_mapping_rules matches the certificate";
-                principal.ok_or_else(|| unauthorized(reason))
+                let identity = principal.map(Identity::from);
+                attempt("certificate").finish(identity.ok_or_else(|| unauthorized(reason)))
             }
-            (Some(_), None) => Err(unauthorized(
-                "this listener accepts client certificates, and no passwords",
-            )),
-            (None, None) if self.methods.none => Ok(Principal::anonymous()),
-            (None, None) => Err(unauthorized(match self.methods.plain {
-                true => "send a user and a password, by Basic authentication over HTTPS",
-                false => "connect with a client certificate",
-            })),
+            (_, None, None) if methods.none => Ok(Principal::anonymous().into()),
+            (_, header, None) => Err(unauthorized(self.advice(header.is_some()))),
         }
     }
 
-    async fn log_in(
+    /// For a request without credentials of a kind that the listener accepts.
+    fn advice(&self, has_header: bool) -> &'static str {
+        match (self.methods.plain, self.methods.token, has_header) {
+            (true, true, _) => {
+                "send a password or a token, by Basic or Bearer authentication over HTTPS"
+            }
+            (true, false, _) => "send a user and a password, by Basic authentication over HTTPS",
+            (false, true, _) => "send a token, by Bearer authentication over HTTPS",
+            (false, false, true) => "this listener accepts client certificates, and no passwords",
+            (false, false, false) => "connect with a client certificate",
+        }
+    }
+
+    async fn by_password(
         &self,
         context: &ApiContext,
         remote: &Remote,
         header: &HeaderValue,
-    ) -> Result<Principal, ApiError> {
+    ) -> Result<Identity, ApiError> {
         if !remote.is_tls {
             return Err(unauthorized("passwords are accepted over HTTPS only"));
         }
@@ -97,35 +122,57 @@ impl Logins {
         let login = context
             .authenticator
             .check_password(&image, &user, &password);
-        match login.await {
-            Some(login) => Ok(login.principal),
-            None => {
-                self.log_failure(remote);
-                Err(unauthorized("wrong user or password"))
+        // Without the user's name, which may be a password in the wrong place.
+        (login.await).ok_or_else(|| unauthorized(self.logged(remote, "wrong user or password")))
+    }
+
+    async fn by_token(
+        &self,
+        context: &ApiContext,
+        remote: &Remote,
+        token: &str,
+    ) -> Result<Identity, ApiError> {
+        if !self.methods.token {
+            return Err(unauthorized("this listener accepts no tokens"));
+        }
+        if !remote.is_tls {
+            return Err(unauthorized("tokens are accepted over HTTPS only"));
+        }
+        match check_token(context, token).await {
+            Ok(identity) => Ok(identity),
+            Err(TokenError::Invalid(reason)) => Err(unauthorized(self.logged(remote, reason))),
+            Err(TokenError::Unavailable(reason)) => {
+                let reason = self.logged(remote, reason);
+                Err(ApiError::new(503, format!("Try again: {reason}")))
             }
         }
     }
 
-    /// Without the user's name, which may be a password in the wrong place.
-    fn log_failure(&self, remote: &Remote) {
+    /// Logs why a login has failed, and returns it.
+    fn logged(&self, remote: &Remote, reason: &'static str) -> &'static str {
         let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
         let mut level = log::Level::Debug;
         if warned.is_none_or(|time| time.elapsed() >= WARNING_INTERVAL) {
             *warned = Some(Instant::now());
             level = log::Level::Warn;
         }
-        let address = remote.address;
-        log::log!(level, "{address}: wrong user or password on listener http");
+        log::log!(level, "{}: {reason} on listener http", remote.address);
+        reason
     }
 
     fn refuse(&self, remote: &Remote, error: &ApiError) -> Response {
         let mut response = refusal(error);
         if error.code == UNAUTHORIZED {
-            let challenge = HeaderValue::from_static(match self.methods.plain && remote.is_tls {
-                true => BASIC_CHALLENGE,
-                false => TLS_CHALLENGE,
-            });
-            response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+            let challenges: &[_] = match (remote.is_tls, self.methods.plain, self.methods.token) {
+                (true, true, true) => &[BASIC_CHALLENGE, BEARER_CHALLENGE],
+                (true, true, false) => &[BASIC_CHALLENGE],
+                (true, false, true) => &[BEARER_CHALLENGE],
+                _ => &[TLS_CHALLENGE],
+            };
+            for challenge in challenges {
+                let challenge = HeaderValue::from_static(challenge);
+                response.headers_mut().append(WWW_AUTHENTICATE, challenge);
+            }
         }
         response
     }
@@ -139,13 +186,57 @@ pub async fn authenticate(
     next: Next,
 ) -> Response {
     let header = request.headers_mut().remove(AUTHORIZATION);
-    match logins.principal(&remote, header.as_ref()).await {
-        Ok(principal) => {
-            let caller = Caller::new(principal, remote.address.ip());
-            request.extensions_mut().insert(caller);
-            next.run(request).await
+    let identity = match logins.identify(&remote, header.as_ref()).await {
+        Ok(identity) => identity,
+        Err(error) => return logins.refuse(&remote, &error),
+    };
+    let caller = Caller::new(identity.principal.clone(), remote.address.ip());
+    (request.extensions_mut()).insert(caller.with_roles(identity.roles.iter().cloned()));
+    let Some(broker) = logins.services.broker.get() else {
+        return next.run(request).await;
+    };
+    // The client decides when the body arrives.
+    tokio::select! {
+        biased;
+        _ = identity.ended(&broker.context) => {
+            logins.refuse(&remote, &unauthorized("the credentials have ended during the request"))
         }
-        Err(error) => logins.refuse(&remote, &error),
+        response = next.run(request) => response,
+    }
+}
+
+/// A login for the audit. It is recorded also if the client doesn't wait for the answer, since the absence of a quick
+/// one tells it enough.
+struct Attempt<'a> {
+    /// `None` if it is off, or has the event.
+    audit: Option<&'a Audit>,
+    remote: &'a Remote,
+    method: &'static str,
+}
+
+impl Attempt<'_> {
+    fn finish(mut self, result: Result<Identity, ApiError>) -> Result<Identity, ApiError> {
+        self.record(result.as_ref().map_err(|error| &*error.message));
+        result
+    }
+
+    fn record(&mut self, outcome: Result<&Identity, &str>) {
+        if let Some(audit) = self.audit.take() {
+            audit.login(LoginEvent {
+                listener: "http",
+                address: self.remote.address.ip(),
+                method: self.method,
+                outcome: outcome
+                    .map(|it| it.principal.clone())
+                    .map_err(str::to_owned),
+            });
+        }
+    }
+}
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
+        self.record(Err("the client hasn't waited for the answer"));
     }
 }
 
@@ -207,6 +298,6 @@ mod tests {
             subject: Some("CN=admin".into()),
         };
         let logins = Logins::new(Arc::default(), &config);
-        assert_eq!(logins.principal(&remote, None).await.unwrap_err().code, 503);
+        assert_eq!(logins.identify(&remote, None).await.unwrap_err().code, 503);
     }
 }

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 use crate::registry::RegistryHandle;
 use klamm_api::ApiContext;
 use klamm_client::{Client, ClientConfig, Security};
+use klamm_transport::ServerTls;
 
 const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -19,6 +20,8 @@ pub struct Services {
     /// Set once the broker has started.
     pub broker: OnceLock<Arc<Broker>>,
     pub registry: Arc<RegistryHandle>,
+    /// That of all listeners. `None` if none has TLS.
+    pub certificate: Option<Arc<ServerTls>>,
 }
 
 /// The broker of this process.

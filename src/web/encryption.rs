@@ -18,16 +18,13 @@ pub struct Encryption {
 }
 
 impl Encryption {
-    /// `None` if the listener needs a certificate, and there is none.
-    pub fn new(config: &HttpListener, server: Option<Arc<ServerTls>>) -> Option<Encryption> {
-        Some(Encryption {
-            server: match config.tls {
-                TlsMode::Off => None,
-                TlsMode::Optional | TlsMode::Required => Some(server?),
-            },
+    /// `server` is `None` if TLS is off.
+    pub fn new(config: &HttpListener, server: Option<Arc<ServerTls>>) -> Encryption {
+        Encryption {
+            server,
             is_required: config.tls == TlsMode::Required,
             asks_for_certificate: config.authentication.is_some_and(|it| it.certificate),
-        })
+        }
     }
 
     /// Of the listener's URL.

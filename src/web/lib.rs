@@ -49,19 +49,15 @@ impl Web {
         arbiters: Vec<ArbiterHandle>,
         actors: &Actors,
     ) -> Web {
-        let services = Arc::<Services>::default();
-        let accepting = listener.and_then(|config| {
+        let services = Arc::new(Services {
+            certificate: tls.as_ref().map(|(server, _)| server.clone()),
+            ..Services::default()
+        });
+        let accepting = listener.map(|config| {
             let (server, tls_thread) = tls.filter(|_| config.tls != TlsMode::Off).unzip();
-            let Some(encryption) = Encryption::new(config, server) else {
-                log::error!(
-                    "there is no HTTP listener, since listeners.http.tls needs a certificate"
-                );
-                return None;
-            };
+            let encryption = Encryption::new(config, server);
             let (config, services, actors) = (config.clone(), services.clone(), actors.clone());
-            Some(listener::accept_all(
-                config, encryption, services, arbiters, tls_thread, actors,
-            ))
+            listener::accept_all(config, encryption, services, arbiters, tls_thread, actors)
         });
         Web {
             accepting: accepting.map(actix_rt::spawn),

@@ -1,4 +1,4 @@
-//! `klamm user` and `klamm acl`.
+//! `klamm user`, `klamm role` and `klamm acl`.
 
 use std::fs;
 use std::path::Path;
@@ -149,6 +149,63 @@ to allow it: klamm acl add --user alice create topic local
         "acl add --user a read topic",
         "acl add --user a reed topic t",
         "acl add --user a --host 10.0.0.0/8 read topic t",
+    ] {
+        assert_eq!(broker.run(&words(wrong)).status.code(), Some(2), "{wrong}");
+    }
+}
+
+#[test]
+fn roles_get_acls_and_members_and_lose_a_deleted_user() {
+    let (data, work) = (data_dir(), data_dir());
+    let broker = secured(data.path(), "acls");
+    let text = |line: &str| text(&broker, line);
+    let added = text("acl add --role ops read topic orders");
+    assert_eq!(added, "added: allow Role:ops read topic orders\n");
+    assert_eq!(text("acl list --role ops").lines().count(), 2);
+    text("role add dev alice");
+    let out = work.path().display();
+    let created = text(&format!(
+        "user create alice --role ops --role dev --out {out}"
+    ));
+    let expected = "added: User:alice in Role:ops\nexisted already: User:alice in Role:dev\n";
+    assert!(created.ends_with(expected), "{created}");
+    let expected = "existed already: User:alice in Role:ops\nadded: User:bob in Role:ops\n";
+    assert_eq!(text("role add ops bob alice bob"), expected);
+    let expected = "ROLE  MEMBER\ndev   User:alice\nops   User:alice\nops   User:bob\n";
+    assert_eq!(text("role list"), expected);
+
+    let expected = "\
+allowed: User:alice may read topic orders from 127.0.0.1
+reason: the ACL \"allow Role:ops read topic orders\"
+through the role: ops
+";
+    assert_eq!(text("acl explain --user alice read topic orders"), expected);
+    assert!(text("acl explain --user eve read topic orders").starts_with("denied"));
+    let with_token = "acl explain --user eve --role ops read topic orders --output json";
+    assert_eq!(broker.json(&words(with_token))["role"], "ops");
+    let of_role = text("acl explain --role ops write topic orders");
+    let remedy = "to allow it: klamm acl add --role ops write topic orders\n";
+    assert!(of_role.ends_with(remedy), "{of_role}");
+
+    // No directory can be made in a file.
+    let failing = format!("user create eve --role ops --out {out}/profile.toml/eve");
+    assert!(stderr(&broker.run(&words(&failing))).contains("deleted the incomplete user"));
+    text("acl add --user alice --deny all topic *");
+    let deleted = text("user delete alice");
+    assert!(deleted.ends_with("kept: deny User:alice all topic *\n"));
+    assert_eq!(deleted.matches("removed: User:alice in Role:").count(), 2);
+    let left = json!([{"name": "ops", "members": ["User:bob"]}]);
+    assert_eq!(broker.json(&words("role list --output json")), left);
+    let missing = broker.failure(&words("role remove ops alice bob"));
+    assert!(missing.contains("no such member: User:alice"), "{missing}");
+    assert_eq!(broker.json(&words("role list --output json")), json!([]));
+    for wrong in [
+        "role add ops",
+        "role add ops *",
+        "role add ops Role:dev",
+        "role add Role:ops bob",
+        "acl add --role * read topic t",
+        "acl add --role ops --user bob read topic t",
     ] {
         assert_eq!(broker.run(&words(wrong)).status.code(), Some(2), "{wrong}");
     }

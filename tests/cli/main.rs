@@ -21,6 +21,7 @@ mod groups;
 mod log;
 mod perf;
 mod produce;
+mod quotas;
 mod schemas;
 mod security;
 mod topics;

@@ -1,9 +1,9 @@
-//! `klamm security`, and the commands against a broker with its files.
+//! `klamm security` and `klamm token`, and the commands against a broker with its files.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::Output;
+use std::process::{Command, Output};
 
 use klamm_harness::binary::klamm;
 use klamm_harness::node::free_address;
@@ -41,12 +41,16 @@ impl Secured<'_> {
         }
     }
 
-    fn run(&self, line: &str) -> Output {
+    fn command(&self, line: &str) -> Command {
         let mut command = klamm();
         command.current_dir(self.dir).args(line.split(' '));
         command.env("KLAMM_BOOTSTRAP", &self.native);
         command.env("KLAMM_REGISTRY", format!("https://{}", self.http));
-        command.output().unwrap()
+        command
+    }
+
+    fn run(&self, line: &str) -> Output {
+        self.command(line).output().unwrap()
     }
 
     fn stdout(&self, line: &str) -> String {
@@ -141,6 +145,9 @@ fn two_commands_give_a_secure_broker_and_a_user_with_its_rights() {
     broker
         .process
         .wait_for_log("the certificate expires within 7 days");
+    assert!(broker
+        .stdout("cluster status --profile security/admin")
+        .contains("the certificate of broker 1 expires in 4 d 23 h"));
     assert!(
         failure(&broker.run("security certificate --client shop --out shop"))
             .contains("exists already")
@@ -169,4 +176,75 @@ fn two_commands_give_a_secure_broker_and_a_user_with_its_rights() {
         broken.contains("line") && !broken.contains(password),
         "{broken}"
     );
+}
+
+#[test]
+fn a_token_works_from_a_variable_a_file_and_a_profile_until_it_is_revoked() {
+    let work = data_dir();
+    let dir = work.path();
+    let init = klamm().current_dir(dir).args(["security", "init"]).output();
+    assert!(init.unwrap().status.success());
+    let broker = Secured::start(dir);
+    let admin = |line: &str| broker.stdout(&format!("{line} --profile security/admin"));
+    admin("acl add --role ops write topic orders");
+    let printed = admin("token create --user robot --role ops --ttl 10m");
+    let token = printed.strip_suffix('\n').unwrap();
+    assert_eq!((token.lines().count(), token.split('.').count()), (1, 3));
+    fs::write(dir.join("jwt"), &printed).unwrap();
+    let written = admin("token create --user robot --role ops --out robot");
+    assert!(written.contains("allowed.urls=file:///"), "{written}");
+    assert_eq!(
+        admin("token create --user robot --role ops --out robot"),
+        written
+    );
+    for file in files(&dir.join("robot")) {
+        let mode = file.metadata().unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, 0o600, "{file:?}");
+    }
+
+    let explain = "acl explain write topic orders --profile";
+    let with_variable = |value: &str| {
+        let mut command = broker.command(&format!("{explain} security/admin"));
+        command.env("KLAMM_TOKEN", value).output().unwrap()
+    };
+    for answer in [
+        String::from_utf8(with_variable(token).stdout).unwrap(),
+        broker.stdout(&format!("{explain} security/admin --token-file jwt")),
+        broker.stdout(&format!("{explain} robot")),
+    ] {
+        assert!(answer.starts_with("allowed: User:robot"), "{answer}");
+        assert!(answer.ends_with("through the role: ops\n"), "{answer}");
+    }
+    assert!(failure(&with_variable("")).contains("KLAMM_TOKEN"));
+    fs::write(dir.join("schema"), r#""string""#).unwrap();
+    broker.stdout("schema register orders-value schema --profile robot");
+    let other = broker.run("schema register bills-value schema --profile robot");
+    assert!(failure(&other).contains("40301"));
+    for wrong in [
+        "topic list --token-file jwt",
+        "topic list --profile robot --token-file jwt --username robot",
+        "token create --ttl 25h --profile security/admin",
+    ] {
+        assert_eq!(broker.run(wrong).status.code(), Some(2), "{wrong}");
+    }
+
+    // No file of another client is replaced, and none gets the caller's token.
+    let replacing = broker.run("token create --out security/admin --profile security/admin");
+    assert!(failure(&replacing).contains("exists already"));
+    let replacing = broker.run("security certificate --client robot --out robot");
+    assert!(failure(&replacing).contains("exists already"));
+    admin("token create --out root");
+    broker.stdout("user create shop --profile root");
+    assert!(broker
+        .stdout(&format!("{explain} shop"))
+        .contains("User:shop"));
+
+    admin("token revoke-all");
+    let refused = failure(&with_variable(token));
+    assert!(
+        refused.contains("token") && !refused.contains(token),
+        "{refused}"
+    );
+    failure(&broker.run("schema list --profile robot"));
+    assert!(!broker.process.log().contains(token));
 }

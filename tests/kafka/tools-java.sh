@@ -71,7 +71,7 @@ check_kafkas_tools() {
     java_check FeatureCommand 'describes the features, with transaction.version 2, accepts their present levels, and reports errors for others' features
     java_check MetadataQuorumCommand "reports that a voter can't be removed, since the config names the voters" fixed_voters
     java_check AclCommand 'reports that there is no authorizer' acls
-    java_check ConfigCommand 'finds no users and no quotas, and reports why no quota can be set' users_and_quotas
+    java_check ConfigCommand 'sets, describes and deletes quotas of users, clients and addresses, and their defaults' quotas
     java_check ClusterTool 'shows the cluster id and the endpoints' cluster_tool
     java_check DumpLogSegments "reads the files of Klamm's log" dump_segments
 }
@@ -347,11 +347,22 @@ acls() {
     fails at AclCommand --add --allow-principal User:a --operation Read --topic t | says 'SecurityDisabledException'
 }
 
-users_and_quotas() {
-    equal "$(configs --describe --entity-type users)" ''
-    equal "$(configs --describe --entity-type clients)" ''
-    fails configs --alter --entity-type clients --entity-name c --add-config consumer_byte_rate=1000 |
-        says "UnsupportedVersionException: Klamm doesn't support client quotas yet"
+# Only for users, clients and addresses that no other check has, and defaults that none of them reaches.
+quotas() {
+    configs --alter --entity-type users --entity-name quota --entity-type clients --entity-default \
+        --add-config producer_byte_rate=1048576,request_percentage=12.5
+    configs --alter --entity-type ips --entity-default --add-config connection_creation_rate=1000000
+    "$klamm" quota list | says '^quota +\(default\) +- +produce +1MiB/s$' ' 12\.5%$' '^- +- +\(default\) +connections +1000000/s$'
+    "$klamm" quota set --default-user --consume 1TB
+    "$klamm" quota set --client-id quota --partition-changes 0.5
+    configs --describe --entity-type users | says '^Quota configs for the default user-principal are consumer_byte_rate=1\.0E12$'
+    configs --describe --entity-type clients | says "^Quota configs for client-id 'quota' are controller_mutation_rate=0\.5$"
+    configs --describe --entity-type ips --entity-default | says '^Quota configs for the default ip are connection_creation_rate=1000000\.0$'
+    configs --alter --entity-type users --entity-default --delete-config consumer_byte_rate
+    equal "$("$klamm" quota list --default-user --output json)" '[]'
+    "$klamm" quota remove --user quota --default-client-id
+    "$klamm" quota remove --client-id quota
+    "$klamm" quota remove --default-ip
 }
 
 cluster_tool() {

@@ -27,6 +27,8 @@ check_security() {
             java_with_scram
         java_check 'ConfigCommand, AclCommand' 'with a client certificate: create a user and its ACLs, which work' \
             java_with_certificate
+        java_check 'AclCommand, ConsoleProducer' 'an ACL for a role; OAUTHBEARER by the files of `klamm token create` with that role' \
+            java_with_token
     fi
     lacks kcat >/dev/null ||
         check kcat "$(kcat_version)" 'TLS with both SCRAMs, PLAIN and a client certificate; a wrong password is refused' kcat_secure
@@ -73,6 +75,16 @@ java_with_certificate() {
     }
     as_ada topic create notes
     fails as_ada topic create letters | says TOPIC_AUTHORIZATION_FAILED
+}
+
+java_with_token() {
+    local allowed
+    "$klamm" topic create robots
+    at AclCommand --command-config "$work/security/admin/client.properties" --add --allow-principal Role:robots --producer --topic robots
+    allowed=$("$klamm" token create --user robot --role robots --out "$work/robot" | sed -n 's/.*KAFKA_OPTS=//p')
+    java_options+=("$allowed")
+    seq 100 | at ConsoleProducer --topic robots --command-config "$work/robot/client.properties"
+    "$klamm" consume robots | cmp - <(seq 100)
 }
 
 kcat_secure() {

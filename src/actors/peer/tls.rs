@@ -4,8 +4,7 @@
 //! the session, and its proofs cover the session's channel binding.
 
 use std::cell::RefCell;
-use std::future::poll_fn;
-use std::io::{self, BufRead, IoSlice};
+use std::io::{self, BufRead};
 use std::sync::Arc;
 
 use bytes::BytesMut;
@@ -14,7 +13,9 @@ use tokio::task::yield_now;
 
 use klamm_config::TlsMode;
 use klamm_protocol::{try_receive, Pieces};
-use klamm_transport::{begins_with_tls, rustls, ClientTls, ServerTls, Stream, TlsError};
+use klamm_transport::{
+    begins_with_tls, flush_records, rustls, ClientTls, ServerTls, Stream, TlsError,
+};
 
 /// TLS needs a name, though no certificate has it.
 const SERVER_NAME: &str = "klamm";
@@ -77,14 +78,14 @@ fn is_no_tls(error: &io::Error) -> bool {
 ///
 /// Between two calls it holds no plaintext that could be read, so the socket alone tells when to read. What it has to
 /// answer by itself, such as a key update, leaves with the next frame, at the latest with a keep-alive.
-pub struct TlsRecords(RefCell<Box<rustls::Connection>>);
+pub struct TlsRecords(Box<RefCell<rustls::Connection>>);
 
 impl TlsRecords {
     /// Appends to `buffer` what the session has decrypted already.
     pub fn new(mut session: rustls::Connection, buffer: &mut BytesMut) -> io::Result<TlsRecords> {
         session.set_buffer_limit(Some(CIPHERTEXT_BYTES_MAX));
         decrypt(&mut session, buffer)?;
-        Ok(TlsRecords(RefCell::new(Box::new(session))))
+        Ok(TlsRecords(Box::new(RefCell::new(session))))
     }
 
     /// How much to read for a buffer with this much free space. A large one keeps room for a record that an earlier read
@@ -119,14 +120,7 @@ impl TlsRecords {
     pub async fn write_all(&self, pieces: &mut Pieces, socket: &TcpStream) -> io::Result<()> {
         while !pieces.is_empty() {
             pieces.write_some(&mut self.0.borrow_mut().writer())?;
-            while self.0.borrow().wants_write() {
-                poll_fn(|context| socket.poll_write_ready(context)).await?;
-                match self.0.borrow_mut().write_tls(&mut WithoutWaiting(socket)) {
-                    Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                    Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
-                    _ => {}
-                }
-            }
+            flush_records(&self.0, socket).await?;
             // Encrypting all of it at once would hold up the other actors of this thread.
             if !pieces.is_empty() {
                 yield_now().await;
@@ -149,21 +143,4 @@ fn decrypt(session: &mut rustls::Connection, buffer: &mut BytesMut) -> io::Resul
         left -= bytes;
     }
     Ok(())
-}
-
-/// A socket for rustls to write to.
-struct WithoutWaiting<'a>(&'a TcpStream);
-
-impl io::Write for WithoutWaiting<'_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.try_write(bytes)
-    }
-
-    fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
-        self.0.try_write_vectored(slices)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
 }

@@ -2,10 +2,12 @@
 
 use tokio::time::sleep;
 
-use super::FAILURE_DELAY;
+use super::identity::{Identity, Password, Proof};
+use super::{tokens, TokenError, FAILURE_DELAY};
 use crate::ApiContext;
 use klamm_model::{Principal, ScramMechanism};
 use klamm_protocol::sasl::node::Proofs;
+use klamm_protocol::sasl::oauth::{self, ClientMessage};
 use klamm_protocol::sasl::scram::{Challenge, ClientFirst};
 use klamm_protocol::sasl::{plain, Mechanism, SaslError};
 
@@ -20,20 +22,26 @@ enum State {
     New(Option<[u8; 32]>),
     ScramProof(ScramMechanism, String, Box<Challenge>),
     NodeProof(Proofs),
+    /// The client must acknowledge that its token is refused, before the login fails with this error.
+    TokenRefused(SaslError),
 }
 
 /// The result of a client's message.
 pub struct Step {
     pub(super) mechanism: Mechanism,
-    /// The name that the client has claimed, for the log.
+    /// The name that the client has claimed, for the log. Only if there is such a user, since it may be a password.
     pub(super) user: Option<String>,
+    /// The failure was reported at the previous step.
+    pub(super) was_refused: bool,
     /// With the broker's message.
     pub(super) outcome: Result<(Vec<u8>, Next), SaslError>,
 }
 
 pub(super) enum Next {
     Continue(Exchange),
-    Done(Principal),
+    Done(Identity),
+    /// The message refuses the token, and the login fails at the next step.
+    Refuse(Exchange, SaslError),
 }
 
 type Outcome = Result<(Vec<u8>, Next), SaslError>;
@@ -44,14 +52,18 @@ impl Exchange {
         Exchange { mechanism, state }
     }
 
-    /// Handles the client's message. A failure takes a moment. `None` if the broker is too busy to check it.
-    pub async fn step(self, context: &ApiContext, message: &[u8]) -> Option<Step> {
+    /// Handles the client's message. A failure takes a moment. The error says why the broker can't check it now.
+    pub async fn step(self, context: &ApiContext, message: &[u8]) -> Result<Step, &'static str> {
         let (mechanism, mut user) = (self.mechanism, None);
+        let was_refused = matches!(self.state, State::TokenRefused(_));
         let outcome = match (self.state, mechanism) {
             (State::New(_), Mechanism::Plain) => {
-                let _place = context.authenticator.passwords.admit_login()?;
+                let place = context.authenticator.passwords.admit_login();
+                let _place = place.ok_or("too many logins with PLAIN are waiting")?;
                 check_plain(context, message, &mut user).await
             }
+            (State::New(_), Mechanism::OAuthBearer) => check_token(context, message).await?,
+            (State::TokenRefused(error), _) => Err(error),
             (State::New(_), Mechanism::Scram(scram)) => challenge(context, scram, message),
             (State::New(binding), Mechanism::Node) => {
                 let key = &context.authenticator.settings.node_key;
@@ -63,16 +75,19 @@ impl Exchange {
                 check_proof(context, scram, user.insert(name), &challenge, message)
             }
             (State::NodeProof(proofs), _) => {
-                let proof = proofs.verify(message);
-                proof.map(|proof| (proof, Next::Done(Principal::node())))
+                let node = Identity::new(Principal::node(), Proof::ClusterSecret);
+                proofs
+                    .verify(message)
+                    .map(|proof| (proof, Next::Done(node)))
             }
         };
-        if outcome.is_err() {
+        if !was_refused && matches!(outcome, Err(_) | Ok((_, Next::Refuse(..)))) {
             sleep(FAILURE_DELAY).await;
         }
-        Some(Step {
+        Ok(Step {
             mechanism,
-            user,
+            user: user.filter(|name| context.image().access().user(name).is_some()),
+            was_refused,
             outcome,
         })
     }
@@ -87,9 +102,32 @@ async fn check_plain(
     *claimed = Some(user.to_owned());
     let (passwords, image) = (&context.authenticator.passwords, context.image());
     match passwords.check(image.access(), user, password).await {
-        true => Ok((Vec::new(), Next::Done(Principal::user(user)))),
-        false => Err(SaslError::WrongCredentials),
+        Some(password) => Ok((Vec::new(), Next::Done(Identity::of_password(password)))),
+        None => Err(SaslError::WrongCredentials),
     }
+}
+
+/// Fails if the broker can't tell now.
+async fn check_token(context: &ApiContext, message: &[u8]) -> Result<Outcome, &'static str> {
+    let ClientMessage { identity, token } = match ClientMessage::parse(message) {
+        Ok(message) => message,
+        Err(error) => return Ok(Err(error)),
+    };
+    let is_expected =
+        |it: &Identity| identity.is_none_or(|name| it.principal == Principal::user(&name));
+    let error = match tokens::verify(context, token).await {
+        Ok(verified) => match is_expected(&verified) {
+            true => return Ok(Ok((Vec::new(), Next::Done(verified)))),
+            false => SaslError::OtherIdentity,
+        },
+        Err(TokenError::Invalid(reason)) => SaslError::InvalidToken(reason),
+        Err(TokenError::Unavailable(reason)) => return Err(reason),
+    };
+    let exchange = Exchange {
+        mechanism: Mechanism::OAuthBearer,
+        state: State::TokenRefused(error),
+    };
+    Ok(Ok((oauth::REFUSAL.to_vec(), Next::Refuse(exchange, error))))
 }
 
 /// An unknown user gets a challenge too, and fails only at the proof.
@@ -114,9 +152,14 @@ fn check_proof(
     message: &[u8],
 ) -> Outcome {
     let signature = challenge.verify(message)?;
+    let password = Password {
+        user: user.to_owned(),
+        mechanism: scram,
+        credential: challenge.credential().clone(),
+    };
     // The password may have changed since the challenge.
-    match context.image().access().credential(user, scram) == Some(challenge.credential()) {
-        true => Ok((signature, Next::Done(Principal::user(user)))),
+    match password.is_current(context.image().access()) {
+        true => Ok((signature, Next::Done(Identity::of_password(password)))),
         false => Err(SaslError::WrongCredentials),
     }
 }

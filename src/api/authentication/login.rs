@@ -10,10 +10,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tokio::sync::oneshot;
+
 use super::exchange::{Exchange, Next, Step};
-use super::Authenticator;
+use super::identity::{Identity, Proof};
+use super::{Admission, Authenticator};
 use crate::ListenerSettings;
-use klamm_model::{cut_message, ErrorCode, Principal, Refusal};
+use klamm_model::{cut_message, ErrorCode, Refusal};
 use klamm_protocol::sasl::Mechanism;
 use klamm_protocol::{sasl_authenticate, sasl_handshake, ApiKey, Encoding, Opaque};
 
@@ -52,9 +55,11 @@ enum Stage {
     WithoutLogin,
     LoggedIn {
         mechanism: Mechanism,
-        principal: Principal,
+        identity: Box<Identity>,
         ends: Option<Instant>,
         renewed: Option<Instant>,
+        /// Dropped when the client logs in again.
+        _current: oneshot::Sender<()>,
     },
 }
 
@@ -62,26 +67,39 @@ enum Stage {
 pub enum Progress {
     /// It goes on as before.
     Unchanged,
-    /// The client has logged in for the first time.
-    LoggedIn(Principal),
-    /// It closes, for this reason.
+    /// The client has chosen OAUTHBEARER, so its next message may be larger than a stranger's others.
+    AwaitsToken,
+    /// The client has logged in, or has done so again.
+    LoggedIn(Box<Admission>),
+    /// A login has failed. The connection closes, unless the client must acknowledge the refusal first.
+    Refused {
+        /// Of the login.
+        mechanism: Mechanism,
+        /// For the log.
+        reason: String,
+        /// Whether the client has a last message.
+        goes_on: bool,
+    },
+    /// It closes after that last message.
+    Acknowledged,
+    /// It closes, since the client has broken this rule of the protocol.
     Failed(String),
 }
 
 impl Login {
-    /// Also returns the principal until a login. Fails if the client's certificate gives no user, and the client has no
+    /// Also returns the user of the client's certificate. Fails if the client's certificate gives no user, and the client has no
     /// other way to connect.
     pub fn new(
         authenticator: &Authenticator,
         listener: Arc<ListenerSettings>,
         tls: Option<TlsSession>,
-    ) -> Result<(Login, Principal), String> {
+    ) -> Result<(Login, Option<Identity>), String> {
         let allowed = listener.authentication;
         let subject = tls.as_ref().and_then(|tls| tls.subject.as_deref());
         let subject = subject.filter(|_| allowed.certificate);
         let principal = subject.and_then(|it| authenticator.principal_of_certificate(it));
-        if let (Some(subject), None, false) = (subject, &principal, allowed.scram || allowed.plain)
-        {
+        let has_logins = allowed.scram || allowed.plain || allowed.token;
+        if let (Some(subject), None, false) = (subject, &principal, has_logins) {
             return Err(format!(
                 "no rule of security.principal_mapping_rules gives a name to the certificate {:?}",
                 cut_message(subject)
@@ -99,12 +117,23 @@ impl Login {
             exchange: None,
             is_unframed: false,
         };
-        Ok((login, principal.unwrap_or_else(Principal::anonymous)))
+        Ok((
+            login,
+            principal.map(|it| Identity::new(it, Proof::Certificate)),
+        ))
     }
 
     /// Whether the client must log in before anything else.
     pub fn is_stranger(&self) -> bool {
         matches!(self.stage, Stage::Stranger { .. })
+    }
+
+    /// The current login, if it is with a token.
+    pub fn token(&self) -> Option<&Identity> {
+        match &self.stage {
+            Stage::LoggedIn { identity, .. } => identity.expiry().map(|_| &**identity),
+            _ => None,
+        }
     }
 
     /// Whether the next frame is a message of the mechanism instead of a request.
@@ -136,7 +165,7 @@ impl Login {
             Stage::LoggedIn {
                 ends: Some(end), ..
             } if now > end && !is_sasl() => {
-                "the client hasn't logged in again within security.session_lifetime_ms".into()
+                "the client hasn't logged in again within security.session_lifetime_ms, or its token's lifetime".into()
             }
             _ => return Ok(()),
         };
@@ -144,13 +173,15 @@ impl Login {
     }
 
     fn missing_login(&self) -> String {
-        let mut ways = self.offered();
-        if self.listener.authentication.certificate {
+        let (mut ways, allowed) = (self.offered(), self.listener.authentication);
+        if allowed.certificate {
             ways.push("a client certificate".into());
         }
-        let ways = match ways.is_empty() {
-            true => "PLAIN over TLS".into(),
-            false => ways.join(", "),
+        let ways = match (ways.is_empty(), allowed.plain, allowed.token) {
+            (true, true, true) => "PLAIN and OAUTHBEARER over TLS".into(),
+            (true, false, true) => "OAUTHBEARER over TLS".into(),
+            (true, ..) => "PLAIN over TLS".into(),
+            (false, ..) => ways.join(", "),
         };
         let name = self.listener.name;
         format!("the client hasn't authenticated: listener {name} accepts {ways}")
@@ -164,7 +195,7 @@ impl Login {
     ) -> (sasl_handshake::Response, Progress) {
         let mut all = Mechanism::WITH_PASSWORD
             .into_iter()
-            .chain([Mechanism::Node]);
+            .chain([Mechanism::OAuthBearer, Mechanism::Node]);
         let chosen = all.find(|it| it.name() == request.mechanism && self.accepts(*it));
         let mechanisms = self.offered();
         let (error_code, progress) = match (chosen, &self.stage) {
@@ -184,6 +215,9 @@ impl Login {
                 )
             }
             (Some(mechanism), _) => match self.begin(mechanism, version) {
+                Ok(()) if mechanism == Mechanism::OAuthBearer => {
+                    (ErrorCode::None, Progress::AwaitsToken)
+                }
                 Ok(()) => (ErrorCode::None, Progress::Unchanged),
                 Err(reason) => (ErrorCode::IllegalSaslState, Progress::Failed(reason.into())),
             },
@@ -237,91 +271,105 @@ impl Login {
 
     /// Answers SaslAuthenticate.
     pub fn finish(&mut self, step: Step) -> (sasl_authenticate::Response, Progress) {
-        let Step {
-            mechanism,
-            user,
-            outcome,
-        } = step;
-        let outcome = outcome.map_err(|error| error.to_string());
-        let outcome = outcome.and_then(|(message, next)| match next {
-            Next::Continue(exchange) => {
+        let mechanism = step.mechanism;
+        let refused = |error: &str, goes_on| {
+            let of = step.user.as_ref().map(|user| format!(" of {user:?}"));
+            let of = of.unwrap_or_default();
+            Progress::Refused {
+                mechanism,
+                reason: format!("the login{of} with {mechanism} has failed: {error}"),
+                goes_on,
+            }
+        };
+        let error = match step.outcome {
+            Ok((message, Next::Continue(exchange))) => {
                 self.exchange = Some(exchange);
-                Ok((message, None, Progress::Unchanged))
+                return (answer(message, None), Progress::Unchanged);
             }
-            Next::Done(principal) => {
-                let lifetime = self.session_lifetime.filter(|_| !principal.is_node());
-                Ok((
-                    message,
-                    lifetime,
-                    self.log_in(mechanism, principal, lifetime)?,
-                ))
+            Ok((message, Next::Refuse(exchange, error))) => {
+                self.exchange = Some(exchange);
+                return (answer(message, None), refused(&error.to_string(), true));
             }
-        });
-        match outcome {
-            Ok((message, lifetime, progress)) => {
-                let response = sasl_authenticate::Response {
-                    auth_bytes: Opaque(message.into()),
-                    session_lifetime_ms: lifetime.map_or(0, |it| it.as_millis() as i64),
-                    ..Default::default()
-                };
-                (response, progress)
-            }
-            Err(error) => {
-                let of = user.map(|user| format!(" of {:?}", cut_message(&user)));
-                let reason = format!(
-                    "the login{} with {mechanism} has failed: {error}",
-                    of.unwrap_or_default()
-                );
-                let message = format!("Authentication failed: {error}");
-                (
-                    refusal(ErrorCode::SaslAuthenticationFailed, message),
-                    Progress::Failed(reason),
-                )
-            }
-        }
+            Ok((message, Next::Done(identity))) => match self.log_in(mechanism, identity) {
+                Ok((lifetime, progress)) => return (answer(message, lifetime), progress),
+                Err(error) => error.to_owned(),
+            },
+            Err(error) => error.to_string(),
+        };
+        let message = format!("Authentication failed: {error}");
+        let progress = match step.was_refused {
+            true => Progress::Acknowledged,
+            false => refused(&error, false),
+        };
+        (
+            refusal(ErrorCode::SaslAuthenticationFailed, message),
+            progress,
+        )
     }
 
+    /// Also returns the lifetime of the session.
     fn log_in(
         &mut self,
         mechanism: Mechanism,
-        new: Principal,
-        lifetime: Option<Duration>,
-    ) -> Result<Progress, String> {
-        let end = lifetime.map(|lifetime| Instant::now() + lifetime);
+        identity: Identity,
+    ) -> Result<(Option<Duration>, Progress), &'static str> {
+        let renewed = match &self.stage {
+            Stage::LoggedIn { identity: old, .. } if old.principal != identity.principal => {
+                return Err("a connection can't change its user");
+            }
+            Stage::LoggedIn { renewed, .. } => *renewed,
+            _ => None,
+        };
+        let now = Instant::now();
+        let lifetime = self
+            .session_lifetime
+            .filter(|_| !identity.principal.is_node());
+        let limits = [lifetime.map(|it| now + it), identity.expiry()];
+        let ends = limits.into_iter().flatten().min();
+        let (current, superseded) = oneshot::channel();
         self.is_unframed = false;
-        match &mut self.stage {
-            Stage::LoggedIn {
-                principal, ends, ..
-            } if *principal == new => {
-                *ends = end;
-                Ok(Progress::Unchanged)
-            }
-            Stage::LoggedIn { .. } => Err("a connection can't change its user".into()),
-            stage => {
-                *stage = Stage::LoggedIn {
-                    mechanism,
-                    principal: new.clone(),
-                    ends: end,
-                    renewed: None,
-                };
-                Ok(Progress::LoggedIn(new))
-            }
-        }
+        self.stage = Stage::LoggedIn {
+            mechanism,
+            identity: Box::new(identity.clone()),
+            ends,
+            renewed,
+            _current: current,
+        };
+        let admission = Admission {
+            closes: identity.expiry().and(ends),
+            identity,
+            mechanism,
+            superseded,
+        };
+        let lifetime = ends.map(|end| end.saturating_duration_since(now));
+        Ok((lifetime, Progress::LoggedIn(Box::new(admission))))
     }
 
     fn accepts(&self, mechanism: Mechanism) -> bool {
         match mechanism {
             Mechanism::Scram(_) => self.listener.authentication.scram,
             Mechanism::Plain => self.listener.authentication.plain && self.binding.is_some(),
+            Mechanism::OAuthBearer => self.listener.authentication.token && self.binding.is_some(),
             Mechanism::Node => self.listener.encoding == Encoding::MessagePack,
         }
     }
 
     /// The names of the mechanisms for users.
     fn offered(&self) -> Vec<String> {
-        let all = Mechanism::WITH_PASSWORD.into_iter();
+        let all = Mechanism::WITH_PASSWORD
+            .into_iter()
+            .chain([Mechanism::OAuthBearer]);
         let offered = all.filter(|mechanism| self.accepts(*mechanism));
         offered.map(|mechanism| mechanism.to_string()).collect()
+    }
+}
+
+fn answer(message: Vec<u8>, lifetime: Option<Duration>) -> sasl_authenticate::Response {
+    sasl_authenticate::Response {
+        auth_bytes: Opaque(message.into()),
+        // 0 means that the session has no end.
+        session_lifetime_ms: lifetime.map_or(0, |it| (it.as_millis() as i64).max(1)),
+        ..Default::default()
     }
 }
 

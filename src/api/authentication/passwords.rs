@@ -10,9 +10,10 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use super::identity::Password;
 use crate::Checkers;
 use klamm_engine::access::Access;
-use klamm_model::ScramMechanism;
+use klamm_model::{ScramCredential, ScramMechanism};
 use klamm_protocol::sasl::node::NodeKey;
 use klamm_protocol::sasl::scram::is_password;
 
@@ -47,11 +48,28 @@ impl Passwords {
         self.logins.try_acquire().ok()
     }
 
-    /// An unknown user takes as long as a wrong password.
-    pub async fn check(&self, access: &Access, user: &str, password: &str) -> bool {
-        let stored = |mechanism| Some((mechanism, access.credential(user, mechanism)?.clone()));
-        let (mechanism, credential) = (ScramMechanism::ALL.into_iter().find_map(stored))
-            .unwrap_or_else(|| (ScramMechanism::Sha256, self.node_key.decoy(user, "")));
+    /// The credential that the password fits. An unknown user takes as long as a wrong password.
+    pub(super) async fn check(
+        &self,
+        access: &Access,
+        user: &str,
+        password: &str,
+    ) -> Option<Password> {
+        let stored = Password::all_of(user, access).next();
+        let (mechanism, credential) = match &stored {
+            Some(stored) => (stored.mechanism, stored.credential.clone()),
+            None => (ScramMechanism::Sha256, self.node_key.decoy(user, "")),
+        };
+        let fits = self.fits(mechanism, credential, password).await;
+        stored.filter(|_| fits)
+    }
+
+    async fn fits(
+        &self,
+        mechanism: ScramMechanism,
+        credential: ScramCredential,
+        password: &str,
+    ) -> bool {
         let parts = [&credential.stored_key[..], password.as_bytes()];
         let hash = self.node_key.sign("remembered password", &parts);
         if self.is_remembered(&hash) {
@@ -87,5 +105,20 @@ impl Passwords {
         self.remembered
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_so_many_logins_wait_for_their_check() {
+        let passwords = Passwords::start(NodeKey::random()).unwrap();
+        let places = (0..2 * LOGINS_MAX).filter_map(|_| passwords.admit_login());
+        let mut places = Vec::from_iter(places);
+        assert_eq!(places.len(), LOGINS_MAX);
+        places.pop();
+        assert!(passwords.admit_login().is_some());
     }
 }

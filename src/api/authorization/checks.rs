@@ -2,15 +2,9 @@
 
 use klamm_engine::group::Viewer;
 use klamm_model::{Operation, Refusal, Resource, ResourceType, TopicId, TopicName};
-use klamm_protocol::ApiKey;
 
 use super::message;
 use crate::{ApiContext, Session};
-
-tokio::task_local! {
-    /// The API that this task answers, for the log. Only Produce is handled without a task.
-    pub(crate) static CURRENT_API: ApiKey;
-}
 
 impl ApiContext {
     /// Fails if the session's caller may not do this. A denial is counted and logged.
@@ -24,8 +18,7 @@ impl ApiContext {
         if !self.authorizer.is_on() || self.is_granted(session, operation, resource) {
             return Ok(());
         }
-        let api = CURRENT_API.try_with(|api| *api).unwrap_or(ApiKey::Produce);
-        (self.authorizer).deny(session.caller(), api.name(), operation, resource)
+        (self.authorizer).deny(session.caller(), session.api.name(), operation, resource)
     }
 
     /// Whether [`ApiContext::require`] would succeed. Nothing is counted, logged or remembered.

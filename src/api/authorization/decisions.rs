@@ -10,7 +10,7 @@ use klamm_model::{Operation, TopicName};
 /// The most topics that a connection remembers. Others are decided each time.
 const TOPICS_MAX: usize = 1_000;
 
-/// The decisions about one caller. They are forgotten when a user or an ACL changes.
+/// The decisions about one caller. They are forgotten when a user, a role or an ACL changes.
 #[derive(Default)]
 pub struct Decisions(RefCell<Remembered>);
 
@@ -41,7 +41,7 @@ impl Operations {
 
 impl Decisions {
     /// The remembered decision, or else the result of `decide`.
-    pub(super) fn get(
+    pub fn get(
         &self,
         access: &Arc<Access>,
         operation: Operation,

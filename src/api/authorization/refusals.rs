@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 use klamm_model::{ErrorCode, Refusal};
 use klamm_protocol::{
     add_raft_voter, alter_client_quotas, alter_partition_reassignments, alter_replica_log_dirs,
-    alter_user_scram_credentials, create_acls, delete_acls, describe_acls, describe_actors,
-    describe_client_quotas, describe_log_dirs, describe_quorum, describe_user_scram_credentials,
-    list_config_resources, list_denials, list_partition_reassignments, readmit_voter,
-    remove_raft_voter, unregister_broker, update_features, Request, Response,
+    alter_roles, alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
+    describe_actors, describe_client_quotas, describe_log_dirs, describe_quorum, describe_roles,
+    describe_user_scram_credentials, list_config_resources, list_denials,
+    list_partition_reassignments, readmit_voter, remove_raft_voter, unregister_broker,
+    update_features, Request, Response,
 };
 
 /// The most parts of a response that repeat the message, which is much larger than a part of the request.
@@ -53,6 +54,7 @@ pub(crate) fn refused(request: Request, refusal: Refusal) -> Response {
         Request::AlterClientQuotas(request) => quotas(request, error).into(),
         Request::AlterPartitionReassignments(request) => reassignments(request, error).into(),
         Request::AlterReplicaLogDirs(request) => log_dirs(request, error_code).into(),
+        Request::AlterRoles(_) => with_error!(error, alter_roles::Response).into(),
         Request::AlterUserScramCredentials(request) => altered_users(request, error).into(),
         Request::CreateAcls(request) => created_acls(request, error).into(),
         Request::DeleteAcls(request) => deleted_acls(request, error).into(),
@@ -67,6 +69,7 @@ pub(crate) fn refused(request: Request, refusal: Refusal) -> Response {
             ..Default::default()
         }),
         Request::DescribeQuorum(_) => with_error!(error, describe_quorum::Response).into(),
+        Request::DescribeRoles(_) => with_error!(error, describe_roles::Response).into(),
         Request::DescribeUserScramCredentials(request) => described_users(request, error).into(),
         Request::ElectLeaders(request) => crate::elect_leaders::refuse_all(request, refusal).into(),
         #[cfg(feature = "chaos")]
@@ -83,6 +86,9 @@ pub(crate) fn refused(request: Request, refusal: Refusal) -> Response {
         }
         Request::ReadmitVoter(_) => with_error!(error, readmit_voter::Response).into(),
         Request::RemoveRaftVoter(_) => with_error!(error, remove_raft_voter::Response).into(),
+        Request::RevokeTokens(_) => {
+            with_error!(error, klamm_protocol::revoke_tokens::Response).into()
+        }
         Request::UnregisterBroker(_) => with_error!(error, unregister_broker::Response).into(),
         Request::UpdateFeatures(_) => with_error!(error, update_features::Response).into(),
         other => unreachable!("the handler of {} checks the rights", other.key().name()),

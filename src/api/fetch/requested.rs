@@ -4,6 +4,8 @@ use std::collections::HashSet;
 use std::future::pending;
 use std::sync::Arc;
 
+use tokio::sync::watch;
+
 use crate::{ApiContext, Session};
 use klamm_engine::access::Access;
 use klamm_engine::fetch_session::{FetchKey, PartitionFetch};
@@ -74,21 +76,20 @@ fn name_of(
     }
 }
 
-/// The ACLs at the time of a check. `None` if they aren't enforced.
-pub(super) struct Rights(Option<Arc<Access>>);
+/// Notices a change of the ACLs. `None` if they aren't enforced.
+pub(super) struct Rights(Option<watch::Receiver<Arc<Access>>>);
 
 impl Rights {
+    /// Must be called before the rights are checked.
     pub fn now(context: &ApiContext) -> Rights {
-        let access = || context.image().access().clone();
-        Rights(context.authorizer.enforces().then(access))
+        let changes = || context.authenticator.access_changes();
+        Rights(context.authorizer.enforces().then(changes))
     }
 
     /// Returns when there are other ACLs.
-    pub async fn changed(&self, context: &ApiContext) {
-        if let Some(checked) = &self.0 {
-            let mut images = context.images.clone();
-            let changed = images.wait_for(|image| !Arc::ptr_eq(image.access(), checked));
-            if changed.await.is_ok() {
+    pub async fn changed(self) {
+        if let Some(mut changes) = self.0 {
+            if changes.changed().await.is_ok() {
                 return;
             }
         }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde::Serialize;
 
 use klamm_client::Explanation;
-use klamm_model::{Operation, Resource, ResourceType};
+use klamm_model::{Operation, Principal, Resource, ResourceType};
 use klamm_protocol::explain_access::{
     REASON_ACL, REASON_AUTHORIZATION_OFF, REASON_NO_ACL, REASON_OPEN_RESOURCE, REASON_SUPER_USER,
 };
@@ -15,12 +15,16 @@ use super::{resource, Listed, Who};
 use crate::connect::Bootstrap;
 use crate::error::CliError;
 use crate::output::{printable, Output};
+use crate::role::role_name;
 
-/// Without --user or --principal, the question is about the caller.
+/// Without --user, --principal or --role, the question is about the caller.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(flatten)]
     who: Who,
+    /// A role that the user's token names; may be repeated. Without a user, the question is about the role itself
+    #[arg(long, value_name = "NAME", value_parser = role_name)]
+    role: Vec<String>,
     /// Such as read, write, create, delete, alter or describe
     operation: Operation,
     /// topic, group, transactional-id or cluster
@@ -44,6 +48,8 @@ struct Explained<'a> {
     allowed: bool,
     enforced: bool,
     reason: &'a str,
+    /// The role through which the rule applies.
+    role: Option<&'a str>,
     /// The ACL that decides.
     acl: Option<Listed>,
     nearest: Option<Listed>,
@@ -56,8 +62,11 @@ struct Explained<'a> {
 pub async fn run(args: Args) -> Result<(), CliError> {
     let (operation, resource) = (args.operation, resource(args.kind, args.name.as_deref())?);
     let admin = args.bootstrap.connect().await?.admin();
-    let principal = args.who.principal();
-    let answer = admin.explain_access(principal.as_ref(), args.host, operation, resource);
+    let (roles, host) = (&args.role, args.host);
+    let first_role = roles.first().map(|name| Principal::role(name));
+    let principal = args.who.principal().or(first_role);
+    let answer =
+        admin.explain_access_with_roles(principal.as_ref(), roles, host, operation, resource);
     let answer = answer.await?;
     let nearest = answer.nearest.as_ref();
     let explained = Explained {
@@ -66,6 +75,7 @@ pub async fn run(args: Args) -> Result<(), CliError> {
         allowed: answer.allowed,
         enforced: answer.enforced,
         reason: &answer.reason,
+        role: answer.role.as_deref(),
         acl: answer.acl.as_ref().map(Listed::from),
         nearest: nearest.map(|(acl, _)| acl.into()),
         mismatch: nearest.map(|(_, mismatch)| mismatch.as_str()),
@@ -97,6 +107,9 @@ fn text(answer: &Explanation, action: &str, remedy: Option<&str>) -> String {
         false => format!("denied: {principal} may not {action} from {address}"),
     };
     let mut lines = vec![verdict, format!("reason: {}", reason(answer))];
+    if let Some(role) = &answer.role {
+        lines.push(format!("through the role: {}", printable(role)));
+    }
     if let Some((acl, mismatch)) = &answer.nearest {
         let (acl, mismatch) = (in_words(acl), printable(mismatch));
         lines.push(format!("nearest ACL, for another {mismatch}: {acl}"));

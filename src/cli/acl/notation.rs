@@ -76,9 +76,10 @@ pub fn command(verb: &str, acl: &Acl) -> String {
 }
 
 fn arguments(acl: &Acl) -> Vec<String> {
-    let mut words = match acl.principal.user_name() {
-        Some(user) => option("--user", user),
-        None => option("--principal", acl.principal.as_str()),
+    let mut words = match (acl.principal.user_name(), acl.principal.role_name()) {
+        (Some(user), _) => option("--user", user),
+        (_, Some(role)) => option("--role", role),
+        _ => option("--principal", acl.principal.as_str()),
     };
     if acl.host.addresses() != Addresses::All {
         words.extend(option("--host", acl.host.as_str()));

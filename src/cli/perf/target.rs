@@ -58,7 +58,16 @@ impl Target {
             timeout_ms: CREATE_TIMEOUT_MS,
             validate_only: false,
         };
-        let response = wire.call::<create_topics::Api>(&request)?;
+        let deadline = Instant::now() + Duration::from_millis(CREATE_TIMEOUT_MS as u64);
+        let response = loop {
+            let response = wire.call::<create_topics::Api>(&request)?;
+            let code = response.topics.first().map(|topic| topic.error_code);
+            if code != Some(ErrorCode::ThrottlingQuotaExceeded) || Instant::now() > deadline {
+                break response;
+            }
+            let pause = Duration::from_millis(response.throttle_time_ms.max(0) as u64);
+            thread::sleep(pause.max(LEADERS_POLL_INTERVAL));
+        };
         for topic in &response.topics {
             match topic.error_code {
                 ErrorCode::None | ErrorCode::TopicAlreadyExists => {}

@@ -34,7 +34,7 @@ pub struct RegistryAddress {
 }
 
 impl RegistryAddress {
-    /// A client with this profile's certificates and password. It connects for each request.
+    /// A client with this profile's certificates, and its password or token. It connects for each request.
     pub fn client(&self, profile: &Profile) -> Registry {
         let given = self.registry.as_ref().or(profile.registry.as_ref());
         Registry {
@@ -63,8 +63,8 @@ struct Refusal {
 struct Answer {
     status: StatusCode,
     text: String,
-    /// The profile has a password, but the address has no TLS.
-    has_withheld_password: bool,
+    /// The profile has a password or a token, but the address has no TLS.
+    has_withheld_credentials: bool,
 }
 
 impl Answer {
@@ -128,7 +128,7 @@ impl Registry {
         let agent = self.agent(&address)?;
         let uri = url(&address, path, query);
         let mut request = Request::builder().method(method).uri(uri);
-        let credentials = self.credentials();
+        let credentials = self.credentials()?;
         if let Some(credentials) = credentials.as_ref().filter(|_| is_https(&address)) {
             request = request.header(AUTHORIZATION, credentials);
         }
@@ -152,7 +152,7 @@ impl Registry {
         Ok(Answer {
             text: body.read_to_string().map_err(|error| self.failed(error))?,
             status: answer.status(),
-            has_withheld_password: credentials.is_some() && !is_https(&address),
+            has_withheld_credentials: credentials.is_some() && !is_https(&address),
         })
     }
 
@@ -183,11 +183,14 @@ impl Registry {
     }
 
     /// The value of the header `Authorization`.
-    fn credentials(&self) -> Option<String> {
-        let (user, password) =
-            (self.profile.username.as_ref()).zip(self.profile.password.as_ref())?;
-        let encoded = BASE64_STANDARD.encode(format!("{user}:{password}"));
-        Some(format!("Basic {encoded}"))
+    fn credentials(&self) -> Result<Option<String>, CliError> {
+        if let Some(token) = self.profile.current_token()? {
+            return Ok(Some(format!("Bearer {token}")));
+        }
+        let login = (self.profile.username.as_ref()).zip(self.profile.password.as_ref());
+        let encoded =
+            login.map(|(user, password)| BASE64_STANDARD.encode(format!("{user}:{password}")));
+        Ok(encoded.map(|it| format!("Basic {it}")))
     }
 
     fn read<T: DeserializeOwned>(&self, answer: &Answer) -> Result<T, CliError> {
@@ -195,11 +198,15 @@ impl Registry {
         if status.is_success() {
             return serde_json::from_str(text).map_err(|error| self.failed(error));
         }
+        let secret = match self.profile.has_token() {
+            true => "token",
+            false => "password",
+        };
         let hint = match *status {
-            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN if answer.has_withheld_password => {
-                ". The password wasn't sent, since the registry's address doesn't begin with https://"
+            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN if answer.has_withheld_credentials => {
+                format!(". The {secret} wasn't sent, since the registry's address doesn't begin with https://")
             }
-            _ => "",
+            _ => String::new(),
         };
         Err(match answer.refusal() {
             Some(Refusal {

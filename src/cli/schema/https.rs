@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use klamm_config::text_file;
-use klamm_transport::{crypto_provider, ClientTls};
-use ureq::tls::{parse_pem, Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConfig};
+use klamm_transport::rustls::pki_types::CertificateDer;
+use klamm_transport::{crypto_provider, ClientTls, PemFile};
+use ureq::tls::{Certificate, ClientCert, PrivateKey, RootCerts, TlsConfig};
 
 use crate::error::CliError;
 use crate::profile::Profile;
@@ -13,10 +14,7 @@ use crate::profile::Profile;
 pub fn of_profile(profile: &Profile) -> Result<TlsConfig, CliError> {
     let authorities = match &profile.ca_file {
         Some(file) => certificates(file)?,
-        None => {
-            let system = rustls_native_certs::load_native_certs().certs;
-            Vec::from_iter(system.iter().map(|it| Certificate::from_der(it).to_owned()))
-        }
+        None => converted(&rustls_native_certs::load_native_certs().certs),
     };
     let own = match (&profile.certificate_file, &profile.key_file) {
         (Some(certificate), Some(key)) => Some(client_certificate(certificate, key)?),
@@ -45,30 +43,20 @@ fn config(authorities: Vec<Certificate<'static>>, own: Option<ClientCert>) -> Tl
 fn client_certificate(certificate_file: &Path, key_file: &Path) -> Result<ClientCert, CliError> {
     // The HTTP client panics if the key isn't the certificate's.
     ClientTls::unverified().with_certificate(certificate_file, key_file)?;
-    let key = PrivateKey::from_pem(read(key_file)?.as_bytes()).map(|key| key.to_owned());
-    let key = key.map_err(|_| in_file(key_file, "it has no private key in PEM"))?;
+    // The HTTP client takes a key only as PEM.
+    let in_file = |reason: &str| CliError::failed(format!("{}: {reason}", key_file.display()));
+    let pem = text_file::read(key_file).map_err(|reason| in_file(&reason))?;
+    let key = PrivateKey::from_pem(pem.as_bytes());
+    let key = key.map_err(|_| in_file("it has no private key in PEM"))?;
     let chain = certificates(certificate_file)?;
     Ok(ClientCert::new_with_certs(&chain, key))
 }
 
 /// At least one.
 fn certificates(file: &Path) -> Result<Vec<Certificate<'static>>, CliError> {
-    let mut all = Vec::new();
-    for item in parse_pem(read(file)?.as_bytes()) {
-        if let PemItem::Certificate(it) = item.map_err(|_| in_file(file, "it isn't valid PEM"))? {
-            all.push(it);
-        }
-    }
-    match all.is_empty() {
-        true => Err(in_file(file, "it has no certificate in PEM")),
-        false => Ok(all),
-    }
+    Ok(converted(&PemFile::read(file)?.certificates()?))
 }
 
-fn read(file: &Path) -> Result<String, CliError> {
-    text_file::read(file).map_err(|error| in_file(file, error))
-}
-
-fn in_file(file: &Path, reason: impl std::fmt::Display) -> CliError {
-    CliError::failed(format!("{}: {reason}", file.display()))
+fn converted(all: &[CertificateDer<'_>]) -> Vec<Certificate<'static>> {
+    Vec::from_iter(all.iter().map(|it| Certificate::from_der(it).to_owned()))
 }

@@ -97,7 +97,7 @@ impl Plan {
         let [native, kafka] = [NATIVE_PORT, KAFKA_PORT].map(|port| node.client_listener(port));
         let http = node.bind(HTTP_PORT + node.port_offset);
         let mut text = format!(
-            r#"# Node {id}, with TLS, authentication and ACLs. This file contains the cluster's secret.
+            r#"# Node {id}, with TLS, authentication, ACLs and the audit topic. This file contains the cluster's secret.
 
 [node]
 id = {id}
@@ -116,6 +116,9 @@ ca_file = "{CA_FILE}"
 authorization = "acls"
 super_users = "User:CN={ADMIN}"
 
+[audit]
+enabled = true
+
 [listeners.native]
 {native}
 
@@ -125,7 +128,7 @@ super_users = "User:CN={ADMIN}"
 [listeners.http]
 bind = "{http}"
 tls = "required"
-authentication = "plain,certificate"
+authentication = "plain,token,certificate"
 "#
         );
         if self.cluster.is_some() {
@@ -159,7 +162,7 @@ impl Node {
 
     fn client_listener(&self, port: u16) -> String {
         format!(
-            "bind = \"{}\"\nadvertised = {}\ntls = \"required\"\nauthentication = \"scram,plain,certificate\"",
+            "bind = \"{}\"\nadvertised = {}\ntls = \"required\"\nauthentication = \"scram,plain,token,certificate\"",
             self.bind(port + self.port_offset),
             toml_string(&self.advertised(port))
         )
@@ -172,11 +175,16 @@ impl Node {
             Ok(IpAddr::V6(_)) => "::",
             _ => "0.0.0.0",
         };
-        address(host, port)
+        self.address(host, port)
     }
 
     fn advertised(&self, port: u16) -> String {
-        address(&self.host, port + self.port_offset)
+        self.address(&self.host, port + self.port_offset)
+    }
+
+    fn address(&self, host: &str, port: u16) -> String {
+        let (id, host) = (self.id, host.to_owned());
+        ClusterNode { id, host, port }.address()
     }
 }
 
@@ -185,13 +193,6 @@ fn machine(host: &str) -> &str {
     match host.eq_ignore_ascii_case("localhost") {
         true => "127.0.0.1",
         false => host,
-    }
-}
-
-fn address(host: &str, port: u16) -> String {
-    match host.contains(':') {
-        true => format!("[{host}]:{port}"),
-        false => format!("{host}:{port}"),
     }
 }
 

@@ -46,9 +46,7 @@ impl LoginArgs {
             bootstrap: Some(bootstrap.addresses()?.to_owned()),
             username: Some(user.to_owned()),
             password: Some(password),
-            certificate_file: None,
-            key_file: None,
-            ..bootstrap.profile()?.clone()
+            ..bootstrap.profile()?.without_identity()
         };
         Ok(Login { profile, dir })
     }

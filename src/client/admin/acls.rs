@@ -31,6 +31,8 @@ pub struct Explanation {
     pub acl: Option<Acl>,
     /// If no ACL allows it: the nearest one, and why it doesn't apply (`host`, `operation`, `resource` or `principal`).
     pub nearest: Option<(Acl, String)>,
+    /// The name of the role through which the ACL applies, or through which the principal is a super user.
+    pub role: Option<String>,
 }
 
 /// What the ACLs have denied on one broker since its start, or would have denied.
@@ -117,6 +119,18 @@ impl Admin {
         operation: Operation,
         resource: Resource<'_>,
     ) -> Result<Explanation, ClientError> {
+        (self.explain_access_with_roles(principal, &[], address, operation, resource)).await
+    }
+
+    /// Like [`Admin::explain_access`], for a principal whose token names these roles. They need Describe on the cluster.
+    pub async fn explain_access_with_roles(
+        &self,
+        principal: Option<&Principal>,
+        roles: &[String],
+        address: Option<IpAddr>,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Result<Explanation, ClientError> {
         const API: &str = "ExplainAccess";
         let request = explain_access::Request {
             principal: principal.map(|it| it.as_str().to_owned()),
@@ -124,9 +138,13 @@ impl Admin {
             operation: operation.code(),
             resource_type: resource.kind.code(),
             resource_name: resource.name.to_owned(),
+            roles: roles.to_vec(),
         };
-        let response =
-            (self.client).call_controller::<explain_access::Api>(&request, Duration::ZERO);
+        let connection = self.client.controller_or_any().await?;
+        if !roles.is_empty() {
+            connection.require::<explain_access::Api>(explain_access::VERSION_OF_ROLES)?;
+        }
+        let response = connection.call::<explain_access::Api>(&request, Duration::ZERO);
         let response = response.await?;
         check_code(
             "the cluster",
@@ -149,6 +167,7 @@ impl Admin {
             reason: response.reason,
             acl,
             nearest,
+            role: response.role,
         })
     }
 
@@ -187,7 +206,7 @@ fn denial(listed: ListedDenial) -> Option<Denial> {
     })
 }
 
-fn garbled(api: &'static str, reason: impl ToString) -> ClientError {
+pub(super) fn garbled(api: &'static str, reason: impl ToString) -> ClientError {
     ClientError::Garbled {
         address: "the broker".into(),
         api,

@@ -1,12 +1,12 @@
 //! Topics: their creation, partitions, records and deletion.
 
-use tokio::time::Instant;
+use tokio::time::{sleep, Instant};
 
 use super::{check_partition, check_topic, millis, only_result, Admin, CHANGE_TIMEOUT};
-use crate::connection::Purpose;
+use crate::connection::{pause_in, Purpose};
 use crate::{ClientError, TopicMetadata};
-use klamm_model::{BrokerId, Offset, TopicId};
-use klamm_protocol::{create_partitions, create_topics, delete_records, delete_topics};
+use klamm_model::{BrokerId, ErrorCode, Offset, TopicId};
+use klamm_protocol::{create_partitions, create_topics, delete_records, delete_topics, Api};
 
 /// A topic to be created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,9 +50,9 @@ impl Admin {
             timeout_ms: millis(CHANGE_TIMEOUT),
             validate_only: false,
         };
-        let response = self
-            .client
-            .call_controller::<create_topics::Api>(&request, CHANGE_TIMEOUT);
+        let response = self.call_within_quota::<create_topics::Api>(&request, |response| {
+            response.topics.first().map(|result| result.error_code)
+        });
         let result = only_result(response.await?.topics, "CreateTopics")?;
         check_topic(&topic.name, result.error_code, result.error_message)
     }
@@ -67,11 +67,31 @@ impl Admin {
             timeout_ms: millis(CHANGE_TIMEOUT),
             ..Default::default()
         };
-        let response = self
-            .client
-            .call_controller::<delete_topics::Api>(&request, CHANGE_TIMEOUT);
+        let response = self.call_within_quota::<delete_topics::Api>(&request, |response| {
+            response.responses.first().map(|result| result.error_code)
+        });
         let result = only_result(response.await?.responses, "DeleteTopics")?;
         check_topic(name, result.error_code, result.error_message)
+    }
+
+    /// Asks the controller for a change of partitions. While a quota refuses it, it is repeated after the pause that
+    /// the broker names, for up to [`CHANGE_TIMEOUT`]. `code` finds the result in a response.
+    async fn call_within_quota<A: Api>(
+        &self,
+        request: &A::Request,
+        code: fn(&A::Response) -> Option<ErrorCode>,
+    ) -> Result<A::Response, ClientError> {
+        let end = Instant::now() + CHANGE_TIMEOUT;
+        loop {
+            let response = self.client.call_controller::<A>(request, CHANGE_TIMEOUT);
+            let mut response = response.await?;
+            if code(&response) != Some(ErrorCode::ThrottlingQuotaExceeded) || Instant::now() >= end
+            {
+                return Ok(response);
+            }
+            let pause = pause_in(&mut response).unwrap_or(self.client.config().retry_backoff);
+            sleep(pause.min(CHANGE_TIMEOUT)).await;
+        }
     }
 
     /// All topics, sorted by name.
@@ -102,9 +122,9 @@ impl Admin {
             timeout_ms: millis(CHANGE_TIMEOUT),
             validate_only: false,
         };
-        let response = self
-            .client
-            .call_controller::<create_partitions::Api>(&request, CHANGE_TIMEOUT);
+        let response = self.call_within_quota::<create_partitions::Api>(&request, |response| {
+            response.results.first().map(|result| result.error_code)
+        });
         let result = only_result(response.await?.results, "CreatePartitions")?;
         check_topic(topic, result.error_code, result.error_message)
     }

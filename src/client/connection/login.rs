@@ -14,6 +14,8 @@ use klamm_protocol::{sasl_authenticate, sasl_handshake, ApiKey, Opaque};
 
 /// The part of a session after which the client logs in again.
 const RENEWAL_SHARE: f64 = 0.75;
+/// A broker refuses two renewals within this time.
+const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// The task that renews a session. It ends with its connection.
 #[derive(Debug)]
@@ -75,8 +77,12 @@ impl Connection {
     }
 
     async fn choose(self: &Arc<Self>, mechanism: Mechanism) -> Result<(), ClientError> {
-        if mechanism == Mechanism::Plain && self.binding.is_none() {
-            let reason = "PLAIN sends the password itself, so it needs TLS";
+        let needs_tls = match mechanism {
+            Mechanism::Plain => Some("PLAIN sends the password itself, so it needs TLS"),
+            Mechanism::OAuthBearer => Some("a token is enough to log in, so it needs TLS"),
+            Mechanism::Scram(_) | Mechanism::Node => None,
+        };
+        if let Some(reason) = needs_tls.filter(|_| self.binding.is_none()) {
             return Err(ClientError::Invalid(reason.into()));
         }
         let request = sasl_handshake::Request {
@@ -87,7 +93,7 @@ impl Connection {
             .await?;
         let message = match &response.mechanisms[..] {
             _ if response.error_code.is_ok() => return Ok(()),
-            [] => "its listener accepts no passwords".into(),
+            [] => "its listener accepts no passwords or tokens".into(),
             accepted => format!("its listener accepts {}", accepted.join(", ")),
         };
         Err(self.login_refused(response.error_code, message))
@@ -105,19 +111,22 @@ impl Connection {
 
 /// After a failure the client opens another connection, whose login reports the error.
 async fn renew(connection: Weak<Connection>, credentials: Credentials, mut lifetime: Duration) {
+    let mut is_renewed = false;
     loop {
-        sleep(lifetime.mul_f64(RENEWAL_SHARE)).await;
+        let pause = lifetime.mul_f64(RENEWAL_SHARE);
+        sleep(pause).await;
         let Some(connection) = connection.upgrade() else {
             return;
         };
+        let fail = |reason: &str| connection.shared.fail(&connection.address, reason);
+        // Each session with the same token is shorter than the one before.
+        if is_renewed && pause < RENEWAL_INTERVAL_MIN {
+            return fail("its token expires");
+        }
         match connection.authenticate(&credentials).await {
-            Ok(Some(next)) => lifetime = next,
+            Ok(Some(next)) => (lifetime, is_renewed) = (next, true),
             Ok(None) => return,
-            Err(error) => {
-                return connection
-                    .shared
-                    .fail(&connection.address, &error.to_string())
-            }
+            Err(error) => return fail(&error.to_string()),
         }
     }
 }

@@ -7,6 +7,7 @@ use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 
+use super::progress::Counted;
 use super::{Outgoing, Shared};
 use klamm_protocol::{response_correlation_id, split_frame, Pieces, ANSWER_BYTES_MAX};
 use klamm_transport::{explain, Stream};
@@ -44,7 +45,7 @@ async fn transfer(
 ) -> io::Result<()> {
     tokio::select! {
         read = read_responses(reading, shared) => read,
-        written = write_requests(writing, requests) => written,
+        written = write_requests(Counted(writing, &shared.writes), requests) => written,
         overdue = shared.overdue() => Err(overdue),
         () = shared.failed.notified() => Ok(()),
     }

@@ -12,7 +12,7 @@ use crate::cluster::{
     is_stale_metadata, leader_in, LATE_AFTER, LEADER_CHECK_INTERVAL, TOPIC_PROPAGATION,
 };
 use crate::connection::{Call, Purpose};
-use crate::denial::{is_denial, is_failed_login};
+use crate::denial::is_failed_login;
 use crate::ClientError;
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::{produce, Records};
@@ -108,7 +108,7 @@ impl From<ClientError> for Failure {
             ClientError::Refused { code, message, .. } if is_final(code) => {
                 Failure::Refused(code, message)
             }
-            error if error.code().is_some_and(is_denial) => Failure::NotSendable(error),
+            error if error.code().is_some_and(ErrorCode::is_denial) => Failure::NotSendable(error),
             error @ (ClientError::UnsupportedApi { .. }
             | ClientError::ForeignCluster { .. }
             | ClientError::Invalid(_)) => Failure::NotSendable(error),

@@ -62,7 +62,8 @@ pub struct ProducerConfig {
     pub buffer_bytes: usize,
     /// The maximum size of a record with its key and headers.
     pub record_bytes_max: usize,
-    /// How long a record is retried, counted from `send`.
+    /// How long a record is retried, counted from `send`. While a quota slows the producer down, it counts from the
+    /// last delivery by the same broker.
     pub delivery_timeout: Duration,
     /// How long the broker may wait for its replicas, with [`Acks::All`].
     pub replication_timeout: Duration,

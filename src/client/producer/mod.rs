@@ -15,6 +15,7 @@ mod record;
 mod sender;
 #[cfg(test)]
 mod tests;
+mod throttled;
 mod topic;
 mod transaction;
 
@@ -39,6 +40,7 @@ use klamm_model::ErrorCode;
 use klamm_protocol::metadata;
 use klamm_record::BatchBuilder;
 use sender::Sender;
+use throttled::ThrottledLeaders;
 use topic::Topic;
 use transaction::{Progress, Session};
 
@@ -80,6 +82,7 @@ struct Shared {
     buffer_space: Semaphore,
     identity: OnceCell<Identity>,
     counters: Counters,
+    throttled: ThrottledLeaders,
     first_error: Mutex<Option<ProduceError>>,
     /// Set when a batch is full: the next `send` yields, so that the batch's sender also runs on a single-threaded
     /// runtime.
@@ -109,6 +112,7 @@ impl Producer {
                     buffer_space: Semaphore::new(buffer_space),
                     identity: OnceCell::new(),
                     counters: Counters::default(),
+                    throttled: ThrottledLeaders::default(),
                     first_error: Mutex::default(),
                     yield_to_sender: AtomicBool::new(false),
                     closed: AtomicBool::new(false),

@@ -57,6 +57,8 @@ pub(super) struct Sender {
     sequence_check: SequenceCheck,
     /// The transaction that all its batches belong to.
     transaction: Option<Arc<Progress>>,
+    /// The broker that the last batch was sent to.
+    leader: BrokerId,
 }
 
 /// Whether the partition refuses a sequence gap, which it does once it knows this producer's identity.
@@ -91,6 +93,7 @@ impl Sender {
             identity_source: IdentitySource::Shared,
             sequence_check: SequenceCheck::Unconfirmed,
             transaction: None,
+            leader: BrokerId::NONE,
         }
     }
 
@@ -145,10 +148,9 @@ impl Sender {
     /// The answer to the first batch, or an error at its delivery timeout. Never completes if no batch is in
     /// flight. Cancel-safe.
     async fn first_answer(&mut self) -> Result<Answer, Elapsed> {
-        let timeout = self.shared.config.delivery_timeout;
-        let first = self.sent.front_mut();
-        let answer = first.and_then(|first| {
-            let deadline = first.opened_at + timeout;
+        let deadline = self.sent.front().map(|it| self.deadline(it.opened_at));
+        let first = self.sent.front_mut().zip(deadline);
+        let answer = first.and_then(|(first, deadline)| {
             let call = first.call.as_mut()?;
             Some(timeout_at(deadline, call.answer()))
         });
@@ -172,7 +174,9 @@ impl Sender {
     }
 
     fn deadline(&self, opened_at: Instant) -> Instant {
-        opened_at + self.shared.config.delivery_timeout
+        let throttled_at = self.shared.throttled.last_delivery(self.leader);
+        let since = throttled_at.map_or(opened_at, |at| at.max(opened_at));
+        since + self.shared.config.delivery_timeout
     }
 
     /// Builds a batch and sends it.
@@ -214,8 +218,8 @@ impl Sender {
 
     /// Sends the batch at this index to the partition's leader, or records why that failed.
     async fn transmit(&mut self, at: usize) -> Transmitted {
-        let timeout = self.shared.config.delivery_timeout;
-        let Some(sent) = self.sent.get_mut(at) else {
+        let deadline = self.sent.get(at).map(|sent| self.deadline(sent.opened_at));
+        let Some((sent, deadline)) = self.sent.get_mut(at).zip(deadline) else {
             return Transmitted::Yes;
         };
         let transactional_id = self
@@ -223,8 +227,9 @@ impl Sender {
             .as_ref()
             .map(|it| &*it.stamp.transactional_id);
         let transmitted = transmit(&self.shared, &self.partition, &sent.bytes, transactional_id);
-        match timeout_at(sent.opened_at + timeout, transmitted).await {
+        match timeout_at(deadline, transmitted).await {
             Ok(Ok((leader, call))) => {
+                self.leader = leader;
                 sent.failure = None;
                 sent.sent_to = Some((leader, Instant::now()));
                 if call.is_none() {
@@ -250,9 +255,18 @@ impl Sender {
             return;
         };
         let Ok(answer) = answer else {
-            return self.give_up_all(NO_ANSWER.into());
+            // A throttled delivery to another partition may have moved the deadline.
+            let opened_at = first.opened_at;
+            if Instant::now() >= self.deadline(opened_at) {
+                self.give_up_all(NO_ANSWER.into());
+            }
+            return;
         };
+        let is_throttled = answer.as_ref().is_ok_and(|it| it.throttle_time_ms > 0);
         first.record_outcome(outcome(answer));
+        if is_throttled && first.appended.is_some() {
+            self.shared.throttled.note(self.leader);
+        }
         match first.appended {
             Some(_) => self.resolve_appended(),
             None => self.recover().await,

@@ -7,10 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::prefix_map::PrefixMap;
-use klamm_model::{
-    Acl, AclFilter, Addresses, Caller, PatternType, Resource, ResourceType, ACL_EVERYONE,
-    ACL_WILDCARD,
-};
+use super::roles::Identity;
+use klamm_model::{Acl, AclFilter, Addresses, PatternType, Resource, ResourceType, ACL_WILDCARD};
 
 /// A set of ACLs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,11 +32,14 @@ impl Pattern {
         self.0.get(principal).map_or(&[], Vec::as_slice)
     }
 
-    /// The ACLs that apply to the caller's principal and address.
-    pub fn acls_for(&self, caller: &Caller) -> impl Iterator<Item = &Acl> {
-        let lists = [caller.principal.as_str(), ACL_EVERYONE].map(|it| self.acls_of(it));
-        let address = Addresses::One(caller.address.to_canonical());
-        let lists = lists.into_iter().filter(|acls| !acls.is_empty());
+    /// The ACLs that apply to the caller's principal or roles, and to its address.
+    pub fn acls_for<'a, 'c>(
+        &'a self,
+        identity: Identity<'c>,
+    ) -> impl Iterator<Item = &'a Acl> + use<'a, 'c> {
+        let lists = identity.principals().map(|it| self.acls_of(it));
+        let address = Addresses::One(identity.caller.address.to_canonical());
+        let lists = lists.filter(|acls| !acls.is_empty());
         let acls = lists
             .flat_map(move |acls| with_host(acls, Addresses::All).chain(with_host(acls, address)));
         acls.map(Arc::as_ref)

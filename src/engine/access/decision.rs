@@ -5,8 +5,11 @@
 //! 3. An ACL that allows it.
 //! 4. If the policy says so, everyone may use a resource that no ACL covers, whomever that ACL is for.
 //! 5. It is denied.
+//!
+//! In each rule the caller counts with all its roles: one ACL that denies it to a role wins over the user's own.
 
 use super::acl_set::Pattern;
+use super::roles::Identity;
 use super::Access;
 use klamm_model::{
     Acl, Caller, Operation, PatternType, Permission, Principal, Resource, ResourceType,
@@ -15,10 +18,21 @@ use klamm_model::{
 /// The rules from the broker's config.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Policy {
-    /// Kafka's `super.users`.
+    /// Kafka's `super.users`. A role stands for its members.
     pub super_users: Vec<Principal>,
     /// Kafka's `allow.everyone.if.no.acl.found`.
     pub allow_everyone_if_no_acl_found: bool,
+}
+
+impl Policy {
+    /// The caller's principal if that may do everything, or else a role that may.
+    fn super_user<'a>(&self, identity: Identity<'a>) -> Option<&'a Principal> {
+        let principal = &identity.caller.principal;
+        match principal.is_node() || self.super_users.contains(principal) {
+            true => Some(principal),
+            false => identity.roles().find(|it| self.super_users.contains(it)),
+        }
+    }
 }
 
 /// The outcome of a decision, by the rule that decided.
@@ -54,7 +68,23 @@ impl Access {
         operation: Operation,
         resource: Resource<'_>,
     ) -> Decision<'_> {
-        decide_by(self.acls.covering(resource), policy, caller, operation)
+        let patterns = self.acls.covering(resource);
+        decide_by(patterns, policy, self.identity(caller), operation)
+    }
+
+    /// The role through which the rule of a decision applies to the caller, if it does so through a role.
+    pub fn deciding_role<'a>(
+        &'a self,
+        policy: &Policy,
+        caller: &'a Caller,
+        decision: Decision<'a>,
+    ) -> Option<&'a Principal> {
+        let named = match decision {
+            Decision::SuperUser => policy.super_user(self.identity(caller))?,
+            Decision::Acl(acl) => &acl.principal,
+            Decision::OpenResource | Decision::NoAcl => return None,
+        };
+        (named.role_name().is_some() && *named != caller.principal).then_some(named)
     }
 
     /// Whether the caller may apply the operation to at least one resource of this type, which needn't exist
@@ -71,8 +101,9 @@ impl Access {
             Decision::NoAcl => {}
             decided => return decided.is_allowed(),
         }
+        let identity = self.identity(caller);
         let patterns = self.acls.patterns_of(kind);
-        let acls = patterns.flat_map(|pattern| pattern.acls_for(caller));
+        let acls = patterns.flat_map(|pattern| pattern.acls_for(identity));
         let mut allowing = acls
             .filter(|acl| acl.permission == Permission::Allow && acl.covers_operation(operation));
         allowing.any(|acl| {
@@ -83,7 +114,7 @@ impl Access {
                 // ACLs that deny single names or longer prefixes leave other names with this prefix.
                 PatternType::Prefixed => {
                     let patterns = self.acls.covering_prefix(resource);
-                    decide_by(patterns, policy, caller, operation)
+                    decide_by(patterns, policy, identity, operation)
                 }
             };
             decision.is_allowed()
@@ -95,17 +126,17 @@ impl Access {
 fn decide_by<'a>(
     patterns: impl Iterator<Item = &'a Pattern>,
     policy: &Policy,
-    caller: &Caller,
+    identity: Identity<'_>,
     operation: Operation,
 ) -> Decision<'a> {
-    if caller.principal.is_node() || policy.super_users.contains(&caller.principal) {
+    if policy.super_user(identity).is_some() {
         return Decision::SuperUser;
     }
     let mut is_covered = false;
     let mut allowing = None;
     for pattern in patterns {
         is_covered = true;
-        for acl in pattern.acls_for(caller) {
+        for acl in pattern.acls_for(identity) {
             match acl.permission {
                 _ if !acl.covers_operation(operation) => {}
                 Permission::Deny => return Decision::Acl(acl),

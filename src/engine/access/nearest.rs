@@ -1,11 +1,12 @@
 //! Finds the ACL that was probably meant to allow an operation which no ACL allows.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use super::acl_set::Pattern;
 use super::prefix_map::common_prefix_len;
 use super::Access;
-use klamm_model::{Acl, Caller, Operation, Permission, Resource, ACL_EVERYONE};
+use klamm_model::{Acl, Caller, Operation, Permission, Resource};
 
 /// The field because of which an ACL doesn't apply. An ACL with an earlier one counts as nearer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,7 +17,7 @@ pub enum Mismatch {
     Operation,
     /// It covers other resources of the same type.
     Resource,
-    /// It is for somebody else.
+    /// It is for somebody else, or for a role that the caller doesn't have.
     Principal,
 }
 
@@ -43,8 +44,9 @@ impl Access {
         resource: Resource<'_>,
     ) -> Option<(&Acl, Mismatch)> {
         let principal = caller.principal.as_str();
+        let principals = BTreeSet::from_iter(self.identity(caller).principals());
         let only_mismatch = |acl: &Acl| {
-            let is_for_caller = [principal, ACL_EVERYONE].contains(&acl.principal.as_str());
+            let is_for_caller = principals.contains(acl.principal.as_str());
             let fields = [
                 (Mismatch::Host, acl.host.covers(caller.address)),
                 (Mismatch::Operation, acl.covers_operation(operation)),

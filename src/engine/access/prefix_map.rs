@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// The map, and each of its nodes. Except for the root, a node has a label, and a value or at least two children. So
 /// equal maps have equal trees.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct PrefixMap<V> {
+pub(crate) struct PrefixMap<V> {
     /// The bytes of the key between the parent and this node.
     label: Box<[u8]>,
     value: Option<V>,

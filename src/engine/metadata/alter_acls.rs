@@ -87,7 +87,7 @@ fn select(
     of_each.collect()
 }
 
-/// Refuses a request with too many ACLs, filters or users.
+/// Refuses a request with too many parts, such as ACLs, filters or users.
 pub(super) fn check_request_len(
     len: usize,
     what: &str,
@@ -102,6 +102,6 @@ pub(super) fn check_request_len(
     }
 }
 
-fn invalid(message: String) -> Refusal {
+pub(super) fn invalid(message: String) -> Refusal {
     Refusal::new(ErrorCode::InvalidRequest, message)
 }

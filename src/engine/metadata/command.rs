@@ -27,6 +27,7 @@
 //! | 7 | topic configs for schema validation |
 //! | 8 | the topic `__transaction_state`, and with it transactions in all logs |
 //! | 9 | `SetCredential`, `DeleteCredential`, `CreateAcl`, `DeleteAcls` |
+//! | 10 | `SetQuotas`, `ChangeRole`, `SetTokenKey` |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,11 +39,12 @@ use super::{BrokerEpoch, BrokerState, Endpoint};
 use crate::transaction::TRANSACTIONS_TOPIC;
 use klamm_model::{
     Acl, BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
-    ScramCredential, ScramMechanism, TopicId, TopicName,
+    QuotaEntity, QuotaKind, RoleChange, ScramCredential, ScramMechanism, TokenKey, TopicId,
+    TopicName,
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 9;
+pub const METADATA_VERSION: u16 = 10;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
@@ -54,6 +56,8 @@ const VERSION_OF_SCHEMA_VALIDATION: u16 = 7;
 pub const VERSION_OF_TRANSACTIONS: u16 = 8;
 /// The first version with users and ACLs.
 pub const VERSION_OF_ACCESS: u16 = 9;
+/// The first version with quotas, roles and the key for tokens.
+pub const VERSION_OF_QUOTAS: u16 = 10;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -208,6 +212,25 @@ pub enum MetadataCommand {
         /// Those that don't exist are ignored.
         acls: Vec<Acl>,
     },
+    /// Changes some quotas of an entity. All others stay the same.
+    SetQuotas {
+        /// Whose quotas change.
+        entity: QuotaEntity,
+        /// The new limits in thousandths. `None` removes one.
+        thousandths: BTreeMap<QuotaKind, Option<u64>>,
+    },
+    /// Adds a member to a role, or removes one.
+    ChangeRole {
+        /// No effect if it is so already.
+        change: RoleChange,
+    },
+    /// Sets the key with which the cluster signs its tokens.
+    SetTokenKey {
+        /// The new key.
+        key: TokenKey,
+        /// Without it, no effect if the cluster has a key.
+        replace: bool,
+    },
 }
 
 impl MetadataCommand {
@@ -241,6 +264,9 @@ impl MetadataCommand {
             | MetadataCommand::DeleteCredential { .. }
             | MetadataCommand::CreateAcl { .. }
             | MetadataCommand::DeleteAcls { .. } => VERSION_OF_ACCESS,
+            MetadataCommand::SetQuotas { .. }
+            | MetadataCommand::ChangeRole { .. }
+            | MetadataCommand::SetTokenKey { .. } => VERSION_OF_QUOTAS,
             MetadataCommand::SetMetadataVersion { version } => *version,
         }
     }

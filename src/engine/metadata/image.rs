@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::command::VERSION_OF_FENCING;
 use super::{ProposalId, METADATA_VERSION};
 use crate::access::Access;
+use crate::quota::Quotas;
 use klamm_model::{
     BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
     TopicId, TopicName,
@@ -211,6 +212,7 @@ pub struct MetadataImage {
     /// The dynamic configs of each broker. The key `None` holds the cluster-wide defaults.
     pub(super) broker_configs: Arc<BrokerConfigs>,
     pub(super) access: Arc<Access>,
+    pub(super) quotas: Arc<Quotas>,
 }
 
 type BrokerConfigs = BTreeMap<Option<BrokerId>, BTreeMap<String, String>>;
@@ -343,9 +345,14 @@ impl MetadataImage {
         self.next_producer_id
     }
 
-    /// The users and ACLs. Later images have the same `Arc` until one of them changes, or a snapshot is installed.
+    /// The users, ACLs and roles. Later images have the same `Arc` until it changes, or a snapshot is installed.
     pub fn access(&self) -> &Arc<Access> {
         &self.access
+    }
+
+    /// The client quotas. Later images have the same `Arc` until one of them changes, or a snapshot is installed.
+    pub fn quotas(&self) -> &Arc<Quotas> {
+        &self.quotas
     }
 }
 
@@ -367,6 +374,8 @@ struct StoredImage {
     broker_configs: Arc<BrokerConfigs>,
     #[serde(default, skip_serializing_if = "Access::is_empty")]
     access: Arc<Access>,
+    #[serde(default, skip_serializing_if = "Quotas::is_empty")]
+    quotas: Arc<Quotas>,
 }
 
 impl Default for StoredImage {
@@ -383,6 +392,7 @@ impl Default for StoredImage {
             readmitted: Arc::default(),
             broker_configs: Arc::default(),
             access: Arc::default(),
+            quotas: Arc::default(),
         }
     }
 }
@@ -404,6 +414,7 @@ impl From<StoredImage> for MetadataImage {
             readmitted: stored.readmitted,
             broker_configs: stored.broker_configs,
             access: stored.access,
+            quotas: stored.quotas,
         }
     }
 }
@@ -422,6 +433,7 @@ impl From<MetadataImage> for StoredImage {
             readmitted: image.readmitted,
             broker_configs: image.broker_configs,
             access: image.access,
+            quotas: image.quotas,
         }
     }
 }

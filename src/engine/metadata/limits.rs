@@ -19,7 +19,14 @@ pub struct MetadataLimits {
     pub users_max: usize,
     /// ACLs in the whole cluster.
     pub acls_max: usize,
-    /// Credentials, ACLs or filters in one request, and ACLs that it deletes. Same as in Kafka's controller.
+    /// Members of roles in the whole cluster. A principal counts once for each of its roles.
+    pub role_memberships_max: usize,
+    /// Roles of one principal. Each of them makes decisions about the principal slower.
+    pub roles_per_member_max: usize,
+    /// Entities with a quota in the whole cluster.
+    pub quota_entities_max: usize,
+    /// Credentials, ACLs, filters, members or entities in one request, and ACLs that it deletes. Same as in Kafka's
+    /// controller.
     pub access_changes_per_request_max: usize,
     /// Comparisons of a filter with an ACL in one request, during which the controller decides nothing else.
     pub acl_comparisons_max: usize,
@@ -36,6 +43,9 @@ impl Default for MetadataLimits {
             message_bytes_max_key: "",
             users_max: 100_000,
             acls_max: 100_000,
+            role_memberships_max: 100_000,
+            roles_per_member_max: 100,
+            quota_entities_max: 100_000,
             access_changes_per_request_max: 10_000,
             acl_comparisons_max: 1_000_000,
         }

@@ -1,4 +1,4 @@
-//! The cluster metadata: brokers, topics, partition leaders, users and ACLs.
+//! The cluster metadata: brokers, topics, partition leaders, users, ACLs and quotas.
 //!
 //! The module has two halves. Only commands pass between them:
 //!
@@ -17,6 +17,8 @@ pub mod alter_acls;
 pub mod alter_configs;
 pub mod alter_credentials;
 pub mod alter_partition;
+pub mod alter_quotas;
+pub mod alter_roles;
 pub mod broker_configs;
 pub mod change;
 pub mod change_batch;
@@ -40,9 +42,11 @@ pub mod readmit_voter;
 pub mod reassign;
 pub mod register_broker;
 mod replay;
+mod replay_access;
 mod schema_configs;
 mod sweep;
 pub mod throttles;
+mod token_key;
 mod topic_config;
 pub mod unregister_broker;
 mod valid_value;
@@ -51,7 +55,8 @@ mod valid_value;
 mod tests;
 
 pub use command::{
-    MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_TRANSACTIONS,
+    MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_QUOTAS,
+    VERSION_OF_TRANSACTIONS,
 };
 pub use config_catalogue::{ConfigKey, BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS};
 pub use image::{Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, Partition, Topic};

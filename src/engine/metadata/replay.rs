@@ -13,7 +13,7 @@ use super::{
     Topic,
 };
 use klamm_model::{
-    BrokerId, ClusterId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName,
+    BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName,
 };
 
 impl MetadataImage {
@@ -73,16 +73,17 @@ impl MetadataImage {
                 self.change_broker_state(*id, *epoch, *state);
             }
             C::ChangePartitions { topic, changes } => self.change_partitions(*topic, changes),
-            C::ReadmitVoter { voter, directory } => {
-                Arc::make_mut(&mut self.readmitted).insert(*voter, *directory);
-            }
+            C::ReadmitVoter { voter, directory } => self.readmit_voter(*voter, *directory),
             C::SetMetadataVersion { version } => {
                 self.metadata_version = self.metadata_version.max(*version);
             }
             C::SetCredential { .. }
             | C::DeleteCredential { .. }
             | C::CreateAcl { .. }
-            | C::DeleteAcls { .. } => self.change_access(command),
+            | C::DeleteAcls { .. }
+            | C::ChangeRole { .. }
+            | C::SetTokenKey { .. } => self.change_access(command),
+            C::SetQuotas { .. } => self.change_quotas(command),
         }
     }
 
@@ -93,32 +94,8 @@ impl MetadataImage {
         }
     }
 
-    /// A command without effect keeps the `Arc`, so that the decisions which connections remember stay valid.
-    fn change_access(&mut self, command: &MetadataCommand) {
-        use MetadataCommand as C;
-        let access = &mut self.access;
-        match command {
-            C::SetCredential {
-                user,
-                mechanism,
-                credential,
-            } if access.credential(user, *mechanism) != Some(credential) => {
-                Arc::make_mut(access).set_credential(user, *mechanism, Some(credential.clone()));
-            }
-            C::DeleteCredential { user, mechanism }
-                if access.credential(user, *mechanism).is_some() =>
-            {
-                Arc::make_mut(access).set_credential(user, *mechanism, None);
-            }
-            C::CreateAcl { acl } if !access.acls().contains(acl) => {
-                Arc::make_mut(access).acls_mut().insert(acl.clone());
-            }
-            C::DeleteAcls { acls } if acls.iter().any(|acl| access.acls().contains(acl)) => {
-                let known = Arc::make_mut(access).acls_mut();
-                acls.iter().for_each(|acl| known.remove(acl));
-            }
-            _ => {}
-        }
+    fn readmit_voter(&mut self, voter: BrokerId, directory: DirectoryId) {
+        Arc::make_mut(&mut self.readmitted).insert(voter, directory);
     }
 
     /// Registers a broker. An update from the same incarnation keeps the broker's epoch and state.

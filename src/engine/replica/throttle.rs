@@ -12,6 +12,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::turns::CATCH_UP_PUSH_BYTES_MAX;
+use crate::quota::TokenBucket;
 use klamm_model::{BrokerId, Timestamp};
 
 /// Limit for savings: while nothing is sent, a bucket saves up at most what its rate gives in this time.
@@ -21,70 +22,6 @@ const SAVED_MS_MAX: i64 = 1_000;
 const PUSHES_A_SECOND: u64 = 10;
 const PUSH_BYTES_MIN: u64 = 16 << 10;
 const PUSH_BYTES_MAX: u64 = CATCH_UP_PUSH_BYTES_MAX as u64;
-
-/// A budget of bytes that is refilled at a rate. Bytes may be spent unless the budget is overdrawn. So the last push
-/// may exceed it, and the next one waits until the debt is refilled.
-#[derive(Debug)]
-pub struct TokenBucket {
-    /// Bytes per second.
-    rate: u64,
-    /// In thousandths of a byte, so that each millisecond adds `rate` of them.
-    left: i128,
-    at: Timestamp,
-}
-
-impl TokenBucket {
-    /// Creates a bucket without savings.
-    pub fn new(rate: u64, now: Timestamp) -> TokenBucket {
-        TokenBucket {
-            rate,
-            left: 0,
-            at: now,
-        }
-    }
-
-    /// Debt is kept. Savings are kept up to the limit of the new rate.
-    pub fn set_rate(&mut self, rate: u64, now: Timestamp) {
-        self.refill(now);
-        self.rate = rate;
-        self.refill(now);
-    }
-
-    /// Whether bytes may be spent. With a rate of 0, none may be.
-    pub fn is_open(&mut self, now: Timestamp) -> bool {
-        self.refill(now);
-        self.rate > 0 && self.left >= 0
-    }
-
-    /// When the bucket opens if nothing more is spent until then; `None` with a rate of 0.
-    pub fn opens_at(&mut self, now: Timestamp) -> Option<Timestamp> {
-        self.refill(now);
-        let owed = u128::try_from(-self.left).unwrap_or(0);
-        let ms = match self.rate {
-            0 => return None,
-            rate => owed.div_ceil(u128::from(rate)),
-        };
-        let ms = i64::try_from(ms).unwrap_or(i64::MAX);
-        Some(Timestamp(now.0.saturating_add(ms)))
-    }
-
-    pub fn spend(&mut self, bytes: u64) {
-        self.left -= i128::from(bytes) * 1_000;
-    }
-
-    pub fn give_back(&mut self, bytes: u64) {
-        self.left += i128::from(bytes) * 1_000;
-    }
-
-    /// A clock that is set back neither adds bytes nor removes any.
-    fn refill(&mut self, now: Timestamp) {
-        let passed_ms = (now - self.at).max(0);
-        self.at = now;
-        let saved_max = i128::from(self.rate) * i128::from(SAVED_MS_MAX);
-        self.left += i128::from(self.rate) * i128::from(passed_ms);
-        self.left = self.left.min(saved_max);
-    }
-}
 
 /// Limits in bytes per second. Without an entry there is no limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -214,7 +151,7 @@ impl<W> Throttle<W> {
             if !bucket.is_open(now) {
                 return None;
             }
-            bytes = bytes.min((bucket.rate / PUSHES_A_SECOND).max(PUSH_BYTES_MIN));
+            bytes = bytes.min((bucket.rate() / PUSHES_A_SECOND).max(PUSH_BYTES_MIN));
         }
         for bucket in self.buckets(throttled) {
             bucket.spend(bytes);
@@ -237,7 +174,7 @@ fn bucket(known: Option<TokenBucket>, rate: u64, now: Timestamp) -> TokenBucket 
             bucket.set_rate(rate, now);
             bucket
         }
-        None => TokenBucket::new(rate, now),
+        None => TokenBucket::new(rate, SAVED_MS_MAX, now),
     }
 }
 
@@ -265,35 +202,6 @@ mod tests {
                 .map(|(id, rate)| (BrokerId(*id), *rate))
                 .collect(),
         }
-    }
-
-    #[test]
-    fn a_bucket_stays_closed_until_its_debt_is_refilled() {
-        let mut bucket = TokenBucket::new(1_000, Timestamp(0));
-        assert!(bucket.is_open(Timestamp(0)));
-        bucket.spend(3_500);
-        assert_eq!(bucket.opens_at(Timestamp(500)), Some(Timestamp(3_500)));
-        assert!(!bucket.is_open(Timestamp(3_499)));
-        assert!(bucket.is_open(Timestamp(3_500)));
-    }
-
-    #[test]
-    fn a_debt_is_refilled_at_the_new_rate_and_never_at_rate_0() {
-        let mut bucket = TokenBucket::new(1_000, Timestamp(0));
-        bucket.spend(10_000);
-        bucket.set_rate(0, Timestamp(1_000));
-        assert_eq!(bucket.opens_at(Timestamp(90_000)), None);
-        assert!(!bucket.is_open(Timestamp(90_000)));
-        bucket.set_rate(9_000, Timestamp(90_000));
-        assert_eq!(bucket.opens_at(Timestamp(90_000)), Some(Timestamp(91_000)));
-    }
-
-    #[test]
-    fn a_clock_that_is_set_back_holds_nothing_up() {
-        let mut bucket = TokenBucket::new(1_000, Timestamp(100_000));
-        bucket.spend(500);
-        assert_eq!(bucket.opens_at(Timestamp(0)), Some(Timestamp(500)));
-        assert!(bucket.is_open(Timestamp(500)));
     }
 
     #[test]

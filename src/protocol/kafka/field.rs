@@ -15,6 +15,10 @@ pub trait Field: Sized {
     fn encode(&self, out: &mut Encoder);
     /// Reads a value in the decoder's version.
     fn decode(input: &mut Decoder<'_>) -> Result<Self, DecodeError>;
+    /// The field `throttle_time_ms`, if this is a struct that has it.
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        None
+    }
 }
 
 /// A type that has an encoding for null.

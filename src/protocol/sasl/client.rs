@@ -1,13 +1,14 @@
 //! The client's side of all mechanisms.
 
 use std::fmt;
+use std::panic::RefUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use subtle::ConstantTimeEq;
 
 use super::node::{NodeKey, Proofs};
 use super::scram::{salted_password, ClientFirst};
-use super::{plain, random_token, Mechanism, SaslError};
+use super::{oauth, plain, random_token, Mechanism, SaslError};
 use klamm_model::ScramMechanism;
 
 /// What a client logs in with. Clones are cheap, and `Debug` shows no secret.
@@ -18,6 +19,7 @@ pub struct Credentials(Secret);
 enum Secret {
     Scram(ScramMechanism, Arc<Password>),
     Plain(Arc<Password>),
+    Token(Arc<dyn Fn() -> String + Send + Sync + RefUnwindSafe>),
     Node(NodeKey),
 }
 
@@ -66,6 +68,20 @@ impl Credentials {
         Credentials(Secret::Plain(Password::new(user, password)))
     }
 
+    /// A user who logs in with this token by OAUTHBEARER, which needs TLS.
+    pub fn token(token: &str) -> Credentials {
+        let token = token.to_owned();
+        Credentials::tokens_from(move || token.clone())
+    }
+
+    /// The same with tokens that change. `latest` is called for each login, also when a session is renewed, and must
+    /// return quickly.
+    pub fn tokens_from(
+        latest: impl Fn() -> String + Send + Sync + RefUnwindSafe + 'static,
+    ) -> Credentials {
+        Credentials(Secret::Token(Arc::new(latest)))
+    }
+
     /// A node of the cluster.
     pub fn node(key: NodeKey) -> Credentials {
         Credentials(Secret::Node(key))
@@ -76,6 +92,7 @@ impl Credentials {
         match self.0 {
             Secret::Scram(mechanism, _) => Mechanism::Scram(mechanism),
             Secret::Plain(_) => Mechanism::Plain,
+            Secret::Token(_) => Mechanism::OAuthBearer,
             Secret::Node(_) => Mechanism::Node,
         }
     }
@@ -99,6 +116,7 @@ impl Credentials {
                 plain::message(&it.user, &it.password),
                 State::Expects(Vec::new()),
             ),
+            Secret::Token(latest) => (oauth::client_message(&latest()), State::Token),
             Secret::Node(key) => (nonce.clone().into(), State::Node(key, binding, nonce)),
         };
         (message, ClientExchange(state))
@@ -117,6 +135,9 @@ pub struct ClientExchange(State);
 enum State {
     Scram(ScramMechanism, Arc<Password>, ClientFirst),
     Node(NodeKey, Option<[u8; 32]>, String),
+    Token,
+    /// The server has refused the token, and must answer with an error code.
+    TokenRefused,
     /// The server's last message must be this.
     Expects(Vec<u8>),
 }
@@ -134,6 +155,12 @@ impl ClientExchange {
                 let proofs = Proofs::new(key, *binding, [nonce.as_bytes(), received]);
                 (proofs.client.to_vec(), proofs.server.to_vec())
             }
+            State::Token if received.is_empty() => return Ok(None),
+            State::Token => {
+                self.0 = State::TokenRefused;
+                return Ok(Some(oauth::ACKNOWLEDGEMENT.to_vec()));
+            }
+            State::TokenRefused => return Err(SaslError::Malformed("the token was refused")),
             State::Expects(expected) if bool::from(received.ct_eq(expected)) => return Ok(None),
             State::Expects(_) => return Err(SaslError::WrongServer),
         };

@@ -230,7 +230,7 @@ fn field<'a>(field: Option<&'a str>, prefix: &str) -> Result<&'a str, SaslError>
     (value.filter(|value| !value.is_empty())).ok_or(SaslError::Malformed("a field is missing"))
 }
 
-fn unescape(name: &str) -> Result<String, SaslError> {
+pub(super) fn unescape(name: &str) -> Result<String, SaslError> {
     let mut parts = name.split('=');
     let mut user = parts.next().unwrap_or_default().to_owned();
     for part in parts {

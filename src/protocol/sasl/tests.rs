@@ -155,3 +155,51 @@ fn a_node_needs_the_same_secret_and_the_same_tls_session() {
     );
     assert_eq!(log_in(b"ours", None), Err(SaslError::WrongCredentials));
 }
+
+#[test]
+fn a_bearer_token_is_read_as_in_the_rfc() {
+    let parse = |message: &str| {
+        let parsed = oauth::ClientMessage::parse(message.as_bytes());
+        parsed.map(|it| (it.identity, it.token.to_owned()))
+    };
+    let example = "n,a=user@example.com,\x01host=server.example.com\x01port=143\x01auth=Bearer vF9d==\x01\x01";
+    let identity = Some("user@example.com".to_owned());
+    assert_eq!(parse(example), Ok((identity, "vF9d==".into())));
+    assert_eq!(
+        parse("n,a=CN=3Da,\x01auth=bearer  t\x01traceId=a,b\x01\x01"),
+        Ok((Some("CN=a".into()), "t".into()))
+    );
+    for message in [
+        "",
+        "\x01",
+        "n,,\x01\x01",
+        "n,,\x01auth=Bearer t\x01",
+        "n,,auth=Bearer t\x01\x01",
+        "n,user,\x01auth=Bearer t\x01\x01",
+        "p=tls-unique,,\x01auth=Bearer t\x01\x01",
+        "n,,\x01auth=Basic t\x01\x01",
+        "n,,\x01auth=Bearer \x01\x01",
+        "n,,\x01auth=Bearer t\x01auth=Bearer u\x01\x01",
+    ] {
+        let parsed = parse(message);
+        assert!(
+            matches!(parsed, Err(SaslError::Malformed(_))),
+            "{message:?}"
+        );
+    }
+}
+
+#[test]
+fn a_client_acknowledges_the_refusal_of_its_token_and_is_not_logged_in() {
+    let credentials = Credentials::token("a.b.c");
+    assert_eq!(
+        format!("{credentials:?}"),
+        "Credentials(OAUTHBEARER, hidden)"
+    );
+    let (first, mut accepted) = credentials.begin(None);
+    assert_eq!(first, b"n,,\x01auth=Bearer a.b.c\x01\x01");
+    assert_eq!(accepted.step(b""), Ok(None));
+    let (_, mut refused) = credentials.begin(None);
+    assert_eq!(refused.step(oauth::REFUSAL), Ok(Some(vec![1])));
+    assert!(refused.step(b"").is_err());
+}

@@ -1,6 +1,7 @@
 //! The messages with which partitions and request tasks return their results to the connection.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use actix::prelude::*;
 
@@ -74,7 +75,12 @@ impl Handler<Answered> for Connection {
         self.status.message_handled();
         if let Some(request) = self.requests.remove(&answered.id) {
             let api::Answer { response, permit } = answered.answer;
+            let is_timed = self.throttle.is_active() && self.throttle.is_timed();
+            let encoding_since = is_timed.then(Instant::now);
             self.respond(request.ticket, response, permit, actor);
+            if let Some(since) = encoding_since {
+                self.throttle.charge_time(since.elapsed());
+            }
         }
         self.finish_requests(actor);
     }

@@ -6,7 +6,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 use super::{Connection, Reading};
 use crate::reader::{Charge, FrameLimit};
 use crate::requests::Ticket;
-use klamm_api::authentication::{user_deleted, Progress};
+use klamm_api::audit::LoginEvent;
+use klamm_api::authentication::{Admission, LoginEnd, Progress};
 use klamm_model::Principal;
 use klamm_protocol::{sasl_authenticate, sasl_handshake};
 
@@ -86,13 +87,27 @@ impl Connection {
                 return self.proceed(progress, actor);
             }
         };
-        let context = self.context.clone();
-        let step = async move { exchange.step(&context, &message).await };
+        let (context, token) = (self.context.clone(), self.login.token().cloned());
+        let step = async move {
+            let step = exchange.step(&context, &message);
+            let Some(token) = token else {
+                return step.await;
+            };
+            // Requests in flight go on meanwhile, but the actor doesn't notice the end of its login.
+            tokio::select! {
+                biased;
+                _ = token.ended(&context) => Err("the client's token has ended while it logged in again"),
+                step = step => step,
+            }
+        };
         actor.wait(step.into_actor(self).map(|step, connection, actor| {
             // Clients take any error in the response for a wrong password, and give up.
-            let Some(step) = step else {
-                connection.stop_reading("too many logins with PLAIN are waiting");
-                return actor.stop();
+            let step = match step {
+                Ok(step) => step,
+                Err(reason) => {
+                    connection.stop_reading(reason);
+                    return actor.stop();
+                }
             };
             let (response, progress) = connection.login.finish(step);
             answer(connection, response, actor);
@@ -104,29 +119,68 @@ impl Connection {
     fn proceed(&mut self, progress: Progress, actor: &mut Context<Self>) {
         match progress {
             Progress::Unchanged => {}
-            Progress::Failed(reason) => {
-                self.listener.failed_logins.closed(self.address, reason);
-                self.reading = Reading::Nothing;
+            Progress::AwaitsToken => {
+                if self.frame_limit.get() == FrameLimit::BeforeLogin {
+                    self.frame_limit.set(FrameLimit::BeforeToken);
+                }
             }
-            Progress::LoggedIn(principal) => {
-                log::debug!("{}: {principal} has logged in", self.address);
-                self.close_when_deleted(&principal, actor);
-                self.session.set_principal(principal);
-                self.frame_limit.set(FrameLimit::Full);
+            Progress::LoggedIn(admission) => self.logged_in(*admission, actor),
+            Progress::Refused {
+                mechanism,
+                reason,
+                goes_on,
+            } => {
+                self.listener.failed_logins.closed(self.address, &reason);
+                self.audit_login(mechanism.name(), Err(reason));
+                if !goes_on {
+                    self.reading = Reading::Nothing;
+                }
+            }
+            Progress::Acknowledged => self.reading = Reading::Nothing,
+            Progress::Failed(reason) => {
+                self.listener.failed_logins.closed(self.address, &reason);
+                self.audit_login("SASL", Err(reason));
+                self.reading = Reading::Nothing;
             }
         }
     }
 
-    fn close_when_deleted(&self, principal: &Principal, actor: &mut Context<Self>) {
-        let Some(user) = principal.user_name().map(str::to_owned) else {
-            return;
-        };
-        let context = self.context.clone();
-        let deleted = async move { user_deleted(&context, &user).await };
-        actor.spawn(deleted.into_actor(self).map(|(), connection, actor| {
-            let principal = &connection.session.caller().principal;
-            connection.stop_reading(&format!("{principal} was deleted"));
+    fn logged_in(&mut self, admission: Admission, actor: &mut Context<Self>) {
+        let identity = admission.identity.clone();
+        log::debug!("{}: {} has logged in", self.address, identity.principal);
+        self.audit_login(admission.mechanism.name(), Ok(identity.principal.clone()));
+        let roles = self.session.caller().roles.clone();
+        self.session.set_principal(identity);
+        self.frame_limit.set(FrameLimit::Full);
+        // A request that waits would keep the roles of the previous token.
+        if roles != self.session.caller().roles && !self.requests.is_empty() {
+            let address = self.address;
+            log::debug!(
+                "{address}: the connection is closed: its roles have changed during a request"
+            );
+            return actor.stop();
+        }
+        let ended = admission.ended(self.context.clone()).into_actor(self);
+        actor.spawn(ended.map(|end, connection, actor| {
+            let address = connection.address;
+            match end {
+                None => return,
+                // Clients renew their sessions only when they have something to send.
+                Some(LoginEnd::Expired) => {
+                    log::debug!("{address}: the connection is closed: its session has ended");
+                }
+                Some(LoginEnd::Revoked(reason)) => connection.stop_reading(&reason),
+            }
             actor.stop();
         }));
+    }
+
+    fn audit_login(&self, method: &str, outcome: Result<Principal, String>) {
+        self.context.audit.login(LoginEvent {
+            listener: self.session.listener.name,
+            address: self.address.ip(),
+            method,
+            outcome,
+        });
     }
 }

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -19,9 +20,10 @@ use crate::socket::{SocketReader, SocketWriter};
 use crate::writer::{write_and_close, Outbox};
 use crate::ConnectionLimits;
 use klamm_actors::status::{ActorStatus, Kind};
-use klamm_api::authentication::Login;
-use klamm_api::Session;
-use klamm_model::Caller;
+use klamm_api::audit::LoginEvent;
+use klamm_api::authentication::{Login, TlsSession};
+use klamm_api::{ApiContext, ListenerSettings, Session};
+use klamm_model::{Caller, Principal};
 
 impl Connection {
     /// Starts the actor on the current arbiter. The error is the reason why the connection is closed instead.
@@ -29,10 +31,7 @@ impl Connection {
         let (listener, context, address) = (accepted.listener, accepted.context, accepted.peer);
         let (settings, limits) = (listener.settings.clone(), listener.limits.clone());
         let encoding = settings.encoding;
-        let (login, principal) =
-            Login::new(&context.authenticator, settings.clone(), accepted.tls)?;
-        let caller = Caller::new(principal, address.ip());
-        let session = Session::new(&context, settings, caller, limits.in_flight_bytes_max);
+        let (login, session) = admit(&context, settings, &limits, address.ip(), accepted.tls)?;
         let in_flight = Arc::new(Semaphore::new(limits.in_flight_bytes_max));
         let reservation = Rc::new(Reservation::new(listener.budget.clone()));
         let frame_limit = Rc::new(Cell::new(match login.is_stranger() {
@@ -55,6 +54,7 @@ impl Connection {
             silent.clone(),
             in_flight.clone(),
             reservation.clone(),
+            session.throttle().clone(),
         );
         Connection::create(|actor| {
             actor.add_stream(arrivals);
@@ -71,6 +71,7 @@ impl Connection {
                 outbox,
                 in_flight,
                 reservation,
+                throttle: session.throttle().clone(),
                 session,
                 login,
                 requests: HashMap::new(),
@@ -88,6 +89,35 @@ impl Connection {
         });
         Ok(())
     }
+}
+
+/// The caller is the user of the client's certificate, or anonymous until a login.
+fn admit(
+    context: &ApiContext,
+    settings: Arc<ListenerSettings>,
+    limits: &ConnectionLimits,
+    address: IpAddr,
+    tls: Option<TlsSession>,
+) -> Result<(Login, Session), String> {
+    let (listener, is_tls) = (settings.name, tls.is_some());
+    let audit = |outcome| {
+        context.audit.login(LoginEvent {
+            listener,
+            address,
+            method: "certificate",
+            outcome,
+        });
+    };
+    let admitted = Login::new(&context.authenticator, settings.clone(), tls);
+    let (login, certified) = admitted.inspect_err(|reason| audit(Err(reason.clone())))?;
+    let anonymous = Caller::new(Principal::anonymous(), address);
+    let mut session = Session::new(context, settings, anonymous, limits.in_flight_bytes_max);
+    session.is_tls = is_tls;
+    if let Some(identity) = certified {
+        audit(Ok(identity.principal.clone()));
+        session.set_principal(identity);
+    }
+    Ok((login, session))
 }
 
 /// The writer shares the reading half, which it drains at the end.

@@ -5,16 +5,19 @@
 //! sent, such as a key update, go with the next response.
 
 use std::cell::{Cell, RefCell};
-use std::io::{self, BufRead, IoSlice, Write};
+use std::io::{self, BufRead};
 
 use bytes::{Buf, BytesMut};
 use tokio::net::TcpStream;
 
 use klamm_protocol::{try_receive, Pieces};
+use klamm_transport::flush_records;
 use klamm_transport::rustls::Connection;
 
 /// The largest record. A read takes so much more than the caller has room for, so that it can fill that.
 const RECORD_BYTES: usize = 17 * 1024;
+/// So much may arrive in a row without data. rustls would keep 64 KiB of an unfinished message of the handshake.
+const BYTES_WITHOUT_DATA_MAX: usize = 24 * 1024;
 /// What stays in the CPU's cache.
 const READ_BYTES_MAX: usize = 256 * 1024;
 /// So much is encrypted before it is written.
@@ -24,8 +27,10 @@ pub struct Tls {
     session: RefCell<Connection>,
     /// Read from the socket, and not decrypted yet.
     incoming: RefCell<BytesMut>,
-    /// The last read has given much less than it took. Records without data cost time, and no limit counts them.
+    /// The last read has given much less than it took. Records with little data cost time, and no limit counts them.
     should_yield: Cell<bool>,
+    /// What the session has taken since it last gave data.
+    bytes_without_data: Cell<usize>,
 }
 
 impl Tls {
@@ -35,6 +40,7 @@ impl Tls {
             session: RefCell::new(session),
             incoming: RefCell::default(),
             should_yield: Cell::new(false),
+            bytes_without_data: Cell::new(0),
         }
     }
 
@@ -86,10 +92,14 @@ impl Tls {
                     let taken = bytes.len().min(room);
                     buffer.extend_from_slice(&bytes[..taken]);
                     decrypted.consume(taken);
+                    self.bytes_without_data.set(0);
                     continue;
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 Err(error) => return Err(error),
+            }
+            if self.bytes_without_data.get() > BYTES_WITHOUT_DATA_MAX {
+                return Err(io::Error::other("the client's TLS records have no data"));
             }
             if incoming.is_empty() {
                 if std::mem::replace(&mut has_read, true) {
@@ -105,6 +115,7 @@ impl Tls {
             session.process_new_packets().map_err(io::Error::other)?;
             incoming.advance(taken);
             *decrypted_bytes += taken;
+            self.bytes_without_data.update(|bytes| bytes + taken);
         }
         Ok(())
     }
@@ -112,7 +123,7 @@ impl Tls {
     pub async fn write_all(&self, socket: &TcpStream, pieces: &mut Pieces) -> io::Result<()> {
         while !pieces.is_empty() {
             pieces.write_some(&mut self.session.borrow_mut().writer())?;
-            self.flush(socket).await?;
+            flush_records(&self.session, socket).await?;
         }
         Ok(())
     }
@@ -120,39 +131,6 @@ impl Tls {
     /// Tells the client that no more records follow.
     pub async fn close(&self, socket: &TcpStream) -> io::Result<()> {
         self.session.borrow_mut().send_close_notify();
-        self.flush(socket).await
-    }
-
-    async fn flush(&self, socket: &TcpStream) -> io::Result<()> {
-        while self.session.borrow().wants_write() {
-            socket.writable().await?;
-            match self
-                .session
-                .borrow_mut()
-                .write_tls(&mut NonBlocking(socket))
-            {
-                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Writes to a socket, or fails with `WouldBlock`.
-struct NonBlocking<'a>(&'a TcpStream);
-
-impl Write for NonBlocking<'_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.try_write(bytes)
-    }
-
-    fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
-        self.0.try_write_vectored(slices)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
+        flush_records(&self.session, socket).await
     }
 }

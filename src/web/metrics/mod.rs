@@ -6,11 +6,12 @@
 //! | `groups` | `kafka_consumergroup_*` | danielqsj/kafka_exporter |
 //! | `broker` | `kafka_server_*`, `kafka_controller_*`, `kafka_cluster_*`, `kafka_log_*` | Kafka's JMX metrics, as Strimzi exports them |
 //! | `threads` | `kafka_network_*` | the same |
-//! | `node` | `klamm_*` | Klamm |
+//! | `node`, `audit` | `klamm_*` | Klamm |
 //!
 //! Exporters describe the whole cluster from outside. Here each node reports the partitions that it leads and the groups
 //! that it coordinates, and the active controller those that have no leader. So a sum over all nodes counts each once.
 
+mod audit;
 mod broker;
 mod groups;
 mod node;
@@ -86,6 +87,9 @@ impl Metrics {
         all.extend(broker::totals(context));
         all.push(self.threads.series());
         all.extend(node::series(context));
+        all.extend(audit::series(context));
+        all.extend(node::quotas(context));
+        all.extend((self.services.certificate.as_deref()).and_then(node::certificate));
         let mut text = String::new();
         for series in all {
             series.write_to(&mut text);

@@ -1,9 +1,43 @@
-//! The actors.
+//! The actors, the quotas, and the certificate.
 
 use std::collections::BTreeMap;
+use std::time::UNIX_EPOCH;
 
 use super::series::{Labels, Series};
 use klamm_api::ApiContext;
+use klamm_model::QuotaKind;
+use klamm_transport::ServerTls;
+
+pub fn certificate(tls: &ServerTls) -> Option<Series> {
+    Some(Series::single(
+        "klamm_certificate_expiry_timestamp_seconds",
+        "When the listeners' certificate expires",
+        tls.expiry()?.duration_since(UNIX_EPOCH).ok()?.as_secs(),
+    ))
+}
+
+pub fn quotas(context: &ApiContext) -> [Series; 3] {
+    let mut paused = Series::counter(
+        "klamm_quota_throttled_seconds_total",
+        "Pauses that connections were given for exceeding a quota",
+    );
+    let mut refusals = Series::counter(
+        "klamm_quota_refusals_total",
+        "Topics and connections that were refused, and Fetch responses left empty, because of a quota",
+    );
+    for kind in QuotaKind::ALL {
+        let throttled = context.quota_buckets.throttled(kind);
+        let labels = Labels::new(&[("quota", kind.name())]);
+        paused.add(&labels, throttled.paused.as_secs_f64());
+        refusals.add(&labels, throttled.refusals);
+    }
+    let mut capped = Series::counter(
+        "klamm_quota_capped_pauses_total",
+        "Pauses that were too short to keep a producer_byte_rate",
+    );
+    capped.add(&Labels::NONE, context.quota_buckets.capped_pauses());
+    [paused, refusals, capped]
+}
 
 pub fn series(context: &ApiContext) -> Vec<Series> {
     #[derive(Default)]

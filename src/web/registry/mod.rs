@@ -3,6 +3,7 @@
 //! | File | Purpose |
 //! |---|---|
 //! | `routes` | from HTTP to a request of the core ([`klamm_registry`]), and back |
+//! | `audit` | describes changes for the audit |
 //! | `body` | reads requests within a memory budget |
 //! | `handle` | starts the registry when it is needed |
 //! | `query` | a request with its caller, whose rights it checks |
@@ -15,6 +16,7 @@
 //! follows that state. If somebody else has written in between, the broker refuses the append, and the node reads on and
 //! decides anew.
 
+mod audit;
 mod body;
 mod handle;
 mod query;

@@ -2,10 +2,15 @@
 
 use std::sync::{Arc, Once};
 
+use super::{audit, SharedState};
+use klamm_api::audit::PendingChanges;
 use klamm_api::ApiContext;
 use klamm_engine::access::{Access, Policy};
 use klamm_model::{Authorization, Caller, Operation, Resource};
-use klamm_registry::{ApiError, Decision, Denial, Registry, Request, Rights};
+use klamm_registry::{Answer, ApiError, Decision, Denial, Registry, Request, Rights};
+
+/// For the log and the audit.
+const ACTION: &str = "the schema registry";
 
 /// A request may be decided several times, on later and later states.
 pub struct Query {
@@ -64,6 +69,12 @@ impl Query {
         self.decide_allowed(registry, &acls).ok()
     }
 
+    /// For the audit, before the records of a decision with this answer are appended.
+    pub fn begin_change(&self, state: &SharedState, answer: &Answer) -> PendingChanges<'_> {
+        let describe = || [audit::describe(&state.read(), &self.request, answer)];
+        (self.broker.audit).begin_changes(&self.caller, ACTION, describe)
+    }
+
     fn decide_allowed(&self, registry: &Registry, acls: &Acls<'_>) -> Result<Decision, ApiError> {
         match self.broker.authorizer.mode() {
             Authorization::Acls => registry.decide_for(&self.request, acls),
@@ -86,11 +97,16 @@ impl Query {
             // It isn't counted: `klamm acl suggest` would turn it into the right to read the topic's records.
             None | Some((Operation::Read, _)) => {
                 log::debug!("{} lacks a right to read a schema", self.caller.principal);
+                if let Some((operation, resource)) = denial.missing() {
+                    let is_refused = self.broker.authorizer.mode() == Authorization::Acls;
+                    let audit = &self.broker.audit;
+                    audit.denial(&self.caller, ACTION, operation, resource, is_refused);
+                }
             }
             Some((operation, resource)) => {
-                let (authorizer, action) = (&self.broker.authorizer, "the schema registry");
+                let authorizer = &self.broker.authorizer;
                 // The caller gets the denial's own message, which names nothing that is hidden from it.
-                let _ = authorizer.require(&acls.access, &self.caller, action, operation, resource);
+                let _ = authorizer.require(&acls.access, &self.caller, ACTION, operation, resource);
             }
         }
     }

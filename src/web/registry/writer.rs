@@ -83,8 +83,14 @@ async fn change(
         if !store.has_topic()? {
             create_topic(store).await?;
         }
+        // A change of several batches is one event.
+        let audited = first_answer
+            .is_none()
+            .then(|| query.begin_change(&store.state, &answer));
+        let mut audited = audited.unwrap_or_default();
         match append(appender, next, &decision.records).await {
             Ok(next) => {
+                audited.finish(ErrorCode::None);
                 store.state.replayed_to(next).await?;
                 if !decision.has_more {
                     return Ok(answer);
@@ -93,6 +99,7 @@ async fn change(
                 deadline = Instant::now() + TIME_MAX;
             }
             Err(error) if error.code() == Some(ErrorCode::UnexpectedOffset) => {
+                audited.withdraw();
                 // Another node has written there. Its record can be read once it is committed.
                 let _ = timeout(WAIT_MAX, store.state.replayed_to(Offset(next.0 + 1))).await;
             }

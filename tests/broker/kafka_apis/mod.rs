@@ -1,5 +1,5 @@
 //! The APIs of Kafka's tools and administrators on the Kafka listener. Where the broker lacks a feature (an
-//! authorizer, quotas, more than one log directory), each part gets the code and message that Kafka 4.3 gives.
+//! authorizer, more than one log directory), each part gets the code and message that Kafka 4.3 gives.
 
 use klamm_harness::wire::{kafka_frame, kafka_response, Event, Wire};
 
@@ -9,6 +9,7 @@ mod features;
 mod log_dirs;
 mod offsets;
 mod quorum;
+mod quotas;
 mod security;
 mod topics;
 mod transactions;

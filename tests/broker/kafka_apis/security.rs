@@ -1,12 +1,12 @@
-//! ACLs, users and quotas on a broker without authentication and authorization.
+//! ACLs and users on a broker without authentication and authorization.
 
 use klamm::model::ErrorCode;
 use klamm::protocol::alter_user_scram_credentials::{
     ScramCredentialDeletion, ScramCredentialUpsertion, SCRAM_SHA_256, SCRAM_SHA_512,
 };
 use klamm::protocol::{
-    alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
-    describe_client_quotas, describe_user_scram_credentials, Opaque,
+    alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
+    describe_user_scram_credentials, Opaque,
 };
 use klamm_harness::wire::Wire;
 use klamm_harness::Setup;
@@ -119,89 +119,4 @@ fn each_user_of_a_request_has_its_own_result() {
     assert_eq!(describe_users(&mut wire, Some(&[])), [new]);
     let named = describe_users(&mut wire, Some(&["b", "a", "b", "new"]));
     assert_eq!(named, ["a 91 []", "b 92 []", new]);
-}
-
-#[test]
-fn there_are_no_quotas() {
-    use describe_client_quotas::{ComponentData, MATCH_DEFAULT, MATCH_EXACT};
-
-    let broker = Setup::new().start();
-    let mut wire = broker.connect_kafka();
-    let component = |entity_type: &str, match_type, name: Option<&str>| ComponentData {
-        entity_type: entity_type.into(),
-        match_type,
-        match_name: name.map(str::to_owned),
-    };
-    let (invalid, none) = (ErrorCode::InvalidRequest, ErrorCode::None);
-    let cases = [
-        (vec![], none),
-        (vec![component("user", MATCH_EXACT, Some("u"))], none),
-        (vec![component("user", MATCH_EXACT, None)], invalid),
-        (vec![component("user", MATCH_DEFAULT, Some("u"))], invalid),
-        (vec![component("user", 7, None)], invalid),
-        (vec![component("user", MATCH_DEFAULT, None); 2], invalid),
-        (
-            vec![component("topic", MATCH_DEFAULT, None)],
-            ErrorCode::UnsupportedVersion,
-        ),
-        (
-            ["ip", "user"]
-                .map(|of| component(of, MATCH_DEFAULT, None))
-                .into(),
-            invalid,
-        ),
-    ];
-    for (components, code) in cases {
-        for version in 0..=1 {
-            let request = describe_client_quotas::Request {
-                components: components.clone(),
-                strict: false,
-            };
-            let returned = ask::<describe_client_quotas::Api>(&mut wire, version, &request);
-            let entries = code.is_ok().then(Vec::new);
-            assert_eq!(
-                (returned.error_code, returned.entries),
-                (code, entries),
-                "{components:?}"
-            );
-        }
-    }
-}
-
-#[test]
-fn no_quota_can_be_set() {
-    use alter_client_quotas::{EntityData, EntryData, OpData};
-
-    let broker = Setup::new().start();
-    let mut wire = broker.connect_kafka();
-    let (invalid, none) = (ErrorCode::InvalidRequest, ErrorCode::None);
-    let entry = |entity_type: &str, name: Option<&str>, remove| EntryData {
-        entity: vec![EntityData {
-            entity_type: entity_type.into(),
-            entity_name: name.map(str::to_owned),
-        }],
-        ops: vec![OpData {
-            key: "consumer_byte_rate".into(),
-            value: 1000.5,
-            remove,
-        }],
-    };
-    let request = alter_client_quotas::Request {
-        entries: vec![
-            entry("client-id", Some("c"), false),
-            entry("client-id", Some("c"), true),
-            entry("user", None, true),
-            entry("user", Some(""), true),
-            entry("topic", None, true),
-            EntryData::default(),
-        ],
-        validate_only: false,
-    };
-    for version in 0..=1 {
-        let altered = ask::<alter_client_quotas::Api>(&mut wire, version, &request);
-        let codes: Vec<_> = altered.entries.iter().map(|e| e.error_code).collect();
-        let unsupported = ErrorCode::UnsupportedVersion;
-        assert_eq!(codes, [unsupported, none, none, invalid, invalid, invalid]);
-        assert_eq!(altered.entries[0].entity, request.entries[0].entity);
-    }
 }

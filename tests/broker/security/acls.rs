@@ -168,6 +168,7 @@ fn users_learn_their_own_rights_but_no_acls() {
             operation: Operation::Read.code(),
             resource_type: acl.resource_type.code(),
             resource_name: "orders".into(),
+            roles: Vec::new(),
         })
     };
     let (named, elsewhere) = (Some("User:alice"), Some("10.0.0.1"));

@@ -1,9 +1,13 @@
 //! TLS, logins, users and rights.
 
 mod acls;
+mod audit;
 mod http;
 mod logins;
 mod open_listeners;
+mod quotas;
 mod rights;
+mod roles;
 mod tls;
+mod tokens;
 mod users;

@@ -9,7 +9,8 @@ use klamm::client::{
     Client, ClientError, ClientTls, ConsumerConfig, Credentials, NewTopic, ProducerConfig,
     ProducerRecord, ScramMechanism, Security, StartAt,
 };
-use klamm::model::{Acl, ErrorCode, Operation, Principal, Resource};
+use klamm::model::{Acl, ErrorCode, Operation, Principal, Resource, Timestamp};
+use klamm_harness::http::{get, http_address};
 use klamm_harness::rng::Rng;
 use klamm_harness::security::{create_user, Certificates};
 use klamm_harness::wire::Wire;
@@ -208,6 +209,18 @@ async fn a_new_certificate_serves_new_connections_and_old_ones_go_on() {
     assert!(connect(&broker, encrypted(new.trusted())).await.is_ok());
     assert!(connect(&broker, trusts_old).await.is_err());
     client.admin().create_topic(&topic()).await.unwrap();
+}
+
+#[test]
+fn the_expiry_of_the_certificate_is_a_metric() {
+    let broker = Setup::new().start();
+    let name = "klamm_certificate_expiry_timestamp_seconds ";
+    assert!(!get(http_address(&broker), "/metrics").1.contains(name));
+    let certificates = Certificates::new();
+    let broker = setup(&certificates, "required", "none").start();
+    let (_, metrics) = get(http_address(&broker), "/metrics");
+    let seconds = metrics.lines().find_map(|line| line.strip_prefix(name));
+    assert!(Timestamp(seconds.unwrap().parse::<i64>().unwrap() * 1000) > Timestamp::now());
 }
 
 #[tokio::test]

@@ -3,7 +3,6 @@
 use tokio::time::{sleep, timeout_at, Instant};
 
 use super::{Sender, SequenceCheck};
-use crate::denial::is_denial;
 use crate::producer::identity::Identity;
 use crate::producer::transaction::Progress;
 use crate::ProduceError;
@@ -102,7 +101,7 @@ impl Sender {
         };
         let identity = match self.request_identity(first.opened_at).await {
             Ok(identity) => identity,
-            Err(ProduceError::Client(error)) if error.code().is_some_and(is_denial) => {
+            Err(ProduceError::Client(error)) if error.code().is_some_and(ErrorCode::is_denial) => {
                 return self.fail_all(&error.into());
             }
             Err(error) => return self.give_up_all(error.to_string()),

@@ -7,7 +7,6 @@ use tokio::time::error::Elapsed;
 use tokio::time::{sleep_until, timeout_at, Instant};
 
 use super::{leader_replaced, Sender, SequenceCheck, Transmitted, NO_ANSWER};
-use crate::denial::is_denial;
 use crate::producer::attempt::{count_if_removed, outcome, Failure, Metadata, SentBatch};
 use crate::ProduceError;
 use klamm_model::ErrorCode;
@@ -77,7 +76,7 @@ impl Sender {
             }
             // The topic's rules or the ACLs may have changed since an earlier attempt was appended.
             Failure::Refused(code, message)
-                if first.in_doubt && (code == ErrorCode::InvalidRecord || is_denial(code)) =>
+                if first.in_doubt && (code == ErrorCode::InvalidRecord || code.is_denial()) =>
             {
                 self.give_up_all(format!("{code}: {message}"));
             }

@@ -13,7 +13,9 @@ use klamm_model::{AclFilter, Host, PatternFilter};
 
 /// `ä` and `ö` begin with the same byte, so the tree branches within a character.
 const NAMES: &[&str] = &["a", "ab", "abc", "ac", "b", "*", "*a", "aä", "aö"];
-const PRINCIPALS: &[&str] = &["User:a", "User:ab", "User:*", "Role:a"];
+const PRINCIPALS: &[&str] = &["User:a", "User:ab", "User:*", "Role:a", "Role:ab"];
+/// The names of users, and of roles. No ACL names `b`.
+const MEMBERS: &[&str] = &["a", "ab", "b"];
 const HOSTS: &[&str] = &[
     "*",
     "*",
@@ -75,6 +77,59 @@ fn any_filter() -> impl Strategy<Value = AclFilter> {
     })
 }
 
+fn any_role_change() -> impl Strategy<Value = RoleChange> {
+    (select(MEMBERS), select(MEMBERS), prop::bool::weighted(0.6))
+        .prop_map(|(role, user, is_member)| membership(role, user, is_member))
+}
+
+/// Without roles from a token in half of the cases.
+fn any_caller() -> impl Strategy<Value = Caller> {
+    let roles = option::of(vec(select(MEMBERS).prop_map(Principal::role), 1..3));
+    (select(PRINCIPALS), select(vec!["::1", "10.0.0.1"]), roles).prop_map(|(name, host, roles)| {
+        let caller = Caller::new(name.parse().unwrap(), host.parse().unwrap());
+        caller.with_roles(roles.into_iter().flatten())
+    })
+}
+
+fn any_policy() -> impl Strategy<Value = Policy> {
+    let super_user = option::weighted(0.3, select(vec!["Role:b", "User:ab"]));
+    (super_user, any::<bool>()).prop_map(|(super_user, is_open)| Policy {
+        super_users: Vec::from_iter(super_user.map(|it| it.parse().unwrap())),
+        allow_everyone_if_no_acl_found: is_open,
+    })
+}
+
+/// Pairs of a member and its role.
+type Members = BTreeSet<(Principal, Principal)>;
+
+/// Whether the caller is this principal, or has it as a role.
+fn is(members: &Members, caller: &Caller, principal: &Principal) -> bool {
+    *principal == caller.principal
+        || caller.roles.contains(principal)
+        || members.contains(&(caller.principal.clone(), principal.clone()))
+}
+
+/// Makes the changes in both, and compares them after each.
+fn change_roles(access: &mut Access, changes: &[RoleChange]) -> Members {
+    let mut members = Members::new();
+    for change in changes {
+        let pair = (change.member.clone(), Principal::role(&change.role));
+        let was_member = access.is_member(&change.role, &change.member);
+        assert_eq!(was_member, members.contains(&pair));
+        access.change_role(change);
+        match change.is_member {
+            true => members.insert(pair),
+            false => members.remove(&pair),
+        };
+        let pairs = members.iter().map(|(member, role)| (role, member));
+        assert!(access.memberships().eq(pairs.clone()));
+        assert_eq!(access.membership_count(), members.len());
+        let own = pairs.filter(|(_, member)| **member == change.member);
+        assert!(access.roles_of(&change.member).eq(own.map(|it| it.0)));
+    }
+    members
+}
+
 fn covers(acl: &Acl, name: &str) -> bool {
     match acl.pattern_type {
         PatternType::Literal => acl.resource_name == name || acl.resource_name == "*",
@@ -89,7 +144,7 @@ fn short(host: &Host) -> &str {
     }
 }
 
-fn applies(acl: &Acl, caller: &Caller, operation: Operation) -> bool {
+fn applies(acl: &Acl, members: &Members, caller: &Caller, operation: Operation) -> bool {
     use Operation::*;
     let implying: &[Operation] = match (acl.permission, operation) {
         (Permission::Allow, Describe) => &[Read, Write, Delete, Alter],
@@ -97,24 +152,27 @@ fn applies(acl: &Acl, caller: &Caller, operation: Operation) -> bool {
         _ => &[],
     };
     (acl.operation == operation || acl.operation == All || implying.contains(&acl.operation))
-        && (acl.principal == caller.principal || acl.principal.as_str() == "User:*")
+        && (is(members, caller, &acl.principal) || acl.principal.as_str() == "User:*")
         && (short(&acl.host) == "*" || short(&acl.host) == caller.address.to_string())
 }
 
 /// The decisions that are right: any ACL with the winning permission may be named.
 fn right_decisions<'a>(
-    acls: &'a BTreeSet<Acl>,
+    (acls, members): (&'a BTreeSet<Acl>, &Members),
     policy: &Policy,
     caller: &Caller,
     operation: Operation,
     resource: Resource<'_>,
 ) -> Vec<Decision<'a>> {
+    if policy.super_users.iter().any(|it| is(members, caller, it)) {
+        return vec![Decision::SuperUser];
+    }
     let of_type = acls.iter().filter(|acl| acl.resource_type == resource.kind);
     let covering: Vec<&Acl> = of_type.filter(|acl| covers(acl, resource.name)).collect();
     for permission in [Permission::Deny, Permission::Allow] {
         let acls = covering.iter().copied();
-        let deciding =
-            acls.filter(|acl| acl.permission == permission && applies(acl, caller, operation));
+        let deciding = acls
+            .filter(|acl| acl.permission == permission && applies(acl, members, caller, operation));
         let deciding: Vec<_> = deciding.map(Decision::Acl).collect();
         if !deciding.is_empty() {
             return deciding;
@@ -144,7 +202,7 @@ fn selects(filter: &AclFilter, acl: &Acl) -> bool {
 
 fn check_decisions(
     access: &Access,
-    acls: &BTreeSet<Acl>,
+    model: (&BTreeSet<Acl>, &Members),
     policy: &Policy,
     caller: &Caller,
     operation: Operation,
@@ -161,7 +219,7 @@ fn check_decisions(
         for name in &names {
             let resource = Resource { kind, name };
             let decision = access.decide(policy, caller, operation, resource);
-            let right = right_decisions(acls, policy, caller, operation, resource);
+            let right = right_decisions(model, policy, caller, operation, resource);
             assert!(
                 right.contains(&decision),
                 "{resource:?}: {decision:?}, not {right:?}"
@@ -179,7 +237,8 @@ proptest! {
     fn the_tree_behaves_like_a_list(
         history in vec((any_acl(), option::weighted(0.4, any::<Index>())), 0..60),
         filters in vec(any_filter(), 4),
-        questions in vec((select(PRINCIPALS), select(vec!["::1", "10.0.0.1"]), any_operation(), any::<bool>()), 4),
+        role_changes in vec(any_role_change(), 0..12),
+        questions in vec((any_caller(), any_operation(), any_policy()), 6),
     ) {
         let (mut access, mut acls) = (Access::default(), BTreeSet::new());
         let mut earlier = Vec::new();
@@ -201,16 +260,15 @@ proptest! {
             assert_eq!(access.acls().len(), acls.len());
             assert!(history.iter().all(|(acl, _)| access.acls().contains(acl) == acls.contains(acl)));
         }
+        let members = change_roles(&mut access, &role_changes);
         let stored = rmp_serde::to_vec_named(&access).unwrap();
         assert_eq!(rmp_serde::from_slice::<Access>(&stored).unwrap(), access);
         for filter in &filters {
             let selected = acls.iter().filter(|acl| selects(filter, acl));
             assert!(access.acls().matching(filter).eq(selected), "{filter:?}");
         }
-        for (principal, address, operation, is_open) in questions {
-            let policy = if is_open { open_policy() } else { Policy::default() };
-            let caller = Caller::new(principal.parse().unwrap(), address.parse().unwrap());
-            check_decisions(&access, &acls, &policy, &caller, operation);
+        for (caller, operation, policy) in questions {
+            check_decisions(&access, (&acls, &members), &policy, &caller, operation);
         }
     }
 }

@@ -30,6 +30,7 @@ impl Viewer {
     pub(super) fn key(&self, by_address: bool) -> impl Ord + '_ {
         (
             &self.caller.principal,
+            &self.caller.roles,
             by_address.then_some(self.caller.address),
         )
     }

@@ -58,7 +58,7 @@ fn apply(image: &mut MetadataImage, change: Change, limits: MetadataLimits) -> V
 }
 
 /// For each part the number of its commands, or its error.
-fn outcomes(
+pub fn outcomes(
     image: &mut MetadataImage,
     change: Change,
     limits: MetadataLimits,

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use super::*;
-use klamm_model::{DirectoryId, LeaderEpoch, PartitionId, ScramMechanism};
+use klamm_model::{
+    DirectoryId, LeaderEpoch, PartitionId, QuotaEntity, QuotaKind, ScramMechanism, TokenKey,
+};
 
 /// A command and the name of its line in `commands.golden`.
 type Named = (&'static str, MetadataCommand);
@@ -16,6 +18,7 @@ fn every_command() -> Vec<Named> {
     commands.extend(broker_commands());
     commands.extend(versioned_config_commands());
     commands.extend(access_commands());
+    commands.extend(quota_and_role_commands());
     commands
 }
 
@@ -173,6 +176,33 @@ fn access_commands() -> Vec<Named> {
         ),
         ("CreateAcl", C::CreateAcl { acl: acl.clone() }),
         ("DeleteAcls", C::DeleteAcls { acls: vec![acl] }),
+    ]
+}
+
+fn quota_and_role_commands() -> Vec<Named> {
+    use MetadataCommand as C;
+    let quotas = |entity, kinds: &[QuotaKind]| C::SetQuotas {
+        entity,
+        thousandths: kinds.iter().copied().zip([Some(1000), None]).collect(),
+    };
+    let (kinds, name) = (QuotaKind::ALL, || Some("a".to_owned()));
+    let address = |text: &str| QuotaEntity::Address(text.parse().ok());
+    let change = quotas_and_roles::role("r", "a", true);
+    let (key, replace) = (TokenKey::from([1; 32]), true);
+    vec![
+        ("SetQuotasOfUser", quotas(QuotaEntity::User(name()), &kinds)),
+        (
+            "SetQuotasOfClient",
+            quotas(QuotaEntity::Client(None), &kinds[2..]),
+        ),
+        (
+            "SetQuotasOfBoth",
+            quotas(QuotaEntity::UserAndClient(None, name()), &[]),
+        ),
+        ("SetQuotasOfIpv4", quotas(address("10.0.0.1"), &kinds[4..])),
+        ("SetQuotasOfIpv6", quotas(address("::1"), &[])),
+        ("ChangeRole", C::ChangeRole { change }),
+        ("SetTokenKey", C::SetTokenKey { key, replace }),
     ]
 }
 

@@ -17,6 +17,7 @@ mod give_up_log;
 mod histories;
 mod metadata_version;
 mod properties;
+mod quotas_and_roles;
 mod replay;
 mod sweeps;
 mod topics;

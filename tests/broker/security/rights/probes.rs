@@ -86,6 +86,10 @@ probes! {
     ReadmitVoter => cluster::readmit_voter,
     ExplainAccess => cluster::explain_access,
     ListDenials => cluster::list_denials,
+    CreateToken => cluster::create_token,
+    RevokeTokens => cluster::revoke_tokens,
+    AlterRoles => cluster::alter_roles,
+    DescribeRoles => cluster::describe_roles,
 }
 
 /// Topics as the name and the id of a request.

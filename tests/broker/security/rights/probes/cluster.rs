@@ -182,6 +182,30 @@ pub fn explain_access(asker: &mut Asker, _: &World) {
     );
 }
 
+pub fn alter_roles(asker: &mut Asker, _: &World) {
+    use api::alter_roles::*;
+    let alteration = RoleAlteration {
+        role: "ops".into(),
+        member: format!("User:{BOB}"),
+        is_member: true,
+    };
+    asker.ask::<Api>("", with!(Request, alterations: vec![alteration]));
+}
+
+pub fn describe_roles(asker: &mut Asker, _: &World) {
+    asker.ask::<api::describe_roles::Api>("", Default::default());
+}
+
 pub fn list_denials(asker: &mut Asker, _: &World) {
     asker.ask::<api::list_denials::Api>("", Default::default());
+}
+
+pub fn create_token(asker: &mut Asker, _: &World) {
+    use api::create_token::*;
+    asker.ask::<Api>("", with!(Request, user: Some(BOB.into())));
+    asker.ask::<Api>("with a role", with!(Request, roles: vec!["ops".into()]));
+}
+
+pub fn revoke_tokens(asker: &mut Asker, _: &World) {
+    asker.ask::<api::revoke_tokens::Api>("", Default::default());
 }

@@ -1,0 +1,112 @@
+//! The first read and the first write of a topic by a principal, in each hour of the clock.
+
+use std::cell::RefCell;
+use std::collections::HashSet;
+use std::sync::PoisonError;
+
+use serde_json::json;
+
+use super::event::Event;
+use super::queue::Class;
+use super::Shared;
+use crate::{ApiContext, Session};
+use klamm_model::{Caller, Operation, Principal, Timestamp, TopicId};
+
+const HOUR_MS: i64 = 60 * 60 * 1000;
+/// The most accesses that a node remembers in an hour. Further ones are lost.
+pub(super) const ACCESSES_MAX: usize = 100_000;
+/// The most topics that a connection remembers for each operation. For others it asks the node each time.
+const SEEN_TOPICS_MAX: usize = 1_000;
+
+/// The accesses that this node has recorded in the current hour.
+#[derive(Default)]
+pub(super) struct Accesses {
+    hour: i64,
+    recorded: HashSet<(Principal, Operation, TopicId)>,
+}
+
+/// The accesses of a connection in the current hour, so that its requests needn't take the node's lock.
+#[derive(Default)]
+pub(crate) struct SeenTopics(RefCell<Seen>);
+
+#[derive(Default)]
+struct Seen {
+    of: Option<(i64, Principal)>,
+    /// Written and read topics.
+    topics: [HashSet<TopicId>; 2],
+}
+
+impl SeenTopics {
+    /// Returns whether the access is new.
+    pub(super) fn add(
+        &self,
+        hour: i64,
+        principal: &Principal,
+        operation: Operation,
+        topic: TopicId,
+    ) -> bool {
+        let mut seen = self.0.borrow_mut();
+        if !matches!(&seen.of, Some(of) if of.0 == hour && of.1 == *principal) {
+            *seen = Seen::default();
+            seen.of = Some((hour, principal.clone()));
+        }
+        let topics = &mut seen.topics[usize::from(operation == Operation::Read)];
+        match topics.len() < SEEN_TOPICS_MAX {
+            true => topics.insert(topic),
+            false => !topics.contains(&topic),
+        }
+    }
+}
+
+impl ApiContext {
+    /// The caller reads or writes this topic, and may do so.
+    #[inline]
+    pub(crate) fn audit_access(&self, session: &Session, operation: Operation, topic: &str) {
+        if let Some(shared) = &self.audit.0 {
+            self.record_access(shared, session, operation, topic);
+        }
+    }
+
+    fn record_access(&self, shared: &Shared, session: &Session, operation: Operation, name: &str) {
+        let caller = session.caller();
+        let id = self.images.borrow().topic_by_name(name).map(|it| it.id);
+        let Some(id) = id.filter(|_| !caller.principal.is_node()) else {
+            return;
+        };
+        let hour = Timestamp::now().0 / HOUR_MS;
+        if (session.seen_topics).add(hour, &caller.principal, operation, id) {
+            shared.access(hour, caller, operation, (id, name));
+        }
+    }
+}
+
+impl Shared {
+    pub(super) fn access(
+        &self,
+        hour: i64,
+        caller: &Caller,
+        operation: Operation,
+        (id, name): (TopicId, &str),
+    ) {
+        let mut accesses = self.accesses.lock().unwrap_or_else(PoisonError::into_inner);
+        // Another thread may have read the clock just before the hour has ended.
+        if ![hour, hour + 1].contains(&accesses.hour) {
+            accesses.hour = hour;
+            accesses.recorded.clear();
+        }
+        let key = (caller.principal.clone(), operation, id);
+        if accesses.recorded.contains(&key) {
+            return;
+        }
+        if accesses.recorded.len() >= ACCESSES_MAX {
+            return self.state().queue.lose(Class::Accesses, 1);
+        }
+        accesses.recorded.insert(key);
+        drop(accesses);
+        let event = Event {
+            details: json!({ "topic": name }),
+            ..Event::of(caller, operation.name())
+        };
+        self.record(Class::Accesses, event);
+    }
+}

@@ -1,0 +1,69 @@
+//! Describes the deletion of groups and of their offsets, with the offsets that were committed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::{json, Value};
+
+use super::event::{text, ITEMS_MAX};
+use super::{ChangeEvent, PendingChanges};
+use crate::{ApiContext, Session};
+use klamm_engine::group::{self, Answer, FetchAnswer, FetchRequest, Stability};
+use klamm_model::{ErrorCode, Offset};
+
+/// A topic's name and a partition's number.
+type Partition = (Arc<str>, i32);
+
+/// Must be called before the coordinator is asked to delete the group, or else the offsets of `partitions`. Fails if
+/// this node isn't the coordinator: the same error from the deletion wouldn't tell whether it has happened.
+pub async fn begin_deletion<'a>(
+    context: &'a ApiContext,
+    session: &'a Session,
+    group: &str,
+    partitions: Option<&[Partition]>,
+) -> Result<PendingChanges<'a>, ErrorCode> {
+    if !context.audit.is_on() {
+        return Ok(PendingChanges::default());
+    }
+    let mut offsets = committed(context, group).await?;
+    let mut event = ChangeEvent::new("delete_group", json!({ "group": text(group) }));
+    if let Some(partitions) = partitions {
+        event.name = "delete_offsets";
+        event.details["partitions"] = partitions.iter().take(ITEMS_MAX + 1).map(name).collect();
+        offsets = (partitions.iter().filter_map(|it| offsets.remove_entry(it))).collect();
+    }
+    let first = offsets.iter().take(ITEMS_MAX + 1);
+    let offsets: Value = first.map(|(it, offset)| (name(it), offset.0)).collect();
+    let event = event.replacing(json!({ "offsets": offsets }));
+    Ok(context.begin_changes(session, || [event]))
+}
+
+fn name((topic, index): &Partition) -> String {
+    format!("{}-{index}", text(topic))
+}
+
+/// Empty if the coordinator doesn't tell them.
+async fn committed(
+    context: &ApiContext,
+    group: &str,
+) -> Result<BTreeMap<Partition, Offset>, ErrorCode> {
+    let fetch = group::Request::Fetch(FetchRequest {
+        group: group.into(),
+        member: None,
+        epoch: -1,
+        partitions: None,
+        stability: Stability::Any,
+        image: context.image(),
+    });
+    let topics = match context.groups.ask(group, fetch).await {
+        Ok(Answer::Fetch(FetchAnswer(topics))) => topics,
+        Err(code @ ErrorCode::NotCoordinator) => return Err(code),
+        _ => Vec::new(),
+    };
+    let mut committed = BTreeMap::new();
+    for (topic, offsets) in topics {
+        let entry = |it: &group::FetchedOffset| ((topic.clone(), it.partition), it.offset);
+        committed.extend(offsets.iter().map(entry));
+    }
+    Ok(committed)
+}

@@ -1,0 +1,149 @@
+//! The records that wait for the writer. Each class of events has its own share, so a flood loses only its own kind.
+
+use std::collections::VecDeque;
+use std::mem::take;
+
+use serde_json::Value;
+
+use super::event::{Event, Fields};
+use super::AuditCounts;
+use klamm_model::{BrokerId, Timestamp};
+
+/// The writer takes records until it has this many bytes.
+const TAKEN_BYTES: usize = 256 * 1024;
+
+/// Events that share their limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Class {
+    /// Those that have happened, or may have.
+    Changes,
+    RefusedChanges,
+    /// Tokens that users create for themselves, which needs no right.
+    OwnTokens,
+    Logins,
+    FailedLogins,
+    Denials,
+    Accesses,
+}
+
+impl Class {
+    pub const COUNT: usize = Class::NAMES.len();
+    const NAMES: [&'static str; 7] = [
+        "changes",
+        "refused_changes",
+        "own_tokens",
+        "logins",
+        "failed_logins",
+        "denials",
+        "accesses",
+    ];
+
+    /// Its share of the queue.
+    fn bytes_max(self, of_queue: usize) -> usize {
+        match self {
+            Class::Changes => of_queue / 2,
+            _ => of_queue / 2 / (Class::COUNT - 1),
+        }
+    }
+}
+
+/// The records in the order of their events.
+pub(super) struct Queue {
+    node: BrokerId,
+    bytes_max: usize,
+    records: VecDeque<(Class, String)>,
+    /// The changes among the records that the writer has, and the number of all those records.
+    taken: (Vec<String>, usize),
+    /// By class.
+    bytes: [usize; Class::COUNT],
+    /// The lost events that no record reports yet, by class.
+    unreported: [u64; Class::COUNT],
+    counts: AuditCounts,
+}
+
+impl Queue {
+    pub fn new(node: BrokerId, bytes_max: usize) -> Queue {
+        Queue {
+            node,
+            bytes_max,
+            records: VecDeque::new(),
+            taken: Default::default(),
+            bytes: [0; Class::COUNT],
+            unreported: [0; Class::COUNT],
+            counts: AuditCounts::default(),
+        }
+    }
+
+    /// Adds the record of `count` equal events, or counts them as lost.
+    pub fn push(&mut self, class: Class, fields: &Fields, time: Timestamp, count: u64) {
+        let record = fields.record(self.node, time, count);
+        let bytes = &mut self.bytes[class as usize];
+        if *bytes + record.len() > class.bytes_max(self.bytes_max) {
+            return self.lose(class, count);
+        }
+        *bytes += record.len();
+        self.counts.waiting += 1;
+        self.records.push_back((class, record));
+    }
+
+    pub fn share_of(&self, class: Class) -> usize {
+        class.bytes_max(self.bytes_max)
+    }
+
+    pub fn lose(&mut self, class: Class, count: u64) {
+        self.unreported[class as usize] += count;
+        self.counts.lost += count;
+    }
+
+    /// The oldest records, and one about the events that were lost since the last call.
+    pub fn take(&mut self) -> Vec<String> {
+        let (mut taken, mut bytes) = (Vec::new(), 0);
+        while bytes < TAKEN_BYTES {
+            let Some((class, record)) = self.records.pop_front() else {
+                break;
+            };
+            self.bytes[class as usize] -= record.len();
+            bytes += record.len();
+            if class == Class::Changes {
+                self.taken.0.push(record.clone());
+            }
+            taken.push(record);
+        }
+        taken.extend(self.report_losses());
+        self.taken.1 += taken.len();
+        taken
+    }
+
+    fn report_losses(&mut self) -> Option<String> {
+        let lost = Class::NAMES.into_iter().zip(take(&mut self.unreported));
+        let lost: Vec<_> = lost.filter(|(_, count)| *count > 0).collect();
+        if lost.is_empty() {
+            return None;
+        }
+        let event = Event {
+            details: Value::from_iter(lost),
+            ..Event::new("lost")
+        };
+        self.counts.waiting += 1;
+        Some(event.fields().record(self.node, Timestamp::now(), 1))
+    }
+
+    pub fn written(&mut self, records: usize) {
+        self.counts.waiting = self.counts.waiting.saturating_sub(records as u64);
+        self.counts.written += records as u64;
+        self.taken.1 = self.taken.1.saturating_sub(records);
+        if self.taken.1 == 0 {
+            self.taken.0.clear();
+        }
+    }
+
+    /// The records of changes that may not be written yet, the oldest first.
+    pub fn unwritten_changes(&self) -> impl Iterator<Item = &String> {
+        let queued = self.records.iter().filter(|it| it.0 == Class::Changes);
+        self.taken.0.iter().chain(queued.map(|(_, record)| record))
+    }
+
+    pub fn counts(&self) -> AuditCounts {
+        self.counts
+    }
+}

@@ -1,0 +1,188 @@
+//! The audit topic: its creation, and its protection from requests.
+//!
+//! Its id is a UUID of version 8, while all other topics have one of version 4. That tells it from a topic of the same
+//! name that a user has created while the audit was off. Such a topic stays an ordinary one, and gets no events.
+
+use uuid::{Builder, Uuid, Version};
+
+use crate::{ApiContext, Session};
+use klamm_engine::metadata::alter_configs::{ConfigChange, TopicConfigChanges};
+use klamm_engine::metadata::change::Change;
+use klamm_engine::metadata::create_topics::NewTopic;
+use klamm_engine::metadata::delete_topics::TopicRef;
+use klamm_engine::metadata::Topic;
+use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicId, TopicName, AUDIT_TOPIC};
+
+const RETENTION_MS: &str = "retention.ms";
+/// A day. Events are deleted in whole segments.
+const SEGMENT_MS: &str = "86400000";
+/// The only configs that requests may change. Tools set them while they move replicas.
+const THROTTLES: [&str; 2] = [
+    "leader.replication.throttled.replicas",
+    "follower.replication.throttled.replicas",
+];
+
+/// The settings of the audit topic.
+#[derive(Clone, Copy, Debug)]
+pub struct TopicSettings {
+    /// Its `retention.ms`.
+    pub retention_ms: i64,
+    /// Must not exceed the number of nodes.
+    pub replication_factor: i16,
+    /// Its `max.message.bytes`.
+    pub batch_bytes_max: usize,
+}
+
+impl TopicSettings {
+    /// Creates the topic if it doesn't exist. Fails if a user's topic has its name.
+    pub async fn ensure_topic(&self, context: &ApiContext) -> Result<(), Refusal> {
+        let existing = context.image().topic_by_name(AUDIT_TOPIC).cloned();
+        match existing {
+            Some(topic) if is_audit_topic(&topic) => Ok(()),
+            Some(_) => Err(Refusal::new(
+                ErrorCode::TopicAlreadyExists,
+                "a user has created a topic with this name; delete it, and the brokers create theirs",
+            )),
+            None => {
+                let change = Change::CreateTopics(vec![self.new_topic()]);
+                context.controller.change_one(change).await.map(drop)
+            }
+        }
+    }
+
+    /// Sets the retention of the existing topic, if it has another.
+    pub async fn apply_retention(&self, context: &ApiContext) -> Result<(), Refusal> {
+        let (image, wanted) = (context.image(), self.retention_ms.to_string());
+        let topic = image.topic_by_name(AUDIT_TOPIC);
+        if topic.is_some_and(|topic| topic.configs.get(RETENTION_MS) == Some(&wanted)) {
+            return Ok(());
+        }
+        let change = Change::AlterTopicConfigs(vec![TopicConfigChanges {
+            topic: AUDIT_TOPIC.into(),
+            changes: vec![(RETENTION_MS.into(), ConfigChange::Set(wanted))],
+        }]);
+        context.controller.change_one(change).await.map(drop)
+    }
+
+    /// It sets every config whose default in the cluster could make it lose or refuse events.
+    fn new_topic(&self) -> NewTopic {
+        let min_in_sync = (self.replication_factor - 1).clamp(1, 2);
+        let configs = [
+            ("cleanup.policy", "delete".to_owned()),
+            (RETENTION_MS, self.retention_ms.to_string()),
+            ("retention.bytes", "-1".to_owned()),
+            ("segment.ms", SEGMENT_MS.to_owned()),
+            ("max.message.bytes", self.batch_bytes_max.to_string()),
+            ("message.timestamp.type", "LogAppendTime".to_owned()),
+            ("min.insync.replicas", min_in_sync.to_string()),
+            ("unclean.leader.election.enable", "false".to_owned()),
+        ];
+        let id = Builder::from_bytes(Uuid::new_v4().into_bytes()).with_version(Version::Custom);
+        NewTopic {
+            name: AUDIT_TOPIC.into(),
+            id: TopicId(id.into_uuid()),
+            partitions: 1,
+            replication_factor: self.replication_factor,
+            assignments: Vec::new(),
+            configs: (configs.map(|(name, value)| (name.to_owned(), Some(value)))).into(),
+        }
+    }
+}
+
+/// Whether brokers have created this topic for their events.
+pub(crate) fn is_audit_topic(topic: &Topic) -> bool {
+    is_audit_id(topic.id) && topic.name.as_str() == AUDIT_TOPIC
+}
+
+fn is_audit_id(id: TopicId) -> bool {
+    id.0.get_version() == Some(Version::Custom)
+}
+
+impl ApiContext {
+    /// Fails for the audit topic, also if this node's audit is off. If it is on, the name is reserved before the topic
+    /// exists. `action` is what no request can do to it.
+    #[inline]
+    pub(crate) fn check_not_audit_topic(&self, name: &str, action: &str) -> Result<(), Refusal> {
+        let is_protected = || match self.image().topic_by_name(name) {
+            Some(topic) => is_audit_topic(topic),
+            None => self.audit.is_on(),
+        };
+        match name == AUDIT_TOPIC && is_protected() {
+            true => Err(protected(action)),
+            false => Ok(()),
+        }
+    }
+
+    /// For a caller with the right to write the topic: fails if it is the audit topic and the caller is no node, and
+    /// records the access. Takes and returns the result of [`ApiContext::topic_of_id`].
+    #[inline]
+    pub(crate) fn audit_write(
+        &self,
+        session: &Session,
+        requested: &str,
+        of_id: Option<TopicName>,
+    ) -> Result<Option<TopicName>, Refusal> {
+        let name = of_id.as_ref().map_or(requested, TopicName::as_str);
+        if name == AUDIT_TOPIC && !session.caller().principal.is_node() {
+            let checked = self.check_not_audit_topic(name, "write to");
+            checked.inspect_err(|_| {
+                let (caller, topic) = (session.caller(), Resource::topic(name));
+                (self.audit).denial(caller, session.api.name(), Operation::Write, topic, true);
+            })?;
+        }
+        self.audit_access(session, Operation::Write, name);
+        Ok(of_id)
+    }
+}
+
+#[cold]
+fn protected(action: &str) -> Refusal {
+    let message = format!("Clients can't {action} the audit topic {AUDIT_TOPIC}.");
+    Refusal::new(ErrorCode::InvalidTopicException, message)
+}
+
+/// Removes the parts that would create, delete or configure the audit topic. Returns for each part that the change had
+/// why it is removed.
+pub(crate) fn remove_refused(context: &ApiContext, change: &mut Change) -> Vec<Option<Refusal>> {
+    let check = |name: &str, action| context.check_not_audit_topic(name, action);
+    // Whoever can turn the audit off in a node's config can then delete the topic.
+    let is_on = context.audit.is_on();
+    match change {
+        Change::CreateTopics(topics) if is_on => remove(topics, |it| {
+            // A topic with such a name would keep the audit topic from being created.
+            let collides =
+                it.name.len() == AUDIT_TOPIC.len() && it.name.replace('.', "_") == AUDIT_TOPIC;
+            match collides && context.image().topic_by_name(&it.name).is_none() {
+                true => Err(protected("create")),
+                false => check(&it.name, "create"),
+            }
+        }),
+        Change::DeleteTopics(topics) if is_on => remove(topics, |it| match it {
+            TopicRef::Name(name) => check(name, "delete"),
+            TopicRef::Id(id) if is_audit_id(*id) => Err(protected("delete")),
+            TopicRef::Id(_) => Ok(()),
+        }),
+        Change::CreatePartitions(topics) => {
+            remove(topics, |it| check(&it.topic, "add partitions to"))
+        }
+        Change::ReplaceTopicConfigs(topics) => remove(topics, |it| check(&it.topic, "configure")),
+        Change::AlterTopicConfigs(topics) => remove(topics, |it| {
+            let mut names = it.changes.iter().map(|(name, _)| name.as_str());
+            match names.all(|name| THROTTLES.contains(&name)) {
+                true => Ok(()),
+                false => check(&it.topic, "configure"),
+            }
+        }),
+        other => vec![None; other.parts()],
+    }
+}
+
+fn remove<P>(
+    parts: &mut Vec<P>,
+    check: impl Fn(&P) -> Result<(), Refusal>,
+) -> Vec<Option<Refusal>> {
+    let refusals: Vec<_> = parts.iter().map(|part| check(part).err()).collect();
+    let mut of_parts = refusals.iter();
+    parts.retain(|_| matches!(of_parts.next(), Some(None)));
+    refusals
+}

@@ -1,0 +1,156 @@
+//! Writes this node's audit events to their topic, as a client of its own cluster.
+
+use std::error::Error;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout, Instant};
+
+use klamm_api::audit::{Audit, TopicSettings};
+use klamm_api::ApiContext;
+use klamm_client::{Client, ClientConfig, Producer, ProducerConfig, ProducerRecord, Security};
+use klamm_config::{Config, AUDIT_BATCH_BYTES_MAX};
+use klamm_model::AUDIT_TOPIC;
+
+/// How long the producer resends a record. After that another producer sends it, which may duplicate it.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
+/// It doubles with each failure.
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
+/// Before the first warning, since a new cluster needs a moment until it has enough brokers.
+const FIRST_WARNING: Duration = Duration::from_secs(5);
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// How long a node that stops waits for its events to be written.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+/// The most unwritten changes that a node logs when it stops.
+const LOGGED_CHANGES_MAX: usize = 1_000;
+
+/// The audit of a node with this config.
+pub fn new(config: &Config) -> Audit {
+    match config.audit.enabled {
+        true => Audit::new(
+            config.node.id,
+            config.audit.queue_bytes_max,
+            config.security.super_users.0.clone(),
+        ),
+        false => Audit::default(),
+    }
+}
+
+/// Starts the writer if the audit is on. `native` is how the node reaches its native listener.
+pub fn start_writer(
+    config: &Config,
+    context: &Arc<ApiContext>,
+    native: Option<&(SocketAddr, Security)>,
+) {
+    let Some(native) = native.filter(|_| context.audit.is_on()) else {
+        return;
+    };
+    let nodes = i16::try_from(config.cluster.nodes.0.len().max(1)).unwrap_or(i16::MAX);
+    let topic = TopicSettings {
+        retention_ms: config.audit.retention_ms,
+        replication_factor: config.audit.replication_factor.min(nodes),
+        batch_bytes_max: AUDIT_BATCH_BYTES_MAX,
+    };
+    context.audit.started(&topic);
+    let writer = Writer {
+        context: context.clone(),
+        native: native.clone(),
+        topic,
+        has_applied_retention: false,
+        producer: None,
+    };
+    actix_rt::spawn(writer.run());
+}
+
+/// Waits a short time for the queued events to be written. Returns whether they are.
+pub async fn flush(audit: &Audit) -> bool {
+    audit.queue_repeats();
+    timeout(FLUSH_TIMEOUT, audit.all_written()).await.is_ok()
+}
+
+/// For the end of the process. The log is the last place for changes.
+pub fn report_unwritten(audit: &Audit) {
+    audit.queue_repeats();
+    let waiting = audit.counts().map_or(0, |counts| counts.waiting);
+    if waiting > 0 {
+        log::warn!("{waiting} audit events weren't written before the stop");
+    }
+    for record in audit.unwritten_changes(LOGGED_CHANGES_MAX) {
+        log::warn!("an audit event wasn't written before the stop: {record}");
+    }
+}
+
+struct Writer {
+    context: Arc<ApiContext>,
+    native: (SocketAddr, Security),
+    topic: TopicSettings,
+    /// Only once, since nodes with different configs would undo each other's change all the time.
+    has_applied_retention: bool,
+    /// `None` after a failure.
+    producer: Option<Producer>,
+}
+
+impl Writer {
+    async fn run(mut self) {
+        loop {
+            let mut records = self.context.audit.take_records().await;
+            let mut next_warning = Instant::now() + FIRST_WARNING;
+            let mut delay = RETRY_DELAY_MIN;
+            while let Err(error) = self.write(&mut records).await {
+                if Instant::now() >= next_warning {
+                    log::warn!("can't write the audit events to {AUDIT_TOPIC}: {error}. Retrying");
+                    next_warning = Instant::now() + WARNING_INTERVAL;
+                }
+                sleep(delay).await;
+                delay = RETRY_DELAY_MAX.min(delay * 2);
+            }
+        }
+    }
+
+    /// Removes the records that are written.
+    async fn write(&mut self, records: &mut Vec<String>) -> Result<(), Box<dyn Error>> {
+        let producer = self.producer.take();
+        self.topic.ensure_topic(&self.context).await?;
+        if !self.has_applied_retention {
+            self.topic.apply_retention(&self.context).await?;
+            self.has_applied_retention = true;
+        }
+        let producer = match producer {
+            Some(producer) => producer,
+            None => self.connect().await?,
+        };
+        let mut deliveries = Vec::with_capacity(records.len());
+        for record in records.iter() {
+            let record = ProducerRecord::to(AUDIT_TOPIC).value(record.as_bytes());
+            deliveries.push(producer.send(record.partition(0)).await?);
+        }
+        let (mut failed, mut last_error) = (Vec::new(), None);
+        let sent = records.len();
+        for (record, delivery) in records.drain(..).zip(deliveries) {
+            if let Err(error) = delivery.await {
+                failed.push(record);
+                last_error = Some(error);
+            }
+        }
+        self.context.audit.written(sent - failed.len());
+        *records = failed;
+        if let Some(error) = last_error {
+            return Err(error.into());
+        }
+        self.producer = Some(producer);
+        Ok(())
+    }
+
+    async fn connect(&self) -> Result<Producer, Box<dyn Error>> {
+        let (address, security) = &self.native;
+        let config = ClientConfig::from(address.to_string().as_str());
+        let client = Client::connect_with(config, security.clone()).await?;
+        Ok(client.producer(ProducerConfig {
+            batch_bytes: self.topic.batch_bytes_max / 2,
+            delivery_timeout: DELIVERY_TIMEOUT,
+            ..ProducerConfig::default()
+        }))
+    }
+}

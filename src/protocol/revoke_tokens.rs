@@ -1,0 +1,22 @@
+//! RevokeTokens (Klamm's own): ends all tokens that the cluster has signed, and the connections that use them.
+
+use klamm_kafka_derive::Kafka;
+use serde::{Deserialize, Serialize};
+
+use klamm_model::ErrorCode;
+
+/// Identifies this API as a type.
+pub struct Api;
+
+/// The body of the request.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Request {}
+
+/// The body of the response.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Response {
+    /// 0 if there is no error.
+    pub error_code: ErrorCode,
+    /// Details of the error, for people.
+    pub error_message: Option<String>,
+}
