@@ -49,7 +49,7 @@ struct Who {
 /// `--user User:alice` would be an ACL for nobody.
 pub fn bare_name(name: &str) -> Result<String, String> {
     match name.starts_with("User:") {
-        true => Err("leave out \"User:\", or write --principal".into()),
+        true => Err("leave out \"User:\"".into()),
         false => Ok(name.to_owned()),
     }
 }

@@ -8,6 +8,7 @@ use klamm_client::{Client, ClientError, Consumer, ConsumerConfig, StartAt};
 use klamm_model::{ErrorCode, Offset, Principal, Timestamp, AUDIT_TOPIC};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
+use super::acl::bare_name;
 use super::choices::{duration, time};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
@@ -21,11 +22,11 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(500);
 /// the right to read the topic __klamm_audit. With --output json each event is one line of JSON.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Only events of the last 30m or 24h, or since a time such as 2026-01-31T12:00:00Z [default: all]
+    /// Only events of the last 30m or 7d, or since a time such as 2026-01-31T12:00:00Z [default: all]
     #[arg(long, value_name = "WHEN", value_parser = since)]
     since: Option<Timestamp>,
     /// Only what this user has done. Failed logins have no user
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = bare_name)]
     user: Option<String>,
     /// Wait for new events at the end, until Ctrl-C
     #[arg(long)]
@@ -134,7 +135,7 @@ fn since(text: &str) -> Result<Timestamp, String> {
     let since = duration(text)
         .map(|it| Timestamp(ago(it)))
         .or_else(|_| time(text));
-    let expected = "expected a duration such as 30m or 24h, or a time such as 2026-01-31T12:00:00Z";
+    let expected = "expected a duration such as 30m or 7d, or a time such as 2026-01-31T12:00:00Z";
     Ok(since.map_err(|_| expected)?.max(Timestamp(0)))
 }
 
@@ -205,6 +206,7 @@ mod tests {
         assert!((3_599_000..=3_600_000).contains(&ago), "{ago}");
         assert_eq!(since("1970-01-01T00:00:01Z"), Ok(Timestamp(1000)));
         assert_eq!(since("99999999h"), Ok(Timestamp(0)));
+        assert!(since("2d").unwrap() < since("47h").unwrap());
         assert!(since("-1h").is_err() && since("yesterday").is_err());
     }
 }

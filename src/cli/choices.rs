@@ -87,7 +87,11 @@ impl From<Isolation> for client::Isolation {
 
 /// Parses a duration such as `2h` or `30min`.
 pub fn duration_ms(text: &str) -> Result<i64, String> {
-    let duration = text.parse::<jiff::SignedDuration>();
+    let with_days = || {
+        let span = text.parse::<jiff::Span>()?;
+        span.to_duration(jiff::SpanRelativeTo::days_are_24_hours())
+    };
+    let duration = (text.parse::<jiff::SignedDuration>()).or_else(|_| with_days());
     let expected = "expected a number with a unit, such as 500ms, 30s, 10m or 2h";
     let ms = duration.map_err(|_| expected)?.as_millis();
     i64::try_from(ms).map_err(|_| format!("{text} is too long"))
@@ -143,6 +147,7 @@ mod tests {
     fn durations_are_parsed() {
         assert_eq!(duration_ms("2h"), Ok(7_200_000));
         assert_eq!(duration_ms("1m"), Ok(60_000));
+        assert_eq!(duration_ms("1d"), Ok(86_400_000));
         assert!(duration_ms("soon").is_err());
         assert!(duration_ms("30").unwrap_err().contains("30s"));
     }

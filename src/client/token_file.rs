@@ -11,6 +11,8 @@ use klamm_protocol::sasl::Credentials;
 
 /// Leaves room for white space around the token.
 const FILE_BYTES_MAX: usize = TOKEN_BYTES_MAX + 1024;
+/// `{"` in base64.
+const JWT_START: &str = "eyJ";
 
 struct TokenFile {
     path: PathBuf,
@@ -45,6 +47,10 @@ pub(crate) fn credentials(path: &Path) -> Result<Credentials, ClientError> {
 /// The token in a file, without the white space around it.
 pub fn read_token(path: impl AsRef<Path>) -> Result<String, ClientError> {
     let path = path.as_ref();
+    if path.to_string_lossy().starts_with(JWT_START) && !path.exists() {
+        let reason = "a token was given in place of the name of its file";
+        return Err(ClientError::Invalid(reason.into()));
+    }
     let invalid = |reason: String| ClientError::Invalid(format!("{}: {reason}", path.display()));
     let mut bytes = Vec::new();
     File::open(path)
@@ -73,6 +79,12 @@ pub fn parse_token(text: &str) -> Result<&str, ClientError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_token_in_place_of_its_file_is_not_quoted() {
+        let error = read_token("eyJhbGciOiJIUzI1NiJ9.e30.secret").unwrap_err();
+        assert!(!error.to_string().contains("secret"), "{error}");
+    }
 
     #[test]
     fn a_token_is_one_word() {

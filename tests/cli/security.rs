@@ -140,6 +140,11 @@ fn two_commands_give_a_secure_broker_and_a_user_with_its_rights() {
         "perf latency --topic orders --records 50 --record-size 50000 --rate 500 --profile shop",
     );
 
+    check_new_certificates(&broker);
+    check_password_is_not_shown(&broker, dir, &created);
+}
+
+fn check_new_certificates(broker: &Secured) {
     broker.stdout("security certificate --host 127.0.0.1 --days 5 --out security/node-1");
     broker.process.signal(Signal::HUP);
     broker
@@ -156,7 +161,10 @@ fn two_commands_give_a_secure_broker_and_a_user_with_its_rights() {
     assert!(
         failure(&broker.run("user list --profile ops")).contains("User:CN=ops may not describe")
     );
+}
 
+/// `created` is the output of `user create`.
+fn check_password_is_not_shown(broker: &Secured, dir: &Path, created: &str) {
     let profile = fs::read_to_string(dir.join("shop/profile.toml")).unwrap();
     let password = profile
         .split("password = \"")

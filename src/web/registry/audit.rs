@@ -11,18 +11,7 @@ pub fn describe(registry: &Registry, request: &Request, answer: &Answer) -> Chan
             .decide(&request)
             .map_or(Value::Null, |it| body(&it.answer))
     };
-    let versions = |subject: &String| {
-        let listed = read(Request::ListVersions {
-            subject: subject.clone(),
-            deleted: Deleted::Without,
-            deleted_as_negative: false,
-            page: Page {
-                offset: 0,
-                limit: usize::MAX,
-            },
-        });
-        json!({ "versions": listed })
-    };
+    let versions = |subject: &str| json!({ "versions": read(list_versions(subject)) });
     let config = |subject: &String| {
         let (subject, or_default) = (subject.clone(), false);
         let config = read(Request::GetConfig {
@@ -77,6 +66,18 @@ pub fn describe(registry: &Registry, request: &Request, answer: &Answer) -> Chan
             event("delete_schema_mode", details).replacing(mode(subject))
         }
         _ => event("change_schemas", Value::Null),
+    }
+}
+
+fn list_versions(subject: &str) -> Request {
+    Request::ListVersions {
+        subject: subject.to_owned(),
+        deleted: Deleted::Without,
+        deleted_as_negative: false,
+        page: Page {
+            offset: 0,
+            limit: usize::MAX,
+        },
     }
 }
 

@@ -95,6 +95,12 @@ fn a_token_needs_the_issuers_signature_and_all_claims() {
         server.expect_refusal(&key.sign(changes), part);
     }
 
+    check_signatures(&server, &key);
+    assert_eq!(keys.requests(), 1);
+}
+
+/// Also over HTTP.
+fn check_signatures(server: &Server, key: &Key) {
     let valid = key.sign(json!({}));
     let (_, rest) = valid.split_once('.').unwrap();
     let (payload, _) = rest.split_once('.').unwrap();
@@ -113,7 +119,6 @@ fn a_token_needs_the_issuers_signature_and_all_claims() {
     };
     let confused = jsonwebtoken::encode(&header, &claims(json!({})), &public_as_secret).unwrap();
     server.expect_refusal(&confused, "HS256");
-    assert_eq!(keys.requests(), 1);
 
     server.expect_status(&key.sign(in_ops()), 404);
     server.expect_status(&valid, 403);

@@ -47,6 +47,21 @@ fn as_alice(server: &Server, password: &str) -> Wire {
     wire
 }
 
+fn check_invalid_requests(admin: &mut Wire) {
+    let long_name = "r".repeat(255);
+    for asked in [
+        request(Some("*"), &[], 0),
+        request(Some(""), &[], 0),
+        request(Some("bob"), &["*"], 0),
+        request(Some("bob"), &["r"; 257], 0),
+        request(Some("bob"), &[&*long_name; 100], 0),
+        request(Some("bob"), &[], -1),
+        request(Some("bob"), &[], LIFETIME_MS_MAX + 1),
+    ] {
+        assert_eq!(code(admin, asked), ErrorCode::InvalidRequest);
+    }
+}
+
 #[test]
 fn a_token_for_oneself_needs_a_password_or_a_certificate_and_others_need_alter() {
     use ErrorCode::{ClusterAuthorizationFailed, InvalidRequest, PolicyViolation};
@@ -85,18 +100,7 @@ fn a_token_for_oneself_needs_a_password_or_a_certificate_and_others_need_alter()
     assert!(is_in_ops(&mut server.log_in(Kafka, &of_bob).0));
     server.expect_status(&of_bob, 404);
     server.expect_status(&own, 403);
-    let long_name = "r".repeat(255);
-    for asked in [
-        request(Some("*"), &[], 0),
-        request(Some(""), &[], 0),
-        request(Some("bob"), &["*"], 0),
-        request(Some("bob"), &["r"; 257], 0),
-        request(Some("bob"), &[&*long_name; 100], 0),
-        request(Some("bob"), &[], -1),
-        request(Some("bob"), &[], LIFETIME_MS_MAX + 1),
-    ] {
-        assert_eq!(code(&mut admin, asked), InvalidRequest);
-    }
+    check_invalid_requests(&mut admin);
     let (mut root, _) = server.log_in(MessagePack, &create(&mut admin, Some("root"), &[]));
     assert_eq!(
         code(&mut root, request(Some("ANONYMOUS"), &[], 0)),
