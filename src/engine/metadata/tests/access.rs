@@ -251,8 +251,17 @@ fn a_snapshot_has_a_field_for_access_only_if_there_are_users_or_acls() {
         Change::CreateAcls(vec![acl("a", "t")]),
         small_limits(),
     );
+    let (earlier, present) = include_str!("access.golden").split_once('\n').unwrap();
+    assert_eq!(field_of(&image).unwrap(), present.trim_end());
+
+    // Earlier builds don't write `created`, and ignore it.
+    let byte = |at| u8::from_str_radix(&earlier[at..at + 2], 16).unwrap();
+    let bytes = Vec::from_iter((0..earlier.len()).step_by(2).map(byte));
+    let read: crate::access::Access = rmp_serde::from_slice(&bytes).unwrap();
+    let (user, expected) = (read.user("a").unwrap(), image.access().user("a").unwrap());
     assert_eq!(
-        field_of(&image).unwrap(),
-        include_str!("access.golden").trim_end()
+        (user.created, &user.credentials),
+        (0, &expected.credentials)
     );
+    assert_eq!(read.acls(), image.access().acls());
 }
