@@ -21,6 +21,7 @@ use std::cell::Cell;
 use std::collections::HashMap;
 use std::fmt;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::Arc;
@@ -48,6 +49,7 @@ use klamm_api::{self as api, ApiContext, Session};
 use klamm_protocol::{produce, Decoded, Encoding, Refused, Request, Response, Segments};
 
 use answers::Answered;
+use throttling::timed;
 
 /// The actor.
 pub struct Connection {
@@ -258,11 +260,11 @@ impl Connection {
         actor.wait(sent.into_actor(self).map(|_, _, _| ()));
     }
 
-    /// Runs a request as a task, since it may have to wait.
+    /// Runs a request as a task, since it may have to wait. Under a quota it starts after the pause, and its time is
+    /// charged.
     fn spawn(&self, ticket: &Ticket, request: Request, actor: &mut Context<Self>) -> AbortHandle {
-        if self.throttle.is_active() && self.throttle.delays_starts() {
-            return self.spawn_throttled(ticket, request, actor);
-        }
+        let is_throttled = self.throttle.is_active() && self.throttle.delays_starts();
+        let must_wait = is_throttled && !self.throttle.starts_at_once();
         let context = self.context.clone();
         let session = self
             .session
@@ -271,7 +273,13 @@ impl Connection {
         let connection = actor.address();
         let status = self.status.clone();
         let task = actix_rt::spawn(async move {
-            let answer = api::answer(&context, request, &session).await;
+            let throttle: &Throttle = session.throttle();
+            if must_wait {
+                let may_start = throttle.may_start();
+                context.stopping.run_until_cancelled(may_start).await;
+            }
+            let charged = (is_throttled && throttle.is_timed()).then_some(throttle);
+            let answer = timed(charged, pin!(api::answer(&context, request, &session))).await;
             status.message_sent();
             connection.do_send(Answered { id, answer });
         });

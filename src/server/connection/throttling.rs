@@ -1,18 +1,12 @@
 //! Charges a connection's requests to its client's quotas ([`Throttle`]), and reports the pause in the responses. The
-//! `reader` does the pausing. Nothing here is called while the cluster has no quotas.
+//! `reader` does the pausing. Nothing is charged or measured while the cluster has no quotas.
 
 use std::future::{poll_fn, Future};
-use std::pin::pin;
+use std::pin::Pin;
 use std::time::{Duration, Instant};
 
-use actix::prelude::*;
-use tokio::task::AbortHandle;
-
-use super::answers::Answered;
 use super::Connection;
 use crate::reader::FrameLimit;
-use crate::requests::Ticket;
-use klamm_api as api;
 use klamm_api::quotas::Throttle;
 use klamm_protocol::{Request, Response};
 
@@ -41,38 +35,17 @@ impl Connection {
             *field = i32::try_from(pause.as_micros().div_ceil(1_000)).unwrap_or(i32::MAX);
         }
     }
-
-    /// Like `spawn`, but the task waits for the end of a pause, and its time is charged.
-    #[cold]
-    pub(super) fn spawn_throttled(
-        &self,
-        ticket: &Ticket,
-        request: Request,
-        actor: &mut Context<Self>,
-    ) -> AbortHandle {
-        let (context, throttle) = (self.context.clone(), self.throttle.clone());
-        let session = (self.session).for_request(request.key(), ticket.envelope.version);
-        let (id, connection, status) = (ticket.number, actor.address(), self.status.clone());
-        let starts_at_once = throttle.starts_at_once();
-        let task = actix_rt::spawn(async move {
-            if !starts_at_once {
-                let may_start = throttle.may_start();
-                context.stopping.run_until_cancelled(may_start).await;
-            }
-            let answer = timed(&throttle, api::answer(&context, request, &session)).await;
-            status.message_sent();
-            connection.do_send(Answered { id, answer });
-        });
-        task.abort_handle()
-    }
 }
 
-/// Charges the time in which the future runs, and not that in which it waits.
-async fn timed<T>(throttle: &Throttle, future: impl Future<Output = T>) -> T {
-    let mut future = pin!(future);
-    if !throttle.is_timed() {
+/// Charges the time in which the future runs, and not that in which it waits. It borrows the future, since a task would
+/// otherwise have room for it twice.
+pub(super) async fn timed<F: Future>(
+    throttle: Option<&Throttle>,
+    mut future: Pin<&mut F>,
+) -> F::Output {
+    let Some(throttle) = throttle else {
         return future.await;
-    }
+    };
     let mut time = UnchargedTime(throttle, Duration::ZERO);
     poll_fn(|task| {
         let start = Instant::now();
