@@ -38,7 +38,6 @@ pub use tokens::TokenError;
 
 pub(crate) use identity::{Password, Proof};
 pub(crate) use own_tokens::{random_key, Claims};
-pub(crate) use tokens::TOKEN_ROLES_MAX;
 
 use issuer::Issuer;
 use passwords::Passwords;

@@ -6,7 +6,7 @@ use std::time::Instant;
 use serde_json::json;
 
 use super::audit::{ChangeEvent, Outcome};
-use super::authentication::{random_key, Claims, Password, Proof, TOKEN_ROLES_MAX};
+use super::authentication::{random_key, Claims, Password, Proof};
 use super::changes::change_one;
 use super::{ApiContext, Session};
 use klamm_engine::metadata::change::Change;
@@ -17,7 +17,7 @@ use klamm_model::{
 use klamm_protocol::create_token::{
     Request, Response, LIFETIME_MS_DEFAULT, LIFETIME_MS_MAX, LIFETIME_MS_MIN,
 };
-use klamm_protocol::sasl::oauth::TOKEN_BYTES_MAX;
+use klamm_protocol::sasl::oauth::{TOKEN_BYTES_MAX, TOKEN_ROLES_MAX};
 use klamm_protocol::Opaque;
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {

@@ -23,6 +23,7 @@ use tokio::sync::{mpsc, oneshot, Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout, timeout_at, Instant};
 
 use super::{ClientConfig, ClientError, Security};
+use klamm_protocol::fetch::QUOTA_WAIT_MAX;
 use klamm_protocol::kafka::Field;
 use klamm_protocol::{
     api_versions, decode_response, encode_request, Api, ApiKey, RequestHeader, Segments,
@@ -34,9 +35,6 @@ use login::Renewal;
 /// How often the connection looks for overdue requests without a caller. Also how much later than a caller it gives
 /// up.
 const OVERDUE_CHECK: Duration = Duration::from_secs(1);
-
-/// How long a broker may let a Fetch wait because of a quota, once it has announced a pause.
-const FETCH_QUOTA_WAIT: Duration = Duration::from_secs(10);
 
 /// The use of a connection. Produce requests and long polls don't wait for each other, nor for anything else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -301,7 +299,7 @@ impl Connection {
         match decode_response::<A>(frame) {
             Ok((_, Ok(mut response))) => {
                 if let Some(pause) = pause_in(&mut response) {
-                    let wait = FETCH_QUOTA_WAIT * u32::from(A::KEY == ApiKey::Fetch);
+                    let wait = QUOTA_WAIT_MAX * u32::from(A::KEY == ApiKey::Fetch);
                     let deadline = Instant::now() + pause + wait + self.request_timeout;
                     let known = &mut self.pending().throttled_deadline;
                     *known = Some(deadline).max(*known);

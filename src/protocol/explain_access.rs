@@ -3,6 +3,7 @@
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
 
+use super::sasl::oauth::TOKEN_ROLES_MAX;
 use klamm_model::ErrorCode;
 
 /// Identifies this API as a type.
@@ -21,8 +22,8 @@ pub const REASON_NO_ACL: &str = "no_acl";
 
 /// The first version with `roles` and `role`.
 pub const VERSION_OF_ROLES: i16 = 1;
-/// The most `roles` of a request.
-pub const ROLES_MAX: usize = 256;
+/// The most `roles` of a request, which stand for those of a token.
+pub const ROLES_MAX: usize = TOKEN_ROLES_MAX;
 
 /// The body of the request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]

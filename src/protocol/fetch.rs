@@ -1,5 +1,7 @@
 //! Fetch: reads record batches from partitions, and waits for new ones (long poll).
 
+use std::time::Duration;
+
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -10,6 +12,10 @@ use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId};
 
 /// Identifies this API as a type.
 pub struct Api;
+
+/// How long a Fetch of the native protocol may wait for its turn under a quota. Clients add it to their timeout once the
+/// broker has announced a pause.
+pub const QUOTA_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The body of the request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]

@@ -11,6 +11,7 @@ mod tests;
 
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 use base64::prelude::{Engine, BASE64_URL_SAFE_NO_PAD};
 use thiserror::Error;
@@ -18,6 +19,9 @@ use thiserror::Error;
 use klamm_model::ScramMechanism;
 
 pub use client::{ClientExchange, Credentials};
+
+/// A broker refuses two renewals of a session within this time, as Kafka does.
+pub const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// A way to log in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

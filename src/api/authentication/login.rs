@@ -17,13 +17,11 @@ use super::identity::{Identity, Proof};
 use super::{Admission, Authenticator};
 use crate::ListenerSettings;
 use klamm_model::{cut_message, ErrorCode, Refusal};
-use klamm_protocol::sasl::Mechanism;
+use klamm_protocol::sasl::{Mechanism, RENEWAL_INTERVAL_MIN};
 use klamm_protocol::{sasl_authenticate, sasl_handshake, ApiKey, Encoding, Opaque};
 
 /// Enough for ApiVersions twice, SaslHandshake and two messages.
 const STRANGER_REQUESTS_MAX: u8 = 8;
-/// The least time between two renewals of a session, as in Kafka.
-const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// What a connection's TLS handshake has established.
 #[derive(Debug)]

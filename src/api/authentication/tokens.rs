@@ -11,10 +11,8 @@ use super::identity::{Identity, OwnToken, Proof};
 use super::own_tokens;
 use crate::ApiContext;
 use klamm_model::{validate_role_name, validate_user_name, Principal, Timestamp};
-use klamm_protocol::sasl::oauth::TOKEN_BYTES_MAX;
+use klamm_protocol::sasl::oauth::{TOKEN_BYTES_MAX, TOKEN_ROLES_MAX};
 
-/// The most roles of a token.
-pub const TOKEN_ROLES_MAX: usize = 256;
 const KEY_ID_BYTES_MAX: usize = 512;
 /// A year. A token that is valid for longer counts as valid for so long.
 const VALIDITY_MS_MAX: i64 = 365 * 24 * 60 * 60 * 1000;

@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout_at, Instant};
 use super::throttle::{Meter, Throttle, CHECK_INTERVAL, SHORT_PAUSE_MAX};
 use crate::{wait_time, ApiContext, Session};
 use klamm_model::QuotaKind;
+use klamm_protocol::fetch::QUOTA_WAIT_MAX;
 use klamm_protocol::Encoding;
 
 const KIND: QuotaKind = QuotaKind::ConsumerByteRate;
@@ -19,8 +20,6 @@ const KIND: QuotaKind = QuotaKind::ConsumerByteRate;
 pub(super) const PORTION_MIN: Duration = Duration::from_millis(50);
 /// The same for a consumer that takes long between its requests.
 const PORTION_MAX: Duration = Duration::from_secs(1);
-/// How long a Fetch of the native protocol may wait for its turn. Clients add it to their timeout.
-const QUOTA_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The limits of a Fetch request whose client has a quota.
 #[derive(Clone, Copy)]

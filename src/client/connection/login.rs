@@ -9,13 +9,11 @@ use tokio::time::sleep;
 use super::Connection;
 use crate::{ClientError, Security};
 use klamm_model::ErrorCode;
-use klamm_protocol::sasl::{Credentials, Mechanism};
+use klamm_protocol::sasl::{Credentials, Mechanism, RENEWAL_INTERVAL_MIN};
 use klamm_protocol::{sasl_authenticate, sasl_handshake, ApiKey, Opaque};
 
 /// The part of a session after which the client logs in again.
 const RENEWAL_SHARE: f64 = 0.75;
-/// A broker refuses two renewals within this time.
-const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// The task that renews a session. It ends with its connection.
 #[derive(Debug)]

@@ -17,6 +17,8 @@ pub const REFUSAL: &[u8] = br#"{"status":"invalid_token"}"#;
 pub const ACKNOWLEDGEMENT: &[u8] = b"\x01";
 /// The maximum size of a token.
 pub const TOKEN_BYTES_MAX: usize = 15 * 1024;
+/// The most roles of a token.
+pub const TOKEN_ROLES_MAX: usize = 256;
 
 const SEPARATOR: char = '\x01';
 
