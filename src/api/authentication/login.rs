@@ -171,15 +171,14 @@ impl Login {
     }
 
     fn missing_login(&self) -> String {
-        let (mut ways, allowed) = (self.offered(), self.listener.authentication);
-        if allowed.certificate {
+        let mut ways = self.offered(self.binding.is_some());
+        if self.listener.authentication.certificate {
             ways.push("a client certificate".into());
         }
-        let ways = match (ways.is_empty(), allowed.plain, allowed.token) {
-            (true, true, true) => "PLAIN and OAUTHBEARER over TLS".into(),
-            (true, false, true) => "OAUTHBEARER over TLS".into(),
-            (true, ..) => "PLAIN over TLS".into(),
-            (false, ..) => ways.join(", "),
+        let ways = match (&ways[..], &self.offered(true)[..]) {
+            ([], []) => "no logins of users".to_owned(),
+            ([], over_tls) => format!("{} over TLS", over_tls.join(" and ")),
+            (ways, _) => ways.join(", "),
         };
         let name = self.listener.name;
         format!("the client hasn't authenticated: listener {name} accepts {ways}")
@@ -191,11 +190,9 @@ impl Login {
         request: &sasl_handshake::Request,
         version: i16,
     ) -> (sasl_handshake::Response, Progress) {
-        let mut all = Mechanism::WITH_PASSWORD
-            .into_iter()
-            .chain([Mechanism::OAuthBearer, Mechanism::Node]);
-        let chosen = all.find(|it| it.name() == request.mechanism && self.accepts(*it));
-        let mechanisms = self.offered();
+        let is_tls = self.binding.is_some();
+        let chosen = (self.accepted(is_tls)).find(|it| it.name() == request.mechanism);
+        let mechanisms = self.offered(is_tls);
         let (error_code, progress) = match (chosen, &self.stage) {
             (_, Stage::WithoutLogin) => (ErrorCode::IllegalSaslState, Progress::Unchanged),
             (None, Stage::Undecided) if mechanisms.is_empty() => {
@@ -343,21 +340,22 @@ impl Login {
         Ok((lifetime, Progress::LoggedIn(Box::new(admission))))
     }
 
-    fn accepts(&self, mechanism: Mechanism) -> bool {
-        match mechanism {
-            Mechanism::Scram(_) => self.listener.authentication.scram,
-            Mechanism::Plain => self.listener.authentication.plain && self.binding.is_some(),
-            Mechanism::OAuthBearer => self.listener.authentication.token && self.binding.is_some(),
-            Mechanism::Node => self.listener.encoding == Encoding::MessagePack,
-        }
+    /// The mechanisms that the listener accepts with or without TLS.
+    fn accepted(&self, is_tls: bool) -> impl Iterator<Item = Mechanism> {
+        let (allowed, encoding) = (self.listener.authentication, self.listener.encoding);
+        let others = [Mechanism::OAuthBearer, Mechanism::Node];
+        let all = Mechanism::WITH_PASSWORD.into_iter().chain(others);
+        all.filter(move |mechanism| match mechanism {
+            Mechanism::Scram(_) => allowed.scram,
+            Mechanism::Plain => allowed.plain && is_tls,
+            Mechanism::OAuthBearer => allowed.token && is_tls,
+            Mechanism::Node => encoding == Encoding::MessagePack,
+        })
     }
 
-    /// The names of the mechanisms for users.
-    fn offered(&self) -> Vec<String> {
-        let all = Mechanism::WITH_PASSWORD
-            .into_iter()
-            .chain([Mechanism::OAuthBearer]);
-        let offered = all.filter(|mechanism| self.accepts(*mechanism));
+    /// The names of those that are for users.
+    fn offered(&self, is_tls: bool) -> Vec<String> {
+        let offered = self.accepted(is_tls).filter(|it| *it != Mechanism::Node);
         offered.map(|mechanism| mechanism.to_string()).collect()
     }
 }
