@@ -37,11 +37,12 @@ pub use topic::TopicSettings;
 
 pub(crate) use accesses::SeenTopics;
 pub(crate) use event::text;
+pub(crate) use queue::Class;
 pub(crate) use topic::{is_audit_topic, remove_refused};
 
 use accesses::Accesses;
 use event::{cut, Event};
-use queue::{Class, Queue};
+use queue::Queue;
 use repeats::Repeats;
 
 /// How often a waiting writer looks for counts of repeated and lost events.

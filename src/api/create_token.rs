@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use serde_json::json;
 
-use super::audit::{ChangeEvent, Outcome};
+use super::audit::{ChangeEvent, Class, Outcome};
 use super::authentication::{random_key, Claims, Password, Proof};
 use super::changes::change_one;
 use super::{ApiContext, Session};
@@ -26,7 +26,8 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
     // The key raises the metadata version, which no ordinary user may do on a cluster that has no use for it.
     let is_unused =
         !context.authenticator.accepts_tokens() && context.image().access().token_key().is_none();
-    if other.is_some() || !request.roles.is_empty() || is_unused {
+    let is_own_token = other.is_none() && request.roles.is_empty();
+    if !is_own_token || is_unused {
         if let Err(refusal) = context.require(session, Operation::Alter, Resource::CLUSTER) {
             return refused(refusal);
         }
@@ -44,7 +45,12 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         Ok(_) => Outcome::Done,
         Err(refusal) => Outcome::Refused(refusal.code),
     };
-    context.begin_changes(session, event).finish(outcome);
+    let class = match is_own_token {
+        true => Class::OwnTokens,
+        false => Class::Changes,
+    };
+    let pending = context.begin_changes(session, event);
+    pending.in_class(class).finish(outcome);
     created.unwrap_or_else(refused)
 }
 

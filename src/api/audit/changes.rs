@@ -35,13 +35,6 @@ impl ChangeEvent {
         let before = before.into();
         ChangeEvent { before, ..self }
     }
-
-    /// Whether it is the one change that needs no right: a token for the caller, without roles.
-    fn is_own_token(&self, caller: &Caller) -> bool {
-        self.name == "create_token"
-            && self.details["user"].as_str() == caller.principal.user_name()
-            && self.details["roles"].get(0).is_none()
-    }
 }
 
 /// How a change has ended.
@@ -82,6 +75,8 @@ struct Pending<'a> {
     shared: &'a Shared,
     caller: &'a Caller,
     api: &'a str,
+    /// Of the changes that aren't refused.
+    class: Class,
     changes: Box<dyn Iterator<Item = ChangeEvent> + 'a>,
 }
 
@@ -100,6 +95,7 @@ impl Audit {
             shared,
             caller,
             api,
+            class: Class::Changes,
             changes: Box::new(describe().into_iter()),
         }))
     }
@@ -120,6 +116,14 @@ impl ApiContext {
 }
 
 impl PendingChanges<'_> {
+    /// Replaces [`Class::Changes`] for the changes that aren't refused.
+    pub(crate) fn in_class(mut self, class: Class) -> Self {
+        if let Some(pending) = &mut self.0 {
+            pending.class = class;
+        }
+        self
+    }
+
     /// Records the next change.
     pub fn finish(&mut self, outcome: impl Into<Outcome>) {
         self.finish_as(outcome.into(), |change| vec![change]);
@@ -145,13 +149,9 @@ impl PendingChanges<'_> {
 
 impl Pending<'_> {
     fn record(&self, change: ChangeEvent, outcome: Outcome) {
-        let happened = match change.is_own_token(self.caller) {
-            true => Class::OwnTokens,
-            false => Class::Changes,
-        };
         let (class, outcome) = match outcome {
-            Outcome::Done => (happened, "ok"),
-            Outcome::Unknown => (happened, "unknown"),
+            Outcome::Done => (self.class, "ok"),
+            Outcome::Unknown => (self.class, "unknown"),
             Outcome::Refused(code) => (Class::RefusedChanges, code.name()),
         };
         let event = Event {

@@ -14,7 +14,7 @@ const TAKEN_BYTES: usize = 256 * 1024;
 
 /// Events that share their limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Class {
+pub(crate) enum Class {
     /// Those that have happened, or may have.
     Changes,
     RefusedChanges,

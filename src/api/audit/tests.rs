@@ -127,20 +127,22 @@ fn a_full_queue_loses_only_the_flooding_class_and_says_how_much() {
 #[test]
 fn a_flood_of_changes_hides_no_other_kind_and_no_other_principals_changes() {
     let (audit, flooder) = (audit(SMALLEST_QUEUE), caller("flooder"));
-    let record = |name, details: Value| {
+    let record = |class, name, details: Value| {
         let event = || [ChangeEvent::new(name, details)];
-        let mut pending = audit.begin_changes(&flooder, "Api", event);
-        pending.finish(Outcome::Done);
+        let pending = audit.begin_changes(&flooder, "Api", event);
+        pending.in_class(class).finish(Outcome::Done);
     };
     for number in 0..2_000 {
-        record("delete_offsets", number.into());
+        record(Class::Changes, "delete_offsets", number.into());
         record(
+            Class::OwnTokens,
             "create_token",
             json!({ "user": "flooder", "roles": [], "expires_ms": number }),
         );
     }
-    record("delete_topic", "own".into());
-    record("create_token", json!({ "user": "admin", "roles": [] }));
+    record(Class::Changes, "delete_topic", "own".into());
+    let of_admin = json!({ "user": "admin", "roles": [] });
+    record(Class::Changes, "create_token", of_admin);
     change(&audit, &caller("alice"), "other".into());
     (0..400).for_each(|number| change(&audit, &caller("root"), number.into()));
     assert_eq!(audit.unwritten_changes(1).len(), 1);
