@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use jsonwebtoken::DecodingKey;
+use jsonwebtoken::{Algorithm, DecodingKey};
 use tokio::sync::{watch, Semaphore};
 use tokio::time::timeout;
 
@@ -50,6 +50,7 @@ pub struct IssuerSettings {
 
 pub(super) struct Issuer {
     settings: IssuerSettings,
+    algorithms: Vec<Algorithm>,
     loaded: watch::Receiver<Loaded>,
     /// Asks for a load. The thread ends when it is dropped.
     demand: mpsc::SyncSender<()>,
@@ -72,8 +73,11 @@ impl Issuer {
         let interval = settings.refresh_interval;
         let thread = thread::Builder::new().name("token-keys".into());
         thread.spawn(move || keep_loading(&source, interval, &publish, &demands))?;
+        let names = settings.algorithms.iter();
+        let algorithms = names.filter_map(|name| name.parse().ok()).collect();
         Ok(Issuer {
             settings,
+            algorithms,
             loaded,
             demand,
             waiting: Semaphore::new(WAITING_LOGINS_MAX),
@@ -82,7 +86,7 @@ impl Issuer {
 
     pub async fn verify(&self, token: &str, signature: &Signature) -> Result<Identity, TokenError> {
         let (settings, algorithm) = (&self.settings, signature.algorithm);
-        if !(settings.algorithms.iter()).any(|name| name.parse().ok() == Some(algorithm)) {
+        if !self.algorithms.contains(&algorithm) {
             return Err(Invalid(
                 "the token's algorithm isn't in security.oauth.algorithms",
             ));
