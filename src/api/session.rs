@@ -75,6 +75,7 @@ impl Session {
         context: &ApiContext,
         listener: Arc<ListenerSettings>,
         caller: Caller,
+        is_tls: bool,
         record_bytes_max: usize,
     ) -> Session {
         Session {
@@ -91,7 +92,7 @@ impl Session {
             }),
             caller: Rc::new(caller),
             proof: Rc::default(),
-            is_tls: false,
+            is_tls,
             decisions: Rc::default(),
             api: ApiKey::Produce,
             version: i16::MAX,

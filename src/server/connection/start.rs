@@ -111,8 +111,8 @@ fn admit(
     let admitted = Login::new(&context.authenticator, settings.clone(), tls);
     let (login, certified) = admitted.inspect_err(|reason| audit(Err(reason.clone())))?;
     let anonymous = Caller::new(Principal::anonymous(), address);
-    let mut session = Session::new(context, settings, anonymous, limits.in_flight_bytes_max);
-    session.is_tls = is_tls;
+    let bytes_max = limits.in_flight_bytes_max;
+    let mut session = Session::new(context, settings, anonymous, is_tls, bytes_max);
     if let Some(identity) = certified {
         audit(Ok(identity.principal.clone()));
         session.set_principal(identity);
