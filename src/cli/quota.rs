@@ -11,6 +11,7 @@ use serde_json::Value;
 use klamm_client::EntityQuotas;
 use klamm_model::{QuotaEntity, QuotaKind};
 
+use super::acl::bare_name;
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::output::{print, table, Column, Output};
@@ -82,7 +83,7 @@ impl Whom {
         let hint = match (self.user.as_deref(), self.client_id.as_deref()) {
             (Some("*"), _) => "for each user write --default-user",
             (_, Some("*")) => "for each client ID write --default-client-id",
-            (Some(user), _) if user.starts_with("User:") => "leave out \"User:\"",
+            (Some(user), _) => return bare_name(user).map(drop).map_err(CliError::Usage),
             _ => return Ok(()),
         };
         Err(CliError::Usage(hint.into()))
