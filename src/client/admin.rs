@@ -65,6 +65,18 @@ impl Admin {
         Admin { isolation, ..self }
     }
 
+    /// Asks the controller for a change.
+    async fn change<A: Api>(&self, request: &A::Request) -> Result<A::Response, ClientError> {
+        let response = self.client.call_controller::<A>(request, CHANGE_TIMEOUT);
+        response.await
+    }
+
+    /// Reads from the controller, which knows every change that has been answered.
+    async fn read<A: Api>(&self, request: &A::Request) -> Result<A::Response, ClientError> {
+        let response = self.client.call_controller::<A>(request, Duration::ZERO);
+        response.await
+    }
+
     /// Sends a request to this broker, or to any broker if it is `None`.
     async fn call_broker<A: Api>(
         &self,
@@ -97,6 +109,14 @@ fn check_code(
             message: message.unwrap_or_default(),
         }),
     }
+}
+
+fn check_cluster(
+    api: &'static str,
+    code: ErrorCode,
+    message: Option<String>,
+) -> Result<(), ClientError> {
+    check_code("the cluster", api, code, message)
 }
 
 fn check_topic(topic: &str, code: ErrorCode, message: Option<String>) -> Result<(), ClientError> {

@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::{check_code, only_result, Admin, CHANGE_TIMEOUT};
+use super::{check_cluster, check_code, only_result, Admin};
 use crate::ClientError;
 use klamm_model::{Acl, AclFilter, BrokerId, Operation, Principal, Resource, ResourceType};
 use klamm_protocol::list_denials::ListedDenial;
@@ -65,15 +65,9 @@ impl Admin {
         for acls in acls.chunks(ACLS_PER_REQUEST_MAX) {
             let creations = acls.iter().map(Into::into).collect();
             let request = create_acls::Request { creations };
-            let response =
-                (self.client).call_controller::<create_acls::Api>(&request, CHANGE_TIMEOUT);
-            for result in response.await?.results {
-                check_code(
-                    "the cluster",
-                    "CreateAcls",
-                    result.error_code,
-                    result.error_message,
-                )?;
+            let response = self.change::<create_acls::Api>(&request).await?;
+            for result in response.results {
+                check_cluster("CreateAcls", result.error_code, result.error_message)?;
             }
         }
         Ok(())
@@ -83,15 +77,8 @@ impl Admin {
     pub async fn describe_acls(&self, filter: &AclFilter) -> Result<Vec<Acl>, ClientError> {
         const API: &str = "DescribeAcls";
         let request = describe_acls::Request::from(filter);
-        let response =
-            (self.client).call_controller::<describe_acls::Api>(&request, Duration::ZERO);
-        let response = response.await?;
-        check_code(
-            "the cluster",
-            API,
-            response.error_code,
-            response.error_message,
-        )?;
+        let response = self.read::<describe_acls::Api>(&request).await?;
+        check_cluster(API, response.error_code, response.error_message)?;
         let acls = response.resources.into_iter().flat_map(|it| it.into_acls());
         acls.map(|acl| acl.map_err(|error| garbled(API, error)))
             .collect()
@@ -102,9 +89,9 @@ impl Admin {
         const API: &str = "DeleteAcls";
         let filters = vec![filter.into()];
         let request = delete_acls::Request { filters };
-        let response = (self.client).call_controller::<delete_acls::Api>(&request, CHANGE_TIMEOUT);
-        let result = only_result(response.await?.filter_results, API)?;
-        check_code("the cluster", API, result.error_code, result.error_message)?;
+        let response = self.change::<delete_acls::Api>(&request).await?;
+        let result = only_result(response.filter_results, API)?;
+        check_cluster(API, result.error_code, result.error_message)?;
         let acls = result.matching_acls.into_iter().map(Acl::try_from);
         acls.map(|acl| acl.map_err(|error| garbled(API, error)))
             .collect()
@@ -146,12 +133,7 @@ impl Admin {
         }
         let response = connection.call::<explain_access::Api>(&request, Duration::ZERO);
         let response = response.await?;
-        check_code(
-            "the cluster",
-            API,
-            response.error_code,
-            response.error_message,
-        )?;
+        check_cluster(API, response.error_code, response.error_message)?;
         let acl = response.acl.map(Acl::try_from).transpose();
         let acl = acl.map_err(|error| garbled(API, error))?;
         let (acl, nearest) = match response.mismatch {

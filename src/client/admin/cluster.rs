@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::{check_code, only_result, Admin, CHANGE_TIMEOUT};
+use super::{check_cluster, check_code, only_result, Admin};
 use crate::ClientError;
 use klamm_model::BrokerId;
 use klamm_protocol::describe_cluster::DescribeClusterBroker;
@@ -120,12 +120,8 @@ impl Admin {
     /// Removes a broker that is gone for good from the cluster. Errs while it is connected.
     pub async fn unregister_broker(&self, broker: BrokerId) -> Result<(), ClientError> {
         let request = unregister_broker::Request { broker_id: broker };
-        let response = self
-            .client
-            .call_controller::<unregister_broker::Api>(&request, CHANGE_TIMEOUT);
-        let response = response.await?;
-        check_code(
-            "the cluster",
+        let response = self.change::<unregister_broker::Api>(&request).await?;
+        check_cluster(
             "UnregisterBroker",
             response.error_code,
             response.error_message,

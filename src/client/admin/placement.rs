@@ -1,6 +1,6 @@
 //! The placement and leadership of partitions: reassignments and elections.
 
-use super::{check_code, check_partition, millis, Admin, CHANGE_TIMEOUT};
+use super::{check_cluster, check_partition, millis, Admin, CHANGE_TIMEOUT};
 use crate::ClientError;
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::elect_leaders::{ELECTION_PREFERRED, ELECTION_UNCLEAN};
@@ -62,14 +62,6 @@ impl PartitionOutcome {
             result,
         }
     }
-}
-
-fn check_cluster(
-    api: &'static str,
-    code: ErrorCode,
-    message: Option<String>,
-) -> Result<(), ClientError> {
-    check_code("the cluster", api, code, message)
 }
 
 /// Groups values by topic, in the order in which the topics first appear.

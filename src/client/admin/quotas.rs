@@ -1,9 +1,8 @@
 //! Quotas of users, client IDs and addresses.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use super::{check_code, only_result, Admin, CHANGE_TIMEOUT};
+use super::{check_cluster, only_result, Admin};
 use crate::ClientError;
 use klamm_model::{QuotaEntity, QuotaKind};
 use klamm_protocol::alter_client_quotas::{self as alter, OpData};
@@ -67,17 +66,11 @@ impl Admin {
             }],
             validate_only: false,
         };
-        let response = (self.client).call_controller::<alter::Api>(&request, CHANGE_TIMEOUT);
-        let result = only_result(response.await?.entries, ALTER)?;
-        check_code(
-            "the cluster",
-            ALTER,
-            result.error_code,
-            result.error_message,
-        )
+        let response = self.change::<alter::Api>(&request).await?;
+        let result = only_result(response.entries, ALTER)?;
+        check_cluster(ALTER, result.error_code, result.error_message)
     }
 
-    /// Asks the controller, which knows every change that has been answered.
     async fn filter_quotas(
         &self,
         parts: Vec<(&'static str, Option<String>)>,
@@ -92,14 +85,8 @@ impl Admin {
             components: components.collect(),
             strict,
         };
-        let response = (self.client).call_controller::<describe::Api>(&request, Duration::ZERO);
-        let response = response.await?;
-        check_code(
-            "the cluster",
-            DESCRIBE,
-            response.error_code,
-            response.error_message,
-        )?;
+        let response = self.read::<describe::Api>(&request).await?;
+        check_cluster(DESCRIBE, response.error_code, response.error_message)?;
         let entries = response.entries.iter().flatten();
         Ok(entries.filter_map(entity_quotas).collect())
     }

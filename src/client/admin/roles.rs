@@ -2,10 +2,8 @@
 //!
 //! Lists come from the controller, which knows every change that has been answered.
 
-use std::time::Duration;
-
 use super::acls::garbled;
-use super::{check_code, Admin, CHANGE_TIMEOUT};
+use super::{check_cluster, Admin};
 use crate::ClientError;
 use klamm_model::{Principal, RoleChange};
 use klamm_protocol::alter_roles::{self, RoleAlteration};
@@ -33,16 +31,13 @@ impl Admin {
         for changes in changes.chunks(CHANGES_PER_REQUEST_MAX) {
             let alterations = changes.iter().map(alteration).collect();
             let request = alter_roles::Request { alterations };
-            let response =
-                (self.client).call_controller::<alter_roles::Api>(&request, CHANGE_TIMEOUT);
-            let response = response.await?;
-            let check = |code, message| check_code("the cluster", ALTER, code, message);
-            check(response.error_code, response.error_message)?;
+            let response = self.change::<alter_roles::Api>(&request).await?;
+            check_cluster(ALTER, response.error_code, response.error_message)?;
             if response.results.len() != changes.len() {
                 return Err(garbled(ALTER, "it doesn't have one result for each change"));
             }
             for result in response.results {
-                check(result.error_code, result.error_message)?;
+                check_cluster(ALTER, result.error_code, result.error_message)?;
                 changed.push(result.changed);
             }
         }
@@ -59,15 +54,8 @@ impl Admin {
             role: role.map(str::to_owned),
             member: member.map(|it| it.as_str().to_owned()),
         };
-        let response =
-            (self.client).call_controller::<describe_roles::Api>(&request, Duration::ZERO);
-        let response = response.await?;
-        check_code(
-            "the cluster",
-            DESCRIBE,
-            response.error_code,
-            response.error_message,
-        )?;
+        let response = self.read::<describe_roles::Api>(&request).await?;
+        check_cluster(DESCRIBE, response.error_code, response.error_message)?;
         response.roles.into_iter().map(described).collect()
     }
 }

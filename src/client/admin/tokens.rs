@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::acls::garbled;
-use super::{check_code, Admin, CHANGE_TIMEOUT};
+use super::{check_cluster, Admin};
 use crate::ClientError;
 use klamm_model::Timestamp;
 use klamm_protocol::{create_token, revoke_tokens};
@@ -48,14 +48,8 @@ impl Admin {
             roles: new.roles.clone(),
             lifetime_ms: new.lifetime.map_or(0, millis),
         };
-        let response = (self.client).call_controller::<create_token::Api>(&request, CHANGE_TIMEOUT);
-        let response = response.await?;
-        check_code(
-            "the cluster",
-            API,
-            response.error_code,
-            response.error_message,
-        )?;
+        let response = self.change::<create_token::Api>(&request).await?;
+        check_cluster(API, response.error_code, response.error_message)?;
         let secret = String::from_utf8(response.token.0.to_vec());
         Ok(Token {
             secret: secret.map_err(|_| garbled(API, "the token isn't text"))?,
@@ -67,14 +61,7 @@ impl Admin {
     /// provider stay valid.
     pub async fn revoke_tokens(&self) -> Result<(), ClientError> {
         let request = revoke_tokens::Request::default();
-        let response =
-            (self.client).call_controller::<revoke_tokens::Api>(&request, CHANGE_TIMEOUT);
-        let response = response.await?;
-        check_code(
-            "the cluster",
-            "RevokeTokens",
-            response.error_code,
-            response.error_message,
-        )
+        let response = self.change::<revoke_tokens::Api>(&request).await?;
+        check_cluster("RevokeTokens", response.error_code, response.error_message)
     }
 }

@@ -1,9 +1,8 @@
 //! Users and their passwords.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use super::{check_code, only_result, Admin, CHANGE_TIMEOUT};
+use super::{check_cluster, only_result, Admin};
 use crate::ClientError;
 use klamm_model::{ErrorCode, ScramMechanism, SCRAM_ITERATIONS};
 use klamm_protocol::alter_user_scram_credentials::{
@@ -86,30 +85,18 @@ impl Admin {
     }
 
     async fn alter_credential(&self, request: &alter::Request) -> Result<(), ClientError> {
-        let response = (self.client).call_controller::<alter::Api>(request, CHANGE_TIMEOUT);
-        let result = only_result(response.await?.results, ALTER)?;
-        check_code(
-            "the cluster",
-            ALTER,
-            result.error_code,
-            result.error_message,
-        )
+        let response = self.change::<alter::Api>(request).await?;
+        let result = only_result(response.results, ALTER)?;
+        check_cluster(ALTER, result.error_code, result.error_message)
     }
 
-    /// Asks the controller, which knows every change that has been answered.
     async fn describe_credentials(
         &self,
         users: Option<Vec<UserName>>,
     ) -> Result<Vec<DescribeUserScramCredentialsResult>, ClientError> {
         let request = describe::Request { users };
-        let response = (self.client).call_controller::<describe::Api>(&request, Duration::ZERO);
-        let response = response.await?;
-        check_code(
-            "the cluster",
-            DESCRIBE,
-            response.error_code,
-            response.error_message,
-        )?;
+        let response = self.read::<describe::Api>(&request).await?;
+        check_cluster(DESCRIBE, response.error_code, response.error_message)?;
         Ok(response.results)
     }
 }
@@ -128,12 +115,7 @@ fn upsertion(user: &str, mechanism: ScramMechanism, password: &str) -> ScramCred
 
 /// Leaves out mechanisms that this client doesn't know.
 fn user(result: DescribeUserScramCredentialsResult) -> Result<User, ClientError> {
-    check_code(
-        "the cluster",
-        DESCRIBE,
-        result.error_code,
-        result.error_message,
-    )?;
+    check_cluster(DESCRIBE, result.error_code, result.error_message)?;
     let infos = result.credential_infos.iter();
     let known =
         infos.filter_map(|it| Some((ScramMechanism::from_code(it.mechanism)?, it.iterations)));
