@@ -1,5 +1,7 @@
 //! TLS between Klamm's client and a broker.
 
+mod padding;
+
 use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
