@@ -15,12 +15,17 @@ use super::*;
 use Encoding::{Kafka, MessagePack};
 
 const RSA: &str = include_str!("rsa.json");
+const ALGORITHMS: &str = include_str!("algorithms.json");
 
 fn setup(source: &str, value: impl std::fmt::Debug) -> Setup {
+    allowing("ES256,RS256", source, value)
+}
+
+fn allowing(algorithms: &str, source: &str, value: impl std::fmt::Debug) -> Setup {
     Setup::new()
         .with("security.oauth.issuer", format!("{ISSUER:?}"))
         .with("security.oauth.audience", r#""other, klamm""#)
-        .with("security.oauth.algorithms", r#""ES256,RS256""#)
+        .with("security.oauth.algorithms", format!("{algorithms:?}"))
         .with("security.oauth.roles_claim", r#""realm.roles""#)
         .with(&format!("security.oauth.{source}"), format!("{value:?}"))
 }
@@ -130,6 +135,23 @@ fn check_signatures(server: &Server, key: &Key) {
         .broker
         .wait_for_log("with OAUTHBEARER has failed: the token has expired");
     assert!(!server.broker.log().contains("eyJ"));
+}
+
+#[test]
+fn each_algorithm_accepts_the_issuers_key_and_no_other() {
+    let all = "RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,EdDSA";
+    let signed: Value = serde_json::from_str(ALGORITHMS).unwrap();
+    let [(right, _right_file), (wrong, _wrong_file)] = ["keys", "other_keys"].map(|set| {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, json!({ "keys": signed[set] }).to_string()).unwrap();
+        (Server::start(allowing(all, "jwks_file", file.path())), file)
+    });
+    for algorithm in all.split(',') {
+        let token = signed["tokens"][algorithm].as_str().unwrap();
+        let (mut wire, _) = right.log_in(MessagePack, token);
+        assert_eq!(principal(&mut wire), format!("User:{algorithm}"));
+        wrong.expect_refusal(token, "signature is wrong");
+    }
 }
 
 #[test]
