@@ -3,6 +3,7 @@
 #![cfg(feature = "cli")]
 
 mod appender;
+mod compatibility;
 mod group_commits;
 mod groups;
 mod transactions;
