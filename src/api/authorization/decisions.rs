@@ -1,8 +1,9 @@
 //! The decisions about topics that a connection remembers, so that Produce and Fetch needn't search the ACLs.
 
 use std::cell::RefCell;
-use std::collections::HashMap;
 use std::sync::{Arc, Weak};
+
+use foldhash::HashMap;
 
 use klamm_engine::access::Access;
 use klamm_model::{Operation, TopicName};
@@ -18,6 +19,7 @@ pub struct Decisions(RefCell<Remembered>);
 struct Remembered {
     /// What they were made by. It keeps the address from being reused, but not the ACLs from being freed.
     access: Weak<Access>,
+    /// A fast hash is safe here: it has a random seed, and the map is small.
     topics: HashMap<Box<str>, Operations>,
 }
 

@@ -1,10 +1,12 @@
 //! The set of all ACLs, arranged for decisions: by type, then by resource name, then by principal, then by host.
 //!
-//! Each ACL is stored once, at the place that its own fields determine. There is no separate index that could differ
-//! from the set.
+//! A second index has the principal before the name, for the question what a caller may do at all.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
+
+use smallvec::SmallVec;
 
 use super::prefix_map::PrefixMap;
 use super::roles::Identity;
@@ -13,42 +15,49 @@ use klamm_model::{Acl, AclFilter, Addresses, PatternType, Resource, ResourceType
 /// A set of ACLs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AclSet {
-    /// The inner keys are resource names. No map and no pattern is empty.
-    patterns: BTreeMap<(ResourceType, PatternType), PrefixMap<Pattern>>,
+    by_name: Index,
+    /// The same ACLs.
+    by_principal: Index,
     len: usize,
 }
 
-/// The ACLs of one resource pattern, by principal. Each list is sorted, which is by host, and isn't empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Pattern(PrefixMap<Vec<Arc<Acl>>>);
+/// ACLs by their types and two more keys. No map and no list is empty.
+type Index = BTreeMap<(ResourceType, PatternType), PrefixMap<PrefixMap<List>>>;
+
+/// The ACLs of one principal for one resource pattern. They are sorted, which is by host.
+type List = SmallVec<[Arc<Acl>; 2]>;
+
+/// The ACLs of one resource pattern, by principal.
+pub(super) type Pattern = PrefixMap<List>;
 
 impl Pattern {
-    pub fn acls(&self) -> impl Iterator<Item = &Acl> {
-        self.0.values().flatten().map(Arc::as_ref)
+    pub(super) fn acls(&self) -> impl Iterator<Item = &Acl> {
+        self.values().flatten().map(Arc::as_ref)
     }
 
     /// The ACLs that name exactly this principal.
     fn acls_of(&self, principal: &str) -> &[Arc<Acl>] {
-        self.0.get(principal).map_or(&[], Vec::as_slice)
+        self.get(principal).map_or(&[], List::as_slice)
     }
 
     /// The ACLs that apply to the caller's principal or roles, and to its address.
-    pub fn acls_for<'a, 'c>(
+    pub(super) fn acls_for<'a, 'c>(
         &'a self,
         identity: Identity<'c>,
     ) -> impl Iterator<Item = &'a Acl> + use<'a, 'c> {
-        let lists = identity.principals().map(|it| self.acls_of(it));
-        let address = Addresses::One(identity.caller.address.to_canonical());
-        let lists = lists.filter(|acls| !acls.is_empty());
-        let acls = lists
-            .flat_map(move |acls| with_host(acls, Addresses::All).chain(with_host(acls, address)));
-        acls.map(Arc::as_ref)
+        let lists = identity.principals().filter_map(|it| self.get(it));
+        lists.flat_map(move |acls| for_address(acls, identity.caller.address))
     }
 }
 
-fn with_host(sorted: &[Arc<Acl>], addresses: Addresses) -> impl Iterator<Item = &Arc<Acl>> {
-    let first = sorted.partition_point(|acl| acl.host.addresses() < addresses);
-    (sorted[first..].iter()).take_while(move |acl| acl.host.addresses() == addresses)
+/// The ACLs for all hosts, then those for this one.
+fn for_address(sorted: &List, address: IpAddr) -> impl Iterator<Item = &Acl> {
+    let with_host = |addresses| {
+        let first = sorted.partition_point(|acl| acl.host.addresses() < addresses);
+        (sorted[first..].iter()).take_while(move |acl| acl.host.addresses() == addresses)
+    };
+    let one = Addresses::One(address.to_canonical());
+    (with_host(Addresses::All).chain(with_host(one))).map(Arc::as_ref)
 }
 
 impl AclSet {
@@ -65,12 +74,13 @@ impl AclSet {
     /// Whether the set has exactly this ACL.
     pub fn contains(&self, acl: &Acl) -> bool {
         let pattern = self.pattern(acl.resource_type, acl.pattern_type, &acl.resource_name);
-        pattern.is_some_and(|it| position(it.acls_of(acl.principal.as_str()), acl).is_ok())
+        let acls = pattern.map_or(&[][..], |it| it.acls_of(acl.principal.as_str()));
+        acls.binary_search_by(|other| Acl::cmp(other, acl)).is_ok()
     }
 
     /// All ACLs, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = &Acl> {
-        let patterns = self.patterns.values().flat_map(PrefixMap::values);
+        let patterns = self.by_name.values().flat_map(PrefixMap::values);
         patterns.flat_map(Pattern::acls)
     }
 
@@ -116,7 +126,7 @@ impl AclSet {
         Resource { kind, name }: Resource<'r>,
     ) -> impl Iterator<Item = &'a Pattern> + use<'a, 'r> {
         let wildcard = self.pattern(kind, PatternType::Literal, ACL_WILDCARD);
-        let prefixed = self.patterns.get(&(kind, PatternType::Prefixed));
+        let prefixed = self.by_name.get(&(kind, PatternType::Prefixed));
         let prefixed = prefixed
             .into_iter()
             .flat_map(move |it| it.prefixes_of(name));
@@ -125,54 +135,71 @@ impl AclSet {
 
     /// All patterns for resources of this type.
     pub(super) fn patterns_of(&self, kind: ResourceType) -> impl Iterator<Item = &Pattern> {
-        let types = (kind, PatternType::Literal)..=(kind, PatternType::Prefixed);
-        (self.patterns.range(types)).flat_map(|(_, by_name)| by_name.values())
+        of_type(&self.by_name, kind).flat_map(PrefixMap::values)
+    }
+
+    /// The ACLs for resources of this type that apply to the caller's principal or roles, and to its address.
+    pub(super) fn acls_for<'a>(
+        &'a self,
+        identity: Identity<'a>,
+        kind: ResourceType,
+    ) -> impl Iterator<Item = &'a Acl> {
+        let by_name = of_type(&self.by_principal, kind)
+            .flat_map(move |acls| identity.principals().filter_map(|it| acls.get(it)));
+        let lists = by_name.flat_map(PrefixMap::values);
+        lists.flat_map(move |acls| for_address(acls, identity.caller.address))
     }
 
     fn pattern(&self, kind: ResourceType, of: PatternType, name: &str) -> Option<&Pattern> {
-        self.patterns.get(&(kind, of))?.get(name)
+        self.by_name.get(&(kind, of))?.get(name)
     }
 
     /// No effect if the set has the ACL.
     pub(crate) fn insert(&mut self, acl: Acl) {
+        if self.contains(&acl) {
+            return;
+        }
         let acl = Arc::new(acl);
-        self.update_list(&acl, |acls| {
-            if let Err(index) = position(acls, &acl) {
-                acls.insert(index, acl.clone());
-            }
+        self.len += 1;
+        self.update_lists(&acl, |acls| {
+            acls.insert(acls.partition_point(|other| *other < acl), acl.clone());
         });
     }
 
     /// No effect if the set lacks the ACL.
     pub(crate) fn remove(&mut self, acl: &Acl) {
-        self.update_list(acl, |acls| {
-            if let Ok(index) = position(acls, acl) {
-                acls.remove(index);
-            }
-        });
+        if self.contains(acl) {
+            self.len -= 1;
+            self.update_lists(acl, |acls| acls.retain(|other| **other != *acl));
+        }
     }
 
-    /// Changes the list that this ACL belongs in, and removes whatever becomes empty.
-    fn update_list(&mut self, acl: &Acl, change: impl FnOnce(&mut Vec<Arc<Acl>>)) {
+    /// Changes the list that this ACL belongs in, in both indexes, and removes whatever becomes empty.
+    fn update_lists(&mut self, acl: &Acl, change: impl Fn(&mut List)) {
         let types = (acl.resource_type, acl.pattern_type);
-        let by_name = self.patterns.entry(types).or_default();
-        by_name.update(&acl.resource_name, |pattern| {
-            let Pattern(mut by_principal) = pattern.take().unwrap_or_default();
-            by_principal.update(acl.principal.as_str(), |list| {
-                let mut acls = list.take().unwrap_or_default();
-                self.len -= acls.len();
-                change(&mut acls);
-                self.len += acls.len();
-                *list = (!acls.is_empty()).then_some(acls);
+        let (name, principal) = (acl.resource_name.as_str(), acl.principal.as_str());
+        for (index, outer_key, inner_key) in [
+            (&mut self.by_name, name, principal),
+            (&mut self.by_principal, principal, name),
+        ] {
+            let outer = index.entry(types).or_default();
+            outer.update(outer_key, |inner| {
+                let mut lists = inner.take().unwrap_or_default();
+                lists.update(inner_key, |list| {
+                    let mut acls = list.take().unwrap_or_default();
+                    change(&mut acls);
+                    *list = (!acls.is_empty()).then_some(acls);
+                });
+                *inner = (!lists.is_empty()).then_some(lists);
             });
-            *pattern = (!by_principal.is_empty()).then_some(Pattern(by_principal));
-        });
-        if by_name.is_empty() {
-            self.patterns.remove(&types);
+            if outer.is_empty() {
+                index.remove(&types);
+            }
         }
     }
 }
 
-fn position(sorted: &[Arc<Acl>], acl: &Acl) -> Result<usize, usize> {
-    sorted.binary_search_by(|other| Acl::cmp(other, acl))
+fn of_type(index: &Index, kind: ResourceType) -> impl Iterator<Item = &PrefixMap<PrefixMap<List>>> {
+    let types = (kind, PatternType::Literal)..=(kind, PatternType::Prefixed);
+    index.range(types).map(|(_, acls)| acls)
 }

@@ -88,7 +88,7 @@ impl Access {
     }
 
     /// Whether the caller may apply the operation to at least one resource of this type, which needn't exist
-    /// (KIP-679). It may have to look at every pattern of the type.
+    /// (KIP-679). It may have to look at all of the caller's ACLs.
     pub fn may_any(
         &self,
         policy: &Policy,
@@ -102,8 +102,7 @@ impl Access {
             decided => return decided.is_allowed(),
         }
         let identity = self.identity(caller);
-        let patterns = self.acls.patterns_of(kind);
-        let acls = patterns.flat_map(|pattern| pattern.acls_for(identity));
+        let acls = self.acls.acls_for(identity, kind);
         let mut allowing = acls
             .filter(|acl| acl.permission == Permission::Allow && acl.covers_operation(operation));
         allowing.any(|acl| {

@@ -7,12 +7,14 @@ use std::fmt;
 use std::iter;
 use std::sync::Arc;
 
-/// The map, and each of its nodes. Except for the root, a node has a label, and a value or at least two children. So
-/// equal maps have equal trees.
+use smallvec::SmallVec;
+
+/// The map, and each of its nodes. Unless the map is empty, a node has a value or at least two children. So equal maps
+/// have equal trees, and a map with one key is a single node.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct PrefixMap<V> {
-    /// The bytes of the key between the parent and this node.
-    label: Box<[u8]>,
+    /// The bytes of the key between the parent and this node. Most fit into the node, which saves a cache miss.
+    label: SmallVec<[u8; 24]>,
     value: Option<V>,
     /// With the first byte of each child's label, by which they are sorted.
     children: Vec<(u8, Arc<PrefixMap<V>>)>,
@@ -38,7 +40,7 @@ impl<V> PrefixMap<V> {
     }
 
     pub fn get(&self, key: &str) -> Option<&V> {
-        let (mut node, mut rest) = (self, key.as_bytes());
+        let (mut node, mut rest) = self.enter(key.as_bytes())?;
         while !rest.is_empty() {
             (node, rest) = node.descend(rest)?;
         }
@@ -50,7 +52,7 @@ impl<V> PrefixMap<V> {
         &'a self,
         text: &'t str,
     ) -> impl Iterator<Item = &'a V> + use<'a, 't, V> {
-        let root = Some((self, text.as_bytes()));
+        let root = self.enter(text.as_bytes());
         let path = iter::successors(root, |&(node, rest)| node.descend(rest));
         path.filter_map(|(node, _)| node.value.as_ref())
     }
@@ -66,10 +68,20 @@ impl<V> PrefixMap<V> {
         nodes.filter_map(|node| node.value.as_ref())
     }
 
+    /// This node and the rest of the key, if the key starts with its label.
+    fn enter<'k>(&self, key: &'k [u8]) -> Option<(&Self, &'k [u8])> {
+        Some((self, key.strip_prefix(&*self.label)?))
+    }
+
     /// The child whose label `key` starts with, and the rest of the key.
     fn descend<'k>(&self, key: &'k [u8]) -> Option<(&Self, &'k [u8])> {
-        let (_, child) = &self.children[self.position(*key.first()?).ok()?];
-        Some((child, key.strip_prefix(&*child.label)?))
+        let (first, rest) = key.split_first()?;
+        let (_, child) = &self.children[self.position(*first).ok()?];
+        match child.label.len() {
+            // Many labels have only the byte that is compared already.
+            1 => Some((child, rest)),
+            _ => child.enter(key),
+        }
     }
 
     fn position(&self, first: u8) -> Result<usize, usize> {
@@ -80,28 +92,38 @@ impl<V> PrefixMap<V> {
 impl<V: Clone> PrefixMap<V> {
     /// Inserts, changes or removes the value of a key.
     pub fn update(&mut self, key: &str, change: impl FnOnce(&mut Option<V>)) {
-        self.update_below(key.as_bytes(), change);
+        self.update_node(key.as_bytes(), change);
     }
 
-    fn update_below(&mut self, key: &[u8], change: impl FnOnce(&mut Option<V>)) {
-        let Some(&first) = key.first() else {
-            return change(&mut self.value);
-        };
-        let index = self.position(first).unwrap_or_else(|index| {
-            let leaf = Arc::new(PrefixMap::with_label(key));
-            self.children.insert(index, (first, leaf));
+    /// `key` includes this node's label.
+    fn update_node(&mut self, key: &[u8], change: impl FnOnce(&mut Option<V>)) {
+        if self.is_empty() {
+            self.label = key.into();
+        }
+        let common = common_prefix_len(&self.label, key);
+        if common < self.label.len() {
+            self.split(common);
+        }
+        match &key[common..] {
+            [] => change(&mut self.value),
+            rest => self.update_child(rest, change),
+        }
+        match (&self.value, self.children.len()) {
+            (None, 0) => *self = PrefixMap::default(),
+            (None, 1) => self.merge_with_child(),
+            _ => {}
+        }
+    }
+
+    fn update_child(&mut self, key: &[u8], change: impl FnOnce(&mut Option<V>)) {
+        let index = self.position(key[0]).unwrap_or_else(|index| {
+            self.children.insert(index, (key[0], Arc::default()));
             index
         });
         let child = Arc::make_mut(&mut self.children[index].1);
-        let common = common_prefix_len(&child.label, key);
-        if common < child.label.len() {
-            child.split(common);
-        }
-        child.update_below(&key[common..], change);
-        match (&child.value, child.children.len()) {
-            (None, 0) => drop(self.children.remove(index)),
-            (None, 1) => child.merge_with_child(),
-            _ => {}
+        child.update_node(key, change);
+        if child.is_empty() {
+            self.children.remove(index);
         }
     }
 
