@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use klamm::client::{Admin, Client, Credentials, NewToken, Security};
 use klamm::model::{
@@ -225,53 +225,61 @@ fn a_regular_expression_follows_the_roles_of_its_member() {
     }
 }
 
-/// The role through which the client may write the topic `t`, once it can connect.
-async fn own_role(admin: &Admin) -> Option<String> {
-    let ask = async {
-        loop {
-            let answer = admin.explain_access(None, None, Operation::Write, Resource::topic("t"));
-            match answer.await {
-                Ok(answer) => return answer.role,
-                Err(_) => tokio::task::yield_now().await,
-            }
-        }
+/// It accepts tokens over TLS, and the roles `ops` and `dev` may write the topic `t`.
+fn broker_with_tokens(certificates: &Certificates) -> Broker {
+    let broker = setup("none,token")
+        .with_certificates(certificates)
+        .with("listeners.native.tls", r#""optional""#)
+        .start();
+    let writing = |role| allow(role, Operation::Write, Resource::topic("t"));
+    add_acls(&mut broker.connect(), &["ops", "dev"].map(writing));
+    broker
+}
+
+async fn create_token(admin: &Admin, role: &str, seconds: u64) -> String {
+    let new = NewToken {
+        user: Some("robot".into()),
+        roles: vec![role.into()],
+        lifetime: Some(Duration::from_secs(seconds)),
     };
-    tokio::time::timeout(WAIT_MAX, ask).await.unwrap()
+    let token = admin.create_token(&new).await.unwrap();
+    assert!(!format!("{token:?}").contains(&token.secret));
+    token.secret
+}
+
+/// Whether the client may write the topic `t` through this role. `false` if its connection fails.
+async fn has_role(client: &Admin, role: &str) -> bool {
+    let answer = client.explain_access(None, None, Operation::Write, Resource::topic("t"));
+    (answer.await).is_ok_and(|it| it.role.as_deref() == Some(role))
+}
+
+/// It asks rarely, since the broker closes a connection whose roles change during a request.
+async fn await_role(client: &Admin, role: &str) {
+    let deadline = Instant::now() + WAIT_MAX;
+    while !has_role(client, role).await {
+        assert!(Instant::now() < deadline, "the client lacks {role}");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
 }
 
 #[tokio::test]
 async fn a_client_reads_its_token_file_for_each_login() {
     let certificates = Certificates::new();
-    let broker = setup("none,token")
-        .with_certificates(&certificates)
-        .with("listeners.native.tls", r#""optional""#)
-        .start();
-    let writing = |role| allow(role, Operation::Write, Resource::topic("t"));
-    add_acls(&mut broker.connect(), &["ops", "dev"].map(writing));
+    let broker = broker_with_tokens(&certificates);
     let address = broker.address.to_string();
     let connect = |security| Client::connect_with(address.as_str(), security);
     let tls = || Security::default().with_tls(certificates.trusted());
     let admin = connect(tls()).await.unwrap().admin();
-    let create = async |role: &str, seconds| {
-        let new = NewToken {
-            user: Some("robot".into()),
-            roles: vec![role.into()],
-            lifetime: Some(Duration::from_secs(seconds)),
-        };
-        let token = admin.create_token(&new).await.unwrap();
-        assert!(!format!("{token:?}").contains(&token.secret));
-        token.secret
-    };
 
     let file = certificates.file("token");
     assert!(tls().with_token_file(&file).is_err(), "it is missing");
-    let first = create("ops", 3600).await;
+    let first = create_token(&admin, "ops", 3600).await;
     fs::write(&file, format!("{first}\n")).unwrap();
     let security = tls().with_token_file(&file).unwrap();
     // As while the file is being replaced.
     fs::write(&file, "").unwrap();
     let robot = connect(security).await.unwrap().admin();
-    assert_eq!(own_role(&robot).await.as_deref(), Some("ops"));
+    assert!(has_role(&robot, "ops").await);
     let in_plaintext = Security::default().with_credentials(Credentials::token(&first));
     let refused = connect(in_plaintext).await.unwrap_err().to_string();
     assert!(refused.contains("needs TLS"), "{refused}");
@@ -285,20 +293,39 @@ async fn a_client_reads_its_token_file_for_each_login() {
         refused.contains("token") && !refused.contains(&first),
         "{refused}"
     );
-    fs::write(&file, create("dev", 3).await).unwrap();
-    assert_eq!(own_role(&robot).await.as_deref(), Some("dev"));
+    fs::write(&file, create_token(&admin, "dev", 3600).await).unwrap();
+    await_role(&robot, "dev").await;
+}
 
-    // The next token arrives with a renewal. The time that passes is the subject here.
-    fs::write(&file, create("ops", 3600).await).unwrap();
-    let mut ticks = tokio::time::interval(Duration::from_millis(100));
-    let renewed = async {
-        loop {
-            ticks.tick().await;
-            let answer = robot.explain_access(None, None, Operation::Write, Resource::topic("t"));
-            if answer.await.unwrap().role.as_deref() == Some("ops") {
-                break;
-            }
-        }
+#[tokio::test]
+async fn a_client_renews_its_session_with_the_next_token_in_its_file() {
+    let certificates = Certificates::new();
+    let broker = broker_with_tokens(&certificates);
+    let address = broker.address.to_string();
+    let connect = |security| Client::connect_with(address.as_str(), security);
+    let tls = || Security::default().with_tls(certificates.trusted());
+    let (admin, mut wire) = (connect(tls()).await.unwrap().admin(), broker.connect());
+    let mut connections = || {
+        let all = wire.actors(Some("connection")).into_iter();
+        BTreeSet::from_iter(all.map(|actor| actor.name))
     };
-    tokio::time::timeout(WAIT_MAX, renewed).await.unwrap();
+    let file = certificates.file("token");
+    let next = create_token(&admin, "ops", 3600).await;
+
+    // On a busy machine the short token may expire before its renewal. Then the client connects again.
+    let deadline = Instant::now() + WAIT_MAX;
+    loop {
+        assert!(Instant::now() < deadline, "no session was renewed");
+        fs::write(&file, create_token(&admin, "dev", 3).await).unwrap();
+        let robot = match connect(tls().with_token_file(&file).unwrap()).await {
+            Ok(client) if has_role(&client.admin(), "dev").await => client.admin(),
+            _ => continue,
+        };
+        let before = connections();
+        fs::write(&file, &next).unwrap();
+        await_role(&robot, "ops").await;
+        if connections().is_subset(&before) {
+            break;
+        }
+    }
 }

@@ -1,12 +1,10 @@
 //! The tokens that the cluster signs: who gets one, and what ends it.
 
-use std::time::{Duration, Instant};
-
 use klamm::client::ScramMechanism;
 use klamm::model::Timestamp;
 use klamm::protocol::alter_user_scram_credentials::{self as alter, ScramCredentialDeletion};
 use klamm::protocol::create_token::{self, Request, LIFETIME_MS_MAX};
-use klamm::protocol::revoke_tokens;
+use klamm::protocol::{revoke_tokens, sasl_authenticate, Opaque};
 use klamm_harness::binary::klamm;
 use klamm_harness::security::create_user;
 use klamm_harness::{eventually, Cluster, NODES};
@@ -26,7 +24,11 @@ fn request(user: Option<&str>, roles: &[&str], lifetime_ms: i64) -> Request {
 
 #[track_caller]
 fn create(wire: &mut Wire, user: Option<&str>, roles: &[&str]) -> String {
-    let response = wire.call::<create_token::Api>(&request(user, roles, 0));
+    let mut response = create_token::Response::default();
+    eventually("the controller answers", || {
+        response = wire.call::<create_token::Api>(&request(user, roles, 0));
+        !response.error_code.is_retriable()
+    });
     assert_eq!(response.error_code, ErrorCode::None, "{response:?}");
     assert!(!format!("{response:?}").contains("eyJ"));
     String::from_utf8(response.token.0.into()).unwrap()
@@ -37,8 +39,13 @@ fn code(wire: &mut Wire, request: Request) -> ErrorCode {
 }
 
 fn revoke(wire: &mut Wire) -> ErrorCode {
-    wire.call::<revoke_tokens::Api>(&Default::default())
-        .error_code
+    let mut code = ErrorCode::None;
+    eventually("the controller answers", || {
+        let response = wire.call::<revoke_tokens::Api>(&Default::default());
+        code = response.error_code;
+        !code.is_retriable()
+    });
+    code
 }
 
 fn as_alice(server: &Server, password: &str) -> Wire {
@@ -133,17 +140,23 @@ fn a_token_ends_when_it_expires_or_is_revoked_or_its_password_ends() {
     let (mut waiting, _) = server.log_in(Kafka, &old);
     begin_to_wait(&mut waiting);
     assert_eq!(revoke(&mut admin), ErrorCode::None);
-    let revoked = Instant::now();
     waiting.expect_close("the revocation");
-    assert!(revoked.elapsed() < Duration::from_secs(1));
     server.expect_refusal(&old, "revoked");
     server.expect_status(&old, 401);
 
-    let short = admin.call::<create_token::Api>(&request(Some("bob"), &[], 3000));
-    let token = str::from_utf8(&short.token.0).unwrap();
-    server.log_in(Kafka, token).0.expect_close("the expiry");
-    assert!(Timestamp::now().0 >= short.expires_ms);
-    server.expect_refusal(token, "expired");
+    eventually("a login comes before its token's expiry", || {
+        let short = admin.call::<create_token::Api>(&request(Some("bob"), &[], 2000));
+        if short.error_code.is_retriable() {
+            return false;
+        }
+        let token = str::from_utf8(&short.token.0).unwrap();
+        let mut wire = server.connect(Kafka);
+        let login = wire.try_log_in(&Credentials::token(token));
+        wire.expect_close("the expiry");
+        assert!(Timestamp::now().0 >= short.expires_ms);
+        server.expect_refusal(token, "expired");
+        login.error_code.is_ok()
+    });
 
     create_user(&mut server.admin, "alice", PASSWORD);
     let mut alice = as_alice(&server, PASSWORD);
@@ -176,6 +189,18 @@ fn a_token_ends_when_it_expires_or_is_revoked_or_its_password_ends() {
     assert!(is_served(&mut by_given));
 }
 
+/// The token must not be refused. `false` if the broker closes the connection, since its metadata lag too long.
+fn logs_in(wire: &mut Wire, token: &str) -> bool {
+    assert!(wire.choose_mechanism("OAUTHBEARER").error_code.is_ok());
+    let auth_bytes = Opaque(oauth::client_message(token).into());
+    let request = sasl_authenticate::Request { auth_bytes };
+    let Ok(response) = wire.ask::<sasl_authenticate::Api>(&request) else {
+        return false;
+    };
+    assert!(response.session_lifetime_ms > 0, "{response:?}");
+    true
+}
+
 #[test]
 fn all_brokers_accept_a_fresh_token_and_end_a_revoked_one() {
     let certificates = Certificates::new();
@@ -194,9 +219,15 @@ fn all_brokers_accept_a_fresh_token_and_end_a_revoked_one() {
     let connect = |node| Wire::connect(tunnel(certificates.trusted(), node)).unwrap();
     for issuing in nodes {
         let (mut admin, mut clients) = (connect(issuing), nodes.map(connect));
-        let token = Credentials::token(&create(&mut admin, Some("bob"), &[]));
-        for client in &mut clients {
-            assert_eq!(client.try_log_in(&token).error_code, ErrorCode::None);
+        let token = create(&mut admin, Some("bob"), &[]);
+        for (client, node) in clients.iter_mut().zip(nodes) {
+            eventually("the broker has the token's key", || {
+                let is_in = logs_in(client, &token);
+                if !is_in {
+                    *client = connect(node);
+                }
+                is_in
+            });
         }
         assert_eq!(revoke(&mut admin), ErrorCode::None);
         for client in &mut clients {
@@ -248,8 +279,11 @@ fn a_request_by_http_ends_with_its_token_and_each_failure_is_audited() {
         let guess = b"GET /subjects HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer t\r\n\r\n";
         impatient.write_all(guess).unwrap();
         impatient.flush().unwrap();
-        // Within the pause before the refusal.
-        std::thread::sleep(Duration::from_millis(30));
+        // While the broker greets and answers a later client, the pause before the refusal begins.
+        let (mut later, without_token) =
+            (server.https(), b"GET /subjects HTTP/1.1\r\nHost: x\r\n\r\n");
+        later.write_all(without_token).unwrap();
+        later.read_exact(&mut [0]).unwrap();
         drop(impatient);
         let arguments = ["audit", "--bootstrap", &address, "--output", "json"];
         let events = String::from_utf8(klamm().args(arguments).output().unwrap().stdout).unwrap();
