@@ -308,6 +308,12 @@ fn each_node_has_the_quota_that_it_has_set_once_all_nodes_support_quotas() {
         eventually("the quota is set", || {
             alter(wire, &[(&entity, quota)], false) == [OK]
         });
-        assert_eq!(quotas_of(wire, &entity), quota);
+        if quotas_of(wire, &entity) != quota {
+            // A node waits only two seconds for its own change.
+            cluster
+                .node(id)
+                .wait_for_log("this node hasn't got them within");
+            eventually("the quota arrives", || quotas_of(wire, &entity) == quota);
+        }
     }
 }
