@@ -202,8 +202,9 @@ mod tests {
 
     #[test]
     fn since_is_a_duration_or_a_time() {
-        let ago = Timestamp::now() - since("1h").unwrap();
-        assert!((3_599_000..=3_600_000).contains(&ago), "{ago}");
+        let before = Timestamp::now().0;
+        let an_hour_later = since("1h").unwrap().0 + 3_600_000;
+        assert!((before..=Timestamp::now().0).contains(&an_hour_later));
         assert_eq!(since("1970-01-01T00:00:01Z"), Ok(Timestamp(1000)));
         assert_eq!(since("99999999h"), Ok(Timestamp(0)));
         assert!(since("2d").unwrap() < since("47h").unwrap());

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use klamm_harness::binary::klamm;
+use klamm_harness::eventually;
 use klamm_harness::node::free_address;
 use klamm_harness::process::Process;
 use rustix::process::Signal;
@@ -150,9 +151,12 @@ fn check_new_certificates(broker: &Secured) {
     broker
         .process
         .wait_for_log("the certificate expires within 7 days");
-    assert!(broker
-        .stdout("cluster status --profile security/admin")
-        .contains("the certificate of broker 1 expires in 4 d 23 h"));
+    // The command waits only a second for a broker.
+    eventually("the status shows the expiry", || {
+        let status = broker.run("cluster status --profile security/admin");
+        let text = String::from_utf8(status.stdout).unwrap();
+        status.status.success() && text.contains("the certificate of broker 1 expires in 4 d 23 h")
+    });
     assert!(
         failure(&broker.run("security certificate --client shop --out shop"))
             .contains("exists already")

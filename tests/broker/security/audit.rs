@@ -12,7 +12,7 @@ use klamm::client::{
 };
 use klamm::model::{
     Acl, AclFilter, BrokerId, ErrorCode, Offset, Operation, Principal, QuotaEntity, QuotaKind,
-    Resource, RoleChange, ScramMechanism, AUDIT_TOPIC,
+    Resource, RoleChange, ScramMechanism, Timestamp, AUDIT_TOPIC,
 };
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm::protocol::offset_delete::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
@@ -107,10 +107,8 @@ async fn set_config(admin: &Admin, topic: &str, name: &str, value: &str) -> Opti
     admin.alter_configs(&topic, &change).await.err()?.code()
 }
 
-#[test]
-fn logins_denials_and_first_accesses_are_recorded_and_survive_a_stop() {
-    let setup = secured();
-    let broker = setup.start();
+/// Returns whether the broker has written all events. When it stops, it waits only two seconds for that.
+fn cause_events_and_stop(mut broker: Broker) -> bool {
     let mut root = broker.connect();
     create_user(&mut root, "alice", PASSWORD);
     root.create_topic("orders", 1, &[]);
@@ -126,7 +124,21 @@ fn logins_denials_and_first_accesses_are_recorded_and_survive_a_stop() {
         assert!(alice.fetch(AUDIT_TOPIC, 0, 0).error_code.is_denial());
     }
     Events::until(broker.address, json!({ "event": "denied" }));
-    broker.stop();
+    broker.signal(Signal::TERM);
+    assert!(broker.wait().success());
+    !broker.log().contains("an audit event wasn't written")
+}
+
+#[test]
+fn logins_denials_and_first_accesses_are_recorded_and_survive_a_stop() {
+    // An access is the first one again in each hour of the clock.
+    let hour = || Timestamp::now().0 / 3_600_000;
+    let mut setup = secured();
+    eventually("a run within one hour writes all its events", || {
+        setup = secured();
+        let began = hour();
+        cause_events_and_stop(setup.start()) && hour() == began
+    });
 
     let broker = setup.start();
     let events = Events::until(broker.address, json!({ "event": "stop" }));
@@ -380,8 +392,10 @@ fn a_users_topic_of_that_name_stays_theirs_and_events_wait_or_are_counted_as_los
     assert_eq!(wire.read_all(AUDIT_TOPIC, 0).len(), 2);
     assert_eq!(wire.delete_topic(AUDIT_TOPIC), ErrorCode::None);
 
+    let deleted = json!({ "event": "delete_topic", "outcome": "ok" });
+    Events::until(broker.address, deleted.clone());
     let events = Events::until(broker.address, json!({ "event": "lost" }));
-    events.assert_once(json!([{ "event": "start" }, { "event": "delete_topic", "outcome": "ok" }]));
+    events.assert_once(json!([{ "event": "start" }, deleted]));
     let lost = 51 - events.count(&json!({ "event": "delete_topic" }));
     events.assert_once(json!([{ "event": "lost", "details": { "refused_changes": lost } }]));
     let (_, metrics) = get(http_address(&broker), "/metrics");
