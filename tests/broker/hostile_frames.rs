@@ -10,8 +10,8 @@ use klamm::protocol::{api_versions, describe_cluster, metadata, ApiKey, Request}
 use klamm_harness::wire::{frame, frame_of_version, framed, greeting, Event, Wire};
 use klamm_harness::{Broker, Setup};
 
-/// The limit on a broker's resident memory after these tests. It is the same as under load.
-pub const RESIDENT_BYTES_MAX: u64 = 150 * 1024 * 1024;
+/// The limit on a broker's memory in these tests.
+pub const ALLOCATED_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
 /// How long the broker is watched under an attack that goes on.
 const ATTACK: Duration = Duration::from_secs(2);
@@ -44,10 +44,10 @@ impl Bystander<'_> {
             let served = wire.ask::<describe_cluster::Api>(&describe_cluster::Request::default());
             served.unwrap_or_else(|error| panic!("after {what}: {error}"));
         }
-        let resident = self.broker.resident_bytes();
+        let allocated = self.broker.allocated_bytes();
         assert!(
-            resident < RESIDENT_BYTES_MAX,
-            "after {what} the broker holds {resident} bytes"
+            allocated < ALLOCATED_BYTES_MAX,
+            "after {what} the broker holds {allocated} bytes"
         );
     }
 }

@@ -171,7 +171,7 @@ fn ten_thousand_connections_cost_little_and_no_more_are_served() {
         .with("listeners.native.connections_max", count)
         .with("listeners.native.connections_per_address_max", count_here);
     let broker = setup.start();
-    let before = broker.resident_bytes();
+    let before = broker.allocated_bytes();
     let crowd = |address: [u8; 4], count| -> Vec<Wire> {
         let wires = (0..count).map(|_| Wire::connect_from(address.into(), broker.address));
         wires.filter_map(Result::ok).collect()
@@ -180,7 +180,7 @@ fn ten_thousand_connections_cost_little_and_no_more_are_served() {
     assert_eq!(here.len(), count_here, "of one address");
     let mut there = crowd([127, 0, 0, 2], count_there + 20);
     assert_eq!(there.len(), count_there, "in all");
-    let each = (broker.resident_bytes() - before) / count as u64;
+    let each = (broker.allocated_bytes() - before) / count as u64;
     assert!(each < 50 * 1024, "{each} bytes for each connection");
     for wire in here.iter_mut().chain(&mut there).step_by(100) {
         wire.call::<describe_cluster::Api>(&describe_cluster::Request::default());

@@ -14,7 +14,7 @@ use klamm_harness::requests::{fetch_request, only_partition, produce_request, AC
 use klamm_harness::rng::noise;
 use klamm_harness::{Setup, ENCODINGS};
 
-use crate::hostile_frames::{Bystander, RESIDENT_BYTES_MAX};
+use crate::hostile_frames::{Bystander, ALLOCATED_BYTES_MAX};
 
 const CONTROL: i16 = 1 << 5;
 const TRANSACTIONAL: i16 = 1 << 4;
@@ -400,6 +400,6 @@ fn a_long_name_is_not_repeated_for_each_partition() {
         assert_eq!(code, ErrorCode::InvalidTopicException);
         bystander.is_served_after("the same for Fetch");
     }
-    let most = broker.peak_resident_bytes();
-    assert!(most < RESIDENT_BYTES_MAX, "{most} bytes");
+    let most = broker.peak_allocated_bytes();
+    assert!(most < ALLOCATED_BYTES_MAX, "{most} bytes");
 }

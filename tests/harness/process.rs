@@ -82,12 +82,18 @@ impl Process {
         self.log.wait_for(text)
     }
 
-    /// The memory that it uses now.
-    pub fn resident_bytes(&self) -> u64 {
-        memory_bytes(&self.id().to_string(), "VmRSS:")
+    /// The memory that it uses now, without its code, which is large in a build without optimisation.
+    pub fn allocated_bytes(&self) -> u64 {
+        memory_bytes(&self.id().to_string(), "RssAnon:")
     }
 
-    /// The most memory that it has used so far.
+    /// The most of [`Self::allocated_bytes`] so far.
+    pub fn peak_allocated_bytes(&self) -> u64 {
+        let code = memory_bytes(&self.id().to_string(), "RssFile:");
+        self.peak_resident_bytes() - code
+    }
+
+    /// The most memory that it has used so far, with its code.
     pub fn peak_resident_bytes(&self) -> u64 {
         memory_bytes(&self.id().to_string(), "VmHWM:")
     }
