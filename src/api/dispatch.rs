@@ -3,7 +3,6 @@
 //! All handlers have the same signature: `answer(context, request, session)`. The exception is
 //! [`produce`](super::produce), because the connection sends the batches of several requests together.
 
-use std::pin::pin;
 use std::time::Duration;
 
 use tokio::sync::OwnedSemaphorePermit;
@@ -33,7 +32,8 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         return fetch::answer(context, request, session).await;
     }
     let permit = session.limits.acquire_response().await;
-    let mut handled = pin!(handle(context, request, session));
+    // Without the box, each Fetch and each request that waits for a permit would have room for the largest handler.
+    let mut handled = Box::pin(handle(context, request, session));
     if let Ok(response) = timeout(PREPARATION_MAX, &mut handled).await {
         return Answer { response, permit };
     }
