@@ -85,6 +85,12 @@ pub enum RecordError {
         /// The limit in bytes.
         bytes_max: usize,
     },
+    /// Never returned. It remains for programs that name it.
+    #[error("record {0} has no key, which a compacted topic requires")]
+    Keyless(i32),
+    /// Never returned. It remains for programs that name it.
+    #[error("timestamp {0} is outside the range that the topic allows")]
+    Timestamp(Timestamp),
 }
 
 impl RecordError {
@@ -104,6 +110,8 @@ impl RecordError {
             RecordError::UnknownCodec(_) => ErrorCode::UnsupportedCompressionType,
             RecordError::Invalid(_) | RecordError::Compression(_) => ErrorCode::InvalidRecord,
             RecordError::Refused(records) => records.code(),
+            RecordError::Keyless(_) => ErrorCode::InvalidRecord,
+            RecordError::Timestamp(_) => ErrorCode::InvalidTimestamp,
             RecordError::Transactional => ErrorCode::InvalidTxnState,
             // The producer can split the batch.
             RecordError::TooLarge { .. } | RecordError::Expands { .. } => {

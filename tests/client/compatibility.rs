@@ -66,6 +66,17 @@ macro_rules! traits {
     })*};
 }
 
+/// `RecordError` and `ErrorCode` get new variants, so a `match` on them needs `_`.
+#[test]
+fn record_errors_that_are_no_longer_returned_remain() {
+    let (keyless, late) = (
+        RecordError::Keyless(0),
+        RecordError::Timestamp(Timestamp(0)),
+    );
+    assert_eq!(keyless.code(), ErrorCode::InvalidRecord);
+    assert_eq!(late.code(), ErrorCode::InvalidTimestamp);
+}
+
 #[test]
 fn structs_keep_their_fields() {
     structs! {
