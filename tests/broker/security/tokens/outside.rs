@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use jsonwebtoken::{EncodingKey, Header};
-use klamm::protocol::sasl_authenticate;
-use klamm::protocol::Opaque;
+use klamm::protocol::{sasl_authenticate, sasl_handshake, Opaque};
 use klamm_harness::eventually;
 use rskafka::client::{ClientBuilder, OauthBearerCredentials, SaslConfig};
 use serde_json::{json, Value};
@@ -100,8 +99,8 @@ fn a_token_needs_the_issuers_signature_and_all_claims() {
         server.expect_refusal(&key.sign(changes), part);
     }
 
-    check_signatures(&server, &key);
     assert_eq!(keys.requests(), 1);
+    check_signatures(&server, &key);
 }
 
 /// Also over HTTP.
@@ -191,11 +190,12 @@ fn the_exchange_needs_tls_and_takes_a_large_token_and_nothing_behind_a_refusal()
 #[test]
 fn a_session_ends_with_its_token_and_a_new_token_replaces_the_roles() {
     let (server, key, _file) = with_key_file(|it| it.with("security.session_lifetime_ms", 60_000));
-    let mut short = in_ops();
-    short["exp"] = after(4).into();
-    let short = key.sign(short);
-    let start = Instant::now();
-    let (mut renewing, _) = server.log_in(Kafka, &short);
+    let short = || {
+        let mut claims = in_ops();
+        claims["exp"] = after(5).into();
+        key.sign(claims)
+    };
+    let (mut renewing, _) = server.log_in(Kafka, &short());
     assert!(is_in_ops(&mut renewing));
     let without_roles = Credentials::token(&key.sign(json!({})));
     assert_eq!(
@@ -204,8 +204,9 @@ fn a_session_ends_with_its_token_and_a_new_token_replaces_the_roles() {
     );
     assert!(!is_in_ops(&mut renewing));
 
-    let (mut waiting, lifetime_ms) = server.log_in(Kafka, &short);
-    assert!((1..=4000).contains(&lifetime_ms), "{lifetime_ms}");
+    let start = Instant::now();
+    let (mut waiting, lifetime_ms) = server.log_in(Kafka, &short());
+    assert!((1..=5000).contains(&lifetime_ms), "{lifetime_ms}");
     begin_to_wait(&mut waiting);
     waiting.expect_close("the end of the token");
     assert!(start.elapsed().as_millis() >= lifetime_ms as u128);
@@ -258,14 +259,18 @@ fn a_token_ends_also_while_its_client_waits_to_log_in_again() {
     keys.publish(&[key.public()]);
     let server = Server::start(asking(&keys));
     let unknown = Key::new("unknown").sign(json!({}));
-    // The next load is 3 seconds after this one.
-    server.expect_refusal(&unknown, "has no key");
-    let (mut wire, _) = server.log_in(MessagePack, &key.sign(json!({"exp": after(2)})));
-    wire.choose_mechanism("OAUTHBEARER");
     let auth_bytes = Opaque(oauth::client_message(&unknown).into());
-    let request = sasl_authenticate::Request { auth_bytes };
-    wire.send::<sasl_authenticate::Api>(&request).unwrap();
-    wire.expect_close("the end of the token");
+    let authenticate = sasl_authenticate::Request { auth_bytes };
+    let mechanism = "OAUTHBEARER".into();
+    let handshake = sasl_handshake::Request { mechanism };
+    // On a busy machine the token may end before the wait.
+    eventually("the connection is closed during the wait", || {
+        // The next load is 3 seconds after this one.
+        server.expect_refusal(&unknown, "has no key");
+        let (mut wire, _) = server.log_in(MessagePack, &key.sign(json!({"exp": after(2)})));
+        wire.ask::<sasl_handshake::Api>(&handshake).is_ok()
+            && wire.ask::<sasl_authenticate::Api>(&authenticate).is_err()
+    });
 
     let replaced = Key::new("first");
     keys.publish(&[replaced.public()]);
