@@ -77,14 +77,20 @@ records() {
     done
 }
 
+# connect_repeatedly CLIENTS
 connect_repeatedly() {
-    OPENSSL_CONF=$work/openssl.cnf openssl s_time -connect "${addresses[TLS]}" -new -time $handshake_seconds >"$work/handshakes"
+    seq "$1" | OPENSSL_CONF=$work/openssl.cnf xargs -P "$1" -I {} \
+        openssl s_time -connect "${addresses[TLS]}" -new -time $handshake_seconds | grep ' real seconds' >"$work/handshakes"
 }
 
+# A single client lets the broker sleep between its messages. Many keep it busy, as when all come back after an outage.
 handshakes() {
-    local seconds
-    seconds=$(cpu_seconds connect_repeatedly)
-    row 'full handshakes per CPU second' "$(awk -v seconds="$seconds" '/ real seconds/ { print $1 / seconds }' "$work/handshakes")"
+    local clients seconds
+    for clients in 16 1; do
+        seconds=$(cpu_seconds connect_repeatedly $clients)
+        row "full handshakes per CPU second, $clients at a time" \
+            "$(awk -v seconds="$seconds" '{ sum += $1 } END { print sum / seconds }' "$work/handshakes")"
+    done
 }
 
 run_system() {
@@ -116,7 +122,7 @@ cat <<T
   certificate. Each chooses its preferred cipher. Klamm syncs before it acknowledges, and Kafka doesn't.
 $(machine_line)
 - **Load:** Kafka's ProducerPerformance (acks=all, batch.size=262144) and ConsumerPerformance, $((row_bytes / 1000000)) MB of large records or half as much
-  of small ones, to $partitions partitions. Handshakes are those of \`openssl s_time -new\`, one after the other, with X25519.
+  of small ones, to $partitions partitions. Handshakes are those of \`openssl s_time -new\` with X25519.
 - **Figures:** the broker's CPU time; medians of the rounds ($rounds), with the range in brackets; $((($(now_ms) - begin) / 1000)) s.
 
 $(table)
