@@ -1,16 +1,18 @@
 //! The set of all ACLs, arranged for decisions: by type, then by resource name, then by principal, then by host.
 //!
-//! A second index has the principal before the name, for the question what a caller may do at all.
+//! A second index has the principal before the name, for the question what a caller may do at all. It only proposes
+//! candidates, which the first one decides, so it can't allow anything by itself.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use smallvec::SmallVec;
 
 use super::prefix_map::PrefixMap;
 use super::roles::Identity;
-use klamm_model::{Acl, AclFilter, Addresses, PatternType, Resource, ResourceType, ACL_WILDCARD};
+use klamm_model::{
+    Acl, AclFilter, Addresses, Caller, PatternType, Resource, ResourceType, ACL_WILDCARD,
+};
 
 /// A set of ACLs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,17 +48,17 @@ impl Pattern {
         identity: Identity<'c>,
     ) -> impl Iterator<Item = &'a Acl> + use<'a, 'c> {
         let lists = identity.principals().filter_map(|it| self.get(it));
-        lists.flat_map(move |acls| for_address(acls, identity.caller.address))
+        lists.flat_map(move |acls| for_address(acls, identity.caller))
     }
 }
 
-/// The ACLs for all hosts, then those for this one.
-fn for_address(sorted: &List, address: IpAddr) -> impl Iterator<Item = &Acl> {
+/// The ACLs for all hosts, then those for the caller's.
+fn for_address<'a>(sorted: &'a List, caller: &Caller) -> impl Iterator<Item = &'a Acl> + use<'a> {
     let with_host = |addresses| {
         let first = sorted.partition_point(|acl| acl.host.addresses() < addresses);
         (sorted[first..].iter()).take_while(move |acl| acl.host.addresses() == addresses)
     };
-    let one = Addresses::One(address.to_canonical());
+    let one = Addresses::One(caller.address.to_canonical());
     (with_host(Addresses::All).chain(with_host(one))).map(Arc::as_ref)
 }
 
@@ -147,7 +149,7 @@ impl AclSet {
         let by_name = of_type(&self.by_principal, kind)
             .flat_map(move |acls| identity.principals().filter_map(|it| acls.get(it)));
         let lists = by_name.flat_map(PrefixMap::values);
-        lists.flat_map(move |acls| for_address(acls, identity.caller.address))
+        lists.flat_map(move |acls| for_address(acls, identity.caller))
     }
 
     fn pattern(&self, kind: ResourceType, of: PatternType, name: &str) -> Option<&Pattern> {
