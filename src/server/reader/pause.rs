@@ -19,7 +19,11 @@ impl Reader {
             }
             if self.frames.is_empty() && self.buffer.is_empty() {
                 self.read_bytes = READ_BYTES_MIN;
-                timeout(wait, self.read(None)).await.unwrap_or(Ok(()))?;
+                match timeout(wait, self.read(None)).await {
+                    // After a stall both timers have expired, but a pause isn't idleness.
+                    Ok(Err(Ended::Idle)) | Err(_) => {}
+                    Ok(read) => read?,
+                }
             } else {
                 sleep(wait).await;
             }

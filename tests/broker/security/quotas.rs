@@ -134,13 +134,9 @@ fn a_paused_connection_is_not_idle_and_ends_with_its_client_or_broker() {
         });
         paused.unwrap()
     };
-    // A broker that stalls beyond the end of the pause takes that time for idleness.
-    eventually("the idle timeout begins after the pause", || {
-        let (mut idle, start) = pause(16_000);
-        idle.expect_close("the pause and the idle timeout");
-        assert!(start.elapsed() >= Duration::from_millis(1_500));
-        start.elapsed() >= Duration::from_millis(2_500)
-    });
+    let (mut idle, start) = pause(16_000);
+    idle.expect_close("the pause and the idle timeout");
+    assert!(start.elapsed() >= Duration::from_millis(2_500));
 
     let (mut leaving, start) = pause(500_000);
     leaving.half_close();
