@@ -57,17 +57,18 @@ async fn write_requests(
 ) -> io::Result<()> {
     let mut taken = Vec::new();
     let mut pieces = Pieces::default();
-    let mut written = Vec::new();
     while requests.recv_many(&mut taken, REQUESTS_AT_ONCE_MAX).await > 0 {
         for request in taken.drain(..) {
             pieces.push(request.segments);
-            written.extend(request.written);
+            // If it waited for later requests, it could time out although it was sent, and be sent again.
+            if let Some(written) = request.written {
+                pieces.write_all(&mut stream).await?;
+                stream.flush().await?;
+                let _ = written.send(());
+            }
         }
         pieces.write_all(&mut stream).await?;
         stream.flush().await?;
-        for sender in written.drain(..) {
-            let _ = sender.send(());
-        }
     }
     Ok(())
 }
@@ -93,5 +94,34 @@ async fn read_responses(mut stream: impl AsyncRead + Unpin, shared: &Shared) -> 
         if stream.read_buf(&mut buffer).await? == 0 {
             return Ok(());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use bytes::Bytes;
+    use tokio::sync::oneshot;
+    use tokio::time::timeout;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_request_counts_as_written_although_the_next_one_does_not_fit() {
+        let (stream, _broker) = tokio::io::duplex(150);
+        let (outgoing, requests) = mpsc::unbounded_channel();
+        let [first, mut second] = [(); 2].map(|()| {
+            let (written, is_written) = oneshot::channel();
+            let request = Outgoing {
+                segments: Bytes::from(vec![0; 100]).into(),
+                written: Some(written),
+            };
+            outgoing.send(request).unwrap();
+            is_written
+        });
+        tokio::spawn(write_requests(stream, requests));
+        assert_eq!(timeout(Duration::from_secs(60), first).await, Ok(Ok(())));
+        assert!(second.try_recv().is_err());
     }
 }
