@@ -23,7 +23,7 @@ from pathlib import Path
 # Just below the broker's limits.
 HANDSHAKE_BYTES = 24 * 1024 - 64
 FRAME_BYTES = 16 * 1024
-TLS_RECORD_BYTES = 16 * 1024
+BYTES_BEFORE_LOGIN = 20 * 1024 - 256
 # SaslHandshake 1 for the mechanism that allows the longest requests.
 CHOOSE_TOKEN = b"\x00\x11\x00\x01\x00\x00\x00\x01\x00\x00\x00\x0bOAUTHBEARER"
 # For the broker's own files and the client that is logged in.
@@ -80,7 +80,7 @@ def unfinished_request(connection):
     handshake.session.write(len(CHOOSE_TOKEN).to_bytes(4, "big") + CHOOSE_TOKEN)
     handshake.exchange()
     handshake.session.write(FRAME_BYTES.to_bytes(4, "big") + bytes(FRAME_BYTES - 1))
-    handshake.session.write(bytes(TLS_RECORD_BYTES))
+    handshake.session.write(bytes(BYTES_BEFORE_LOGIN - FRAME_BYTES))
     connection.sendall(handshake.outgoing.read()[:-1])
 
 
@@ -88,7 +88,7 @@ STRANGERS = {
     "the first bytes of a handshake": unfinished_hello(1),
     "the longest handshake, without its end": unfinished_hello(HANDSHAKE_BYTES),
     "a ClientHello, and nothing after the broker's answer": unfinished_handshake,
-    "a handshake, and the longest request and record, without their ends": unfinished_request,
+    "a handshake, and the most that may precede a login, without its end": unfinished_request,
 }
 
 

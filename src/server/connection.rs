@@ -403,6 +403,10 @@ impl StreamHandler<Arrival> for Connection {
                 self.stop_reading(&explain(&error, self.session.listener.name, bytes_max));
                 self.finish_requests(actor);
             }
+            Err(ended @ Ended::TooMuchBeforeLogin) => {
+                self.stop_reading(&ended.to_string());
+                actor.stop();
+            }
             Err(ended) => {
                 log::debug!("{}: the connection is closed: {ended}", self.address);
                 actor.stop();

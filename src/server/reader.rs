@@ -40,6 +40,8 @@ const REQUEST_OVERHEAD_BYTES: usize = 2 * 1024;
 pub const STRANGER_FRAME_BYTES_MAX: usize = 8 * 1024;
 /// The same once it has chosen OAUTHBEARER: the largest token, and a kilobyte for the rest.
 pub const TOKEN_FRAME_BYTES_MAX: usize = 16 * 1024;
+/// The maximum size of all TLS records before the login. Unfinished messages of TLS need memory beside the frame's.
+const STRANGER_TLS_BYTES_MAX: u64 = 20 * 1024;
 
 /// For each of these bytes that have arrived, `frame_timeout` is granted once more.
 const BYTES_PER_TIMEOUT: usize = 16 * 1024 * 1024;
@@ -85,6 +87,8 @@ pub enum Ended {
     SlowFrame,
     #[error("a frame arrived too slowly while other connections waited for memory")]
     MemoryScarce,
+    #[error("the client has sent more than {STRANGER_TLS_BYTES_MAX} bytes before its login")]
+    TooMuchBeforeLogin,
     #[error("it was idle for too long (idle_timeout_ms)")]
     Idle,
     #[error(transparent)]
@@ -210,6 +214,11 @@ impl Reader {
         }
     }
 
+    fn is_stranger(&self) -> bool {
+        let limit = self.frame_limit.get();
+        matches!(limit, FrameLimit::BeforeLogin | FrameLimit::BeforeToken)
+    }
+
     fn frame_bytes_max(&self) -> usize {
         match self.frame_limit.get() {
             FrameLimit::BeforeLogin => STRANGER_FRAME_BYTES_MAX,
@@ -315,7 +324,11 @@ impl Reader {
             self.readable(frame_start).await?;
             self.grow_buffer();
             let capacity = self.buffer.capacity() - self.buffer.len();
-            match self.socket.try_read(&mut self.buffer) {
+            let read = self.socket.try_read(&mut self.buffer);
+            if self.is_stranger() && self.socket.tls_bytes_received() > STRANGER_TLS_BYTES_MAX {
+                return Err(Ended::TooMuchBeforeLogin);
+            }
+            match read {
                 Ok(0) if self.buffer.is_empty() => return Err(Ended::ByClient),
                 Ok(0) => return Err(Ended::InFrame),
                 Ok(read) => {

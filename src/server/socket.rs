@@ -71,6 +71,11 @@ impl SocketReader {
         }
     }
 
+    /// The size of all TLS records since the handshake, whatever they contain. 0 without TLS.
+    pub fn tls_bytes_received(&self) -> u64 {
+        self.tls.as_ref().map_or(0, |tls| tls.bytes_received())
+    }
+
     /// Whether bytes have arrived that aren't read yet.
     pub fn has_unread_bytes(&self) -> bool {
         let socket: &TcpStream = self.tcp.as_ref();

@@ -31,6 +31,8 @@ pub struct Tls {
     should_yield: Cell<bool>,
     /// What the session has taken since it last gave data.
     bytes_without_data: Cell<usize>,
+    /// What the session has taken since the handshake.
+    bytes_received: Cell<u64>,
 }
 
 impl Tls {
@@ -41,6 +43,7 @@ impl Tls {
             incoming: RefCell::default(),
             should_yield: Cell::new(false),
             bytes_without_data: Cell::new(0),
+            bytes_received: Cell::new(0),
         }
     }
 
@@ -49,6 +52,10 @@ impl Tls {
         if self.should_yield.take() {
             tokio::task::yield_now().await;
         }
+    }
+
+    pub fn bytes_received(&self) -> u64 {
+        self.bytes_received.get()
     }
 
     /// Whether a read may return something although the socket has nothing.
@@ -116,6 +123,7 @@ impl Tls {
             incoming.advance(taken);
             *decrypted_bytes += taken;
             self.bytes_without_data.update(|bytes| bytes + taken);
+            self.bytes_received.update(|bytes| bytes + taken as u64);
         }
         Ok(())
     }

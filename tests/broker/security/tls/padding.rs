@@ -153,3 +153,18 @@ async fn a_client_whose_records_have_no_data_is_disconnected() {
     assert!(closed.contains(&error.kind()), "{error}");
     bystander.admin().create_topic(&topic()).await.unwrap();
 }
+
+#[test]
+fn a_client_that_sends_too_much_before_its_login_is_disconnected() {
+    let certificates = Certificates::new();
+    let broker = setup(&certificates, "required", "scram")
+        .with("listeners.native.greeting_timeout_ms", 600_000)
+        .start();
+    let mut client = RawClient::connect(&broker, &certificates);
+    let hello = frame::<api_versions::Api>(1, &greeting());
+    client.ask_after_padding(0, &hello).unwrap();
+    // The limit is 20 KiB in all.
+    client.ask_after_padding(4, &hello).unwrap();
+    client.ask_after_padding(1, &hello).unwrap_err();
+    broker.wait_for_log("bytes before its login");
+}
