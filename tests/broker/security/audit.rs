@@ -134,11 +134,12 @@ fn logins_denials_and_first_accesses_are_recorded_and_survive_a_stop() {
     // An access is the first one again in each hour of the clock.
     let hour = || Timestamp::now().0 / 3_600_000;
     let mut setup = secured();
-    eventually("a run within one hour writes all its events", || {
+    let is_written = (0..3).any(|_| {
         setup = secured();
         let began = hour();
         cause_events_and_stop(setup.start()) && hour() == began
     });
+    assert!(is_written, "each stop has lost events");
 
     let broker = setup.start();
     let events = Events::until(broker.address, json!({ "event": "stop" }));

@@ -1,5 +1,6 @@
 //! The tokens of an outside issuer, and how the broker gets its keys.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -268,8 +269,11 @@ fn a_token_ends_also_while_its_client_waits_to_log_in_again() {
         // The next load is 3 seconds after this one.
         server.expect_refusal(&unknown, "has no key");
         let (mut wire, _) = server.log_in(MessagePack, &key.sign(json!({"exp": after(2)})));
-        wire.ask::<sasl_handshake::Api>(&handshake).is_ok()
-            && wire.ask::<sasl_authenticate::Api>(&authenticate).is_err()
+        if wire.ask::<sasl_handshake::Api>(&handshake).is_err() {
+            return false;
+        }
+        let answer = wire.ask::<sasl_authenticate::Api>(&authenticate);
+        answer.is_err_and(|error| error.kind() == ErrorKind::UnexpectedEof)
     });
 
     let replaced = Key::new("first");

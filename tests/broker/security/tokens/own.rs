@@ -1,5 +1,7 @@
 //! The tokens that the cluster signs: who gets one, and what ends it.
 
+use std::time::{Duration, Instant};
+
 use klamm::client::ScramMechanism;
 use klamm::model::Timestamp;
 use klamm::protocol::alter_user_scram_credentials::{self as alter, ScramCredentialDeletion};
@@ -136,11 +138,17 @@ fn a_token_ends_when_it_expires_or_is_revoked_or_its_password_ends() {
     let mut server = Server::start(Setup::new());
     let mut admin = server.connect(MessagePack);
     assert_eq!(revoke(&mut admin), ErrorCode::None);
-    let old = create(&mut admin, Some("bob"), &["ops"]);
-    let (mut waiting, _) = server.log_in(Kafka, &old);
-    begin_to_wait(&mut waiting);
-    assert_eq!(revoke(&mut admin), ErrorCode::None);
-    waiting.expect_close("the revocation");
+    let mut old = String::new();
+    // A stall of the machine may take longer, but not each time.
+    eventually("a revocation takes effect within a second", || {
+        old = create(&mut admin, Some("bob"), &["ops"]);
+        let (mut waiting, _) = server.log_in(Kafka, &old);
+        begin_to_wait(&mut waiting);
+        assert_eq!(revoke(&mut admin), ErrorCode::None);
+        let revoked = Instant::now();
+        waiting.expect_close("the revocation");
+        revoked.elapsed() < Duration::from_secs(1)
+    });
     server.expect_refusal(&old, "revoked");
     server.expect_status(&old, 401);
 
@@ -194,7 +202,9 @@ fn logs_in(wire: &mut Wire, token: &str) -> bool {
     assert!(wire.choose_mechanism("OAUTHBEARER").error_code.is_ok());
     let auth_bytes = Opaque(oauth::client_message(token).into());
     let request = sasl_authenticate::Request { auth_bytes };
+    let asked = Instant::now();
     let Ok(response) = wire.ask::<sasl_authenticate::Api>(&request) else {
+        assert!(asked.elapsed() >= Duration::from_secs(1), "it didn't wait");
         return false;
     };
     assert!(response.session_lifetime_ms > 0, "{response:?}");
