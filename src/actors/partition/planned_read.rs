@@ -55,7 +55,7 @@ impl PlannedRead {
             Ok(None) => match actix_rt::task::spawn_blocking(move || extent.measure()).await {
                 Ok(measured) => measured.ok(),
                 Err(panic) => {
-                    log::error!("a read: {panic}");
+                    log::error!("a read from a log has failed, which is a bug: {panic}");
                     None
                 }
             },
@@ -80,7 +80,7 @@ impl PlannedRead {
             Ok(None) => match actix_rt::task::spawn_blocking(move || plan.read()).await {
                 Ok(read) => read,
                 Err(panic) => {
-                    log::error!("a read: {panic}");
+                    log::error!("a read from a log has failed, which is a bug: {panic}");
                     return Err(ErrorCode::UnknownServerError.into());
                 }
             },
