@@ -83,7 +83,11 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     };
     let action = action_in_words(operation, resource);
     (args.output).print(&explained, |it| {
-        text(&answer, &action, it.command.as_deref())
+        let mut text = text(&answer, &action, it.command.as_deref());
+        if operation == Operation::IdempotentWrite && !answer.allowed {
+            text.push_str("\nnote: a producer that may write a topic doesn't need this right");
+        }
+        text
     })
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use klamm_client::{Admin, Denial};
-use klamm_model::{Acl, PatternType, Principal, Resource, ResourceType};
+use klamm_model::{Acl, Operation, PatternType, Principal, Resource, ResourceType};
 use klamm_protocol::explain_access::REASON_NO_ACL;
 
 use super::notation::{action_in_words, allowing, command, in_words};
@@ -152,5 +152,28 @@ fn without_implied(acls: &[Acl]) -> Vec<Acl> {
             !group.iter().any(implies)
         })
     });
+    // A producer may have asked one broker for its id, and written to another one.
+    let writes =
+        |acl: &&Acl| (acl.resource_type, acl.operation) == (ResourceType::Topic, Operation::Write);
+    let writers = BTreeSet::from_iter(acls.iter().filter(writes).map(|acl| &acl.principal));
+    let needed = needed.filter(|acl| {
+        acl.operation != Operation::IdempotentWrite || !writers.contains(&acl.principal)
+    });
     needed.cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_user_who_writes_a_topic_needs_no_idempotent_write() {
+        let allow = |user, operation, on| Acl::allow(Principal::user(user), operation, on);
+        let acls = [
+            allow("a", Operation::Write, Resource::topic("t")),
+            allow("b", Operation::IdempotentWrite, Resource::CLUSTER),
+            allow("a", Operation::IdempotentWrite, Resource::CLUSTER),
+        ];
+        assert_eq!(without_implied(&acls), acls[..2]);
+    }
 }
