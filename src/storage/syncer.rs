@@ -14,8 +14,8 @@ use std::collections::VecDeque;
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Condvar, LazyLock, Mutex, MutexGuard, PoisonError};
-use std::thread::JoinHandle;
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, JoinHandle, Thread};
 use std::time::Instant;
 
 use prometheus::{register_histogram, Histogram};
@@ -96,7 +96,6 @@ struct Shared {
     on_failure: Arc<dyn SyncFailureHandler>,
     whole: SyncFileSystem,
     queue: Mutex<Queue>,
-    changed: Condvar,
     pending: AtomicUsize,
 }
 
@@ -107,13 +106,16 @@ struct Queue {
     jobs: VecDeque<Job>,
     /// Jobs whose file system was synced as a whole already.
     written_back: VecDeque<Job>,
+    /// The parked threads. The last one is woken first, since its memory is still in the CPU's cache. A condition
+    /// variable would wake them in turn.
+    idle: Vec<Thread>,
     closed: bool,
 }
 
-/// A sync thread's next task.
-enum Work {
-    One(Box<Job>),
-    Many(VecDeque<Job>),
+impl Queue {
+    fn wake_all(&mut self) {
+        self.idle.drain(..).for_each(|thread| thread.unpark());
+    }
 }
 
 impl std::fmt::Debug for Shared {
@@ -145,12 +147,11 @@ impl SyncPool {
             on_failure,
             whole,
             queue: Mutex::default(),
-            changed: Condvar::new(),
             pending: AtomicUsize::new(0),
         });
         let spawn = |n| {
             let shared = shared.clone();
-            std::thread::Builder::new()
+            thread::Builder::new()
                 .name(format!("sync-{n}"))
                 .stack_size(SYNC_STACK_BYTES)
                 .spawn(move || shared.work())
@@ -187,15 +188,20 @@ const SYNC_STACK_BYTES: usize = 128 << 10;
 impl Syncer for SyncPool {
     fn submit(&self, job: SyncJob, done: SyncDone) {
         self.shared.pending.fetch_add(1, Ordering::AcqRel);
-        self.shared.queue().jobs.push_back((job, done));
-        self.shared.changed.notify_one();
+        let mut queue = self.shared.queue();
+        queue.jobs.push_back((job, done));
+        let idle = queue.idle.pop();
+        drop(queue);
+        if let Some(thread) = idle {
+            thread.unpark();
+        }
     }
 }
 
 impl Drop for SyncPool {
     fn drop(&mut self) {
         self.shared.queue().closed = true;
-        self.shared.changed.notify_all();
+        self.shared.queue().wake_all();
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
                 log::error!("a sync thread panicked");
@@ -210,36 +216,32 @@ impl Shared {
     }
 
     fn work(&self) {
-        while let Some(work) = self.take() {
-            match work {
-                Work::One(job) => self.sync_one(*job),
-                Work::Many(jobs) => self.write_back(jobs),
-            }
+        let this = thread::current();
+        while let Some(job) = self.next_job(&this) {
+            self.sync_one(job);
         }
     }
 
-    /// Waits for the next job, or for all jobs when many wait. `None` when the pool is closed.
-    fn take(&self) -> Option<Work> {
-        let mut queue = self.queue();
+    /// Waits for a job. When many wait, it first syncs their file system. `None` when the pool is closed.
+    fn next_job(&self, this: &Thread) -> Option<Job> {
         loop {
-            let waiting = queue.jobs.len();
-            match self.whole {
-                SyncFileSystem::FromJobs(n) if waiting >= n.max(2) => {
-                    return Some(Work::Many(queue.jobs.drain(..).collect()));
-                }
-                _ => {}
+            let mut queue = self.queue();
+            // `park` may return although nobody has woken the thread.
+            queue.idle.retain(|thread| thread.id() != this.id());
+            if matches!(self.whole, SyncFileSystem::FromJobs(n) if queue.jobs.len() >= n.max(2)) {
+                let jobs = queue.jobs.drain(..).collect();
+                drop(queue);
+                self.write_back(jobs);
+                continue;
             }
             let next = queue.written_back.pop_front();
-            if let Some(job) = next.or_else(|| queue.jobs.pop_front()) {
-                return Some(Work::One(Box::new(job)));
+            let next = next.or_else(|| queue.jobs.pop_front());
+            if next.is_some() || queue.closed {
+                return next;
             }
-            if queue.closed {
-                return None;
-            }
-            queue = self
-                .changed
-                .wait(queue)
-                .unwrap_or_else(PoisonError::into_inner);
+            queue.idle.push(this.clone());
+            drop(queue);
+            thread::park();
         }
     }
 
@@ -263,8 +265,9 @@ impl Shared {
         if let Err(e) = synced {
             log::debug!("can't sync the whole file system, so each log is synced alone: {e}");
         }
-        self.queue().written_back.extend(jobs);
-        self.changed.notify_all();
+        let mut queue = self.queue();
+        queue.written_back.extend(jobs);
+        queue.wake_all();
     }
 }
 
