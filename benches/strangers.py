@@ -24,6 +24,7 @@ from pathlib import Path
 HANDSHAKE_BYTES = 24 * 1024 - 64
 FRAME_BYTES = 16 * 1024
 BYTES_BEFORE_LOGIN = 20 * 1024 - 256
+TLS_RECORD_BYTES = 16 * 1024
 # SaslHandshake 1 for the mechanism that allows the longest requests.
 CHOOSE_TOKEN = b"\x00\x11\x00\x01\x00\x00\x00\x01\x00\x00\x00\x0bOAUTHBEARER"
 # For the broker's own files and the client that is logged in.
