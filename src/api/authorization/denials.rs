@@ -133,14 +133,9 @@ impl Table {
 }
 
 impl Rows {
-    /// A producer asks for its id before it writes. Write on a topic allows that too, so IdempotentWrite is left out if
-    /// that right is listed.
     fn list<'a>(&'a self, principal: &'a Principal) -> impl Iterator<Item = Denial> + 'a {
-        let writes = (self.by_right).contains_key(&(ResourceType::Topic, Operation::Write));
         let rights = self.by_right.iter();
-        let needed =
-            rights.filter(move |(right, _)| !writes || right.1 != Operation::IdempotentWrite);
-        needed.flat_map(move |(&(resource_type, operation), names)| {
+        rights.flat_map(move |(&(resource_type, operation), names)| {
             names.iter().map(move |(name, row)| Denial {
                 principal: principal.clone(),
                 operation,
@@ -155,7 +150,7 @@ impl Rows {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use Operation::{IdempotentWrite, Read, Write};
+    use Operation::Read;
 
     fn read(table: &mut Table, user: &str, topic: impl ToString, now: Instant) -> bool {
         let topic = topic.to_string();
@@ -187,15 +182,5 @@ mod tests {
         let (denials, overflow) = Denials(Mutex::new(table)).list();
         assert_eq!((denials.len(), overflow), (ROWS_MAX, 4));
         assert_eq!((&*denials[0].resource_name, denials[0].count), ("0", 2));
-    }
-
-    #[test]
-    fn a_producer_that_writes_needs_no_idempotent_write() {
-        let (denials, user) = (Denials::default(), Principal::user("a"));
-        let listed = || Vec::from_iter(denials.list().0.iter().map(|it| it.operation));
-        denials.count(&user, IdempotentWrite, Resource::CLUSTER);
-        assert_eq!(listed(), [IdempotentWrite]);
-        denials.count(&user, Write, Resource::topic("t"));
-        assert_eq!(listed(), [Write]);
     }
 }

@@ -33,7 +33,7 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     let admin = args.bootstrap.connect().await?.admin();
     let (denials, failures) = gather(&admin, args.who.principal().as_ref()).await?;
     let mut missing = Vec::new();
-    for acl in exact_acls(&denials) {
+    for acl in without_idempotent_write(exact_acls(&denials)) {
         if is_missing(&admin, &acl).await? {
             missing.push(acl);
         }
@@ -120,6 +120,17 @@ fn exact_acls(denials: &[Denial]) -> BTreeSet<Acl> {
     acls.collect()
 }
 
+/// A producer asks for its id before it writes. Write on a topic allows that too.
+fn without_idempotent_write(mut acls: BTreeSet<Acl>) -> BTreeSet<Acl> {
+    let writes =
+        |acl: &&Acl| (acl.resource_type, acl.operation) == (ResourceType::Topic, Operation::Write);
+    let writers = BTreeSet::from_iter(acls.iter().filter(writes).map(|acl| acl.principal.clone()));
+    acls.retain(|acl| {
+        acl.operation != Operation::IdempotentWrite || !writers.contains(&acl.principal)
+    });
+    acls
+}
+
 /// Whether the operation is still denied, and only because nothing allows it.
 async fn is_missing(admin: &Admin, acl: &Acl) -> Result<bool, CliError> {
     let (kind, name) = (acl.resource_type, acl.resource_name.as_str());
@@ -152,13 +163,6 @@ fn without_implied(acls: &[Acl]) -> Vec<Acl> {
             !group.iter().any(implies)
         })
     });
-    // A producer may have asked one broker for its id, and written to another one.
-    let writes =
-        |acl: &&Acl| (acl.resource_type, acl.operation) == (ResourceType::Topic, Operation::Write);
-    let writers = BTreeSet::from_iter(acls.iter().filter(writes).map(|acl| &acl.principal));
-    let needed = needed.filter(|acl| {
-        acl.operation != Operation::IdempotentWrite || !writers.contains(&acl.principal)
-    });
     needed.cloned().collect()
 }
 
@@ -174,6 +178,7 @@ mod tests {
             allow("b", Operation::IdempotentWrite, Resource::CLUSTER),
             allow("a", Operation::IdempotentWrite, Resource::CLUSTER),
         ];
-        assert_eq!(without_implied(&acls), acls[..2]);
+        let needed = without_idempotent_write(acls.clone().into());
+        assert!(needed.iter().eq(&acls[..2]), "{needed:?}");
     }
 }
