@@ -1,6 +1,6 @@
 //! The settings of topics and brokers.
 
-use super::{check_code, check_topic, only_result, Admin, CHANGE_TIMEOUT};
+use super::{check_code, check_topic, only_result, Admin};
 use crate::ClientError;
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::describe_configs::{RESOURCE_BROKER, RESOURCE_TOPIC};
@@ -83,9 +83,7 @@ impl Admin {
             }],
             validate_only: false,
         };
-        let response = self
-            .client
-            .call_controller::<incremental_alter_configs::Api>(&request, CHANGE_TIMEOUT);
+        let response = self.change::<incremental_alter_configs::Api>(&request);
         let result = only_result(response.await?.responses, "IncrementalAlterConfigs")?;
         resource.check(result.error_code, result.error_message)
     }

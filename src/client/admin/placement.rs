@@ -98,10 +98,7 @@ impl Admin {
             topic_partitions: topics,
             timeout_ms: millis(CHANGE_TIMEOUT),
         };
-        let call = self
-            .client
-            .call_controller::<elect_leaders::Api>(&request, CHANGE_TIMEOUT);
-        let response = call.await?;
+        let response = self.change::<elect_leaders::Api>(&request).await?;
         check_cluster("ElectLeaders", response.error_code, None)?;
         let topics = response.replica_election_results.into_iter();
         let outcomes = topics.flat_map(|topic| {
@@ -141,8 +138,7 @@ impl Admin {
                 .collect(),
             ..Default::default()
         };
-        let call = self.client.call_controller::<Api>(&request, CHANGE_TIMEOUT);
-        let response = call.await?;
+        let response = self.change::<Api>(&request).await?;
         check_cluster(
             "AlterPartitionReassignments",
             response.error_code,

@@ -83,8 +83,7 @@ impl Admin {
     ) -> Result<A::Response, ClientError> {
         let end = Instant::now() + CHANGE_TIMEOUT;
         loop {
-            let response = self.client.call_controller::<A>(request, CHANGE_TIMEOUT);
-            let mut response = response.await?;
+            let mut response = self.change::<A>(request).await?;
             if code(&response) != Some(ErrorCode::ThrottlingQuotaExceeded) || Instant::now() >= end
             {
                 return Ok(response);
