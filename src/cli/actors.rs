@@ -1,6 +1,5 @@
 //! `klamm actors`: lists the actors of a running broker.
 
-use std::io::IsTerminal;
 use std::time::Duration;
 
 use klamm_client::Admin;
@@ -9,10 +8,7 @@ use klamm_protocol::describe_actors::ActorDescription;
 
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::{age, print, table, thousands, to_json_line, Column, Format, Output};
-
-/// Moves the terminal's cursor to the top left and clears the screen.
-const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
+use super::output::{age, print_with, table, thousands, Column, Format, Output, Text};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -67,16 +63,13 @@ async fn describe(args: &Args, admin: &Admin) -> Result<Vec<ActorDescription>, C
 
 /// With --watch: a fresh screen on a terminal, else a line of JSON or another table.
 fn print_refresh(args: &Args, actors: &[ActorDescription]) -> Result<(), CliError> {
-    match args.output.output {
-        Format::Json => print(&to_json_line(&actors)?),
-        Format::Table if std::io::stdout().is_terminal() => {
-            print(&format!("{CLEAR_SCREEN}{}", text(actors)))
-        }
-        Format::Table => print(&format!("{}\n\u{20}", text(actors))),
-    }
+    print_with(|out| match args.output.output {
+        Format::Json => out.json(&actors),
+        Format::Table => out.clear_screen().and_then(|()| out.text(&text(actors))),
+    })
 }
 
-fn text(actors: &[ActorDescription]) -> String {
+fn text(actors: &[ActorDescription]) -> Text {
     table(
         &[
             Column::Left("KIND"),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::value::{RawValue, Value};
 
 use klamm_client::{Client, ClientError, Consumer, ConsumerConfig, StartAt};
 use klamm_model::{ErrorCode, Offset, Principal, Timestamp, AUDIT_TOPIC};
@@ -12,7 +12,7 @@ use super::acl::bare_name;
 use super::choices::{duration, time};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::{print, printable, Format, Output};
+use super::output::{warn, Format, Output, Stdout};
 
 /// Longest wait of a poll.
 const POLL_TIMEOUT: Duration = Duration::from_millis(500);
@@ -60,27 +60,28 @@ async fn print_events(args: &Args) -> Result<(), CliError> {
     }
     let (mut consumer, end) = open(args, &client).await.map_err(explain)?;
     let end = if args.follow { Offset(i64::MAX) } else { end };
+    let mut out = Stdout::open()?;
     while consumer.position(AUDIT_TOPIC, 0).is_none_or(|it| it < end) {
         let batches = match consumer.poll(POLL_TIMEOUT).await {
             Ok(batches) => batches,
             Err(error) if args.follow && error.is_retriable() && !is_missing(&error) => {
-                eprintln!("klamm: {error}; retrying");
+                warn(&format!("{error}; retrying"));
                 continue;
             }
             Err(error) => return Err(explain(error)),
         };
         let records = (&batches).into_iter().flat_map(|batch| batch.records());
-        let mut lines = Vec::new();
         for record in records.filter(|record| record.offset < end) {
             let json = String::from_utf8_lossy(record.value.unwrap_or_default());
             match serde_json::from_str::<Value>(&json) {
-                Ok(event) if event["event"].is_string() => lines.extend(args.line(&event, &json)),
-                _ => eprintln!("klamm: the record at offset {} is no event", record.offset),
+                Ok(event) if event["event"].is_string() => args.print(&event, &json, &mut out)?,
+                _ => warn(&format!(
+                    "the record at offset {} is no event",
+                    record.offset
+                )),
             }
         }
-        if !lines.is_empty() {
-            print(&lines.join("\n"))?;
-        }
+        out.flush()?;
     }
     Ok(())
 }
@@ -112,16 +113,17 @@ fn explain(error: ClientError) -> CliError {
 }
 
 impl Args {
-    /// `None` if the event isn't wanted.
-    fn line(&self, event: &Value, json: &str) -> Option<String> {
+    /// Prints the event if it is wanted.
+    fn print(&self, event: &Value, json: &str, out: &mut Stdout) -> Result<(), CliError> {
         // A record has the time at which it was written, which may be much later than its event.
         let happened = event["time"].as_str().and_then(|it| time(it).ok());
         let is_by = |user: &String| event["principal"] == Principal::user(user).as_str();
         let is_wanted = happened >= self.since && self.user.as_ref().is_none_or(is_by);
-        is_wanted.then(|| match self.output.output {
-            Format::Json => json.to_owned(),
-            Format::Table => printable(&readable(event)),
-        })
+        match self.output.output {
+            _ if !is_wanted => Ok(()),
+            Format::Json => out.json(&serde_json::from_str::<&RawValue>(json).ok()),
+            Format::Table => out.line(&readable(event)),
+        }
     }
 }
 

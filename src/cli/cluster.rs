@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::{age, or_dash, print, table, Column, Output};
+use super::output::{age, or_dash, print, table, warn, Column, Output, Text};
 use drain::Drain;
 use klamm_client::PartitionMetadata;
 use klamm_model::{BrokerId, Timestamp};
@@ -173,7 +173,9 @@ async fn status(args: Status) -> Result<(), CliError> {
     let topics = admin.list_topics().await?;
     let quorum = admin.describe_quorum().await;
     if let Err(error) = &quorum {
-        eprintln!("klamm: can't get the state of the metadata voters: {error}");
+        warn(&format!(
+            "can't get the state of the metadata voters: {error}"
+        ));
     }
     let partitions: Vec<_> = topics.iter().flat_map(|topic| &topic.partitions).collect();
     let times_left = match args.bootstrap.security.client()?.tls() {
@@ -222,7 +224,7 @@ async fn status(args: Status) -> Result<(), CliError> {
     args.output.print(&shown, text)
 }
 
-fn text(shown: &Shown) -> String {
+fn text(shown: &Shown) -> Text {
     let brokers = table(
         &[
             Column::Right("BROKER"),
@@ -257,20 +259,23 @@ fn text(shown: &Shown) -> String {
     let quorum = shown
         .quorum
         .as_ref()
-        .map_or_else(|| "metadata: no leader".to_owned(), quorum_text);
+        .map_or_else(|| "metadata: no leader".into(), quorum_text);
     let warning = |it: &ShownBroker| certificates::warning(it.id, it.certificate_expires_in_ms?);
-    let certificates = String::from_iter(shown.brokers.iter().filter_map(warning));
-    format!(
-        "cluster {}\n\n{brokers}{certificates}\n\n{quorum}\n\n{} topics, {} partitions: {} without a leader, {} under-replicated",
-        shown.cluster_id,
+    let mut text = Text::from(format!("cluster {}", shown.cluster_id));
+    text.push_paragraph(brokers);
+    text.push(Text::from_iter(shown.brokers.iter().filter_map(warning)));
+    text.push_paragraph(quorum);
+    text.push_paragraph(format!(
+        "{} topics, {} partitions: {} without a leader, {} under-replicated",
         shown.topics,
         shown.partitions,
         shown.leaderless_partitions,
         shown.under_replicated_partitions
-    )
+    ));
+    text
 }
 
-fn quorum_text(quorum: &ShownQuorum) -> String {
+fn quorum_text(quorum: &ShownQuorum) -> Text {
     let voters = quorum.voters.iter().map(|voter| (voter, "voter"));
     let observers = quorum.observers.iter();
     let observers = observers.map(|observer| (observer, "observer"));
@@ -301,8 +306,10 @@ fn quorum_text(quorum: &ShownQuorum) -> String {
             ]
         }),
     );
-    format!(
-        "metadata: voter {} leads in term {}, committed up to {}\n\n{replicas}",
+    let mut text = Text::from(format!(
+        "metadata: voter {} leads in term {}, committed up to {}",
         quorum.leader, quorum.term, quorum.high_watermark
-    )
+    ));
+    text.push_paragraph(replicas);
+    text
 }

@@ -4,7 +4,7 @@ use clap::CommandFactory;
 use clap_complete::Shell;
 
 use crate::error::CliError;
-use crate::output::print;
+use crate::output::print_document;
 
 /// Prints a completion script. For bash: klamm completions bash > /etc/bash_completion.d/klamm
 #[derive(Debug, clap::Args)]
@@ -17,5 +17,5 @@ pub fn run(args: Args) -> Result<(), CliError> {
     // Into memory first: `generate` panics when a write fails, as it does into a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut crate::Cli::command(), "klamm", &mut script);
-    print(&String::from_utf8_lossy(&script))
+    print_document(&String::from_utf8_lossy(&script))
 }

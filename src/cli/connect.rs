@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 use klamm_client::{parse_token, Client, Security};
 
 use super::error::CliError;
+use super::output::escape;
 use super::profile::{read_password, Profile};
 
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:7070";
@@ -141,7 +142,10 @@ impl SecurityArgs {
                 .or_else(|| std::env::var(PASSWORD_VARIABLE).ok())
             {
                 Some(password) => Some(password),
-                None => Some(read_password(None, &format!("Password of {user}: "))?),
+                None => Some(read_password(
+                    None,
+                    &escape::line(&format!("Password of {user}: ")),
+                )?),
             },
         };
         Ok(profile)

@@ -4,10 +4,7 @@ mod ends;
 mod group;
 
 use std::collections::btree_map::{BTreeMap, Entry};
-use std::fs::File;
-use std::io::{self, BufWriter, Write};
 use std::ops::Range;
-use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
@@ -21,9 +18,8 @@ use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::json_record::JsonRecord;
 use super::schema::{RecordReader, RegistryAddress};
+use crate::output::{warn, Stdout};
 
-/// Size of the output buffer.
-const WRITE_BYTES: usize = 256 * 1024;
 /// Longest wait of a poll. Between polls the command checks whether everything is read.
 const POLL_TIMEOUT: Duration = Duration::from_millis(500);
 /// With --follow, how often the command looks for new partitions.
@@ -32,7 +28,8 @@ const PARTITIONS_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Writes the value of each record, followed by a newline. Without --follow or --max the command
 /// ends at the offsets where the partitions ended when it started. Records are ordered within a
 /// partition, but not between partitions. A record without a value becomes an empty line;
-/// --output json distinguishes it from an empty value.
+/// --output json distinguishes it from an empty value. A file or a pipe gets the values byte for
+/// byte; on a terminal, control characters are shown as escapes.
 ///
 /// The command fails when the topic is deleted, or when a broker is unreachable for 30 seconds;
 /// with --follow it prints a message then and keeps trying.
@@ -85,12 +82,7 @@ enum Form {
 }
 
 pub fn run(args: Args) -> Result<(), CliError> {
-    let stdout = io::stdout()
-        .as_fd()
-        .try_clone_to_owned()
-        .map_err(CliError::stdout)?;
-    // Not io::stdout(): it is line-buffered, and searches everything that is written for newlines.
-    let mut out = BufWriter::with_capacity(WRITE_BYTES, File::from(stdout));
+    let mut out = Stdout::open()?;
     let result = block_on(async {
         if let Some(name) = &args.group {
             return group::consume(&args, name, &mut out).await;
@@ -105,15 +97,11 @@ pub fn run(args: Args) -> Result<(), CliError> {
             read = consume(&args, &mut out) => read,
         }
     });
-    match result {
-        // Dropping `out` would write to the closed pipe again.
-        Err(CliError::StdoutClosed) => std::mem::forget(out),
-        _ => out.flush().map_err(CliError::stdout)?,
-    }
+    out.flush()?;
     result
 }
 
-async fn consume(args: &Args, out: &mut impl Write) -> Result<(), CliError> {
+async fn consume(args: &Args, out: &mut Stdout) -> Result<(), CliError> {
     let [topic] = &args.topics[..] else {
         let message = "reading several topics requires --group";
         return Err(CliError::Usage(message.to_owned()));
@@ -158,7 +146,7 @@ async fn consume(args: &Args, out: &mut impl Write) -> Result<(), CliError> {
             }
         }
         if args.follow {
-            out.flush().map_err(CliError::stdout)?;
+            out.flush()?;
         }
     }
     Ok(())
@@ -170,7 +158,7 @@ impl Args {
         match consumer.poll(POLL_TIMEOUT).await {
             Ok(batches) => Ok(Some(batches)),
             Err(error) => {
-                eprintln!("klamm: {}; retrying", self.retriable(error)?);
+                warn(&format!("{}; retrying", self.retriable(error)?));
                 Ok(None)
             }
         }
@@ -255,10 +243,10 @@ impl Printer {
         topic: &str,
         partition: i32,
         record: &RecordView<'_>,
-        out: &mut impl Write,
+        out: &mut Stdout,
     ) -> Result<(), CliError> {
-        let written = match self.form {
-            Form::Value => out.write_all(record.value.unwrap_or_default()),
+        match self.form {
+            Form::Value => out.data(record.value.unwrap_or_default()),
             Form::Json => {
                 let decoded = self.schemas.read(topic, record).await;
                 let record = JsonRecord::new(partition, record).with_decoded(decoded);
@@ -266,12 +254,9 @@ impl Printer {
                     true => record.with_topic(topic),
                     false => record,
                 };
-                serde_json::to_writer(&mut *out, &record).map_err(Into::into)
+                out.json(&record)
             }
-        };
-        written
-            .and_then(|()| out.write_all(b"\n"))
-            .map_err(CliError::stdout)
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::print;
+use super::output::{print, warn};
 use klamm_client::Election;
 use klamm_model::ErrorCode;
 
@@ -50,7 +50,7 @@ async fn elect(args: Args) -> Result<(), CliError> {
             }
             Err(error) => {
                 failed += 1;
-                eprintln!("klamm: {error}");
+                warn(&error.to_string());
             }
         }
     }

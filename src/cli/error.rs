@@ -9,6 +9,8 @@ use klamm_client::{ClientError, TlsError};
 use klamm_config::ConfigError;
 use klamm_node::NodeError;
 
+use crate::output::warn;
+
 /// Exit code of a command ended by SIGINT, by the shells' convention: 128 plus the signal number.
 const EXIT_INTERRUPTED: u8 = 130;
 
@@ -67,9 +69,12 @@ impl CliError {
             CliError::Interrupted => EXIT_INTERRUPTED,
             _ => 1,
         };
-        let lines = self.to_string();
-        let line = lines.lines().map(str::trim).collect::<Vec<_>>().join(" ");
-        eprintln!("klamm: {line}");
+        let message = self.to_string();
+        match self {
+            // TOML's errors quote the file in several lines.
+            CliError::Config(_) => warn(&Vec::from_iter(message.lines().map(str::trim)).join(" ")),
+            _ => warn(&message),
+        }
         ExitCode::from(code)
     }
 }

@@ -188,11 +188,11 @@ async fn reset(args: Reset) -> Result<(), CliError> {
                 change.to.to_string(),
             ]
         });
-        let note = match args.execute {
-            true => "",
-            false => "\n\nnothing was changed: add --execute to apply these offsets",
-        };
-        format!("{}{note}", table(&columns, rows))
+        let mut text = table(&columns, rows);
+        if !args.execute {
+            text.push_paragraph("nothing was changed: add --execute to apply these offsets");
+        }
+        text
     })
 }
 

@@ -118,11 +118,17 @@ enum Command {
 
 /// Parses the process's arguments, runs the command and returns its exit code.
 pub fn main() -> ExitCode {
-    let cli = Cli::parse();
+    let cli = Cli::try_parse().unwrap_or_else(|error| with_escaped_arguments(error).exit());
     match run(cli.command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => error.report(),
     }
+}
+
+/// clap prints its errors itself, and quotes the argument in them. So it gets the arguments again, escaped.
+fn with_escaped_arguments(error: clap::Error) -> clap::Error {
+    let escaped = std::env::args_os().map(|it| output::escape::line(&it.to_string_lossy()));
+    Cli::try_parse_from(escaped).err().unwrap_or(error)
 }
 
 fn run(command: Command) -> Result<(), CliError> {

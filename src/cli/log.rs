@@ -1,7 +1,6 @@
 //! `klamm log`: reads the files of a partition's directory without a broker.
 
 use std::fs;
-use std::io::{self, BufWriter, Write};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
@@ -15,7 +14,7 @@ use klamm_storage::log::{inspect, BadBytes, InspectedBatch};
 
 use super::error::CliError;
 use super::json_record::JsonRecord;
-use super::output::{print, thousands, Format, Output};
+use super::output::{print, thousands, Format, Output, Stdout};
 
 /// Largest size of a batch's decompressed records.
 const RECORDS_BYTES_MAX: usize = 1024 * 1024 * 1024;
@@ -91,7 +90,7 @@ fn verify(dir: &Path) -> Result<(), CliError> {
 
 fn dump(args: &Dump) -> Result<(), CliError> {
     let partition = partition_of(&args.dir);
-    let mut out = BufWriter::new(io::stdout().lock());
+    let mut out = Stdout::open()?;
     let mut left = args.max.unwrap_or(u64::MAX);
     let bad = walk(&args.dir, |batch| {
         if left == 0 {
@@ -103,7 +102,7 @@ fn dump(args: &Dump) -> Result<(), CliError> {
             Format::Json => dump_json(args, partition, batch, &mut out),
         }
     })?;
-    out.flush().map_err(CliError::stdout)?;
+    out.flush()?;
     bad.map_or(Ok(()), |bad| Err(bad_bytes(&bad)))
 }
 
@@ -176,7 +175,7 @@ fn dump_text(
     args: &Dump,
     partition: i32,
     batch: InspectedBatch,
-    out: &mut impl Write,
+    out: &mut Stdout,
 ) -> Result<ControlFlow<()>, CliError> {
     let header = batch.header;
     let producer = header.producer();
@@ -190,8 +189,7 @@ fn dump_text(
         None if header.attributes.is_transactional() => format!("transaction of {producer}  "),
         None => String::new(),
     };
-    writeln!(
-        out,
+    out.line(&format!(
         "offsets {} to {}  {} records  {} bytes  {}  epoch {}  {}  {transaction}{}:{}",
         header.base_offset,
         header.last_offset(),
@@ -202,15 +200,13 @@ fn dump_text(
         time(header.max_timestamp.0),
         batch.file.display(),
         batch.position
-    )
-    .map_err(CliError::stdout)?;
+    ))?;
     if !args.records || header.attributes.is_control() {
         return Ok(ControlFlow::Continue(()));
     }
     read_records(batch, |record| {
-        write!(out, "  ")
-            .and_then(|()| json_line(&JsonRecord::new(partition, record), out))
-            .map_err(CliError::stdout)
+        out.indent()?;
+        out.json(&JsonRecord::new(partition, record))
     })
 }
 
@@ -243,14 +239,14 @@ fn dump_json(
     args: &Dump,
     partition: i32,
     batch: InspectedBatch,
-    out: &mut impl Write,
+    out: &mut Stdout,
 ) -> Result<ControlFlow<()>, CliError> {
     if args.records && batch.header.attributes.is_control() {
         return Ok(ControlFlow::Continue(()));
     }
     if args.records {
         return read_records(batch, |record| {
-            json_line(&JsonRecord::new(partition, record), out).map_err(CliError::stdout)
+            out.json(&JsonRecord::new(partition, record))
         });
     }
     let (header, marker) = (batch.header, marker(&batch));
@@ -273,7 +269,7 @@ fn dump_json(
         marker: marker.as_ref().map(outcome),
         coordinator_epoch: marker.map(|marker| marker.coordinator_epoch),
     };
-    json_line(&line, out).map_err(CliError::stdout)?;
+    out.json(&line)?;
     Ok(ControlFlow::Continue(()))
 }
 
@@ -291,11 +287,6 @@ fn outcome(marker: &Marker) -> &'static str {
         Outcome::Abort => "abort",
         Outcome::Commit => "commit",
     }
-}
-
-fn json_line(value: &impl Serialize, out: &mut impl Write) -> io::Result<()> {
-    serde_json::to_writer(&mut *out, value)?;
-    out.write_all(b"\n")
 }
 
 fn codec(header: &BatchHeader) -> &'static str {

@@ -1,13 +1,21 @@
-//! Output of commands that list or describe: a table for people, JSON for programs.
+//! Output of commands: text and tables for people, JSON for programs.
+//!
+//! All of it passes [`streams`], which escapes what a terminal would act on. So commands format users' text as it is.
+
+pub mod escape;
+mod streams;
+mod text;
 
 use std::fmt::Display;
-use std::io::{self, Write};
 
 use clap::ValueEnum;
-use comfy_table::{presets, CellAlignment, ContentArrangement, Table};
 use serde::Serialize;
 
 use super::error::CliError;
+pub use streams::{
+    inform, print, print_document, print_text, print_with, warn, EscapingLogger, Stdout,
+};
+pub use text::{table, Column, Text};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Format {
@@ -25,31 +33,16 @@ pub struct Output {
 
 impl Output {
     /// Prints `value` as JSON, or as the text that `table` renders from it.
-    pub fn print<T: Serialize>(
+    pub fn print<T: Serialize, Lines: Into<Text>>(
         self,
         value: &T,
-        table: impl FnOnce(&T) -> String,
+        table: impl FnOnce(&T) -> Lines,
     ) -> Result<(), CliError> {
-        let text = match self.output {
-            Format::Table => table(value),
-            Format::Json => serde_json::to_string_pretty(value)
-                .map_err(|error| CliError::failed(format!("JSON: {error}")))?,
-        };
-        print(&text)
+        match self.output {
+            Format::Table => print_text(&table(value).into()),
+            Format::Json => print_with(|out| out.pretty_json(value)),
+        }
     }
-}
-
-/// `value` as a single line of JSON.
-pub fn to_json_line(value: &impl Serialize) -> Result<String, CliError> {
-    serde_json::to_string(value).map_err(|error| CliError::failed(format!("JSON: {error}")))
-}
-
-/// Writes the text and a newline to stdout.
-pub fn print(text: &str) -> Result<(), CliError> {
-    let mut stdout = io::stdout().lock();
-    writeln!(stdout, "{}", text.trim_end())
-        .and_then(|()| stdout.flush())
-        .map_err(CliError::stdout)
 }
 
 /// The values separated by commas.
@@ -61,50 +54,6 @@ pub fn joined<T: Display>(values: &[T]) -> String {
 /// The value, or `-` if there is none.
 pub fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or("-".to_owned(), |value| value.to_string())
-}
-
-/// A column's heading and alignment.
-pub enum Column {
-    Left(&'static str),
-    Right(&'static str),
-}
-
-/// Escapes control characters in a name that a client has chosen, so that it can't add lines or steer the terminal.
-pub fn printable(text: &str) -> String {
-    let escaped = text.chars().map(|c| match c.is_control() {
-        true => c.escape_default().to_string(),
-        false => c.to_string(),
-    });
-    escaped.collect()
-}
-
-/// A table without borders, like the output of `ps`.
-pub fn table(columns: &[Column], rows: impl IntoIterator<Item = Vec<String>>) -> String {
-    let mut table = Table::new();
-    table
-        .load_preset(presets::NOTHING)
-        .set_content_arrangement(ContentArrangement::Disabled)
-        .set_header(columns.iter().map(|column| match column {
-            Column::Left(name) | Column::Right(name) => *name,
-        }));
-    for row in rows {
-        table.add_row(row.iter().map(|cell| printable(cell)));
-    }
-    for (index, column) in columns.iter().enumerate() {
-        let alignment = match column {
-            Column::Left(_) => CellAlignment::Left,
-            Column::Right(_) => CellAlignment::Right,
-        };
-        if let Some(column) = table.column_mut(index) {
-            column.set_cell_alignment(alignment);
-            column.set_padding((0, 2));
-        }
-    }
-    let lines: Vec<String> = table
-        .lines()
-        .map(|line| line.trim_end().to_owned())
-        .collect();
-    lines.join("\n")
 }
 
 /// A number with thousands separators: `12,345,678`.
@@ -175,23 +124,5 @@ mod tests {
         ] {
             assert_eq!(age(ms), text);
         }
-    }
-
-    #[test]
-    fn control_characters_in_a_cell_are_escaped() {
-        let text = table(&[Column::Left("ID")], [vec!["ä\n\x1b[31m".into()]]);
-        assert_eq!(text, "ID\nä\\n\\u{1b}[31m");
-    }
-
-    #[test]
-    fn a_table_has_aligned_columns_and_no_trailing_blanks() {
-        let text = table(
-            &[Column::Left("NAME"), Column::Right("N")],
-            [
-                vec!["a".into(), "10".into()],
-                vec!["bcd".into(), "1".into()],
-            ],
-        );
-        assert_eq!(text, "NAME   N\na     10\nbcd    1");
     }
 }

@@ -26,7 +26,7 @@ use super::choices::{duration, Acks, Compression};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::lines::{is_utf_16, Lines};
-use super::output::{per_second, thousands};
+use super::output::{inform, per_second, thousands, warn};
 use super::schema::RegistryAddress;
 use encoding::Encoding;
 
@@ -173,12 +173,12 @@ async fn produce(
         Acks::None => ("sent without acknowledgement", String::new()),
         _ => ("acknowledged", max_latency.to_string()),
     };
-    eprintln!(
+    inform(&format!(
         "{} records {done}, {} failed, {seconds:.2} s, {} records/s{max_latency}",
         thousands(stats.acknowledged),
         thousands(stats.failed),
         thousands(per_second(stats.acknowledged, seconds)),
-    );
+    ));
     sent.and(flushed)?;
     match producer.first_error() {
         Some(error) => Err(CliError::failed(error.to_string())),
@@ -206,7 +206,7 @@ impl FirstFailure {
     fn report(&self, outcome: &BatchOutcome) {
         if let Err(error) = &outcome.result {
             self.0
-                .call_once(|| eprintln!("klamm: {error}; continuing with the remaining records"));
+                .call_once(|| warn(&format!("{error}; continuing with the remaining records")));
         }
     }
 }

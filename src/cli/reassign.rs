@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::choices::BrokerList;
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::{joined, partitions, print, table, Column, Output};
+use super::output::{inform, joined, partitions, print, table, warn, Column, Output};
 use super::placement::{balance, changed, Brokers, Placement};
 use klamm_client::{Admin, PartitionOutcome, PartitionTarget, Reassigning};
 use klamm_model::BrokerId;
@@ -233,7 +233,7 @@ fn refused(outcomes: &[PartitionOutcome]) -> BTreeSet<(String, i32)> {
     let mut refused = BTreeSet::new();
     for outcome in outcomes {
         if let Err(error) = &outcome.result {
-            eprintln!("klamm: {error}");
+            warn(&error.to_string());
             refused.insert((outcome.topic.clone(), outcome.partition));
         }
     }
@@ -263,7 +263,7 @@ async fn wait_until_moved(admin: &Admin, planned: &[Placement]) -> Result<(), Cl
             break;
         }
         if left_before != Some(left) {
-            eprintln!("{} still moving", partitions(left));
+            inform(&format!("{} still moving", partitions(left)));
         }
         left_before = Some(left);
         tokio::time::sleep(POLL_INTERVAL).await;

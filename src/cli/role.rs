@@ -8,7 +8,7 @@ use klamm_model::{validate_role_name, Principal, RoleChange};
 use super::acl::bare_name;
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::{print, printable, table, Column, Output};
+use super::output::{print, table, Column, Output};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -105,7 +105,7 @@ async fn change(mut args: Change, is_member: bool) -> Result<(), CliError> {
         true => Ok(()),
         false => Err(CliError::failed(format!(
             "role {} has no such member: {}",
-            printable(&args.role),
+            args.role,
             missing.join("; ")
         ))),
     }

@@ -16,7 +16,7 @@ pub use self::http::RegistryAddress;
 pub use self::records::{RecordReader, RecordWriter};
 use super::connect::SecurityArgs;
 use super::error::CliError;
-use super::output::{print, table, Column, Output};
+use super::output::{print, print_document, table, Column, Output};
 
 /// How many schemas, with their texts, are asked for at once.
 const PAGE: usize = 100;
@@ -194,7 +194,7 @@ pub fn run(command: Command) -> Result<(), CliError> {
         Command::Show(args) => {
             let version = version_or(args.number, "latest");
             let path = ["subjects", &args.subject, "versions", &version];
-            print(&args.registry.client()?.get::<Registered>(&path, "")?.schema)
+            print_document(&args.registry.client()?.get::<Registered>(&path, "")?.schema)
         }
         Command::Register(args) => register(&args),
         Command::Check(args) => check(&args),

@@ -6,6 +6,7 @@ use klamm_config::Config;
 use klamm_node::{self as node, Versions};
 
 use super::error::CliError;
+use super::output::EscapingLogger;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -56,7 +57,7 @@ pub fn run(args: Args) -> Result<(), CliError> {
 /// so for them the default is `warn`.
 fn start_logging() {
     let filters = std::env::var("RUST_LOG").map(|filters| by_crate(&filters));
-    env_logger::Builder::new()
+    let logger = env_logger::Builder::new()
         .parse_filters(
             filters
                 .as_deref()
@@ -64,7 +65,10 @@ fn start_logging() {
         )
         .parse_write_style(&std::env::var("RUST_LOG_STYLE").unwrap_or_default())
         .format_timestamp_millis()
-        .init();
+        .build();
+    log::set_max_level(logger.filter());
+    // It fails only if the process has a logger already.
+    _ = log::set_logger(Box::leak(Box::new(EscapingLogger(logger))));
 }
 
 /// Accepts a module's path in the package `klamm` too: `klamm::raft` is the crate `klamm_raft`.

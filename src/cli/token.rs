@@ -11,7 +11,7 @@ use super::choices::{duration, duration_ms};
 use super::client_files::{self, TOKEN_FILE};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::print;
+use super::output::{print, warn};
 use super::profile::{needs_tls, Profile};
 use super::role::role_name;
 use super::secret_file;
@@ -83,7 +83,7 @@ async fn create(args: Create) -> Result<(), CliError> {
         None => print(&token.secret)?,
     }
     if let Ok(time) = jiff::Timestamp::from_millisecond(token.expires.0) {
-        eprintln!("klamm: the token expires at {time:.0}");
+        warn(&format!("the token expires at {time:.0}"));
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use super::choices::{name_and_value, BrokerList};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::{joined, or_dash, print, table, Column, Output};
+use super::output::{joined, or_dash, print, table, warn, Column, Output, Text};
 use super::{elect, reassign};
 use unstable::Unstable;
 
@@ -297,7 +297,7 @@ async fn visible_configs(
 ) -> Result<Vec<DescribeConfigsResourceResult>, ClientError> {
     match admin.describe_configs(&Resource::Topic(topic)).await {
         Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
-            eprintln!("klamm: the configs are left out, since this user may not describe them");
+            warn("the configs are left out, since this user may not describe them");
             Ok(Vec::new())
         }
         configs => configs,
@@ -346,7 +346,7 @@ fn source(number: i8) -> &'static str {
     }
 }
 
-fn describe_text(topic: &Described) -> String {
+fn describe_text(topic: &Described) -> Text {
     let partitions = table(
         &[
             Column::Right("PARTITION"),
@@ -387,9 +387,9 @@ fn describe_text(topic: &Described) -> String {
     );
     let unstable = topic.partitions.iter();
     let unstable = unstable.filter_map(|it| Some((it.partition, it.open_transaction.as_ref()?)));
-    let unstable = unstable::text(unstable);
-    format!(
-        "{}  {}\n\n{partitions}\n\n{unstable}{configs}",
-        topic.name, topic.id
-    )
+    let mut text = Text::from(format!("{}  {}", topic.name, topic.id));
+    text.push_paragraph(partitions);
+    text.push_paragraph(unstable::text(unstable));
+    text.push_paragraph(configs);
+    text
 }

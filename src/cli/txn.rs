@@ -14,7 +14,7 @@ use klamm_model::Timestamp;
 use super::choices::duration;
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::{age, joined, or_dash, printable, table, Column, Output};
+use super::output::{age, joined, or_dash, table, Column, Output, Text};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -161,23 +161,24 @@ async fn describe(args: Describe) -> Result<(), CliError> {
     args.output.print(&described, describe_text)
 }
 
-fn describe_text(it: &Described) -> String {
-    let mut text = format!("{}: {}", printable(&it.transactional_id), it.state());
+fn describe_text(it: &Described) -> Text {
+    let mut heading = format!("{}: {}", it.transactional_id, it.state());
     if let Some(open_for_ms) = it.open_for_ms {
-        text += &format!(", open for {}", age(open_for_ms));
+        heading += &format!(", open for {}", age(open_for_ms));
     }
-    text += &format!(
-        "\nproducer {} in epoch {}, timeout {}, coordinator {}",
+    let mut text = Text::from(heading);
+    text.push(format!(
+        "producer {} in epoch {}, timeout {}, coordinator {}",
         it.producer_id,
         it.producer_epoch,
         age(it.timeout_ms),
         it.coordinator
-    );
+    ));
     if !it.partitions.is_empty() {
         let columns = [Column::Left("TOPIC"), Column::Left("PARTITIONS")];
         let topics = it.partitions.iter();
         let rows = topics.map(|(topic, partitions)| vec![topic.clone(), joined(partitions)]);
-        text += &format!("\n\n{}", table(&columns, rows));
+        text.push_paragraph(table(&columns, rows));
     }
     text
 }

@@ -13,7 +13,7 @@ use klamm_model::{validate_user_name, Acl, AclFilter, Permission, Principal, Rol
 use super::acl::{disabled, is_disabled, print_each};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::output::{joined, print, printable, table, Column, Output};
+use super::output::{joined, print, table, warn, Column, Output};
 use super::role::{self, membership, role_name, roles_of};
 use login::{Login, LoginArgs};
 use rights::Rights;
@@ -109,12 +109,12 @@ pub fn run(command: Command) -> Result<(), CliError> {
 }
 
 async fn create(args: Create) -> Result<(), CliError> {
-    let (name, shown) = (&args.name, printable(&args.name));
+    let name = &args.name;
     let acls = args.rights.acls(name)?;
     let admin = args.bootstrap.connect().await?.admin();
     if admin.describe_user(name).await?.is_some() {
         return Err(CliError::failed(format!(
-            "user {shown} exists already; see \"klamm user password\" and \"klamm acl add\""
+            "user {name} exists already; see \"klamm user password\" and \"klamm acl add\""
         )));
     }
     let login = args.login.prepare(name, &args.bootstrap)?;
@@ -131,7 +131,7 @@ async fn create(args: Create) -> Result<(), CliError> {
         undo_create(&admin, name, joining).await;
         return Err(error);
     }
-    print(&format!("created user {shown}"))?;
+    print(&format!("created user {name}"))?;
     print_each("added", &acls)?;
     role::print_each("added", &joining)?;
     let kept: Vec<Acl> = earlier
@@ -141,9 +141,9 @@ async fn create(args: Create) -> Result<(), CliError> {
     print_each("existed already", &kept)?;
     role::print_each("existed already", &memberships(earlier_roles, name, true))?;
     if args.rights.consumes_without_group() {
-        eprintln!(
-            "klamm: without --group, user {shown} can't consume in a group or commit offsets"
-        );
+        warn(&format!(
+            "without --group, user {name} can't consume in a group or commit offsets"
+        ));
     }
     Ok(())
 }
@@ -163,13 +163,14 @@ async fn create_with(
 
 /// The user's password may be lost, and the user would be in the way of another attempt.
 async fn undo_create(admin: &Admin, name: &str, mut joined: Vec<RoleChange>) {
-    let shown = printable(name);
     if matches!(admin.delete_user(name).await, Ok(true)) {
-        eprintln!("klamm: deleted the incomplete user {shown}");
+        warn(&format!("deleted the incomplete user {name}"));
     }
     joined.iter_mut().for_each(|it| it.is_member = false);
     if admin.alter_roles(&joined).await.is_err() {
-        eprintln!("klamm: the roles of user {shown} may remain; see \"klamm role list\"");
+        warn(&format!(
+            "the roles of user {name} may remain; see \"klamm role list\""
+        ));
     }
 }
 
@@ -183,15 +184,15 @@ fn memberships(
 }
 
 async fn change_password(args: Password) -> Result<(), CliError> {
-    let (name, shown) = (&args.name, printable(&args.name));
+    let name = &args.name;
     let admin = args.bootstrap.connect().await?.admin();
     if admin.describe_user(name).await?.is_none() {
-        return Err(CliError::failed(format!("user {shown} doesn't exist")));
+        return Err(CliError::failed(format!("user {name} doesn't exist")));
     }
     let login = args.login.prepare(name, &args.bootstrap)?;
     admin.set_password(name, login.password()).await?;
     login.write_files()?;
-    print(&format!("changed the password of user {shown}"))
+    print(&format!("changed the password of user {name}"))
 }
 
 #[derive(Serialize)]
@@ -215,19 +216,21 @@ async fn list(args: List) -> Result<(), CliError> {
 
 /// The password goes first: without a role that an ACL denies something, the user might be allowed more than before.
 async fn delete(args: Delete) -> Result<(), CliError> {
-    let (name, shown) = (&args.name, printable(&args.name));
+    let name = &args.name;
     let admin = args.bootstrap.connect().await?.admin();
     if !admin.delete_user(name).await? {
-        return Err(CliError::failed(format!("user {shown} doesn't exist")));
+        return Err(CliError::failed(format!("user {name} doesn't exist")));
     }
-    print(&format!("deleted user {shown}"))?;
-    eprintln!("klamm: tokens that others have created for {shown} stay valid; see \"klamm token revoke-all\"");
+    print(&format!("deleted user {name}"))?;
+    warn(&format!(
+        "tokens that others have created for {name} stay valid; see \"klamm token revoke-all\""
+    ));
     if args.keep_acls {
         return Ok(());
     }
     let left = leave_roles(&admin, name).await.map_err(|error| {
         CliError::failed(format!(
-            "the roles and ACLs of user {shown} may remain; see \"klamm role list\": {error}"
+            "the roles and ACLs of user {name} may remain; see \"klamm role list\": {error}"
         ))
     })?;
     role::print_each("removed", &left)?;
@@ -237,7 +240,7 @@ async fn delete(args: Delete) -> Result<(), CliError> {
         }
         Err(error) if is_disabled(&error) => Ok(()),
         Err(error) => Err(CliError::failed(format!(
-            "the ACLs of user {shown} may remain; see \"klamm acl list\": {error}"
+            "the ACLs of user {name} may remain; see \"klamm acl list\": {error}"
         ))),
     }
 }

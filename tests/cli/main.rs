@@ -16,6 +16,7 @@ mod access;
 mod cluster;
 mod consume;
 mod errors;
+mod escaping;
 mod fault;
 mod groups;
 mod log;

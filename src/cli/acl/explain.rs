@@ -14,7 +14,7 @@ use super::notation::{action_in_words, allowing, command, in_words, is_printable
 use super::{resource, Listed, Who};
 use crate::connect::Bootstrap;
 use crate::error::CliError;
-use crate::output::{printable, Output};
+use crate::output::{Output, Text};
 use crate::role::role_name;
 
 /// Without --user, --principal or --role, the question is about the caller.
@@ -85,7 +85,7 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     (args.output).print(&explained, |it| {
         let mut text = text(&answer, &action, it.command.as_deref());
         if operation == Operation::IdempotentWrite && !answer.allowed {
-            text.push_str("\nnote: a producer that may write a topic doesn't need this right");
+            text.push("note: a producer that may write a topic doesn't need this right");
         }
         text
     })
@@ -104,7 +104,7 @@ fn remedy(answer: &Explanation, operation: Operation, resource: Resource<'_>) ->
     }
 }
 
-fn text(answer: &Explanation, action: &str, remedy: Option<&str>) -> String {
+fn text(answer: &Explanation, action: &str, remedy: Option<&str>) -> Text {
     let (principal, address) = (&answer.principal, answer.address);
     let verdict = match answer.allowed {
         true => format!("allowed: {principal} may {action} from {address}"),
@@ -112,10 +112,10 @@ fn text(answer: &Explanation, action: &str, remedy: Option<&str>) -> String {
     };
     let mut lines = vec![verdict, format!("reason: {}", reason(answer))];
     if let Some(role) = &answer.role {
-        lines.push(format!("through the role: {}", printable(role)));
+        lines.push(format!("through the role: {role}"));
     }
     if let Some((acl, mismatch)) = &answer.nearest {
-        let (acl, mismatch) = (in_words(acl), printable(mismatch));
+        let acl = in_words(acl);
         lines.push(format!("nearest ACL, for another {mismatch}: {acl}"));
     }
     lines.extend(remedy.map(|command| match answer.acl {
@@ -125,7 +125,7 @@ fn text(answer: &Explanation, action: &str, remedy: Option<&str>) -> String {
     if !answer.allowed && !answer.enforced {
         lines.push("not enforced: security.authorization is \"report\"".into());
     }
-    lines.join("\n")
+    Text::from_iter(lines)
 }
 
 fn reason(answer: &Explanation) -> String {
@@ -138,6 +138,6 @@ fn reason(answer: &Explanation) -> String {
             "the resource has no ACL, and security.allow_everyone_if_no_acl_found is true".into()
         }
         (REASON_AUTHORIZATION_OFF, _) => "security.authorization is \"off\"".into(),
-        (other, _) => printable(other),
+        (other, _) => other.to_owned(),
     }
 }

@@ -5,7 +5,7 @@ use klamm_model::{
     ACL_EVERYONE, ACL_WILDCARD,
 };
 
-use crate::output::printable;
+use crate::output::escape;
 
 /// Turns the literal name `orders-*` into the prefix `orders-`. The name `*` stays the wildcard.
 pub fn with_prefix_of_star(mut acl: Acl) -> Acl {
@@ -24,7 +24,7 @@ fn ends_with_star(name: &str) -> bool {
 pub fn action_in_words(operation: Operation, resource: Resource<'_>) -> String {
     match resource.kind {
         ResourceType::Cluster => format!("{operation} cluster"),
-        kind => format!("{operation} {kind} {}", printable(resource.name)),
+        kind => format!("{operation} {kind} {}", resource.name),
     }
 }
 
@@ -39,7 +39,7 @@ pub fn in_words(acl: &Acl) -> String {
     };
     let from = match acl.host.addresses() {
         Addresses::All => String::new(),
-        _ => format!(" from {}", printable(acl.host.as_str())),
+        _ => format!(" from {}", acl.host.as_str()),
     };
     format!(
         "{} {} {action}{pattern}{from}",
@@ -66,7 +66,9 @@ pub fn is_printable(acl: &Acl) -> bool {
         acl.principal.as_str(),
         acl.host.as_str(),
     ];
-    !texts.iter().any(|text| text.contains(char::is_control))
+    texts
+        .iter()
+        .all(|text| text.chars().all(escape::is_printable))
 }
 
 /// `klamm acl add …` or `klamm acl remove …` for this ACL, quoted for a POSIX shell.

@@ -14,7 +14,7 @@ use super::notation::{action_in_words, allowing, command, in_words};
 use super::{print_each, Who, TEMPORARY_ID_PREFIX};
 use crate::connect::Bootstrap;
 use crate::error::CliError;
-use crate::output::print;
+use crate::output::{print, warn};
 
 /// Brokers count denials in memory, from their start on. Read the commands before you apply them: they allow whatever
 /// clients have tried.
@@ -41,7 +41,7 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     let mut acls = without_implied(&missing);
     acls.sort_by(|a, b| a.principal.cmp(&b.principal));
     if acls.is_empty() {
-        eprintln!("klamm: there is nothing to suggest");
+        warn("there is nothing to suggest");
     }
     if args.apply {
         admin.create_acls(&acls).await?;
@@ -69,16 +69,16 @@ async fn gather(
     for broker in admin.describe_cluster().await?.brokers {
         let id = broker.broker_id;
         if broker.is_fenced {
-            eprintln!("klamm: broker {id} is fenced, and isn't asked");
+            warn(&format!("broker {id} is fenced, and isn't asked"));
             continue;
         }
         match admin.list_denials(id, principal).await {
             Ok(of_broker) => {
                 if of_broker.unlisted > 0 {
                     let unlisted = of_broker.unlisted;
-                    eprintln!(
-                        "klamm: broker {id} had no room for {unlisted} more denials; see its log"
-                    );
+                    warn(&format!(
+                        "broker {id} had no room for {unlisted} more denials; see its log"
+                    ));
                 }
                 denials.extend(of_broker.listed);
                 answered = true;
@@ -111,9 +111,9 @@ fn exact_acls(denials: &[Denial]) -> BTreeSet<Acl> {
         let acl = allowing(principal, denial.operation, resource);
         if acl.is_none() {
             let action = action_in_words(denial.operation, resource);
-            eprintln!(
-                "klamm: skipped {principal} {action}: the name is a wildcard, or isn't valid"
-            );
+            warn(&format!(
+                "skipped {principal} {action}: the name is a wildcard, or isn't valid"
+            ));
         }
         acl
     });
@@ -144,7 +144,9 @@ async fn is_missing(admin: &Admin, acl: &Acl) -> Result<bool, CliError> {
         Some(deliberate) if !answer.allowed => {
             let action = action_in_words(acl.operation, resource);
             let deliberate = in_words(&deliberate);
-            eprintln!("klamm: skipped {principal} {action}: there is the ACL \"{deliberate}\"");
+            warn(&format!(
+                "skipped {principal} {action}: there is the ACL \"{deliberate}\""
+            ));
             Ok(false)
         }
         _ => Ok(answer.reason == REASON_NO_ACL),

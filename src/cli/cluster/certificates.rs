@@ -43,9 +43,8 @@ async fn time_left(tls: &ClientTls, broker: &DescribeClusterBroker) -> Option<i6
     left.as_millis().try_into().ok()
 }
 
-/// A new line, if the certificate has to be replaced soon.
+/// A line, if the certificate has to be replaced soon.
 pub fn warning(broker: i32, left_ms: i64) -> Option<String> {
     let left = age(left_ms);
-    (left_ms < WARNING_MS)
-        .then(|| format!("\nthe certificate of broker {broker} expires in {left}"))
+    (left_ms < WARNING_MS).then(|| format!("the certificate of broker {broker} expires in {left}"))
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::connect::Bootstrap;
 use crate::error::CliError;
-use crate::output::{joined, partitions, print};
+use crate::output::{inform, joined, partitions, print};
 use crate::placement::{changed, evacuate};
 use crate::reassign::{active_brokers, current_placement, start_moves, POLL_INTERVAL};
 use klamm_client::{Admin, PartitionMetadata, Reassigning, TopicMetadata};
@@ -79,7 +79,7 @@ async fn wait_until_empty(admin: &Admin, broker: BrokerId) -> Result<(), CliErro
         }
         let count = partitions(remaining.len());
         if last_count != Some(remaining.len()) {
-            eprintln!("broker {broker} still has {count}");
+            inform(&format!("broker {broker} still has {count}"));
             last_count = Some(remaining.len());
         }
         if remaining.iter().any(|r| r.reason == Reason::Copying) {

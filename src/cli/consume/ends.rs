@@ -10,6 +10,7 @@ use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use super::Args;
 use crate::choices::Isolation;
 use crate::error::CliError;
+use crate::output::warn;
 
 /// How long to wait for open transactions to end. A commit is acknowledged before its markers are
 /// written, so a transaction that was just committed looks open for a moment.
@@ -93,7 +94,7 @@ async fn last_stable_offsets(
         })
         .collect();
     let places = places.join(", ");
-    eprintln!("klamm: reading ends at an open transaction in partition {places}; `klamm topic describe` shows whose it is");
+    warn(&format!("reading ends at an open transaction in partition {places}; `klamm topic describe` shows whose it is"));
     Ok(stable)
 }
 
@@ -119,10 +120,10 @@ fn check_start(args: &Args, topic: &str, ends: &mut Ends) -> Result<(), CliError
         .collect();
     ends.retain(|_, end| *end > from);
     if !skipped.is_empty() {
-        eprintln!(
-            "klamm: no records at or after offset {from} in partition {}",
+        warn(&format!(
+            "no records at or after offset {from} in partition {}",
             skipped.join(", ")
-        );
+        ));
     }
     Ok(())
 }

@@ -1,7 +1,6 @@
 //! `klamm consume --group`: reads as a member of a consumer group, and commits what it has written.
 
 use std::collections::BTreeMap;
-use std::io::Write;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use tokio::signal::unix::{signal, SignalKind};
 
 use super::{Args, Printer};
 use crate::error::CliError;
+use crate::output::Stdout;
 use klamm_client::{
     Assignor, Commits, Consumer, ConsumerConfig, GroupConfig, OffsetReset, StartAt, TopicPartition,
 };
@@ -17,7 +17,7 @@ use klamm_model::Offset;
 /// After a kill, the records written since the last commit are written again.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 
-pub async fn consume(args: &Args, group: &str, out: &mut impl Write) -> Result<(), CliError> {
+pub async fn consume(args: &Args, group: &str, out: &mut Stdout) -> Result<(), CliError> {
     let offset_reset = offset_reset(args.from)?;
     let mut stop = pin!(stop_signal());
     let mut consumer = tokio::select! {
@@ -82,7 +82,7 @@ async fn join(args: &Args, group: &str, offset_reset: OffsetReset) -> Result<Con
     Ok(consumer)
 }
 
-async fn read(args: &Args, consumer: &mut Consumer, out: &mut impl Write) -> Result<(), CliError> {
+async fn read(args: &Args, consumer: &mut Consumer, out: &mut Stdout) -> Result<(), CliError> {
     let mut printer = Printer::new(args)?;
     let mut left = args.max.unwrap_or(u64::MAX);
     // The first record of each partition that --max leaves unwritten.
@@ -103,7 +103,7 @@ async fn read(args: &Args, consumer: &mut Consumer, out: &mut impl Write) -> Res
                 left -= 1;
             }
         }
-        out.flush().map_err(CliError::stdout)?;
+        out.flush()?;
     }
     for ((topic, partition), offset) in unwritten {
         let to = StartAt::Offset(offset);

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::connect::Bootstrap;
 use crate::error::CliError;
-use crate::output::{or_dash, table, Column, Output};
+use crate::output::{or_dash, table, Column, Output, Text};
 use klamm_client::PartitionLag;
 
 /// Shorter times are shown with tenths of a second.
@@ -100,26 +100,24 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     args.output.print(&described, text)
 }
 
-fn text(group: &Described) -> String {
-    let mut text = format!("{}: {}", group.group, group.state);
+fn text(group: &Described) -> Text {
+    let mut heading = format!("{}: {}", group.group, group.state);
     if !group.protocol.is_empty() {
-        text += &format!(", {}", group.protocol);
+        heading += &format!(", {}", group.protocol);
     }
+    let mut text = Text::from(heading);
     if !group.members.is_empty() {
-        text += &format!("\n\n{}", members(group));
+        text.push_paragraph(members(group));
     }
     if !group.partitions.is_empty() {
-        text += &format!("\n\n{}", partitions(group));
+        text.push_paragraph(partitions(group));
     }
-    for progress in &group.partitions {
-        if let Some(error) = &progress.error {
-            text += &format!("\n{error}");
-        }
-    }
+    let errors = group.partitions.iter().filter_map(|it| it.error.clone());
+    text.push(Text::from_iter(errors));
     text
 }
 
-fn members(group: &Described) -> String {
+fn members(group: &Described) -> Text {
     let columns = [
         Column::Left("MEMBER"),
         Column::Left("INSTANCE"),
@@ -139,7 +137,7 @@ fn members(group: &Described) -> String {
     table(&columns, rows)
 }
 
-fn partitions(group: &Described) -> String {
+fn partitions(group: &Described) -> Text {
     let columns = [
         Column::Left("TOPIC"),
         Column::Right("PARTITION"),

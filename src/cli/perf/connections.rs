@@ -8,7 +8,7 @@ use rustix::process::{getrlimit, setrlimit, Resource, Rlimit};
 use serde::Serialize;
 
 use super::super::error::CliError;
-use super::super::output::{thousands, Output};
+use super::super::output::{thousands, Output, Text};
 use super::broker::{Broker, Usage};
 use super::offsets::offsets;
 use super::report::lines;
@@ -202,7 +202,7 @@ fn raise_file_limit(connections: usize) -> Result<(), CliError> {
         .map_err(|error| CliError::io("can't raise the limit of open files", error.into()))
 }
 
-fn text(report: &Report) -> String {
+fn text(report: &Report) -> Text {
     lines(&[
         (
             "connections",

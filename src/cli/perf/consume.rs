@@ -8,7 +8,7 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 use super::super::error::CliError;
-use super::super::output::{per_second, thousands, Output};
+use super::super::output::{per_second, thousands, Output, Text};
 use super::broker::{usage_rows, Broker, Usage};
 use super::offsets::offsets;
 use super::report::{lines, mb_per_s};
@@ -276,7 +276,7 @@ impl<'a> Iterator for Batches<'a> {
     }
 }
 
-fn text(report: &Report) -> String {
+fn text(report: &Report) -> Text {
     let mut rows = vec![
         (
             "records",

@@ -2,7 +2,7 @@
 
 use super::super::choices::Acks;
 use super::super::error::CliError;
-use super::super::output::thousands;
+use super::super::output::{thousands, Text};
 use super::batches::{error_in, Batches};
 use super::report::lines;
 use super::request_loop::{closed_loop, open_loop};
@@ -92,7 +92,7 @@ fn produce_part(
     Ok(outcome)
 }
 
-fn text(written: &Written) -> String {
+fn text(written: &Written) -> Text {
     let mut rows = vec![
         (
             "records",

@@ -16,7 +16,7 @@ use rustix::time::{clock_gettime, ClockId};
 use serde::Serialize;
 
 use super::super::error::CliError;
-use super::super::output::Output;
+use super::super::output::{Output, Text};
 use super::report::{lines, CpuCost, Latencies, Percentiles, Rate};
 
 const MIB: usize = 1024 * 1024;
@@ -85,7 +85,7 @@ pub fn measure_disk(dir: &Path) -> Result<Disk, CliError> {
     })
 }
 
-fn text(machine: &Machine) -> String {
+fn text(machine: &Machine) -> Text {
     lines(&[
         ("disk, a sync each MiB", machine.disk_synced_1_mib.line()),
         ("disk, a sync each 4 MiB", machine.disk_synced_4_mib.line()),

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::super::choices::{Acks, Compression};
 use super::super::error::CliError;
-use super::super::output::thousands;
+use super::super::output::{thousands, Text};
 use super::batches::{error_in, Batches};
 use super::machine::Disk;
 use super::report::{lines, mb_per_s};
@@ -162,7 +162,7 @@ fn report(args: &Args, written: Written) -> Report {
     }
 }
 
-fn text(report: &Report) -> String {
+fn text(report: &Report) -> Text {
     let written = &report.written;
     let mut rows = vec![
         (

@@ -6,6 +6,7 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use super::super::error::CliError;
+use super::super::output::Text;
 
 /// Latencies are recorded from 1 µs to a minute, with three significant digits.
 const LATENCY_US_MAX: u64 = 60_000_000;
@@ -146,13 +147,11 @@ pub fn mb_per_s(bytes: u64, seconds: f64) -> f64 {
 }
 
 /// Lines of `name  value`, with the values aligned.
-pub fn lines(rows: &[(&str, String)]) -> String {
+pub fn lines(rows: &[(&str, String)]) -> Text {
     let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-    let lines: Vec<String> = rows
-        .iter()
+    rows.iter()
         .map(|(name, value)| format!("{name:<width$}  {value}"))
-        .collect();
-    lines.join("\n")
+        .collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::io::Read;
 
 use super::{read_lines, refused, source_name, Args, Encoding};
 use crate::error::CliError;
+use crate::output::inform;
 use klamm_client::ProducerRecord;
 use klamm_model::{ErrorCode, Offset};
 
@@ -37,10 +38,10 @@ pub async fn append(
     let mut appender = client.appender(&args.topic, args.partition.unwrap_or(0));
     match appender.append(Offset(expected), &records).await {
         Ok(next) => {
-            eprintln!(
+            inform(&format!(
                 "{} records appended, the next offset is {next}",
                 records.len()
-            );
+            ));
             Ok(())
         }
         Err(error) if error.code() == Some(ErrorCode::UnexpectedOffset) => {

@@ -8,7 +8,7 @@ use indicatif::ProgressBar;
 use super::{read_lines, send_all, Args, BatchLimit, Encoding};
 use crate::acl::{is_denied, TEMPORARY_ID_PREFIX};
 use crate::error::CliError;
-use crate::output::{per_second, thousands};
+use crate::output::{inform, per_second, thousands, warn};
 use klamm_client::{Client, ProducerRecord, TransactionConfig, TransactionError};
 use klamm_model::{Operation, Resource};
 
@@ -58,7 +58,7 @@ pub async fn produce(
             _ = transaction.abort() => {}
             _ = tokio::signal::ctrl_c() => {}
         }
-        eprintln!("0 records committed");
+        inform("0 records committed");
         return Err(error);
     }
     let hint = format!(
@@ -71,16 +71,16 @@ pub async fn produce(
             error => failed(error),
         })?,
         _ = tokio::signal::ctrl_c() => {
-            eprintln!("klamm: it is unknown whether the transaction is committed; {hint}");
+            warn(&format!("it is unknown whether the transaction is committed; {hint}"));
             return Err(CliError::Interrupted);
         }
     }
     let (records, seconds) = (producer.stats().acknowledged, start.elapsed().as_secs_f64());
-    eprintln!(
+    inform(&format!(
         "{} records committed, {seconds:.2} s, {} records/s",
         thousands(records),
         thousands(per_second(records, seconds)),
-    );
+    ));
     Ok(())
 }
 

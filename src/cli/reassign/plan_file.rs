@@ -7,7 +7,6 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::error::CliError;
-use crate::output::to_json_line;
 use crate::placement::Placement;
 use klamm_model::BrokerId;
 
@@ -47,7 +46,7 @@ pub fn to_json(planned: Vec<Placement>) -> Result<String, CliError> {
         version: PLAN_VERSION,
         partitions: partitions.collect(),
     };
-    to_json_line(&plan)
+    serde_json::to_string(&plan).map_err(|error| CliError::failed(format!("JSON: {error}")))
 }
 
 pub fn read_plan(file: &Path) -> Result<Vec<Placement>, CliError> {

@@ -13,6 +13,7 @@ use klamm_schema::{Framed, RecordPart, Reference, Schema, SchemaIdentifier, Sche
 use super::http::Registry;
 use super::{Registered, SchemaFile};
 use crate::error::CliError;
+use crate::output::warn;
 
 /// References of references.
 const DEPTH_MAX: usize = 100;
@@ -168,9 +169,9 @@ impl RecordReader {
         match spawn_blocking(move || question(&registry)).await.ok()? {
             Ok(answer) => Some(answer),
             Err(error) => {
-                eprintln!(
-                    "klamm: can't get the records' schemas, so bytes are shown instead: {error}"
-                );
+                warn(&format!(
+                    "can't get the records' schemas, so bytes are shown instead: {error}"
+                ));
                 self.registry = None;
                 None
             }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::output::{or_dash, table, Column};
+use crate::output::{or_dash, table, Column, Text};
 use klamm_client::{Admin, Isolation, TopicPartition};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
@@ -65,8 +65,8 @@ pub async fn find(admin: &Admin, ends: BTreeMap<TopicPartition, i64>) -> BTreeMa
     unstable.collect()
 }
 
-/// A table with an empty line after it, or nothing if there are no such partitions.
-pub fn text<'a>(partitions: impl Iterator<Item = (i32, &'a Unstable)>) -> String {
+/// A table, or nothing if there are no such partitions.
+pub fn text<'a>(partitions: impl Iterator<Item = (i32, &'a Unstable)>) -> Text {
     let rows = partitions.map(|(partition, it)| {
         vec![
             partition.to_string(),
@@ -85,7 +85,7 @@ pub fn text<'a>(partitions: impl Iterator<Item = (i32, &'a Unstable)>) -> String
         Column::Left("OPEN TRANSACTION"),
     ];
     match rows.is_empty() {
-        true => String::new(),
-        false => format!("{}\n\n", table(&columns, rows)),
+        true => Text::default(),
+        false => table(&columns, rows),
     }
 }

@@ -3,7 +3,7 @@
 use super::find;
 use crate::connect::Bootstrap;
 use crate::error::CliError;
-use crate::output::{print, printable};
+use crate::output::print;
 use klamm_client::Admin;
 
 /// With a transactional id, the coordinator aborts the open transaction in all its partitions and
@@ -47,7 +47,6 @@ pub async fn run(args: Args) -> Result<(), CliError> {
 
 async fn by_id(admin: &Admin, id: &str) -> Result<(), CliError> {
     let transaction = find(admin, id).await?;
-    let id = printable(id);
     match &*transaction.state {
         "Ongoing" => {
             admin.fence_producer(&transaction).await?;
@@ -87,7 +86,7 @@ async fn in_partition(
         let advice = match known.iter().find(|it| it.is_open()) {
             Some(known) => format!(
                 "its coordinator has it; abort it in all its partitions with `klamm txn abort {}`, or only here with --force",
-                printable(&known.transactional_id)
+                known.transactional_id
             ),
             None => "it has just ended".to_owned(),
         };

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::millis_since;
 use crate::connect::Bootstrap;
 use crate::error::CliError;
-use crate::output::{age, table, Column, Output};
+use crate::output::{age, table, Column, Output, Text};
 use klamm_client::OpenTransaction;
 
 /// A transaction hangs if it is open in a partition although no coordinator has it there. Consumers of
@@ -81,9 +81,9 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     }
 }
 
-fn text(hanging: &[Hanging]) -> String {
+fn text(hanging: &[Hanging]) -> Text {
     let Some(first) = hanging.first() else {
-        return "no hanging transactions".to_owned();
+        return "no hanging transactions".into();
     };
     let columns = [
         Column::Left("TOPIC"),
@@ -104,11 +104,10 @@ fn text(hanging: &[Hanging]) -> String {
             format!("{} ago", age(millis_since(last))),
         ]
     });
-    format!(
-        "{}\n\nto abort the first: klamm txn abort --topic {} --partition {} --producer {}",
-        table(&columns, rows),
-        first.topic,
-        first.partition,
-        first.producer_id
-    )
+    let mut text = table(&columns, rows);
+    text.push_paragraph(format!(
+        "to abort the first: klamm txn abort --topic {} --partition {} --producer {}",
+        first.topic, first.partition, first.producer_id
+    ));
+    text
 }
