@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::atomic::{AtomicI64, AtomicU64, AtomicU8, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use klamm_model::Timestamp;
+use klamm_model::Uptime;
 
 /// The kinds of actors, in the order in which they are listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -162,7 +162,7 @@ impl ActorStatus {
             sent: AtomicU64::new(0),
             handled: AtomicU64::new(0),
             restarts: AtomicU64::new(0),
-            started_at_ms: AtomicI64::new(Timestamp::now().0),
+            started_at_ms: AtomicI64::new(Uptime::now().0),
             offline_reason: Mutex::new(None),
             gauges,
             #[cfg(feature = "chaos")]
@@ -193,7 +193,7 @@ impl ActorStatus {
     /// An actor has started, with an empty mailbox.
     pub fn started(&self) {
         self.sent.store(self.handled.load(Relaxed), Relaxed);
-        self.started_at_ms.store(Timestamp::now().0, Relaxed);
+        self.started_at_ms.store(Uptime::now().0, Relaxed);
         self.state.store(State::Running as u8, Relaxed);
     }
 
@@ -249,8 +249,8 @@ impl ActorStatus {
     }
 
     /// Time since its last start.
-    pub fn age_ms(&self, now: Timestamp) -> i64 {
-        now - Timestamp(self.started_at_ms.load(Relaxed))
+    pub fn age_ms(&self, now: Uptime) -> i64 {
+        now - Uptime(self.started_at_ms.load(Relaxed))
     }
 
     /// The actor's own numbers, by name.

@@ -21,7 +21,7 @@ use klamm_actors::transactions::Transactions;
 use klamm_engine::group;
 use klamm_engine::metadata::broker_configs::StaticConfig;
 use klamm_engine::metadata::{BrokerDefaults, MetadataImage, VERSION_OF_TRANSACTIONS};
-use klamm_model::{BrokerId, ClusterId, ErrorCode, Refusal, Timestamp, TopicId, TopicName};
+use klamm_model::{BrokerId, ClusterId, ErrorCode, Refusal, TopicId, TopicName, Uptime};
 
 /// The parts of the broker that requests use. All connections share it.
 pub struct ApiContext {
@@ -30,7 +30,7 @@ pub struct ApiContext {
     /// Requests that are meant for another cluster are refused.
     pub cluster_id: ClusterId,
     /// The start of this process, for its uptime.
-    pub started: Timestamp,
+    pub started: Uptime,
     /// The settings for all listeners.
     pub settings: ApiSettings,
     /// Finds out who a caller is.

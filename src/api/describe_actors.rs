@@ -2,11 +2,11 @@
 //! hangs.
 
 use super::{ApiContext, Session};
-use klamm_model::Timestamp;
+use klamm_model::Uptime;
 use klamm_protocol::describe_actors::{ActorDescription, Request, Response};
 
 pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
-    let now = Timestamp::now();
+    let now = Uptime::now();
     let requested = |kind: &str| {
         request
             .kind

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{authorized_operations, ApiContext, Session};
 use klamm_engine::metadata::Broker;
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Uptime};
 use klamm_protocol::describe_cluster::{DescribeClusterBroker, Request, Response};
 
 /// `endpoint_type` of brokers.
@@ -53,7 +53,7 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
 fn with_process(broker: DescribeClusterBroker, context: &ApiContext) -> DescribeClusterBroker {
     DescribeClusterBroker {
         process_id: std::process::id(),
-        uptime_ms: Timestamp::now() - context.started,
+        uptime_ms: Uptime::now() - context.started,
         software_version: env!("CARGO_PKG_VERSION").to_owned(),
         ..broker
     }

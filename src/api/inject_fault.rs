@@ -1,10 +1,10 @@
-//! InjectFault: stops, panics or stalls an actor, or fills the disk. Only in builds for chaos tests.
+//! InjectFault: stops, panics or stalls an actor, fills the disk or sets the clock. Only in builds for chaos tests.
 
 use std::time::Duration;
 
 use super::{ApiContext, Session};
 use klamm_actors::chaos::{DiskFault, Fault};
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{ErrorCode, Refusal, Timestamp};
 use klamm_protocol::inject_fault::{Request, Response};
 
 pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Response {
@@ -20,13 +20,17 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
     }
 }
 
-/// The kind of fault that isn't about an actor.
+/// The kinds of faults that aren't about an actor.
 const DISK: &str = "disk";
+const CLOCK: &str = "clock";
 
 fn inject(context: &ApiContext, request: &Request) -> Result<(), Refusal> {
     let amount = u64::try_from(request.amount).unwrap_or(0);
     if request.kind == DISK {
         return inject_into_disk(&request.fault, amount);
+    }
+    if request.kind == CLOCK {
+        return set_clock(&request.fault, request.amount);
     }
     let stall = Duration::from_millis(amount);
     let fault = match request.fault.as_str() {
@@ -57,5 +61,14 @@ fn inject_into_disk(fault: &str, amount: u64) -> Result<(), Refusal> {
         }
     };
     fault.inject();
+    Ok(())
+}
+
+fn set_clock(fault: &str, ahead_ms: i64) -> Result<(), Refusal> {
+    if fault != "set" {
+        let message = format!("a clock's fault must be set, but is {fault:?}");
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    }
+    Timestamp::set_clock_ahead(ahead_ms);
     Ok(())
 }

@@ -22,7 +22,7 @@ use klamm_actors::partition::{
     PartitionHandle,
 };
 use klamm_engine::replica::Acks;
-use klamm_model::{ErrorCode, Offset, Operation, Refusal, Timestamp, TopicId, TopicName};
+use klamm_model::{ErrorCode, Offset, Operation, Refusal, Timestamp, TopicId, TopicName, Uptime};
 use klamm_protocol::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, Request, Response,
     TopicProduceData, TopicProduceResponse,
@@ -102,7 +102,7 @@ pub fn begin(
         appends,
     } = to;
     let now = Timestamp::now();
-    let deadline = Timestamp(now.0 + wait_time(request.timeout_ms).as_millis() as i64);
+    let deadline = Uptime::after(wait_time(request.timeout_ms));
     let mut pending = PendingProduce {
         acks: Acks::from_code(request.acks),
         predates_abortable: session.predates(ABORTABLE_VERSION),

@@ -21,6 +21,8 @@ pub enum Command {
     FillDisk(FillDisk),
     /// End the simulation of a full disk
     FreeDisk(Broker),
+    /// Set the wall clock of the broker's process, until it restarts
+    SetClock(SetClock),
 }
 
 #[derive(Debug, clap::Args)]
@@ -60,6 +62,15 @@ pub struct FillDisk {
     room: u64,
 }
 
+#[derive(Debug, clap::Args)]
+pub struct SetClock {
+    #[command(flatten)]
+    broker: Broker,
+    /// How far it is ahead of the machine's clock; negative for behind
+    #[arg(long, allow_negative_numbers = true, value_name = "MS")]
+    ahead_ms: i64,
+}
+
 pub fn run(command: Command) -> Result<(), CliError> {
     match command {
         Command::Stop(actor) => inject(actor, "stop", Duration::ZERO),
@@ -67,6 +78,7 @@ pub fn run(command: Command) -> Result<(), CliError> {
         Command::Stall(Stall { actor, ms }) => inject(actor, "stall", Duration::from_millis(ms)),
         Command::FillDisk(FillDisk { broker, room }) => fill_disk(broker, Some(room)),
         Command::FreeDisk(broker) => fill_disk(broker, None),
+        Command::SetClock(SetClock { broker, ahead_ms }) => set_clock(broker, ahead_ms),
     }
 }
 
@@ -89,5 +101,13 @@ fn fill_disk(broker: Broker, room_bytes: Option<u64>) -> Result<(), CliError> {
             Some(_) => "simulating a full disk",
             None => "stopped simulating a full disk",
         })
+    })
+}
+
+fn set_clock(broker: Broker, ahead_ms: i64) -> Result<(), CliError> {
+    block_on(async {
+        let admin = broker.bootstrap.connect().await?.admin();
+        admin.set_clock(broker.id.map(BrokerId), ahead_ms).await?;
+        print(&format!("the broker's clock is {ahead_ms} ms ahead"))
     })
 }

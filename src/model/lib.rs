@@ -1,4 +1,4 @@
-//! The types that all other crates share: ids, offsets, epochs, timestamps and error codes.
+//! The types that all other crates share: ids, offsets, epochs, times and error codes.
 //!
 //! Each is a newtype, so that an offset can't be passed as an epoch. This crate does no I/O, and uses no
 //! other crate of the workspace.
@@ -17,6 +17,7 @@ mod resource;
 mod role;
 mod schema_rule;
 mod settings;
+mod time;
 mod transaction;
 
 pub use acl::{
@@ -31,7 +32,7 @@ pub use ids::{
     BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
     TopicId, TopicName, TopicPartition,
 };
-pub use offset::{Offset, Timestamp};
+pub use offset::Offset;
 pub use principal::{Caller, Principal};
 pub use quota::{quota_value, QuotaEntity, QuotaKind, QUOTA_NAME_BYTES_MAX, QUOTA_UNLIMITED};
 pub use refusal::{cut_message, Refusal, ERROR_MESSAGE_BYTES_MAX};
@@ -41,4 +42,5 @@ pub use resource::{
 pub use role::{validate_role_name, RoleChange, ROLE_NAME_BYTES_MAX};
 pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};
 pub use settings::{Authorization, MigrationPolicy, ReplicaSelector, TimestampType};
+pub use time::{Now, SettledClock, Timestamp, Uptime};
 pub use transaction::{Isolation, Marker, Outcome, ProducerIdentity, TransactionVersion};

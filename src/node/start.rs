@@ -36,7 +36,7 @@ use klamm_config::Config;
 use klamm_engine::metadata::change::ChangeSettings;
 use klamm_engine::metadata::register_broker::PreviousRun;
 use klamm_engine::metadata::BrokerDefaults;
-use klamm_model::{ClusterId, Incarnation, PartitionId, Timestamp};
+use klamm_model::{ClusterId, Incarnation, PartitionId, Uptime};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Raft;
 use klamm_storage::cleaner::Cleaner;
@@ -277,7 +277,7 @@ impl Member {
         Ok(ApiContext {
             node: config.node.id,
             cluster_id: self.cluster_id.clone(),
-            started: Timestamp::now(),
+            started: Uptime::now(),
             settings: api_settings(config, resources.defaults.clone()),
             authenticator: Authenticator::start(authentication, self.raft.image())?,
             authorizer: authorizer(config).with_audit(audit.clone()),

@@ -1,4 +1,4 @@
-//! InjectFault (Klamm's own, only in builds for chaos tests): makes an actor fail, or simulates a full disk.
+//! InjectFault (Klamm's own, only in builds for chaos tests): makes an actor fail, fills the disk or sets the clock.
 
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
@@ -11,13 +11,13 @@ pub struct Api;
 /// The body of the request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Request {
-    /// The actor's kind as in DescribeActors, or `disk`.
+    /// The actor's kind as in DescribeActors, `disk` or `clock`.
     pub kind: String,
-    /// The actor's name; empty for the disk.
+    /// The actor's name; empty for the disk and the clock.
     pub name: String,
-    /// `stop`, `panic` or `stall`; for the disk `fill` or `free`.
+    /// `stop`, `panic` or `stall`; for the disk `fill` or `free`; for the clock `set`.
     pub fault: String,
-    /// For `stall` the time in milliseconds, for `fill` the number of bytes that still fit.
+    /// For `stall` the time in milliseconds, for `fill` the bytes that still fit, for `set` the milliseconds ahead.
     pub amount: i64,
 }
 

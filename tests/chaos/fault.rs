@@ -1,5 +1,5 @@
-//! Faults of nodes, their disks, their actors and the network. A fault is over when [`Fault::inject`] returns. The
-//! cluster recovers by itself.
+//! Faults of nodes, their disks, clocks and actors, and of the network. A fault is over when [`Fault::inject`] returns,
+//! except that a clock stays wrong until its next step or its node's restart. The cluster recovers by itself.
 
 use std::fmt;
 use std::time::Duration;
@@ -22,6 +22,9 @@ const DURATION_MAX: Duration = Duration::from_secs(3);
 const DELAY_MAX: Duration = Duration::from_millis(300);
 /// The most space left on a full disk. Sometimes all writes during the fault fit, sometimes only part of the next one.
 const SPACE_MAX_BYTES: usize = 256 << 10;
+/// How wrong a clock can be: by about a session, by more than any timeout, and by almost the hour after which a node
+/// refuses records as coming from the future.
+const CLOCK_ERRORS_MS_MAX: [usize; 3] = [5_000, 10 * 60_000, 55 * 60_000];
 
 /// The system that faults are injected into.
 pub struct Testbed {
@@ -34,6 +37,8 @@ pub struct Testbed {
 #[derive(Clone, Copy, Debug)]
 pub enum Target {
     Node(BrokerId),
+    /// The active controller.
+    Controller,
     /// The leader of this partition.
     Leader(&'static str, i32),
     /// The coordinator of the groups in this partition of `__consumer_offsets`.
@@ -70,6 +75,8 @@ pub enum Fault {
     FillDisk(Target, u64, Meanwhile, Duration),
     /// On all nodes. The seed says which unsynced writes are lost.
     PowerLoss(u64),
+    /// Sets the wall clock to so many milliseconds ahead of the machine's, or behind. Then the other fault follows.
+    StepClock(Target, i64, Box<Fault>),
 }
 
 /// An additional event while a disk is full.
@@ -108,8 +115,19 @@ impl fmt::Display for Fault {
 }
 
 impl Fault {
-    /// All kinds are equally likely.
+    /// One fault in three begins with the step of a clock.
     pub fn random(rng: &mut Rng) -> Fault {
+        let fault = Fault::random_kind(rng);
+        if rng.below(3) > 0 {
+            return fault;
+        }
+        let error_ms_max = CLOCK_ERRORS_MS_MAX[rng.below(CLOCK_ERRORS_MS_MAX.len())];
+        let ahead_ms = rng.below(2 * error_ms_max) as i64 - error_ms_max as i64;
+        Fault::StepClock(Target::random(rng), ahead_ms, Box::new(fault))
+    }
+
+    /// All kinds are equally likely.
+    fn random_kind(rng: &mut Rng) -> Fault {
         let target = Target::random(rng);
         let duration = rng.duration_below(DURATION_MAX);
         let cut = [Cut::Outgoing, Cut::Incoming, Cut::Both][rng.below(3)];
@@ -223,17 +241,23 @@ impl Fault {
                 fill_disk(testbed, target, *space, *meanwhile, *duration).await;
             }
             Fault::PowerLoss(seed) => lose_power(&mut testbed.cluster, *seed),
+            Fault::StepClock(target, ahead_ms, next) => {
+                let target = target.find(testbed).await;
+                step_clock(&testbed.client, target, *ahead_ms).await;
+                Box::pin(next.inject(testbed)).await;
+            }
         }
     }
 }
 
 impl Target {
     fn random(rng: &mut Rng) -> Target {
-        match rng.below(5) {
+        match rng.below(6) {
             0 => Target::Node(node(rng)),
             1 => Target::Leader(TOPIC, partition(rng)),
             2 => Target::Leader(SOURCE, partition(rng)),
             3 => Target::Coordinator(coordinator(rng)),
+            4 => Target::Controller,
             _ => Target::TransactionCoordinator(coordinator(rng)),
         }
     }
@@ -242,6 +266,13 @@ impl Target {
     async fn find(&self, testbed: &Testbed) -> BrokerId {
         let (topic, partition) = match self {
             Target::Node(id) => return *id,
+            Target::Controller => {
+                let described = testbed.client.admin().describe_cluster().await;
+                let controller = described.ok().map(|cluster| cluster.controller_id);
+                return controller
+                    .filter(|id| NODES.contains(id))
+                    .unwrap_or(NODES[0]);
+            }
             Target::Leader(topic, partition) => (*topic, *partition),
             Target::TransactionCoordinator(partition) => (STATE_TOPIC, *partition),
             Target::Coordinator(partition) => (OFFSETS_TOPIC, *partition),
@@ -370,6 +401,13 @@ async fn break_actor(client: &Client, node: BrokerId, fault: ActorFault, actor: 
         if asked.await.is_ok() {
             println!("          {fault}: {kind} {name} of node {node}");
         }
+    }
+}
+
+/// Does nothing if the node is unreachable now.
+async fn step_clock(client: &Client, node: BrokerId, ahead_ms: i64) {
+    if client.admin().set_clock(Some(node), ahead_ms).await.is_ok() {
+        println!("          the clock of node {node} is {ahead_ms} ms ahead");
     }
 }
 

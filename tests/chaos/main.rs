@@ -1,5 +1,5 @@
 //! Chaos: three real nodes under load from clients of both protocols, consumer groups and transactions. A seed chooses
-//! one fault after the other, of nodes, their disks, the network, group members and transactional producers.
+//! one fault after the other, of nodes, their disks and clocks, the network, group members and transactional producers.
 //!
 //! | File | What it has |
 //! |---|---|
@@ -20,8 +20,8 @@
 //! committed records once. All replicas have the same bytes.
 //!
 //! `KLAMM_CHAOS_SECONDS` sets the duration and `KLAMM_SEED` the faults. `just chaos MINUTES SEED` runs the test with all
-//! faults, in a build that can also break actors, fill disks and record what was synced. A seed repeats the faults, but
-//! not their exact times.
+//! faults, in a build that can also break actors, fill disks, step clocks and record what was synced. A seed repeats the
+//! faults, but not their exact times.
 #![cfg(feature = "cli")]
 
 mod fault;

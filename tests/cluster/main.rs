@@ -3,6 +3,7 @@
 //! `KLAMM_ROUNDS` sets how many nodes are killed in a row, and `KLAMM_SEED` repeats which.
 #![cfg(feature = "cli")]
 
+mod clocks;
 mod comes_back;
 mod command_line;
 mod encrypted_links;

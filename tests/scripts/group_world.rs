@@ -31,7 +31,7 @@ use crate::group_log::GroupLog;
 use crate::group_words::{show, show_record};
 use klamm::engine::coordinator::{Core, Effect, EffectOf};
 use klamm::engine::group::*;
-use klamm::model::{ErrorCode, LeaderEpoch, Offset, Outcome, Timestamp, TopicId};
+use klamm::model::{ErrorCode, LeaderEpoch, Now, Offset, Outcome, TopicId, Uptime};
 
 type Shard = GroupShard<String>;
 /// A write, with the producer id if it is in a transaction.
@@ -41,7 +41,7 @@ pub struct World {
     shard: Shard,
     settings: GroupSettings,
     topics: Topics,
-    now: Timestamp,
+    now: Uptime,
     /// By client.
     joins: BTreeMap<String, usize>,
     held: Option<VecDeque<Held>>,
@@ -65,13 +65,13 @@ fn settings() -> GroupSettings {
 impl Default for World {
     fn default() -> World {
         let mut shard = Shard::new(settings());
-        let started = shard.loaded(Timestamp(0));
+        let started = shard.loaded(Now::at(0));
         assert!(started.is_empty());
         World {
             shard,
             settings: settings(),
             topics: Topics::default(),
-            now: Timestamp(0),
+            now: Uptime(0),
             joins: BTreeMap::new(),
             held: None,
             log: GroupLog::default(),
@@ -112,7 +112,7 @@ impl World {
             "restart" => self.restart(),
             _ => {
                 let (request, to) = self.request(verb, &words);
-                let effects = self.shard.handle(self.now, request, to);
+                let effects = self.shard.handle(Now::at(self.now.0), request, to);
                 self.carry_out(effects);
             }
         }
@@ -139,7 +139,7 @@ impl World {
             Some(other) => panic!("no such policy: {other}"),
         };
         self.shard = Shard::new(settings.clone());
-        let started = self.shard.loaded(self.now);
+        let started = self.shard.loaded(Now::at(self.now.0));
         assert!(started.is_empty());
     }
 
@@ -301,11 +301,11 @@ impl World {
     }
 
     fn advance(&mut self, ms: i64) {
-        let end = Timestamp(self.now.0 + ms);
+        let end = self.now + ms;
         while let Some(at) = self.shard.next_tick().filter(|at| *at <= end) {
             self.now = at.max(self.now);
             let before = self.output.len();
-            let effects = self.shard.tick(self.now);
+            let effects = self.shard.tick(Now::at(self.now.0));
             self.carry_out(effects);
             if self.output.len() > before {
                 self.output.insert(before, format!("at {}:", self.now));
@@ -317,7 +317,7 @@ impl World {
     fn restart(&mut self) {
         self.shard = Shard::new(self.settings.clone());
         self.log.load(&mut self.shard);
-        let effects = self.shard.loaded(self.now);
+        let effects = self.shard.loaded(Now::at(self.now.0));
         self.carry_out(effects);
     }
 
@@ -361,7 +361,7 @@ impl World {
                 self.log.append(&mut self.shard, producer_id, record);
             }
         }
-        let effects = self.shard.written(self.now, purpose, written);
+        let effects = self.shard.written(Now::at(self.now.0), purpose, written);
         self.carry_out(effects);
     }
 

@@ -3,7 +3,7 @@
 //! metadata. Only logs, links and Raft are models.
 //!
 //! Faults: messages are late, lost, repeated or reordered. Nodes are killed, and lose what isn't synced, the log or the
-//! whole disk. Actors fail, clocks step, disks are slow. The controller takes a running broker for dead. Metadata
+//! whole disk. Actors fail, time leaps, disks are slow. The controller takes a running broker for dead. Metadata
 //! arrive late, and requests for an ISR or their answers are lost. Records are deleted.
 //!
 //! Checked after each step:

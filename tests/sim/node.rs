@@ -11,7 +11,7 @@ use klamm::engine::replica::{
 use klamm::engine::supervision::{
     Assignment, Effect, ExistingReplica, IfLost, OpenError, Role, Supervision,
 };
-use klamm::model::{BrokerId, LeaderEpoch, Offset, PartitionId, ReplicaSelector, Timestamp};
+use klamm::model::{BrokerId, LeaderEpoch, Offset, PartitionId, ReplicaSelector, Uptime};
 
 use crate::log::{Log, Sync};
 use crate::metadata::{id, incarnation, PARTITION};
@@ -185,7 +185,7 @@ impl Node {
     }
 
     /// Passes the metadata to the supervisor. Returns the tickets of the producers to answer.
-    pub fn reconcile(&mut self, image: &MetadataImage, now: Timestamp) -> Vec<Ticket> {
+    pub fn reconcile(&mut self, image: &MetadataImage, now: Uptime) -> Vec<Ticket> {
         let effects = self
             .supervisor
             .reconcile(image, |_, _| ExistingReplica::None);
@@ -193,7 +193,7 @@ impl Node {
     }
 
     /// The actor panics. The next one finds the log as the process has left it.
-    pub fn die(&mut self, now: Timestamp) -> Vec<Ticket> {
+    pub fn die(&mut self, now: Uptime) -> Vec<Ticket> {
         if let Work::None = self.work {
             return Vec::new();
         }
@@ -204,7 +204,7 @@ impl Node {
         self.carry_out(effects, now)
     }
 
-    fn carry_out(&mut self, effects: Vec<Effect>, now: Timestamp) -> Vec<Ticket> {
+    fn carry_out(&mut self, effects: Vec<Effect>, now: Uptime) -> Vec<Ticket> {
         let mut answered = Vec::new();
         let mut effects = std::collections::VecDeque::from(effects);
         while let Some(effect) = effects.pop_front() {
@@ -255,7 +255,7 @@ impl Node {
         Ok(())
     }
 
-    fn start(&mut self, role: Role, assignment: &Assignment, now: Timestamp) {
+    fn start(&mut self, role: Role, assignment: &Assignment, now: Uptime) {
         self.asked = None;
         self.change = None;
         self.sync = None;
@@ -272,7 +272,7 @@ impl Node {
         }
     }
 
-    fn lead(&mut self, assignment: &Assignment, now: Timestamp) {
+    fn lead(&mut self, assignment: &Assignment, now: Uptime) {
         let start = LeaderStart {
             node: id(self.n),
             epoch: assignment.epoch(),
@@ -292,7 +292,7 @@ impl Node {
         }
     }
 
-    fn update(&mut self, assignment: &Assignment, now: Timestamp) -> Vec<Ticket> {
+    fn update(&mut self, assignment: &Assignment, now: Uptime) -> Vec<Ticket> {
         let membership = self.membership(assignment);
         match &mut self.work {
             Work::Leader(leader) if assignment.epoch() > leader.epoch() => {
@@ -336,12 +336,12 @@ impl Node {
         membership
     }
 
-    pub fn now(&self, now: i64) -> Timestamp {
-        Timestamp(now + self.clock_ms)
+    pub fn now(&self, now: i64) -> Uptime {
+        Uptime(now + self.clock_ms)
     }
 
     /// The connection with another node is lost, or there again.
-    pub fn link_lost(&mut self, other: usize, now: Timestamp) {
+    pub fn link_lost(&mut self, other: usize, now: Uptime) {
         match &mut self.work {
             Work::Leader(leader) => leader.link_lost(id(other), now),
             Work::Follower(follower) if follower.leader == Some(other) => follower.leader = None,
@@ -354,7 +354,7 @@ impl Node {
         &mut self,
         lag_max_ms: i64,
         image: &MetadataImage,
-        now: Timestamp,
+        now: Uptime,
     ) -> Option<IsrProposal> {
         let Work::Leader(leader) = &mut self.work else {
             return None;
@@ -374,7 +374,7 @@ impl Node {
     }
 
     /// The supervisor hears that it didn't get the epoch.
-    pub fn epoch_refused(&mut self, seen: LeaderEpoch, now: Timestamp) {
+    pub fn epoch_refused(&mut self, seen: LeaderEpoch, now: Uptime) {
         let after = std::time::Duration::ZERO;
         let effects = self.supervisor.epoch_refused(PARTITION, seen, after);
         self.carry_out(Vec::from_iter(effects), now);

@@ -1,7 +1,7 @@
 //! Records on their way from the producer to the followers' disks, and the followers' acknowledgements.
 
 use klamm::engine::replica::{Acks, Commit, CommitRule, Epochs, Push, PushOutcome};
-use klamm::model::{LeaderEpoch, Offset, Timestamp};
+use klamm::model::{LeaderEpoch, Offset, Uptime};
 
 use crate::links::Message;
 use crate::log::{headers, Log, Record};
@@ -37,7 +37,7 @@ impl World {
         let mut answered = leader.appended(end, now).committed;
         for (at, record) in (base..).zip(&records) {
             let ticket = (record.value, at);
-            if let Commit::Done(ticket) = leader.wait_for_commit(end, Timestamp(i64::MAX), ticket) {
+            if let Commit::Done(ticket) = leader.wait_for_commit(end, Uptime::NEVER, ticket) {
                 answered.push(ticket);
             }
         }

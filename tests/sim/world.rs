@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use klamm::engine::metadata::change::Decided;
 use klamm::engine::replica::CommitRule;
-use klamm::model::{BrokerId, Timestamp};
+use klamm::model::{BrokerId, Uptime};
 
 use crate::control::Request;
 use crate::links::Links;
@@ -76,7 +76,7 @@ impl World {
             let number = world.metadata.newest();
             let image = world.metadata.latest().clone();
             world.nodes[n].registered(&image, number);
-            world.nodes[n].reconcile(&image, Timestamp(0));
+            world.nodes[n].reconcile(&image, Uptime(0));
         }
         world
     }
@@ -228,10 +228,10 @@ impl World {
         Ok(())
     }
 
-    /// Clocks step, disks are slow or quick again, there is no active controller for a while, links hold back what they have, or bring it twice.
+    /// Time leaps for a node, disks are slow or quick again, there is no active controller for a while, links hold back what they have, or bring it twice.
     fn disturb(&mut self, n: usize, m: usize) -> Checked {
         match self.random.below(8) {
-            0 => self.nodes[n].clock_ms += self.random.below(20_000) as i64 - 10_000,
+            0 => self.nodes[n].clock_ms += self.random.below(10_000) as i64,
             1 => self.nodes[n].has_slow_disk = !self.nodes[n].has_slow_disk,
             2 => self.links.hold(n, m),
             3 | 4 => self.links.release_all(),

@@ -12,7 +12,7 @@ use super::{ChangeError, ControllerHandle};
 use crate::peer::{Down, LinkState, Peers};
 use klamm_engine::controller::{BrokerSessions, LeaderBalancer, Liveness};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
-use klamm_model::{BrokerId, Timestamp};
+use klamm_model::{BrokerId, Uptime};
 use klamm_raft::{Leadership, Raft};
 
 /// How soon a refused change is tried again.
@@ -44,10 +44,10 @@ pub async fn keep_sessions(
         let Ok(term) = leadership.wait_for(leads).await.map(|now| *now) else {
             return;
         };
-        let mut balance = LeaderBalancer::new(Timestamp::now());
-        let mut sessions = BrokerSessions::new(node, session_ms, Timestamp::now());
+        let mut balance = LeaderBalancer::new(Uptime::now());
+        let mut sessions = BrokerSessions::new(node, session_ms, Uptime::now());
         while *leadership.borrow_and_update() == term {
-            let now = Timestamp::now();
+            let now = Uptime::now();
             for peer in all_peers() {
                 sessions.observe(peer.node(), presence(*peer.control().borrow()), now);
             }
@@ -68,7 +68,7 @@ pub async fn keep_sessions(
                     change.parts()
                 );
                 if let Some(decided) = decide(&controller, change).await {
-                    balance.decided(&decided, Timestamp::now());
+                    balance.decided(&decided, Uptime::now());
                 }
             }
             let next = sessions.next_deadline(&image);

@@ -9,12 +9,12 @@ use tokio::sync::watch;
 
 use super::load::load;
 use super::writes::Write;
-use super::{Clock, HostedCore, Participants, Ticket};
+use super::{HostedCore, Participants, Ticket};
 use crate::exit_guard::ExitGuard;
 use crate::partition::PartitionHandle;
 use crate::status::{values_in_words, ActorStatus, Gauges};
 use klamm_engine::coordinator::{Effect, EffectOf, LoadedPartition, Markers};
-use klamm_model::{ErrorCode, LeaderEpoch, Refusal, Timestamp};
+use klamm_model::{ErrorCode, LeaderEpoch, Now, Refusal, Uptime};
 
 /// How often the gauges are updated.
 const GAUGES_INTERVAL: Duration = Duration::from_secs(1);
@@ -44,9 +44,8 @@ pub struct Coordinator<C: HostedCore> {
     empty_core: Option<C>,
     pub(super) writes: HashMap<u64, Write<C>>,
     pub(super) next_write: u64,
-    clock: Clock,
     /// The next [`tick`](klamm_engine::coordinator::Core::tick) of the core.
-    timer: Option<(Timestamp, SpawnHandle)>,
+    timer: Option<(Uptime, SpawnHandle)>,
     /// Notified when the records are replayed.
     loaded: watch::Sender<()>,
     pub(super) status: Arc<ActorStatus>,
@@ -70,7 +69,6 @@ impl<C: HostedCore> Coordinator<C> {
             empty_core: Some(empty_core),
             writes: HashMap::new(),
             next_write: 0,
-            clock: Clock::start(),
             timer: None,
             loaded,
             status,
@@ -83,9 +81,9 @@ impl<C: HostedCore> Coordinator<C> {
     pub(super) fn decide(
         &mut self,
         context: &mut Context<Self>,
-        decide: impl FnOnce(&mut C, Timestamp) -> Vec<EffectOf<C>>,
+        decide: impl FnOnce(&mut C, Now) -> Vec<EffectOf<C>>,
     ) {
-        let now = self.clock.now();
+        let now = Now::read();
         if let Phase::Active(core) = &mut self.phase {
             let effects = decide(core, now);
             self.carry_out(effects, context);
@@ -119,7 +117,7 @@ impl<C: HostedCore> Coordinator<C> {
                     let name = self.status.name();
                     log::error!("coordinator of {name}: can't write records: {error}");
                     if let Phase::Active(core) = &mut self.phase {
-                        effects.extend(core.written(self.clock.now(), purpose, Err(error.code())));
+                        effects.extend(core.written(Now::read(), purpose, Err(error.code())));
                     }
                 }
             }
@@ -163,7 +161,7 @@ impl<C: HostedCore> Coordinator<C> {
             context.cancel_future(timer);
         }
         if let Some(at) = next {
-            let wait_ms = u64::try_from(at - self.clock.now()).unwrap_or(0);
+            let wait_ms = u64::try_from(at - Uptime::now()).unwrap_or(0);
             // One more, so that it isn't too early for the core.
             let wait = Duration::from_millis(wait_ms.saturating_add(1));
             let timer = context.run_later(wait, |coordinator, context| {

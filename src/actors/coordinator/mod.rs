@@ -29,14 +29,13 @@ mod writes;
 mod tests;
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use async_trait::async_trait;
 use tokio::sync::oneshot;
 
 use crate::partition::TransactionVerifier;
 use klamm_engine::coordinator::{Core, Markers, Transaction};
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::ErrorCode;
 
 pub use actor::Coordinator;
 pub use handle::Coordinators;
@@ -63,25 +62,3 @@ pub trait HostedCore:
 
 impl<C> HostedCore for C where C: Core<Ticket = Ticket<<C as Core>::Answer>> + Send + Unpin + 'static
 {}
-
-/// The clock of a core. It starts with the wall clock's time and ignores later changes of that, which would expire
-/// sessions.
-#[derive(Clone, Copy, Debug)]
-struct Clock {
-    wall: Timestamp,
-    started: Instant,
-}
-
-impl Clock {
-    fn start() -> Clock {
-        Clock {
-            wall: Timestamp::now(),
-            started: Instant::now(),
-        }
-    }
-
-    fn now(&self) -> Timestamp {
-        let passed = i64::try_from(self.started.elapsed().as_millis());
-        Timestamp(self.wall.0.saturating_add(passed.unwrap_or(i64::MAX)))
-    }
-}

@@ -12,11 +12,11 @@ use crate::partition::{
 use crate::status::ActorStatus;
 use klamm_engine::coordinator::{Record, Transaction};
 use klamm_engine::replica::Acks;
-use klamm_model::{ErrorCode, LeaderEpoch, Marker, Offset, Timestamp};
+use klamm_model::{ErrorCode, LeaderEpoch, Marker, Offset, Timestamp, Uptime};
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp, RecordError};
 
 /// No write has a deadline: nothing is answered before the outcome is known.
-const NO_DEADLINE: Timestamp = Timestamp(i64::MAX);
+const NO_DEADLINE: Uptime = Uptime::NEVER;
 
 /// A write that isn't committed yet.
 pub(super) enum Write<C: HostedCore> {

@@ -20,7 +20,7 @@ use crate::log_limiter::LogLimiter;
 use crate::status::ActorStatus;
 use klamm_engine::replica::CommitRule;
 use klamm_engine::supervision::Assignment;
-use klamm_model::{ErrorCode, Offset, Refusal, Timestamp};
+use klamm_model::{ErrorCode, Now, Offset, Refusal, SettledClock, Timestamp};
 use klamm_storage::cleaner::{Cleaner, LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, Log, LogError, RemovalJob, Replacement, SyncPoint};
 use klamm_storage::syncer::{abort_if_failed_sync, abort_if_fatal, Syncer};
@@ -56,6 +56,7 @@ pub struct LogKeeper {
     pub settings: LogKeeperSettings,
     /// For errors that each request would repeat.
     pub error_log: LogLimiter,
+    retention_clock: SettledClock,
     workers: LogWorkers,
     sync: Sync,
     sync_retry: SyncRetry,
@@ -189,6 +190,7 @@ impl LogKeeper {
             log,
             settings,
             error_log: LogLimiter::default(),
+            retention_clock: SettledClock::new(Now::read()),
             workers,
             sync: Sync::Idle,
             sync_retry: SyncRetry::Off,
@@ -410,7 +412,8 @@ impl LogKeeper {
 
     /// Deletes old segments. Returns whether there were any.
     fn apply_retention(&mut self) -> bool {
-        let removed = self.log.apply_retention(Timestamp::now());
+        let now = self.retention_clock.time(Now::read());
+        let removed = self.log.apply_retention(now);
         self.remove(removed)
     }
 

@@ -10,7 +10,9 @@ use super::leader::TransactionVerifier;
 use super::planned_read::{FirstBatch, PlannedRead};
 use klamm_engine::replica::{Acks, Waiter};
 use klamm_engine::supervision::Assignment;
-use klamm_model::{BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, Refusal, Timestamp};
+use klamm_model::{
+    BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, Refusal, Timestamp, Uptime,
+};
 use klamm_record::{Batch, RefusedRecord};
 use klamm_storage::log::{AbortedTransactions, ActiveProducer, LogConfig, TimestampedOffset};
 
@@ -59,7 +61,7 @@ pub struct AppendItem {
     /// Needed for a transactional batch.
     pub verifier: Option<Arc<dyn TransactionVerifier>>,
     /// Until when to wait for the in-sync replicas.
-    pub deadline: Timestamp,
+    pub deadline: Uptime,
     /// Gets the result.
     pub ticket: AppendTicket,
 }

@@ -17,7 +17,7 @@ use klamm_engine::replica::{
     pause_after, CatchUpTurns, Reservation, Throttle, ThrottleRates, ThrottledPush,
     CATCH_UP_PUSH_BYTES_MAX,
 };
-use klamm_model::{BrokerId, Timestamp};
+use klamm_model::{BrokerId, Uptime};
 
 /// The leader that has asked for a turn gets it.
 #[derive(Message)]
@@ -111,7 +111,7 @@ impl CatchUp {
         throttled: Option<ThrottledPush>,
         leader: &LeaderInbox<TurnGranted>,
     ) -> Option<Turn> {
-        let now = Timestamp::now();
+        let now = Uptime::now();
         let mut state = self.state();
         let mut reservation = None;
         if let Some(throttled) = throttled {
@@ -160,7 +160,7 @@ impl CatchUp {
 
     /// Lets the leaders go on for which the throttle has enough budget now. Returns when it has for the next one.
     fn wake(&self) -> Option<Duration> {
-        let now = Timestamp::now();
+        let now = Uptime::now();
         let mut state = self.state();
         let mut granted = Vec::new();
         for ((node, leader), reservation) in state.throttle.due(now) {
@@ -199,10 +199,7 @@ pub async fn keep_throttles(
         let rates = throttle_rates(&image, node);
         if rates != known {
             log::info!("replication throttles of this node: {rates:?}");
-            catch_up
-                .state()
-                .throttle
-                .set_rates(&rates, Timestamp::now());
+            catch_up.state().throttle.set_rates(&rates, Uptime::now());
             known = rates;
         }
         loop {
@@ -295,7 +292,7 @@ mod tests {
             leader: Some(1),
             ..ThrottleRates::default()
         };
-        let now = Timestamp::now();
+        let now = Uptime::now();
         catch_up.state().throttle.set_rates(&rates, now);
         let (sender, mut turns) = unbounded_channel();
         let (leader, status) = start(sender);

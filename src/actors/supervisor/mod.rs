@@ -34,7 +34,7 @@ use klamm_engine::metadata::{MetadataImage, TopicConfig};
 use klamm_engine::supervision::{
     Assignment, Cleanup, Effect, IfLost, LastUser, OpenError, Role, Supervision,
 };
-use klamm_model::{ErrorCode, PartitionId, Refusal, Timestamp};
+use klamm_model::{ErrorCode, PartitionId, Refusal, Uptime};
 use klamm_storage::lease::Lease;
 use klamm_storage::log::{Log, Shutdown};
 
@@ -376,7 +376,7 @@ impl Supervisor {
 
 /// Time since the actor's last start.
 fn age(status: &ActorStatus) -> Duration {
-    let age_ms = status.age_ms(Timestamp::now());
+    let age_ms = status.age_ms(Uptime::now());
     Duration::from_millis(u64::try_from(age_ms).unwrap_or(0))
 }
 

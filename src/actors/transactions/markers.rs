@@ -15,7 +15,7 @@ use crate::partition::{
 };
 use klamm_engine::coordinator::Markers;
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{BrokerId, ErrorCode, PartitionId, Timestamp, TopicPartition};
+use klamm_model::{BrokerId, ErrorCode, PartitionId, TopicPartition, Uptime};
 use klamm_protocol::peer::Kind;
 
 /// How long one attempt waits for a marker's commit.
@@ -186,7 +186,7 @@ impl Transactions {
             .ok_or(ErrorCode::NotLeaderOrFollower)?
             .append_marker(AppendMarker {
                 request,
-                deadline: Timestamp(Timestamp::now().0 + COMMIT_TIMEOUT.as_millis() as i64),
+                deadline: Uptime::after(COMMIT_TIMEOUT),
                 ticket: AppendTicket::new(Arc::new(Reply(Mutex::new(Some(to)))), key),
             });
         let result = timeout(COMMIT_TIMEOUT, result)

@@ -11,7 +11,7 @@ use klamm_actors::partition::{
     AppendItem, AppendRefusal, AppendTicket, PartitionHandle, TransactionVerifier,
 };
 use klamm_engine::replica::Acks;
-use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Timestamp};
+use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Uptime};
 use klamm_record::Checked;
 
 /// The maximum number of bytes that are decompressed on the arbiter for a read, which takes much less than a
@@ -37,7 +37,7 @@ pub(super) struct Item {
     pub needs_known_producer: bool,
     pub verifier: Option<Arc<dyn TransactionVerifier>>,
     pub acks: Acks,
-    pub deadline: Timestamp,
+    pub deadline: Uptime,
     pub ticket: AppendTicket,
 }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use klamm_engine::quota::{Quota, QuotaBucket, Scope};
-use klamm_model::{QuotaKind, Timestamp};
+use klamm_model::{QuotaKind, Uptime};
 
 /// The maximum number of buckets. Further clients get one for each connection, which they don't share.
 const BUCKETS_MAX: usize = 100_000;
@@ -103,7 +103,7 @@ impl Table {
         }
         let bucket = Arc::new(SharedBucket {
             created: now,
-            bucket: Mutex::new(QuotaBucket::new(kind, quota.thousandths, Timestamp(0))),
+            bucket: Mutex::new(QuotaBucket::new(kind, quota.thousandths, Uptime(0))),
         });
         let buckets_max = match quota.scope {
             Scope::UserAndClient | Scope::Client => BUCKETS_OF_CLIENT_IDS_MAX,
@@ -133,7 +133,7 @@ pub(super) struct SharedBucket {
 impl SharedBucket {
     /// Calls `action` with the bucket and its time. The clock is read under the lock: a bucket that saw the same
     /// millisecond pass twice would refill twice.
-    pub fn with<T>(&self, action: impl FnOnce(&mut QuotaBucket, Timestamp) -> T) -> T {
+    pub fn with<T>(&self, action: impl FnOnce(&mut QuotaBucket, Uptime) -> T) -> T {
         let mut bucket = lock(&self.bucket);
         action(&mut bucket, self.time(Instant::now()))
     }
@@ -155,8 +155,8 @@ impl SharedBucket {
         })
     }
 
-    fn time(&self, now: Instant) -> Timestamp {
-        Timestamp(now.duration_since(self.created).as_millis() as i64)
+    fn time(&self, now: Instant) -> Uptime {
+        Uptime(now.duration_since(self.created).as_millis() as i64)
     }
 }
 

@@ -128,7 +128,7 @@ impl Throttle {
 #[cfg(test)]
 mod tests {
     use klamm_engine::quota::QuotaBucket;
-    use klamm_model::Timestamp;
+    use klamm_model::Uptime;
 
     use super::*;
 
@@ -136,12 +136,12 @@ mod tests {
     /// portion.
     fn share(cycle_ms: i64) -> (f64, Duration) {
         // A byte in each millisecond.
-        let mut bucket = QuotaBucket::new(KIND, 1_000_000, Timestamp(0));
+        let mut bucket = QuotaBucket::new(KIND, 1_000_000, Uptime(0));
         let (mut now, mut due, mut bytes, mut portion) = (0, 0, 0, PORTION_MAX);
         while now < 60_000 {
             portion = next_portion(portion, Duration::from_millis((now - due) as u64));
             bytes += portion.as_millis() as u64;
-            due = now + bucket.charge(portion.as_millis() as u64, Timestamp(now));
+            due = now + bucket.charge(portion.as_millis() as u64, Uptime(now));
             now = due.max(now + cycle_ms);
         }
         (bytes as f64 / now as f64, portion)

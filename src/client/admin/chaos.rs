@@ -33,6 +33,16 @@ impl Admin {
         self.inject(broker, ["disk", "", fault], amount).await
     }
 
+    /// Sets the wall clock of the broker's process to so many milliseconds ahead of its machine's, or behind if they
+    /// are negative. It is right again after a restart.
+    pub async fn set_clock(
+        &self,
+        broker: Option<BrokerId>,
+        ahead_ms: i64,
+    ) -> Result<(), ClientError> {
+        self.inject(broker, ["clock", "", "set"], ahead_ms).await
+    }
+
     async fn inject(
         &self,
         broker: Option<BrokerId>,

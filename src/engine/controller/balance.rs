@@ -8,7 +8,7 @@
 use crate::metadata::change::{Change, Decided};
 use crate::metadata::elect_leaders::{not_led_by_preferred, ElectionType};
 use crate::metadata::MetadataImage;
-use klamm_model::Timestamp;
+use klamm_model::Uptime;
 
 /// Limit for the elections of one step.
 const STEP_LEN_MAX: usize = 250;
@@ -21,25 +21,23 @@ const LOOK_INTERVAL_MS: i64 = 15_000;
 /// Decides when the active controller elects preferred leaders.
 #[derive(Debug)]
 pub struct LeaderBalancer {
-    next: Timestamp,
+    next: Uptime,
 }
 
 impl LeaderBalancer {
     /// The first step isn't due at once: brokers that return after the change of controller may still be on their way.
-    pub fn new(now: Timestamp) -> LeaderBalancer {
+    pub fn new(now: Uptime) -> LeaderBalancer {
         LeaderBalancer {
-            next: later(now, LOOK_INTERVAL_MS),
+            next: now + LOOK_INTERVAL_MS,
         }
     }
 
     /// The elections of the next step, if it is due. Report the result with [`Self::decided`].
-    pub fn due(&mut self, image: &MetadataImage, now: Timestamp) -> Option<Change> {
-        // The clock may have been set back.
-        self.next = self.next.min(later(now, LOOK_INTERVAL_MS));
+    pub fn due(&mut self, image: &MetadataImage, now: Uptime) -> Option<Change> {
         if now < self.next {
             return None;
         }
-        self.next = later(now, LOOK_INTERVAL_MS);
+        self.next = now + LOOK_INTERVAL_MS;
         let misled = not_led_by_preferred(image).take(STEP_LEN_MAX);
         let partitions: Vec<_> = misled.collect();
         (!partitions.is_empty()).then_some(Change::ElectLeaders {
@@ -49,20 +47,16 @@ impl LeaderBalancer {
     }
 
     /// Handles the result of a step. The next one follows soon if this one was full and has elected any leader.
-    pub fn decided(&mut self, decided: &[Decided], now: Timestamp) {
+    pub fn decided(&mut self, decided: &[Decided], now: Uptime) {
         let elects =
             |decided: &Decided| decided.as_ref().is_ok_and(|commands| !commands.is_empty());
         if decided.len() == STEP_LEN_MAX && decided.iter().any(elects) {
-            self.next = later(now, STEP_INTERVAL_MS);
+            self.next = now + STEP_INTERVAL_MS;
         }
     }
 
     /// When to call [`Self::due`] again.
-    pub fn next_due(&self) -> Timestamp {
+    pub fn next_due(&self) -> Uptime {
         self.next
     }
-}
-
-fn later(now: Timestamp, ms: i64) -> Timestamp {
-    Timestamp(now.0.saturating_add(ms))
 }

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use super::metadata::change::Change;
 use super::metadata::{Broker, BrokerState, MetadataImage};
-use klamm_model::{BrokerId, Incarnation, Timestamp};
+use klamm_model::{BrokerId, Incarnation, Uptime};
 
 pub use balance::LeaderBalancer;
 
@@ -45,18 +45,18 @@ pub struct BrokerSessions {
     session_ms: i64,
     /// Each broker's liveness, and when it last changed.
     brokers: BTreeMap<BrokerId, Session>,
-    active_since: Timestamp,
+    active_since: Uptime,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Session {
     presence: Liveness,
-    since: Timestamp,
+    since: Uptime,
 }
 
 impl BrokerSessions {
     /// `node` is the controller's own broker, which is always alive.
-    pub fn new(node: BrokerId, session_ms: i64, now: Timestamp) -> BrokerSessions {
+    pub fn new(node: BrokerId, session_ms: i64, now: Uptime) -> BrokerSessions {
         BrokerSessions {
             node,
             session_ms,
@@ -66,7 +66,7 @@ impl BrokerSessions {
     }
 
     /// Records what is known about a broker now.
-    pub fn observe(&mut self, broker: BrokerId, presence: Liveness, now: Timestamp) {
+    pub fn observe(&mut self, broker: BrokerId, presence: Liveness, now: Uptime) {
         let session = self.brokers.entry(broker).or_insert(Session {
             presence,
             since: now,
@@ -80,7 +80,7 @@ impl BrokerSessions {
     }
 
     /// The brokers to fence and to unfence, given the current metadata.
-    pub fn due(&self, image: &MetadataImage, now: Timestamp) -> Vec<Change> {
+    pub fn due(&self, image: &MetadataImage, now: Uptime) -> Vec<Change> {
         let change = |broker: &Broker| {
             let (id, epoch) = (broker.id, broker.epoch);
             match (self.verdict(broker, now)?, broker.state) {
@@ -100,7 +100,7 @@ impl BrokerSessions {
     }
 
     /// When a broker will have been silent for long enough to be fenced, if nothing else happens.
-    pub fn next_deadline(&self, image: &MetadataImage) -> Option<Timestamp> {
+    pub fn next_deadline(&self, image: &MetadataImage) -> Option<Uptime> {
         let waits = |broker: &&std::sync::Arc<Broker>| {
             broker.id != self.node && broker.state != BrokerState::Fenced
         };
@@ -115,7 +115,7 @@ impl BrokerSessions {
         deadlines.min()
     }
 
-    fn verdict(&self, broker: &Broker, now: Timestamp) -> Option<Verdict> {
+    fn verdict(&self, broker: &Broker, now: Uptime) -> Option<Verdict> {
         if broker.id == self.node {
             return Some(Verdict::There);
         }
@@ -134,19 +134,19 @@ impl BrokerSessions {
     }
 
     /// When a broker whose link isn't up counts as gone.
-    fn silent_until(&self, session: &Session) -> Option<Timestamp> {
+    fn silent_until(&self, session: &Session) -> Option<Uptime> {
         match session.presence {
             Liveness::Silent => {
                 let grace_ms = self.session_ms / GRACE_OF_A_SESSION;
-                Some(session.since.max(Timestamp(self.active_since.0 + grace_ms)))
+                Some(session.since.max(self.active_since + grace_ms))
             }
             Liveness::Disconnected => Some(self.unheard_until(session.since)),
             Liveness::Alive(_) | Liveness::Gone => None,
         }
     }
 
-    fn unheard_until(&self, since: Timestamp) -> Timestamp {
-        Timestamp(since.max(self.active_since).0 + self.session_ms)
+    fn unheard_until(&self, since: Uptime) -> Uptime {
+        since.max(self.active_since) + self.session_ms
     }
 }
 

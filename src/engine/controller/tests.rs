@@ -7,7 +7,7 @@ use crate::metadata::change::{ChangeSettings, Decided};
 use crate::metadata::create_topics::NewTopicDefaults;
 use crate::metadata::elect_leaders::not_led_by_preferred;
 use crate::metadata::{BrokerDefaults, Endpoint, MetadataCommand, MetadataLimits};
-use klamm_model::{ErrorCode, TopicId};
+use klamm_model::{ErrorCode, TopicId, Uptime};
 
 const SESSION_MS: i64 = 1_000;
 
@@ -48,14 +48,14 @@ fn describe_all(changes: &[Change]) -> Vec<String> {
 fn a_live_broker_is_unfenced_and_a_stopped_one_fenced_at_once() {
     use BrokerState::{Fenced, Unfenced};
     let image = image([Fenced, Fenced, Unfenced]);
-    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Timestamp(0));
+    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Uptime(0));
     assert_eq!(
-        describe_all(&sessions.due(&image, Timestamp(0))),
+        describe_all(&sessions.due(&image, Uptime(0))),
         ["unfence 1"]
     );
-    sessions.observe(BrokerId(2), Liveness::Alive(life(1)), Timestamp(1));
-    sessions.observe(BrokerId(3), Liveness::Gone, Timestamp(1));
-    let due = sessions.due(&image, Timestamp(1));
+    sessions.observe(BrokerId(2), Liveness::Alive(life(1)), Uptime(1));
+    sessions.observe(BrokerId(3), Liveness::Gone, Uptime(1));
+    let due = sessions.due(&image, Uptime(1));
     assert_eq!(describe_all(&due), ["unfence 1", "unfence 2", "fence 3"]);
 }
 
@@ -63,32 +63,32 @@ fn a_live_broker_is_unfenced_and_a_stopped_one_fenced_at_once() {
 fn a_new_controller_gives_each_broker_a_session_and_silent_ones_a_part_of_it() {
     use BrokerState::Unfenced;
     let image = image([Unfenced; 3]);
-    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Timestamp(5_000));
-    sessions.observe(BrokerId(2), Liveness::Silent, Timestamp(4_000));
-    assert!(sessions.due(&image, Timestamp(5_249)).is_empty());
-    assert_eq!(sessions.next_deadline(&image), Some(Timestamp(5_250)));
+    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Uptime(5_000));
+    sessions.observe(BrokerId(2), Liveness::Silent, Uptime(4_000));
+    assert!(sessions.due(&image, Uptime(5_249)).is_empty());
+    assert_eq!(sessions.next_deadline(&image), Some(Uptime(5_250)));
     // Nothing has been observed of broker 3.
     assert_eq!(
-        describe_all(&sessions.due(&image, Timestamp(5_250))),
+        describe_all(&sessions.due(&image, Uptime(5_250))),
         ["fence 2"]
     );
     assert_eq!(
-        describe_all(&sessions.due(&image, Timestamp(5_999))),
+        describe_all(&sessions.due(&image, Uptime(5_999))),
         ["fence 2"]
     );
     assert_eq!(
-        describe_all(&sessions.due(&image, Timestamp(6_000))),
+        describe_all(&sessions.due(&image, Uptime(6_000))),
         ["fence 2", "fence 3"]
     );
-    sessions.observe(BrokerId(2), Liveness::Alive(life(1)), Timestamp(6_001));
-    sessions.observe(BrokerId(3), Liveness::Alive(life(1)), Timestamp(6_001));
-    assert!(sessions.due(&image, Timestamp(60_000)).is_empty());
+    sessions.observe(BrokerId(2), Liveness::Alive(life(1)), Uptime(6_001));
+    sessions.observe(BrokerId(3), Liveness::Alive(life(1)), Uptime(6_001));
+    assert!(sessions.due(&image, Uptime(60_000)).is_empty());
     assert_eq!(sessions.next_deadline(&image), None);
-    sessions.observe(BrokerId(2), Liveness::Disconnected, Timestamp(60_000));
-    sessions.observe(BrokerId(2), Liveness::Disconnected, Timestamp(60_900));
-    assert!(sessions.due(&image, Timestamp(60_999)).is_empty());
+    sessions.observe(BrokerId(2), Liveness::Disconnected, Uptime(60_000));
+    sessions.observe(BrokerId(2), Liveness::Disconnected, Uptime(60_900));
+    assert!(sessions.due(&image, Uptime(60_999)).is_empty());
     assert_eq!(
-        describe_all(&sessions.due(&image, Timestamp(61_000))),
+        describe_all(&sessions.due(&image, Uptime(61_000))),
         ["fence 2"]
     );
 }
@@ -96,14 +96,14 @@ fn a_new_controller_gives_each_broker_a_session_and_silent_ones_a_part_of_it() {
 #[test]
 fn a_link_that_was_silent_for_a_session_is_the_end_of_it() {
     let image = image([BrokerState::Unfenced; 3]);
-    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Timestamp(0));
+    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Uptime(0));
     for broker in [2, 3] {
         let here = Liveness::Alive(life(1));
-        sessions.observe(BrokerId(broker), here, Timestamp(10));
+        sessions.observe(BrokerId(broker), here, Uptime(10));
     }
-    sessions.observe(BrokerId(2), Liveness::Silent, Timestamp(5_000));
+    sessions.observe(BrokerId(2), Liveness::Silent, Uptime(5_000));
     assert_eq!(
-        describe_all(&sessions.due(&image, Timestamp(5_000))),
+        describe_all(&sessions.due(&image, Uptime(5_000))),
         ["fence 2"]
     );
 }
@@ -111,10 +111,10 @@ fn a_link_that_was_silent_for_a_session_is_the_end_of_it() {
 #[test]
 fn another_incarnation_does_not_count_as_the_registered_one() {
     use BrokerState::{Fenced, Unfenced};
-    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Timestamp(0));
-    sessions.observe(BrokerId(2), Liveness::Alive(life(2)), Timestamp(0));
-    sessions.observe(BrokerId(3), Liveness::Alive(life(2)), Timestamp(0));
-    let due = sessions.due(&image([Unfenced, Unfenced, Fenced]), Timestamp(0));
+    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Uptime(0));
+    sessions.observe(BrokerId(2), Liveness::Alive(life(2)), Uptime(0));
+    sessions.observe(BrokerId(3), Liveness::Alive(life(2)), Uptime(0));
+    let due = sessions.due(&image([Unfenced, Unfenced, Fenced]), Uptime(0));
     assert_eq!(describe_all(&due), ["fence 2"]);
 }
 
@@ -170,8 +170,8 @@ fn decide(image: &mut MetadataImage, change: &Change) -> Vec<Decided> {
 #[test]
 fn leadership_returns_to_preferred_leaders_in_steps_without_long_waits() {
     let mut image = misled(1_000);
-    let mut balance = LeaderBalancer::new(Timestamp(0));
-    assert_eq!(balance.due(&image, Timestamp(14_999)), None);
+    let mut balance = LeaderBalancer::new(Uptime(0));
+    assert_eq!(balance.due(&image, Uptime(14_999)), None);
     let (mut now, mut steps) = (balance.next_due(), Vec::new());
     while let Some(change) = balance.due(&image, now) {
         steps.push(change.parts());
@@ -181,16 +181,16 @@ fn leadership_returns_to_preferred_leaders_in_steps_without_long_waits() {
     }
     assert_eq!(steps, [250; 4]);
     assert_eq!(not_led_by_preferred(&image).count(), 0);
-    assert!(now < Timestamp(18_000), "it took until {now}");
+    assert!(now < Uptime(18_000), "it took until {now}");
 }
 
 #[test]
 fn elections_that_come_to_nothing_are_not_asked_for_again_soon() {
     let image = misled(1_000);
-    let mut balance = LeaderBalancer::new(Timestamp(0));
-    let change = balance.due(&image, Timestamp(15_000)).unwrap();
+    let mut balance = LeaderBalancer::new(Uptime(0));
+    let change = balance.due(&image, Uptime(15_000)).unwrap();
     let refused = vec![Err(ErrorCode::PreferredLeaderNotAvailable.into()); change.parts()];
-    balance.decided(&refused, Timestamp(15_000));
-    assert_eq!(balance.due(&image, Timestamp(29_999)), None);
-    assert!(balance.due(&image, Timestamp(30_000)).is_some());
+    balance.decided(&refused, Uptime(15_000));
+    assert_eq!(balance.due(&image, Uptime(29_999)), None);
+    assert!(balance.due(&image, Uptime(30_000)).is_some());
 }

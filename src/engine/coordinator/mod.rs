@@ -17,8 +17,8 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use klamm_model::{
-    ErrorCode, LeaderEpoch, Marker, Offset, Outcome, ProducerIdentity, Timestamp, TopicPartition,
-    TransactionVersion,
+    ErrorCode, LeaderEpoch, Marker, Now, Offset, Outcome, ProducerIdentity, TopicPartition,
+    TransactionVersion, Uptime,
 };
 
 pub use location::{partition_of, Location};
@@ -132,29 +132,25 @@ pub trait Core: Sized {
     fn set_partition(&mut self, _partition: LoadedPartition) {}
 
     /// All existing records have been replayed: from now on the core makes decisions.
-    fn loaded(&mut self, now: Timestamp) -> Vec<EffectOf<Self>>;
+    fn loaded(&mut self, now: Now) -> Vec<EffectOf<Self>>;
 
     /// Decides a request. The answer is one of the returned effects, or of those that a later call returns.
-    fn handle(
-        &mut self,
-        now: Timestamp,
-        request: Self::Request,
-        to: Self::Ticket,
-    ) -> Vec<EffectOf<Self>>;
+    fn handle(&mut self, now: Now, request: Self::Request, to: Self::Ticket)
+        -> Vec<EffectOf<Self>>;
 
     /// The write's records are committed and replayed, or nothing was appended, for the reason in the error.
     fn written(
         &mut self,
-        now: Timestamp,
+        now: Now,
         purpose: Self::Purpose,
         written: Result<(), ErrorCode>,
     ) -> Vec<EffectOf<Self>>;
 
     /// When to call [`Core::tick`], if at all.
-    fn next_tick(&self) -> Option<Timestamp>;
+    fn next_tick(&self) -> Option<Uptime>;
 
     /// The time of [`Core::next_tick`] has come: handles what is due, such as members whose sessions have expired.
-    fn tick(&mut self, now: Timestamp) -> Vec<EffectOf<Self>>;
+    fn tick(&mut self, now: Now) -> Vec<EffectOf<Self>>;
 
     /// How much state the core holds, by name.
     fn gauges(&self) -> Vec<(&'static str, i64)>;

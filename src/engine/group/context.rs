@@ -9,7 +9,7 @@ use super::shard::{GroupEffect, Purpose};
 use super::{Answer, GroupId, GroupRecord, GroupSettings, JoinAnswer, MemberId, SyncAnswer};
 use crate::coordinator::Effect;
 use crate::metadata::MetadataImage;
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Now, SettledClock, Uptime};
 
 /// A timer of a group. Timers are never cancelled: when one fires, the group checks whether it still applies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +30,9 @@ pub(super) enum Timer {
 
 pub(super) struct Context<T> {
     pub settings: GroupSettings,
-    pub timers: BTreeSet<(Timestamp, Timer)>,
+    pub timers: BTreeSet<(Uptime, Timer)>,
+    /// Decides which offsets and groups have expired.
+    pub retention_clock: SettledClock,
     pub effects: Vec<GroupEffect<T>>,
     /// Total size of the metadata of all members, in bytes.
     pub metadata_bytes: usize,
@@ -73,14 +75,14 @@ impl<T> Context<T> {
         }
     }
 
-    pub fn set_timer(&mut self, at: Timestamp, timer: Timer) {
+    pub fn set_timer(&mut self, at: Uptime, timer: Timer) {
         self.timers.insert((at, timer));
     }
 }
 
-/// The time `ms` milliseconds after `now`.
-pub(super) fn after(now: Timestamp, ms: i64) -> Timestamp {
-    Timestamp(now.0.saturating_add(ms.max(0)))
+/// The deadline `ms` milliseconds after `now`.
+pub(super) fn after(now: Now, ms: i64) -> Uptime {
+    now.uptime + ms.max(0)
 }
 
 /// The error code for a client whose record can't be written, translated as in Kafka.

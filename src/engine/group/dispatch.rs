@@ -10,7 +10,7 @@ use super::rebalance::Group;
 use super::settings::GROUPS_MAX;
 use super::shard::GroupShard;
 use super::{Answer, DescribedConsumerGroup, GroupId, GroupRecord, GroupState, MemberId, Request};
-use klamm_model::{ErrorCode, Refusal, Timestamp};
+use klamm_model::{ErrorCode, Now, Refusal};
 
 impl<T> GroupShard<T> {
     /// The consumer group of this name, if its creation is committed.
@@ -26,7 +26,7 @@ impl<T> GroupShard<T> {
     /// Handles requests for consumer groups. Returns all other requests.
     pub(super) fn for_consumers(
         &mut self,
-        now: Timestamp,
+        now: Now,
         request: Request,
         to: T,
     ) -> Option<(Request, T)> {
@@ -63,7 +63,7 @@ impl<T> GroupShard<T> {
     /// later.
     fn begin_consumers(
         &mut self,
-        now: Timestamp,
+        now: Now,
         request: &ConsumerHeartbeatRequest,
     ) -> Result<(), Refusal> {
         let settings = &self.context.settings;
@@ -85,7 +85,7 @@ impl<T> GroupShard<T> {
             return Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message));
         }
         let prelude = match classic {
-            Some(classic) => upgrade(classic, settings, &self.context.image, now)?,
+            Some(classic) => upgrade(classic, settings, &self.context.image, now.wall)?,
             None => Vec::new(),
         };
         let consumers = ConsumerGroup::new(id.clone(), prelude);
@@ -96,7 +96,7 @@ impl<T> GroupShard<T> {
     /// Handles the outcome of a consumer group's write: it is committed, or nothing of it was appended.
     pub(super) fn consumers_written(
         &mut self,
-        now: Timestamp,
+        now: Now,
         id: &GroupId,
         answers: Vec<(T, Answer)>,
         written: Result<(), ErrorCode>,
@@ -191,7 +191,7 @@ impl<T> Group<T> {
     }
 
     /// Resumes the classic group after its conversion failed. Its timers may have fired without effect in the meantime.
-    fn resume(&mut self, context: &mut Context<T>, now: Timestamp) {
+    fn resume(&mut self, context: &mut Context<T>, now: Now) {
         let ids: Vec<MemberId> = self.members.keys().cloned().collect();
         for id in ids {
             if let Some(member) = self.members.get_mut(&id) {

@@ -7,22 +7,23 @@ use super::offsets::forget;
 use super::rebalance::Group;
 use super::shard::GroupShard;
 use super::{GroupId, GroupState};
-use klamm_model::Timestamp;
+use klamm_model::{Now, Timestamp};
 
 impl<T> GroupShard<T> {
-    pub(super) fn expire(&mut self, now: Timestamp) {
+    pub(super) fn expire(&mut self, now: Now) {
         let interval_ms = self.context.settings.offsets_retention_check_interval_ms;
         let next = after(now, interval_ms);
         self.context.set_timer(next, Timer::Retention);
+        let settled = self.context.retention_clock.time(now);
         let consumers = &self.consumers;
         let classic = self.groups.iter_mut();
         for (_, group) in classic.filter(|(id, _)| !consumers.contains_key(*id)) {
-            group.expire(&mut self.context, now);
+            group.expire(&mut self.context, settled);
         }
         let ids: Vec<GroupId> = self.consumers.keys().cloned().collect();
         for id in ids {
-            self.expire_consumers(now, &id);
-            self.expire_unread(now, &id);
+            self.expire_consumers(now, settled, &id);
+            self.expire_unread(settled, &id);
         }
     }
 
@@ -36,7 +37,7 @@ impl<T> GroupShard<T> {
         }
     }
 
-    fn expire_consumers(&mut self, now: Timestamp, id: &GroupId) {
+    fn expire_consumers(&mut self, now: Now, settled: Timestamp, id: &GroupId) {
         let consumers = self.consumers.get_mut(id);
         let Some(consumers) = consumers.filter(|consumers| consumers.is_at_rest()) else {
             return;
@@ -53,12 +54,12 @@ impl<T> GroupShard<T> {
         let Some(offsets) = offsets.filter(|offsets| !offsets.is_empty()) else {
             // Keep an empty group for one interval. A member that was only disconnected comes back soon and must find
             // its group, because some clients don't rejoin otherwise.
-            if now - since >= interval_ms {
+            if settled - since >= interval_ms {
                 self.delete_consumers(id, None);
             }
             return;
         };
-        let old = offsets.expired(now, since, retention_ms);
+        let old = offsets.expired(settled, since, retention_ms);
         match offsets.are_all(&old) {
             true => self.delete_consumers(id, None),
             false => forget(&mut self.context, id, old),

@@ -3,10 +3,10 @@
 use super::rebalance::Group;
 use super::shard::GroupShard;
 use super::{GroupState, HeartbeatRequest};
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Now};
 
 impl<T> GroupShard<T> {
-    pub(super) fn heartbeat(&mut self, now: Timestamp, request: &HeartbeatRequest) -> ErrorCode {
+    pub(super) fn heartbeat(&mut self, now: Now, request: &HeartbeatRequest) -> ErrorCode {
         if request.group.is_empty() {
             return ErrorCode::InvalidGroupId;
         }

@@ -9,10 +9,10 @@ use super::settings::{
 };
 use super::shard::GroupShard;
 use super::{GroupSettings, GroupState, JoinRequest, MemberId};
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Now};
 
 impl<T> GroupShard<T> {
-    pub(super) fn join(&mut self, now: Timestamp, request: JoinRequest, to: T) {
+    pub(super) fn join(&mut self, now: Now, request: JoinRequest, to: T) {
         let member = request.member.clone();
         if let Err(error) = check(&request, &self.context.settings) {
             return self.context.refuse_join(to, error, member);
@@ -56,7 +56,7 @@ pub(super) fn check(request: &JoinRequest, settings: &GroupSettings) -> Result<(
 }
 
 impl<T> Group<T> {
-    fn join(&mut self, context: &mut Context<T>, now: Timestamp, request: &JoinRequest, to: T) {
+    fn join(&mut self, context: &mut Context<T>, now: Now, request: &JoinRequest, to: T) {
         let metadata = request.protocols.iter();
         let bytes: usize = metadata.map(|(name, data)| name.len() + data.len()).sum();
         if context.metadata_bytes + bytes > ALL_METADATA_BYTES_MAX {
@@ -111,7 +111,7 @@ impl<T> Group<T> {
             && names.any(|name| self.all_speak(name))
     }
 
-    fn join_new(&mut self, context: &mut Context<T>, now: Timestamp, request: &JoinRequest, to: T) {
+    fn join_new(&mut self, context: &mut Context<T>, now: Now, request: &JoinRequest, to: T) {
         let id = new_id(request);
         if let Some(instance) = &request.instance {
             return match self.instances.get(instance).cloned() {
@@ -128,13 +128,7 @@ impl<T> Group<T> {
         context.refuse_join(to, ErrorCode::MemberIdRequired, id);
     }
 
-    fn join_known(
-        &mut self,
-        context: &mut Context<T>,
-        now: Timestamp,
-        request: &JoinRequest,
-        to: T,
-    ) {
+    fn join_known(&mut self, context: &mut Context<T>, now: Now, request: &JoinRequest, to: T) {
         let id = &request.member;
         if self.pending.contains_key(id) && request.instance.is_none() {
             return self.add(context, now, id.clone(), request, to);
@@ -162,7 +156,7 @@ impl<T> Group<T> {
     fn add(
         &mut self,
         context: &mut Context<T>,
-        now: Timestamp,
+        now: Now,
         id: MemberId,
         request: &JoinRequest,
         to: T,
@@ -188,7 +182,7 @@ impl<T> Group<T> {
         self.prepare_or_complete(context, now);
     }
 
-    fn rejoin(&mut self, context: &mut Context<T>, now: Timestamp, request: &JoinRequest, to: T) {
+    fn rejoin(&mut self, context: &mut Context<T>, now: Now, request: &JoinRequest, to: T) {
         if let Some(member) = self.members.get_mut(&request.member) {
             context.metadata_bytes -= member.metadata_bytes();
             member.update(request);

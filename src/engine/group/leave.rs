@@ -4,10 +4,10 @@ use super::context::Context;
 use super::rebalance::Group;
 use super::shard::GroupShard;
 use super::{GroupState, LeaveAnswer, LeaveRequest, LeavingMember, MemberId};
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Now};
 
 impl<T> GroupShard<T> {
-    pub(super) fn leave(&mut self, now: Timestamp, request: &LeaveRequest) -> LeaveAnswer {
+    pub(super) fn leave(&mut self, now: Now, request: &LeaveRequest) -> LeaveAnswer {
         if request.group.is_empty() {
             return LeaveAnswer {
                 error: ErrorCode::InvalidGroupId,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::settings::NEW_MEMBER_JOIN_TIMEOUT_MS;
 use super::stored::StoredMember;
 use super::{JoinRequest, MemberId};
-use klamm_model::Timestamp;
+use klamm_model::Uptime;
 
 /// `T` identifies the client to answer.
 pub(super) struct Member<T> {
@@ -30,9 +30,9 @@ pub(super) struct Member<T> {
     /// The member hasn't received its first generation yet.
     pub is_new: bool,
     /// When the session expires.
-    pub session_until: Timestamp,
+    pub session_until: Uptime,
     /// When the session timer fires next.
-    pub session_timer: Option<Timestamp>,
+    pub session_timer: Option<Uptime>,
 }
 
 impl<T> Member<T> {
@@ -50,7 +50,7 @@ impl<T> Member<T> {
             syncing: None,
             has_synced: false,
             is_new: true,
-            session_until: Timestamp(i64::MAX),
+            session_until: Uptime::NEVER,
             session_timer: None,
         };
         member.update(request);
@@ -73,7 +73,7 @@ impl<T> Member<T> {
             syncing: None,
             has_synced: true,
             is_new: false,
-            session_until: Timestamp(i64::MAX),
+            session_until: Uptime::NEVER,
             session_timer: None,
         }
     }
@@ -106,12 +106,12 @@ impl<T> Member<T> {
     }
 
     /// Restarts the session timeout after a request from the member.
-    pub fn is_heard(&mut self, now: Timestamp) {
+    pub fn is_heard(&mut self, now: Uptime) {
         let timeout_ms = match self.is_new {
             true => NEW_MEMBER_JOIN_TIMEOUT_MS,
             false => self.session_timeout_ms.into(),
         };
-        self.session_until = Timestamp(now.0.saturating_add(timeout_ms));
+        self.session_until = now + timeout_ms;
     }
 
     /// Whether the member can't send heartbeats because it waits for an answer from the coordinator.

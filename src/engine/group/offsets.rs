@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::committed::{CommitKind, Offsets, Place};
 use super::consumer_protocol::{subscribed_topics, CONSUMER};
-use super::context::{after, write_error, Context};
+use super::context::{write_error, Context};
 use super::rebalance::Group;
 use super::settings::{GROUPS_MAX, NAME_BYTES_MAX, TOMBSTONES_IN_A_BATCH_MAX};
 use super::shard::{GroupShard, Purpose};
@@ -15,10 +15,10 @@ use super::{
     GroupState, NamedTopic, NewOffset, OffsetDeletion,
 };
 use crate::coordinator::Effect;
-use klamm_model::{ErrorCode, LeaderEpoch, Timestamp, TopicId};
+use klamm_model::{ErrorCode, LeaderEpoch, Now, Timestamp, TopicId};
 
 impl<T> GroupShard<T> {
-    pub(super) fn commit(&mut self, now: Timestamp, request: CommitRequest, to: T) {
+    pub(super) fn commit(&mut self, now: Now, request: CommitRequest, to: T) {
         let count = request.offsets.len();
         let refused = |error| Answer::Commit(CommitAnswer(vec![error; count]));
         let id = request.group.clone();
@@ -263,7 +263,7 @@ impl<T> Group<T> {
         }
     }
 
-    fn commit(&mut self, context: &mut Context<T>, now: Timestamp, request: CommitRequest, to: T) {
+    fn commit(&mut self, context: &mut Context<T>, now: Now, request: CommitRequest, to: T) {
         let kind = match &request.transaction {
             Some(transaction) => CommitKind::Transactional {
                 producer_id: transaction.producer.id,
@@ -274,7 +274,7 @@ impl<T> Group<T> {
             }
         };
         let metadata_max = context.settings.offset_metadata_max_bytes;
-        let expires = request.retention_ms.map(|ms| after(now, ms));
+        let expires = request.retention_ms.map(|ms| (now + ms.max(0)).wall);
         let mut codes = Vec::with_capacity(request.offsets.len());
         let mut places = Vec::with_capacity(request.offsets.len());
         let mut records = Vec::with_capacity(request.offsets.len());
@@ -290,7 +290,7 @@ impl<T> Group<T> {
                 ErrorCode::InvalidCommitOffsetSize
             } else {
                 self.offsets.begin(kind, &place, new.topic_id);
-                records.push(self.offset_record(now, expires, new));
+                records.push(self.offset_record(now.wall, expires, new));
                 ErrorCode::None
             };
             codes.push(code);

@@ -9,7 +9,7 @@ use super::member::Member;
 use super::shard::Purpose;
 use super::stored::StoredGroup;
 use super::{GroupId, GroupRecord, GroupState, JoinAnswer, JoinedMember, MemberId};
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Now, Timestamp, Uptime};
 
 /// The initial rebalance delay: how long an empty group waits for more members after the first one joins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,10 +33,10 @@ pub(super) struct Group<T> {
     pub members: BTreeMap<MemberId, Member<T>>,
     pub instances: BTreeMap<Arc<str>, MemberId>,
     /// Member ids given to clients that haven't joined with them yet, each with its deadline for joining.
-    pub pending: BTreeMap<MemberId, Timestamp>,
+    pub pending: BTreeMap<MemberId, Uptime>,
     pub initial: Option<InitialDelay>,
-    pub join_until: Option<Timestamp>,
-    pub sync_until: Option<Timestamp>,
+    pub join_until: Option<Uptime>,
+    pub sync_until: Option<Uptime>,
     /// The group as last committed.
     pub stored: Option<StoredGroup>,
     pub offsets: Offsets,
@@ -64,7 +64,7 @@ impl<T> Group<T> {
     }
 
     /// Resumes from the state that a former coordinator committed.
-    pub fn restore(&mut self, context: &mut Context<T>, now: Timestamp) {
+    pub fn restore(&mut self, context: &mut Context<T>, now: Now) {
         let Some(stored) = &self.stored else {
             return;
         };
@@ -130,11 +130,11 @@ impl<T> Group<T> {
     }
 
     /// Restarts the member's session timeout.
-    pub fn hear(&mut self, context: &mut Context<T>, now: Timestamp, id: &MemberId) {
+    pub fn hear(&mut self, context: &mut Context<T>, now: Now, id: &MemberId) {
         let Some(member) = self.members.get_mut(id) else {
             return;
         };
-        member.is_heard(now);
+        member.is_heard(now.uptime);
         let until = member.session_until;
         if member.session_timer.is_none_or(|timer| timer > until) {
             member.session_timer = Some(until);
@@ -143,13 +143,7 @@ impl<T> Group<T> {
     }
 
     /// Handles a session timer that was set for `at`.
-    pub fn session_timer(
-        &mut self,
-        context: &mut Context<T>,
-        now: Timestamp,
-        at: Timestamp,
-        id: &MemberId,
-    ) {
+    pub fn session_timer(&mut self, context: &mut Context<T>, now: Now, at: Uptime, id: &MemberId) {
         let Some(member) = self.members.get_mut(id) else {
             return;
         };
@@ -157,7 +151,7 @@ impl<T> Group<T> {
             return;
         }
         member.session_timer = None;
-        if member.session_until > now {
+        if member.session_until > now.uptime {
             let until = member.session_until;
             member.session_timer = Some(until);
             context.set_timer(until, Timer::Session(self.id.clone(), id.clone()));
@@ -167,8 +161,12 @@ impl<T> Group<T> {
         }
     }
 
-    pub fn pending_timer(&mut self, context: &mut Context<T>, now: Timestamp, id: &MemberId) {
-        if self.pending.get(id).is_some_and(|until| *until <= now) {
+    pub fn pending_timer(&mut self, context: &mut Context<T>, now: Now, id: &MemberId) {
+        if self
+            .pending
+            .get(id)
+            .is_some_and(|until| *until <= now.uptime)
+        {
             self.pending.remove(id);
             self.complete_join_if_all_have(context, now);
         }
@@ -197,7 +195,7 @@ impl<T> Group<T> {
     }
 
     /// Starts or continues a rebalance after a member was removed.
-    pub fn rebalance_without(&mut self, context: &mut Context<T>, now: Timestamp) {
+    pub fn rebalance_without(&mut self, context: &mut Context<T>, now: Now) {
         match self.state {
             GroupState::Stable | GroupState::CompletingRebalance => self.prepare(context, now),
             GroupState::PreparingRebalance => self.complete_join_if_all_have(context, now),
@@ -206,7 +204,7 @@ impl<T> Group<T> {
     }
 
     /// Starts or continues a rebalance after a member has joined.
-    pub fn prepare_or_complete(&mut self, context: &mut Context<T>, now: Timestamp) {
+    pub fn prepare_or_complete(&mut self, context: &mut Context<T>, now: Now) {
         match self.state {
             GroupState::PreparingRebalance => self.complete_join_if_all_have(context, now),
             _ => self.prepare(context, now),
@@ -214,7 +212,7 @@ impl<T> Group<T> {
     }
 
     /// Starts a rebalance: all members have to rejoin.
-    pub fn prepare(&mut self, context: &mut Context<T>, now: Timestamp) {
+    pub fn prepare(&mut self, context: &mut Context<T>, now: Now) {
         if self.state == GroupState::CompletingRebalance {
             self.fail_syncs(context, now, ErrorCode::RebalanceInProgress);
         }
@@ -236,7 +234,7 @@ impl<T> Group<T> {
     }
 
     /// Waits at least 1 ms, so that time advances whatever timeouts the members request.
-    fn wait_for_joins(&mut self, context: &mut Context<T>, now: Timestamp, wait_ms: i64) {
+    fn wait_for_joins(&mut self, context: &mut Context<T>, now: Now, wait_ms: i64) {
         let until = after(now, wait_ms.max(1));
         self.join_until = Some(until);
         context.set_timer(until, Timer::Join(self.id.clone()));
@@ -244,7 +242,7 @@ impl<T> Group<T> {
 
     /// Discards the assignments and fails the pending SyncGroup requests. Restarts the sessions of the members that
     /// waited, because they couldn't send heartbeats.
-    pub fn fail_syncs(&mut self, context: &mut Context<T>, now: Timestamp, error: ErrorCode) {
+    pub fn fail_syncs(&mut self, context: &mut Context<T>, now: Now, error: ErrorCode) {
         let mut waited = Vec::new();
         for member in self.members.values_mut() {
             member.assignment = bytes::Bytes::new();
@@ -264,7 +262,7 @@ impl<T> Group<T> {
         timeouts.max().unwrap_or(0).into()
     }
 
-    pub fn complete_join_if_all_have(&mut self, context: &mut Context<T>, now: Timestamp) {
+    pub fn complete_join_if_all_have(&mut self, context: &mut Context<T>, now: Now) {
         let all_have = self.members.values().all(|m| m.joining.is_some());
         let waits = !all_have || !self.pending.is_empty() || self.initial.is_some();
         if self.state == GroupState::PreparingRebalance && !waits {
@@ -273,7 +271,7 @@ impl<T> Group<T> {
     }
 
     /// Handles a join timer that was set for `at`.
-    pub fn join_timer(&mut self, context: &mut Context<T>, now: Timestamp, at: Timestamp) {
+    pub fn join_timer(&mut self, context: &mut Context<T>, now: Now, at: Uptime) {
         if self.state != GroupState::PreparingRebalance || self.join_until != Some(at) {
             return;
         }
@@ -295,7 +293,7 @@ impl<T> Group<T> {
 
     /// Starts the next generation. It consists of the members that have joined and of all static members. Absent static
     /// members stay until their sessions expire.
-    fn complete_join(&mut self, context: &mut Context<T>, now: Timestamp) {
+    fn complete_join(&mut self, context: &mut Context<T>, now: Now) {
         (self.join_until, self.initial) = (None, None);
         let absent = self.members.values().filter(|m| m.joining.is_none());
         let gone = absent.filter(|m| m.instance.is_none());
@@ -330,11 +328,11 @@ impl<T> Group<T> {
         }
     }
 
-    fn become_empty(&mut self, context: &mut Context<T>, now: Timestamp) {
+    fn become_empty(&mut self, context: &mut Context<T>, now: Now) {
         self.generation = self.generation.saturating_add(1);
         (self.protocol, self.leader) = (None, None);
-        (self.state, self.state_since) = (GroupState::Empty, now);
-        let stored = self.to_store(now, &BTreeMap::new());
+        (self.state, self.state_since) = (GroupState::Empty, now.wall);
+        let stored = self.to_store(now.wall, &BTreeMap::new());
         context.write(vec![self.record(stored)], Purpose::Emptied);
     }
 
@@ -393,7 +391,7 @@ impl<T> Group<T> {
     }
 
     /// Handles a sync timer that was set for `at`: removes members that haven't requested their assignment.
-    pub fn sync_timer(&mut self, context: &mut Context<T>, now: Timestamp, at: Timestamp) {
+    pub fn sync_timer(&mut self, context: &mut Context<T>, now: Now, at: Uptime) {
         let completes = matches!(
             self.state,
             GroupState::CompletingRebalance | GroupState::Stable

@@ -8,7 +8,7 @@ use super::context::{write_error, Context, Timer};
 use super::rebalance::Group;
 use super::{Answer, GroupId, GroupRecord, GroupSettings, JoinAnswer, MemberId, Request};
 use crate::coordinator::{Core, Effect};
-use klamm_model::{ErrorCode, Outcome, Timestamp};
+use klamm_model::{ErrorCode, Now, Outcome, SettledClock, Uptime};
 
 /// `T` identifies the client to answer.
 pub struct GroupShard<T> {
@@ -95,6 +95,7 @@ impl<T> GroupShard<T> {
             context: Context {
                 settings,
                 timers: Default::default(),
+                retention_clock: SettledClock::new(Now::at(0)),
                 effects: Vec::new(),
                 metadata_bytes: 0,
                 offsets: 0,
@@ -128,7 +129,7 @@ impl<T> GroupShard<T> {
         std::mem::take(&mut self.context.effects)
     }
 
-    fn timer(&mut self, now: Timestamp, at: Timestamp, timer: Timer) {
+    fn timer(&mut self, now: Now, at: Uptime, timer: Timer) {
         let id = match &timer {
             Timer::Retention => return self.expire(now),
             Timer::Join(id) | Timer::Sync(id) => id.clone(),
@@ -175,7 +176,7 @@ impl<T> GroupShard<T> {
     }
 
     /// Processes a request. The answer is sent at once, or when the records that it depends on are committed.
-    pub(super) fn decide(&mut self, now: Timestamp, request: Request, to: T) {
+    pub(super) fn decide(&mut self, now: Now, request: Request, to: T) {
         if let Some(image) = request.image() {
             self.context.see(image);
         }
@@ -248,7 +249,7 @@ impl<T: Send + Unpin + 'static> Core for GroupShard<T> {
         self.end_transaction(producer_id, outcome);
     }
 
-    fn loaded(&mut self, now: Timestamp) -> Vec<GroupEffect<T>> {
+    fn loaded(&mut self, now: Now) -> Vec<GroupEffect<T>> {
         for group in self.groups.values_mut() {
             group.restore(&mut self.context, now);
         }
@@ -256,18 +257,19 @@ impl<T: Send + Unpin + 'static> Core for GroupShard<T> {
         for consumers in self.consumers.values_mut() {
             consumers.restore(&mut self.context, now);
         }
-        self.context.set_timer(now, Timer::Retention);
+        self.context.retention_clock = SettledClock::new(now);
+        self.context.set_timer(now.uptime, Timer::Retention);
         self.take_effects()
     }
 
-    fn handle(&mut self, now: Timestamp, request: Request, to: T) -> Vec<GroupEffect<T>> {
+    fn handle(&mut self, now: Now, request: Request, to: T) -> Vec<GroupEffect<T>> {
         self.decide(now, request, to);
         self.take_effects()
     }
 
     fn written(
         &mut self,
-        now: Timestamp,
+        now: Now,
         purpose: Purpose<T>,
         written: Result<(), ErrorCode>,
     ) -> Vec<GroupEffect<T>> {
@@ -318,12 +320,12 @@ impl<T: Send + Unpin + 'static> Core for GroupShard<T> {
         self.take_effects()
     }
 
-    fn next_tick(&self) -> Option<Timestamp> {
+    fn next_tick(&self) -> Option<Uptime> {
         self.context.timers.first().map(|(at, _)| *at)
     }
 
-    fn tick(&mut self, now: Timestamp) -> Vec<GroupEffect<T>> {
-        while self.next_tick().is_some_and(|at| at <= now) {
+    fn tick(&mut self, now: Now) -> Vec<GroupEffect<T>> {
+        while self.next_tick().is_some_and(|at| at <= now.uptime) {
             if let Some((at, timer)) = self.context.timers.pop_first() {
                 self.timer(now, at, timer);
             }

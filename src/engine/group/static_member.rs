@@ -8,14 +8,14 @@ use super::messages::SkipAssignment;
 use super::rebalance::Group;
 use super::shard::Purpose;
 use super::{Answer, GroupState, JoinAnswer, JoinRequest, MemberId};
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Now};
 
 impl<T> Group<T> {
     /// Replaces the member `old` with `new`.
     pub(super) fn replace(
         &mut self,
         context: &mut Context<T>,
-        now: Timestamp,
+        now: Now,
         (old, new): (&MemberId, MemberId),
         request: &JoinRequest,
         to: T,

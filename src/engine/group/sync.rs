@@ -6,10 +6,10 @@ use super::context::{write_error, Context};
 use super::rebalance::Group;
 use super::shard::{GroupShard, Purpose};
 use super::{Answer, GroupState, MemberId, SyncAnswer, SyncRequest};
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Now};
 
 impl<T> GroupShard<T> {
-    pub(super) fn sync(&mut self, now: Timestamp, request: SyncRequest, to: T) {
+    pub(super) fn sync(&mut self, now: Now, request: SyncRequest, to: T) {
         if request.group.is_empty() {
             return self.context.refuse_sync(to, ErrorCode::InvalidGroupId);
         }
@@ -21,7 +21,7 @@ impl<T> GroupShard<T> {
 }
 
 impl<T> Group<T> {
-    fn sync(&mut self, context: &mut Context<T>, now: Timestamp, request: SyncRequest, to: T) {
+    fn sync(&mut self, context: &mut Context<T>, now: Now, request: SyncRequest, to: T) {
         if let Err(error) = self.check_sync(&request) {
             return context.refuse_sync(to, error);
         }
@@ -41,7 +41,7 @@ impl<T> Group<T> {
         }
         if self.is_leader(&id) {
             let assignments: BTreeMap<_, _> = request.assignments.into_iter().collect();
-            let record = self.record(self.to_store(now, &assignments));
+            let record = self.record(self.to_store(now.wall, &assignments));
             let purpose = Purpose::Assigned {
                 group: self.id.clone(),
                 generation: self.generation,
@@ -75,7 +75,7 @@ impl<T> Group<T> {
     pub(super) fn assigned(
         &mut self,
         context: &mut Context<T>,
-        now: Timestamp,
+        now: Now,
         generation: i32,
         written: Result<(), ErrorCode>,
     ) {
@@ -86,7 +86,7 @@ impl<T> Group<T> {
             self.fail_syncs(context, now, write_error(error));
             return self.prepare(context, now);
         }
-        (self.state, self.state_since) = (GroupState::Stable, now);
+        (self.state, self.state_since) = (GroupState::Stable, now.wall);
         let stored = self.stored.iter().flat_map(|stored| &stored.members);
         for stored in stored {
             if let Some(member) = self.members.get_mut(&stored.member) {

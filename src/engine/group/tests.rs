@@ -7,7 +7,7 @@ use super::settings::{ALL_METADATA_BYTES_MAX, METADATA_BYTES_MAX, OFFSETS_MAX};
 use crate::coordinator::{Core, Effect, EffectOf, Record, Transaction};
 use crate::group::*;
 use klamm_model::{
-    ErrorCode, LeaderEpoch, Offset, Outcome, ProducerIdentity, Timestamp, TopicId,
+    ErrorCode, LeaderEpoch, Now, Offset, Outcome, ProducerIdentity, Timestamp, TopicId,
     TransactionVersion,
 };
 
@@ -43,7 +43,7 @@ fn the_metadata_of_members_are_limited_and_freed_when_they_leave() {
     let size = METADATA_BYTES_MAX;
     let fit = ALL_METADATA_BYTES_MAX / (size + "range".len());
     for number in 0..fit {
-        let effects = shard.handle(Timestamp(0), large(&format!("g{number}"), size), 0);
+        let effects = shard.handle(Now::at(0), large(&format!("g{number}"), size), 0);
         assert!(effects.is_empty(), "it waits for its first generation");
     }
     let refused = |effects: &[EffectOf<GroupShard<u32>>]| match effects {
@@ -54,7 +54,7 @@ fn the_metadata_of_members_are_limited_and_freed_when_they_leave() {
         [] => ErrorCode::None,
         _ => panic!("something else"),
     };
-    let effects = shard.handle(Timestamp(0), large("more", size), 0);
+    let effects = shard.handle(Now::at(0), large("more", size), 0);
     assert_eq!(refused(&effects), ErrorCode::GroupMaxSizeReached);
     let leave = Request::Leave(LeaveRequest {
         group: "g0".into(),
@@ -63,8 +63,8 @@ fn the_metadata_of_members_are_limited_and_freed_when_they_leave() {
             instance: None,
         }],
     });
-    shard.handle(Timestamp(0), leave, 0);
-    let effects = shard.handle(Timestamp(0), large("more", size), 0);
+    shard.handle(Now::at(0), leave, 0);
+    let effects = shard.handle(Now::at(0), large("more", size), 0);
     assert_eq!(refused(&effects), ErrorCode::None);
 }
 
@@ -98,9 +98,9 @@ fn an_empty_group_without_a_time_in_its_records_counts_as_empty_from_now_on() {
     let mut load = |now| {
         let mut shard: GroupShard<u32> = GroupShard::new(settings.clone());
         records.iter().for_each(|record| shard.replay(record));
-        assert!(shard.loaded(Timestamp(now)).is_empty());
+        assert!(shard.loaded(Now::at(now)).is_empty());
         let mut written = Vec::new();
-        for effect in shard.tick(Timestamp(now)) {
+        for effect in shard.tick(Now::at(now)) {
             match effect {
                 Effect::Write { records, .. } => written.extend(records),
                 _ => panic!("expiry only writes records"),
@@ -292,7 +292,7 @@ fn commit_in_transaction(
         }),
         ..CommitRequest::default()
     });
-    match shard.handle(Timestamp(0), request, 0).remove(0) {
+    match shard.handle(Now::at(0), request, 0).remove(0) {
         Effect::Answer {
             answer: Answer::Commit(CommitAnswer(codes)),
             ..
@@ -301,7 +301,7 @@ fn commit_in_transaction(
             records, purpose, ..
         } => {
             shard.replay_pending(producer_id, &records[0]);
-            shard.written(Timestamp(0), purpose, Ok(()));
+            shard.written(Now::at(0), purpose, Ok(()));
             None
         }
         other => panic!("{other:?}"),

@@ -3,7 +3,7 @@
 //! A client is charged after the fact, and then waits until the debt is refilled. So a request of any size passes, and
 //! in any time a client gets at most what its quota gives, plus the savings, plus one request.
 
-use klamm_model::{QuotaKind, Timestamp};
+use klamm_model::{QuotaKind, Uptime};
 
 /// What a client saves while it is idle: a hundredth of 10 seconds.
 const SAVED_MS: i64 = 100;
@@ -28,12 +28,12 @@ pub struct TokenBucket {
     saved_ms_max: i64,
     /// In thousandths of a token, so that each millisecond adds `rate` of them.
     left: i128,
-    at: Timestamp,
+    at: Uptime,
 }
 
 impl TokenBucket {
     /// Creates a bucket without savings.
-    pub fn new(rate: u64, saved_ms_max: i64, now: Timestamp) -> TokenBucket {
+    pub fn new(rate: u64, saved_ms_max: i64, now: Uptime) -> TokenBucket {
         TokenBucket {
             rate,
             saved_ms_max,
@@ -48,20 +48,20 @@ impl TokenBucket {
     }
 
     /// Debt is kept. Savings are kept up to the limit of the new rate.
-    pub fn set_rate(&mut self, rate: u64, now: Timestamp) {
+    pub fn set_rate(&mut self, rate: u64, now: Uptime) {
         self.refill(now);
         self.rate = rate;
         self.refill(now);
     }
 
     /// Whether tokens may be spent. With a rate of 0, none may be.
-    pub fn is_open(&mut self, now: Timestamp) -> bool {
+    pub fn is_open(&mut self, now: Uptime) -> bool {
         self.refill(now);
         self.rate > 0 && self.left >= 0
     }
 
     /// When the bucket opens if nothing more is spent until then; `None` with a rate of 0.
-    pub fn opens_at(&mut self, now: Timestamp) -> Option<Timestamp> {
+    pub fn opens_at(&mut self, now: Uptime) -> Option<Uptime> {
         self.refill(now);
         let owed = u128::try_from(-self.left).unwrap_or(0);
         let ms = match self.rate {
@@ -69,7 +69,7 @@ impl TokenBucket {
             rate => owed.div_ceil(u128::from(rate)),
         };
         let ms = i64::try_from(ms).unwrap_or(i64::MAX);
-        Some(Timestamp(now.0.saturating_add(ms)))
+        Some(now + ms)
     }
 
     /// Takes tokens, even if that overdraws the budget.
@@ -92,10 +92,10 @@ impl TokenBucket {
         self.left = self.left.max(-self.given_in(ms));
     }
 
-    /// A clock that is set back neither adds tokens nor removes any.
-    fn refill(&mut self, now: Timestamp) {
+    /// Threads that share a bucket may report their times out of order.
+    fn refill(&mut self, now: Uptime) {
         let passed_ms = (now - self.at).max(0);
-        self.at = now;
+        self.at = self.at.max(now);
         self.left += self.given_in(passed_ms);
         self.left = self.left.min(self.given_in(self.saved_ms_max));
     }
@@ -111,7 +111,7 @@ pub struct QuotaBucket {
 
 impl QuotaBucket {
     /// Creates a bucket with all the savings that it can have.
-    pub fn new(kind: QuotaKind, thousandths: u64, now: Timestamp) -> QuotaBucket {
+    pub fn new(kind: QuotaKind, thousandths: u64, now: Uptime) -> QuotaBucket {
         let saved_ms = match kind {
             QuotaKind::ControllerMutationRate => MUTATIONS_SAVED_MS,
             _ => SAVED_MS,
@@ -122,7 +122,7 @@ impl QuotaBucket {
     }
 
     /// A higher quota shortens the wait, and a lower one doesn't lengthen it.
-    pub fn set_quota(&mut self, thousandths: u64, now: Timestamp) {
+    pub fn set_quota(&mut self, thousandths: u64, now: Uptime) {
         let rate = rate(self.kind, thousandths);
         if rate != self.bucket.rate {
             let wait_ms = self.wait_ms(now);
@@ -133,7 +133,7 @@ impl QuotaBucket {
 
     /// Charges an amount, and returns how long its client has to wait: until this charge and all earlier ones are
     /// refilled. So clients that share the bucket take turns.
-    pub fn charge(&mut self, amount: u64, now: Timestamp) -> i64 {
+    pub fn charge(&mut self, amount: u64, now: Uptime) -> i64 {
         self.bucket.refill(now);
         self.bucket.spend(self.tokens(amount));
         match self.kind {
@@ -150,12 +150,12 @@ impl QuotaBucket {
     }
 
     /// The time until the debt is refilled; 0 without debt.
-    pub fn wait_ms(&mut self, now: Timestamp) -> i64 {
+    pub fn wait_ms(&mut self, now: Uptime) -> i64 {
         self.bucket.opens_at(now).map_or(0, |at| at - now)
     }
 
     /// Whether it is the same as a new bucket, and so can be dropped.
-    pub fn is_full(&mut self, now: Timestamp) -> bool {
+    pub fn is_full(&mut self, now: Uptime) -> bool {
         self.bucket.refill(now);
         self.bucket.left >= self.bucket.given_in(self.bucket.saved_ms_max)
     }
@@ -188,35 +188,27 @@ mod tests {
 
     use super::*;
 
-    const START: Timestamp = Timestamp(0);
+    const START: Uptime = Uptime(0);
 
     #[test]
     fn a_bucket_stays_closed_until_its_debt_is_refilled() {
-        let mut bucket = TokenBucket::new(1_000, 1_000, Timestamp(0));
-        assert!(bucket.is_open(Timestamp(0)));
+        let mut bucket = TokenBucket::new(1_000, 1_000, Uptime(0));
+        assert!(bucket.is_open(Uptime(0)));
         bucket.spend(3_500);
-        assert_eq!(bucket.opens_at(Timestamp(500)), Some(Timestamp(3_500)));
-        assert!(!bucket.is_open(Timestamp(3_499)));
-        assert!(bucket.is_open(Timestamp(3_500)));
+        assert_eq!(bucket.opens_at(Uptime(500)), Some(Uptime(3_500)));
+        assert!(!bucket.is_open(Uptime(3_499)));
+        assert!(bucket.is_open(Uptime(3_500)));
     }
 
     #[test]
     fn a_debt_is_refilled_at_the_new_rate_and_never_at_rate_0() {
-        let mut bucket = TokenBucket::new(1_000, 1_000, Timestamp(0));
+        let mut bucket = TokenBucket::new(1_000, 1_000, Uptime(0));
         bucket.spend(10_000);
-        bucket.set_rate(0, Timestamp(1_000));
-        assert_eq!(bucket.opens_at(Timestamp(90_000)), None);
-        assert!(!bucket.is_open(Timestamp(90_000)));
-        bucket.set_rate(9_000, Timestamp(90_000));
-        assert_eq!(bucket.opens_at(Timestamp(90_000)), Some(Timestamp(91_000)));
-    }
-
-    #[test]
-    fn a_clock_that_is_set_back_holds_nothing_up() {
-        let mut bucket = TokenBucket::new(1_000, 1_000, Timestamp(100_000));
-        bucket.spend(500);
-        assert_eq!(bucket.opens_at(Timestamp(0)), Some(Timestamp(500)));
-        assert!(bucket.is_open(Timestamp(500)));
+        bucket.set_rate(0, Uptime(1_000));
+        assert_eq!(bucket.opens_at(Uptime(90_000)), None);
+        assert!(!bucket.is_open(Uptime(90_000)));
+        bucket.set_rate(9_000, Uptime(90_000));
+        assert_eq!(bucket.opens_at(Uptime(90_000)), Some(Uptime(91_000)));
     }
 
     /// Clients that ask for `amount` whenever their wait is over, each with its own latency. Returns what all got in
@@ -233,7 +225,7 @@ mod tests {
             };
             *in_this_ms += amount;
             by_client[client] += amount;
-            due[client] = now + bucket.charge(amount, Timestamp(now)) + latencies[client];
+            due[client] = now + bucket.charge(amount, Uptime(now)) + latencies[client];
         }
     }
 
@@ -292,8 +284,8 @@ mod tests {
         assert_eq!(bucket.wait_ms(START), 2_000);
         bucket.set_quota(1_000, START);
         assert_eq!(bucket.wait_ms(START), 2_000);
-        assert!(!bucket.is_full(Timestamp(2_099)));
-        assert!(bucket.is_full(Timestamp(2_100)));
+        assert!(!bucket.is_full(Uptime(2_099)));
+        assert!(bucket.is_full(Uptime(2_100)));
     }
 
     #[test]
@@ -309,9 +301,9 @@ mod tests {
     fn extreme_quotas_and_amounts_overflow_nothing() {
         for kind in QuotaKind::ALL {
             let mut bucket = QuotaBucket::new(kind, u64::MAX, START);
-            assert_eq!(bucket.charge(1 << 30, Timestamp(1 << 50)), 0, "{kind}");
-            bucket.set_quota(1, Timestamp(1 << 50));
-            assert!(bucket.charge(u64::MAX, Timestamp(1 << 50)) > 0, "{kind}");
+            assert_eq!(bucket.charge(1 << 30, Uptime(1 << 50)), 0, "{kind}");
+            bucket.set_quota(1, Uptime(1 << 50));
+            assert!(bucket.charge(u64::MAX, Uptime(1 << 50)) > 0, "{kind}");
         }
         let mut bucket = QuotaBucket::new(ProducerByteRate, 1_000, START);
         assert_eq!(bucket.charge(1 << 30, START), PRODUCE_DEBT_MS_MAX);

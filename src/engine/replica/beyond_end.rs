@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{Offset, Uptime};
 
 /// How long after its first read an offset may be reported as out of range. A consumer that reads there later may come
 /// from a leader that didn't exist at the time of the first read.
@@ -28,7 +28,7 @@ pub struct ReadsBeyondEnd {
     /// The number of the last question to the metadata.
     asked: u64,
     /// When that question was asked; `None` once it is answered.
-    asked_at: Option<Timestamp>,
+    asked_at: Option<Uptime>,
     /// The number of the last question that was answered with yes.
     confirmed: u64,
 }
@@ -36,7 +36,7 @@ pub struct ReadsBeyondEnd {
 /// When an offset was first read, and the number of the first question after that.
 #[derive(Clone, Copy, Debug)]
 struct FirstRead {
-    at: Timestamp,
+    at: Uptime,
     question: u64,
 }
 
@@ -53,8 +53,8 @@ pub enum BeyondEndRead {
 
 impl ReadsBeyondEnd {
     /// Decides how to answer a read at an offset beyond the log's end.
-    pub fn read(&mut self, offset: Offset, now: Timestamp) -> BeyondEndRead {
-        let is_within = |at: Timestamp, ms: i64| (0..ms).contains(&(now - at));
+    pub fn read(&mut self, offset: Offset, now: Uptime) -> BeyondEndRead {
+        let is_within = |at: Uptime, ms: i64| now - at < ms;
         let next = FirstRead {
             at: now,
             question: self.asked + 1,
@@ -90,11 +90,11 @@ impl ReadsBeyondEnd {
         }
     }
 
-    fn make_room(&mut self, now: Timestamp) {
+    fn make_room(&mut self, now: Uptime) {
         if self.reads.len() < OFFSETS_MAX {
             return;
         }
-        let is_known = |read: &FirstRead| (0..REMEMBERED_MS).contains(&(now - read.at));
+        let is_known = |read: &FirstRead| now - read.at < REMEMBERED_MS;
         self.reads.retain(|_, read| is_known(read));
         if self.reads.len() < OFFSETS_MAX {
             return;
@@ -110,8 +110,8 @@ impl ReadsBeyondEnd {
 mod tests {
     use super::*;
 
-    fn at(ms: i64) -> Timestamp {
-        Timestamp(1_000 + ms)
+    fn at(ms: i64) -> Uptime {
+        Uptime(1_000 + ms)
     }
 
     #[test]
@@ -162,19 +162,6 @@ mod tests {
         round(1);
         assert_eq!(round(2), [BeyondEndRead::OutOfRange; 20]);
         assert_eq!(round(3), [BeyondEndRead::OutOfRange; 20]);
-    }
-
-    #[test]
-    fn a_clock_that_steps_back_delays_no_reader() {
-        let mut beyond = ReadsBeyondEnd::default();
-        assert_eq!(
-            beyond.read(Offset(7), Timestamp(9_000)),
-            BeyondEndRead::Ask(1)
-        );
-        assert_eq!(
-            beyond.read(Offset(7), Timestamp(1_000)),
-            BeyondEndRead::Ask(2)
-        );
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use super::progress::Progress;
 use super::{check_epoch, Ack, Epochs, Membership, Mismatch, ReadableReplica, Readers, Waiter};
-use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, ReplicaSelector, Timestamp};
+use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, ReplicaSelector, Uptime};
 
 pub use isr::IsrProposal;
 pub use pushes::{Pace, PushPlan};
@@ -75,7 +75,7 @@ pub enum Commit<P> {
 
 struct Producer<P> {
     until: Offset,
-    deadline: Timestamp,
+    deadline: Uptime,
     ticket: P,
 }
 
@@ -128,7 +128,7 @@ pub struct LeaderReplica<P, F> {
 impl<P, F: Waiter> LeaderReplica<P, F> {
     /// Creates a leader at the start of its epoch. It learns from its followers what was committed by then, unless it
     /// is the only in-sync replica: then everything that it has is committed.
-    pub fn new(start: LeaderStart, membership: Membership, now: Timestamp) -> Self {
+    pub fn new(start: LeaderStart, membership: Membership, now: Uptime) -> Self {
         let mut replica = LeaderReplica {
             node: start.node,
             epoch: start.epoch,
@@ -188,7 +188,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
     }
 
     /// Takes over the membership from new metadata. Older metadata are ignored.
-    pub fn assign(&mut self, membership: Membership, now: Timestamp) -> Released<P, F> {
+    pub fn assign(&mut self, membership: Membership, now: Uptime) -> Released<P, F> {
         if membership.partition_epoch < self.membership.partition_epoch {
             return Released::nobody();
         }
@@ -202,7 +202,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
     }
 
     /// Adds new followers and removes those that have left. The others keep their progress.
-    fn meet_followers(&mut self, now: Timestamp) {
+    fn meet_followers(&mut self, now: Uptime) {
         let LeaderReplica {
             followers,
             membership,
@@ -234,7 +234,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
     }
 
     /// The log now ends at `log_end`.
-    pub fn appended(&mut self, log_end: Offset, now: Timestamp) -> Released<P, F> {
+    pub fn appended(&mut self, log_end: Offset, now: Uptime) -> Released<P, F> {
         for follower in &mut self.followers {
             follower.log_grows(self.rule, self.log_end, now);
         }
@@ -249,7 +249,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
     }
 
     /// Handles a follower's acknowledgement. One of another epoch is ignored.
-    pub fn acked(&mut self, from: BrokerId, ack: Ack, now: Timestamp) -> Released<P, F> {
+    pub fn acked(&mut self, from: BrokerId, ack: Ack, now: Uptime) -> Released<P, F> {
         let (rule, log_end) = (self.rule, self.log_end);
         if let Some(follower) = self.follower(from, ack.leader_epoch) {
             follower.acked(ack, rule, log_end, now);
@@ -265,7 +265,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
     }
 
     /// The link to a follower was lost, along with the pushes in flight, or is up again.
-    pub fn link_lost(&mut self, to: BrokerId, now: Timestamp) {
+    pub fn link_lost(&mut self, to: BrokerId, now: Uptime) {
         let (rule, log_end) = (self.rule, self.log_end);
         if let Some(follower) = self.follower(to, self.epoch) {
             follower.log_grows(rule, log_end, now);
@@ -299,7 +299,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
     }
 
     /// Lets a producer wait until everything below `until` is committed, or until `deadline`.
-    pub fn wait_for_commit(&mut self, until: Offset, deadline: Timestamp, ticket: P) -> Commit<P> {
+    pub fn wait_for_commit(&mut self, until: Offset, deadline: Uptime, ticket: P) -> Commit<P> {
         if until <= self.high_watermark {
             return Commit::Done(ticket);
         }
@@ -322,7 +322,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
 
     /// Removes and returns the producers whose deadline has passed. Their records stay in the log, and may still be
     /// committed.
-    pub fn expire(&mut self, now: Timestamp) -> Vec<P> {
+    pub fn expire(&mut self, now: Uptime) -> Vec<P> {
         let (expired, waiting) = std::mem::take(&mut self.producers)
             .into_iter()
             .partition::<VecDeque<_>, _>(|producer| producer.deadline <= now);

@@ -6,7 +6,7 @@
 //! two choices of [`ReplicaSelector`].
 
 use crate::metadata::Broker;
-use klamm_model::{BrokerId, Offset, Timestamp};
+use klamm_model::{BrokerId, Offset, Uptime};
 
 pub use klamm_model::ReplicaSelector;
 
@@ -18,7 +18,7 @@ pub struct ReadableReplica {
     /// The end of its log, as last acknowledged.
     pub log_end: Offset,
     /// When it last had everything that its leader had.
-    pub caught_up: Timestamp,
+    pub caught_up: Uptime,
 }
 
 /// The rack of a broker, for a consumer that connects to this listener. `None` if the consumer can't reach the broker:
@@ -55,7 +55,7 @@ mod tests {
         ReadableReplica {
             id: BrokerId(id),
             log_end: Offset(log_end),
-            caught_up: Timestamp(caught_up),
+            caught_up: Uptime(caught_up),
         }
     }
 

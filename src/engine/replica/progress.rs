@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::{Ack, CommitRule, Epochs, Mismatch, Pace, ReadableReplica};
-use klamm_model::{BrokerId, LeaderEpoch, Offset, Timestamp};
+use klamm_model::{BrokerId, LeaderEpoch, Offset, Uptime};
 
 /// Limit for the bytes in flight to a follower. Beyond it, nothing more is sent until the follower has acknowledged
 /// some of them.
@@ -24,7 +24,7 @@ const SILENCE_MAX_MS: i64 = 2_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// It isn't known yet where they agree. The time is that of the last question, if one is in flight.
-    Asking(Option<Timestamp>),
+    Asking(Option<Uptime>),
     /// They agree up to the last acknowledged offset, and pushes continue from there.
     Streaming,
 }
@@ -65,19 +65,19 @@ pub(super) struct Progress {
     /// The follower's acknowledged position in this epoch.
     acked: Option<Ack>,
     sent_bounds: LogBounds,
-    last_sent: Timestamp,
+    last_sent: Uptime,
     /// When the follower last had everything.
-    caught_up: Timestamp,
+    caught_up: Uptime,
     /// A time, and where the leader's log ended then. The next mark is set once the follower has everything up to this
     /// one.
-    mark: (Timestamp, Offset),
-    last_ack: Timestamp,
+    mark: (Uptime, Offset),
+    last_ack: Uptime,
 }
 
 impl Progress {
     /// A follower about which nothing is known in this epoch yet. Its log may end where the leader's does, so the first
     /// question is asked there.
-    pub fn new(id: BrokerId, log_end: Offset, now: Timestamp) -> Progress {
+    pub fn new(id: BrokerId, log_end: Offset, now: Uptime) -> Progress {
         Progress {
             id,
             stage: Stage::Asking(None),
@@ -129,7 +129,7 @@ impl Progress {
         log_end: Offset,
         pace: Pace,
         announce: Announce,
-        now: Timestamp,
+        now: Uptime,
     ) -> Option<(Offset, bool)> {
         match self.stage {
             // At the log's start there is nothing below to agree on, so the first question carries the records.
@@ -179,7 +179,7 @@ impl Progress {
         bytes: usize,
         pace: Pace,
         bounds: LogBounds,
-        now: Timestamp,
+        now: Uptime,
     ) {
         self.sent_bounds = bounds;
         self.last_sent = now;
@@ -207,7 +207,7 @@ impl Progress {
     }
 
     /// Handles an acknowledgement of this epoch.
-    pub fn acked(&mut self, ack: Ack, rule: CommitRule, log_end: Offset, now: Timestamp) {
+    pub fn acked(&mut self, ack: Ack, rule: CommitRule, log_end: Offset, now: Uptime) {
         if ack.written > log_end {
             // The follower agrees with a log that is longer than this one, so that log can't be this leader's.
             return;
@@ -238,7 +238,7 @@ impl Progress {
     }
 
     /// A follower that is always one sync behind isn't lagging: it had everything as of the last mark.
-    fn catch_up(&mut self, rule: CommitRule, log_end: Offset, now: Timestamp) {
+    fn catch_up(&mut self, rule: CommitRule, log_end: Offset, now: Uptime) {
         let (marked, end) = self.mark;
         if self.has_all(rule, log_end) {
             self.caught_up = now;
@@ -275,7 +275,7 @@ impl Progress {
     }
 
     /// A follower that has everything can lag only from now on.
-    pub fn log_grows(&mut self, rule: CommitRule, log_end: Offset, now: Timestamp) {
+    pub fn log_grows(&mut self, rule: CommitRule, log_end: Offset, now: Uptime) {
         if self.has_all(rule, log_end) {
             self.caught_up = now;
         }
@@ -294,8 +294,7 @@ impl Progress {
     /// Asks a follower again that has been silent for too long. It may have dropped pushes, for example because its
     /// mailbox was full. Its acknowledgement may also be lost: its replica may have died before it could report that
     /// everything is on disk.
-    pub fn tick(&mut self, rule: CommitRule, now: Timestamp) {
-        self.clamp_to_now(now);
+    pub fn tick(&mut self, rule: CommitRule, now: Uptime) {
         let silent_since = self.last_sent.max(self.last_ack);
         let lacks = self.position(rule).is_some_and(|has| has < self.next)
             || !self.has_deleted_below(self.sent_bounds.log_start);
@@ -305,18 +304,6 @@ impl Progress {
             self.next = self.acked.map_or(self.next, |acked| acked.written);
             self.stage = Stage::Asking(None);
         }
-    }
-
-    /// Replaces times in the future by `now`, since the clock may have been set back. Otherwise no question would be
-    /// repeated until then, and no follower would count as lagging.
-    fn clamp_to_now(&mut self, now: Timestamp) {
-        if let Stage::Asking(Some(asked)) = &mut self.stage {
-            *asked = (*asked).min(now);
-        }
-        self.last_sent = self.last_sent.min(now);
-        self.caught_up = self.caught_up.min(now);
-        self.mark.0 = self.mark.0.min(now);
-        self.last_ack = self.last_ack.min(now);
     }
 
     pub fn has_everything(&self, log_end: Offset, bounds: LogBounds) -> bool {
@@ -343,7 +330,7 @@ impl Progress {
     }
 
     /// Whether it has lacked records for longer than `lag_max_ms`.
-    pub fn lags(&self, rule: CommitRule, log_end: Offset, lag_max_ms: i64, now: Timestamp) -> bool {
+    pub fn lags(&self, rule: CommitRule, log_end: Offset, lag_max_ms: i64, now: Uptime) -> bool {
         !self.has_all(rule, log_end) && now - self.caught_up > lag_max_ms
     }
 
@@ -376,16 +363,16 @@ mod tests {
     fn a_follower_that_never_acknowledges_a_sync_is_asked() {
         let end = Offset(10);
         for (rule, asks) in [(CommitRule::Synced, true), (CommitRule::Written, false)] {
-            let mut follower = Progress::new(BrokerId(2), end, Timestamp(0));
+            let mut follower = Progress::new(BrokerId(2), end, Uptime(0));
             let ack = Ack {
                 leader_epoch: LeaderEpoch(0),
                 written: end,
                 synced: Offset(8),
                 log_start: Offset(0),
             };
-            follower.acked(ack, rule, end, Timestamp(0));
+            follower.acked(ack, rule, end, Uptime(0));
             let mut next_at = |ms| {
-                let now = Timestamp(ms);
+                let now = Uptime(ms);
                 follower.tick(rule, now);
                 follower.next(BOUNDS, end, Pace::Live, Announce::AtOnce, now)
             };
@@ -395,32 +382,13 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_clock_that_is_set_back_delays_no_question_and_keeps_no_follower_in_sync() {
-        let end = Offset(10);
-        let hour_ms = 3_600_000;
-        let (before, after) = (Timestamp(hour_ms), Timestamp(1_000));
-        let mut follower = Progress::new(BrokerId(2), end, before);
-        follower.sent((end, end), 0, Pace::Live, BOUNDS, before);
-        follower.tick(CommitRule::Synced, after);
-        let next = |follower: &Progress, now| {
-            follower.next(BOUNDS, end, Pace::Live, Announce::AtOnce, now)
-        };
-        assert_eq!(next(&follower, after), None);
-        let later = Timestamp(after.0 + ASK_AGAIN_MS);
-        assert_eq!(next(&follower, later), Some((end, false)));
-        let lags = |now| follower.lags(CommitRule::Synced, end, 10_000, now);
-        assert!(!lags(later));
-        assert!(lags(Timestamp(after.0 + 10_001)));
-    }
-
     /// Whether a follower lags at any time while the leader appends a record every millisecond. The follower
     /// acknowledges all records every 10 ms, and has those below `synced_at` on disk.
     fn lags_under_load(rule: CommitRule, synced_at: impl Fn(i64) -> i64) -> bool {
-        let mut follower = Progress::new(BrokerId(2), Offset(0), Timestamp(0));
+        let mut follower = Progress::new(BrokerId(2), Offset(0), Uptime(0));
         let mut lags = false;
         for ms in 0..60_000 {
-            let (now, end) = (Timestamp(ms), Offset(ms));
+            let (now, end) = (Uptime(ms), Offset(ms));
             if ms % 10 == 0 {
                 let ack = Ack {
                     leader_epoch: LeaderEpoch(0),

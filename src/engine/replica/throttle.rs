@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::turns::CATCH_UP_PUSH_BYTES_MAX;
 use crate::quota::TokenBucket;
-use klamm_model::{BrokerId, Timestamp};
+use klamm_model::{BrokerId, Uptime};
 
 /// Limit for savings: while nothing is sent, a bucket saves up at most what its rate gives in this time.
 const SAVED_MS_MAX: i64 = 1_000;
@@ -84,7 +84,7 @@ impl<W> Default for Throttle<W> {
 
 impl<W> Throttle<W> {
     /// Sets the rates. Waiting pushes may be due at the new rates, so call [`Self::due`] afterwards.
-    pub fn set_rates(&mut self, rates: &ThrottleRates, now: Timestamp) {
+    pub fn set_rates(&mut self, rates: &ThrottleRates, now: Uptime) {
         let leader = rates.leader.map(|rate| (rate, self.leader.take()));
         self.leader = leader.map(|(rate, known)| bucket(known, rate, now));
         let mut known = std::mem::take(&mut self.followers);
@@ -100,7 +100,7 @@ impl<W> Throttle<W> {
     pub fn reserve(
         &mut self,
         throttled: ThrottledPush,
-        now: Timestamp,
+        now: Uptime,
         waits: impl FnOnce() -> W,
     ) -> Option<Reservation> {
         let mut before = self.waiting.iter();
@@ -113,7 +113,7 @@ impl<W> Throttle<W> {
     }
 
     /// Removes and returns the waiters that may push now, with their reservations.
-    pub fn due(&mut self, now: Timestamp) -> Vec<(W, Reservation)> {
+    pub fn due(&mut self, now: Uptime) -> Vec<(W, Reservation)> {
         let mut due = Vec::new();
         for (throttled, waits) in std::mem::take(&mut self.waiting) {
             match self.try_reserve(throttled, now) {
@@ -125,7 +125,7 @@ impl<W> Throttle<W> {
     }
 
     /// When the next waiter is due; `None` if none is until the rates change.
-    pub fn next_due(&mut self, now: Timestamp) -> Option<Timestamp> {
+    pub fn next_due(&mut self, now: Uptime) -> Option<Uptime> {
         let waiting = std::mem::take(&mut self.waiting);
         let due = waiting.iter().filter_map(|(throttled, _)| {
             let mut buckets = self.buckets(*throttled);
@@ -145,7 +145,7 @@ impl<W> Throttle<W> {
         }
     }
 
-    fn try_reserve(&mut self, throttled: ThrottledPush, now: Timestamp) -> Option<Reservation> {
+    fn try_reserve(&mut self, throttled: ThrottledPush, now: Uptime) -> Option<Reservation> {
         let mut bytes = PUSH_BYTES_MAX;
         for bucket in self.buckets(throttled) {
             if !bucket.is_open(now) {
@@ -168,7 +168,7 @@ impl<W> Throttle<W> {
     }
 }
 
-fn bucket(known: Option<TokenBucket>, rate: u64, now: Timestamp) -> TokenBucket {
+fn bucket(known: Option<TokenBucket>, rate: u64, now: Uptime) -> TokenBucket {
     match known {
         Some(mut bucket) => {
             bucket.set_rate(rate, now);
@@ -207,8 +207,8 @@ mod tests {
     #[test]
     fn waiting_pushes_go_in_order_and_wait_only_for_their_own_rates() {
         let mut throttle = Throttle::default();
-        throttle.set_rates(&rates(Some(1_000_000), &[(3, 1_000_000)]), Timestamp(0));
-        let now = Timestamp(0);
+        throttle.set_rates(&rates(Some(1_000_000), &[(3, 1_000_000)]), Uptime(0));
+        let now = Uptime(0);
         let reserved = throttle.reserve(held(2, true, false), now, || "first");
         assert_eq!(
             reserved.map(|reservation| reservation.bytes()),
@@ -233,11 +233,11 @@ mod tests {
             "it waits for its turn alone"
         );
         let due = |throttle: &mut Throttle<&'static str>, now| {
-            let due = throttle.due(Timestamp(now)).into_iter();
+            let due = throttle.due(Uptime(now)).into_iter();
             due.map(|(waits, _)| waits).collect::<Vec<_>>()
         };
         assert_eq!(due(&mut throttle, 0), ["behind"]);
-        assert_eq!(throttle.next_due(now), Some(Timestamp(100)));
+        assert_eq!(throttle.next_due(now), Some(Uptime(100)));
         assert_eq!(due(&mut throttle, 99), Vec::<&str>::new());
         assert_eq!(due(&mut throttle, 100), ["second"]);
         assert_eq!(due(&mut throttle, 200), ["third"]);
@@ -246,7 +246,7 @@ mod tests {
     #[test]
     fn without_rates_no_push_waits_and_earlier_ones_become_due() {
         let mut throttle = Throttle::default();
-        let now = Timestamp(0);
+        let now = Uptime(0);
         throttle.set_rates(&rates(Some(0), &[]), now);
         assert_eq!(throttle.reserve(held(2, true, true), now, || "waits"), None);
         assert_eq!(throttle.next_due(now), None);
@@ -260,14 +260,14 @@ mod tests {
     #[test]
     fn bytes_that_a_push_did_not_use_are_returned() {
         let mut throttle = Throttle::default();
-        let now = Timestamp(0);
+        let now = Uptime(0);
         throttle.set_rates(&rates(Some(1_000_000), &[]), now);
         let reservation = throttle.reserve(held(2, true, false), now, || ()).unwrap();
         throttle.settle(reservation, 0);
         let reservation = throttle.reserve(held(2, true, false), now, || ()).unwrap();
         throttle.settle(reservation, 300_000);
         assert_eq!(throttle.reserve(held(2, true, false), now, || ()), None);
-        assert_eq!(throttle.next_due(now), Some(Timestamp(300)));
+        assert_eq!(throttle.next_due(now), Some(Uptime(300)));
     }
 
     proptest! {
@@ -280,15 +280,15 @@ mod tests {
             steps in prop::collection::vec((0i64..400, 0usize..2_000_000), 1..200),
         ) {
             let mut throttle = Throttle::default();
-            throttle.set_rates(&rates(None, &[(NODE.0, rate)]), Timestamp(0));
+            throttle.set_rates(&rates(None, &[(NODE.0, rate)]), Uptime(0));
             let pushes = held(NODE.0, false, true);
             let (mut now, mut sent, mut largest) = (0, 0u64, 0);
             let mut waits = false;
             for (passes, carries) in steps {
                 now += passes;
                 let reservation = match waits {
-                    true => throttle.due(Timestamp(now)).pop().map(|((), reservation)| reservation),
-                    false => throttle.reserve(pushes, Timestamp(now), || ()),
+                    true => throttle.due(Uptime(now)).pop().map(|((), reservation)| reservation),
+                    false => throttle.reserve(pushes, Uptime(now), || ()),
                 };
                 waits = reservation.is_none();
                 if let Some(reservation) = reservation {
@@ -305,14 +305,14 @@ mod tests {
         #[test]
         fn no_less_goes_than_the_rate_gives(rate in 20_000u64..5_000_000, partitions in 1usize..50) {
             let mut throttle = Throttle::default();
-            throttle.set_rates(&rates(Some(rate), &[]), Timestamp(0));
+            throttle.set_rates(&rates(Some(rate), &[]), Uptime(0));
             let pushes = held(NODE.0, true, false);
-            let (mut now, mut sent) = (Timestamp(0), 0);
+            let (mut now, mut sent) = (Uptime(0), 0);
             let mut reservations: Vec<Reservation> = Vec::new();
             for number in 0..partitions {
                 reservations.extend(throttle.reserve(pushes, now, || number));
             }
-            while now < Timestamp(20_000) {
+            while now < Uptime(20_000) {
                 for reservation in reservations.drain(..) {
                     throttle.settle(reservation, reservation.bytes());
                     sent += reservation.bytes as u128;

@@ -82,9 +82,9 @@ mod tests {
     use crate::replica::{
         Ack, CommitRule, Epochs, LeaderReplica, LeaderStart, Membership, Mismatch, Pace, Waiter,
     };
-    use klamm_model::{BrokerId, LeaderEpoch, Offset, Timestamp};
+    use klamm_model::{BrokerId, LeaderEpoch, Offset, Uptime};
 
-    const NOW: Timestamp = Timestamp(0);
+    const NOW: Uptime = Uptime(0);
     const LEADER: BrokerId = BrokerId(1);
     const FOLLOWER: BrokerId = BrokerId(2);
     const EPOCH: LeaderEpoch = LeaderEpoch(0);
@@ -293,11 +293,11 @@ mod tests {
             .replica
             .mismatched(FOLLOWER, &found, &partition.log);
         let mut ask = |now| {
-            let plan = (partition.replica).next_push(FOLLOWER, &partition.log, Timestamp(now));
+            let plan = (partition.replica).next_push(FOLLOWER, &partition.log, Uptime(now));
             let plan = plan?;
             let bytes = usize::from(plan.with_records);
             let end = Offset(bytes as i64);
-            (partition.replica).sent(FOLLOWER, end, bytes, Timestamp(now));
+            (partition.replica).sent(FOLLOWER, end, bytes, Uptime(now));
             Some((plan.with_records, partition.replica.turns_in_use(FOLLOWER)))
         };
         assert_eq!(ask(0), Some((true, 1)));

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::coordinator::{Effect, Markers};
 use klamm_model::{
-    ErrorCode, Marker, Outcome, Refusal, Timestamp, TopicPartition, TransactionVersion,
+    ErrorCode, Marker, Now, Outcome, Refusal, TopicPartition, TransactionVersion, Uptime,
 };
 
 /// The most requests that wait for one id. Each partition of a transaction may send one.
@@ -27,7 +27,7 @@ const DISCONNECTED_EXPIRATION_MS: i64 = 5 * 60 * 1000;
 struct Waiting<T> {
     request: Request,
     to: T,
-    until: Timestamp,
+    until: Uptime,
 }
 
 /// A write that isn't committed yet.
@@ -51,12 +51,15 @@ pub(super) struct Entry<T> {
     id: TransactionalId,
     /// As committed, except that a transaction is complete as soon as its markers are committed.
     pub metadata: Option<TransactionMetadata>,
+    /// The two times of `metadata` on the monotonic clock, from which the timeout and the expiry are measured.
+    started: Uptime,
+    updated: Uptime,
     write: Option<Write<T>>,
     waiting: VecDeque<Waiting<T>>,
     /// When to write the record of the complete transaction.
-    completion_due: Option<Timestamp>,
+    completion_due: Option<Uptime>,
     /// The coordinator writes nothing on its own before this time.
-    retry_at: Timestamp,
+    retry_at: Uptime,
     is_writing_markers: bool,
     is_disconnected: bool,
     connections: Connections,
@@ -67,10 +70,12 @@ impl<T> Entry<T> {
         Entry {
             id,
             metadata: None,
+            started: Uptime::MIN,
+            updated: Uptime::MIN,
             write: None,
             waiting: VecDeque::new(),
             completion_due: None,
-            retry_at: Timestamp::NONE,
+            retry_at: Uptime::MIN,
             is_writing_markers: false,
             is_disconnected: false,
             connections: Connections::default(),
@@ -86,7 +91,13 @@ impl<T> Entry<T> {
     }
 
     /// All records of earlier coordinators are replayed.
-    pub fn loaded(&mut self) {
+    pub fn loaded(&mut self, now: Now) {
+        if let Some(metadata) = &mut self.metadata {
+            // The previous coordinator's clock may have been ahead.
+            metadata.started = metadata.started.min(now.wall);
+            self.started = now.uptime_of(metadata.started);
+            self.updated = now.uptime_of(metadata.updated);
+        }
         if self.state() == Some(TransactionState::Ongoing) {
             self.connections.inherit();
         }
@@ -94,6 +105,15 @@ impl<T> Entry<T> {
 
     pub fn state(&self) -> Option<TransactionState> {
         self.metadata.as_ref().map(|metadata| metadata.state)
+    }
+
+    /// How long the transaction has been running, if there is one.
+    pub fn running_ms(&self, now: Uptime) -> Option<i64> {
+        self.is_running().then(|| now - self.started)
+    }
+
+    fn is_running(&self) -> bool {
+        self.state().is_some_and(|state| state.is_running())
     }
 
     /// Whether nothing is stored or under way.
@@ -107,7 +127,7 @@ impl<T> Entry<T> {
         let waiting = Waiting {
             request,
             to,
-            until: Timestamp(context.now.0 + WAIT_MS_MAX),
+            until: context.now.uptime + WAIT_MS_MAX,
         };
         self.decide_all(context, [waiting]);
     }
@@ -119,7 +139,7 @@ impl<T> Entry<T> {
             (Ok(()), Some(metadata)) => (Answer::Producer(metadata.current()), context.verified()),
             (Ok(()), None) => (Answer::Done, Answer::Done),
             (Err(code), _) => {
-                self.retry_at = Timestamp(context.now.0 + RETRY_DELAY_MS);
+                self.retry_at = context.now.uptime + RETRY_DELAY_MS;
                 let message = format!("the coordinator can't write: {code}");
                 let refused =
                     Answer::Refused(Refusal::new(ErrorCode::CoordinatorNotAvailable, message));
@@ -138,7 +158,7 @@ impl<T> Entry<T> {
         self.is_writing_markers = false;
         if let Some(metadata) = &mut self.metadata {
             metadata.complete();
-            self.completion_due = Some(Timestamp(context.now.0 + COMPLETION_DELAY_MS));
+            self.completion_due = Some(context.now.uptime + COMPLETION_DELAY_MS);
         }
         self.advance(context);
     }
@@ -146,7 +166,10 @@ impl<T> Entry<T> {
     /// Does everything that is due or has become possible.
     pub fn advance(&mut self, context: &mut Context<T>) {
         self.write_markers(context);
-        if self.timeout_due().is_some_and(|at| at <= context.now) {
+        if self
+            .timeout_due()
+            .is_some_and(|at| at <= context.now.uptime)
+        {
             let aborted = |open: &TransactionMetadata| {
                 open.prepared_with_next_epoch(Outcome::Abort, Some(Replaced::ByTimeout))
             };
@@ -161,14 +184,14 @@ impl<T> Entry<T> {
         self.decide_all(context, waiting);
         if self
             .own_write_due(self.completion_due)
-            .is_some_and(|at| at <= context.now)
+            .is_some_and(|at| at <= context.now.uptime)
         {
             self.begin_write(context, self.metadata.clone(), Write::default());
         }
     }
 
     /// When to call [`Entry::advance`].
-    pub fn deadline(&self) -> Option<Timestamp> {
+    pub fn deadline(&self) -> Option<Uptime> {
         let waiting = self.waiting.front().map(|waiting| waiting.until);
         let completion = self.own_write_due(self.completion_due);
         [waiting, completion, self.timeout_due()]
@@ -178,15 +201,15 @@ impl<T> Entry<T> {
     }
 
     /// When the id expires. `None` while it is in use.
-    pub fn expiry(&self, expiration_ms: i64) -> Option<Timestamp> {
-        let idle = self.metadata.as_ref().filter(|it| !it.state.is_running())?;
+    pub fn expiry(&self, expiration_ms: i64) -> Option<Uptime> {
+        if self.state()?.is_running() {
+            return None;
+        }
         let expiration_ms = match self.is_disconnected {
             true => expiration_ms.min(DISCONNECTED_EXPIRATION_MS),
             false => expiration_ms,
         };
-        self.own_write_due(Some(Timestamp(
-            idle.updated.0.saturating_add(expiration_ms),
-        )))
+        self.own_write_due(Some(self.updated + expiration_ms))
     }
 
     /// Writes the id's tombstone. It must have an [`Entry::expiry`].
@@ -194,16 +217,16 @@ impl<T> Entry<T> {
         self.begin_write(context, None, Write::default());
     }
 
-    fn timeout_due(&self) -> Option<Timestamp> {
+    fn timeout_due(&self) -> Option<Uptime> {
         let open = self
             .metadata
             .as_ref()
             .filter(|it| it.state == TransactionState::Ongoing)?;
-        self.own_write_due(Some(Timestamp(open.started.0 + i64::from(open.timeout_ms))))
+        self.own_write_due(Some(self.started + i64::from(open.timeout_ms)))
     }
 
     /// When a write that no request asks for can begin, if it is wanted at this time.
-    fn own_write_due(&self, wanted: Option<Timestamp>) -> Option<Timestamp> {
+    fn own_write_due(&self, wanted: Option<Uptime>) -> Option<Uptime> {
         let wanted = wanted.filter(|_| self.write.is_none());
         wanted.map(|at| at.max(self.retry_at))
     }
@@ -307,13 +330,13 @@ impl<T> Entry<T> {
             bytes,
             adders: Vec::new(),
         });
-        addition.next.add(partitions, context.now);
+        addition.next.add(partitions, context.now.wall);
         addition.bytes = bytes;
         addition.adders.push(to);
     }
 
     fn wait(&mut self, context: &mut Context<T>, waiting: Waiting<T>) {
-        if waiting.until <= context.now || self.waiting.len() == WAITING_MAX {
+        if waiting.until <= context.now.uptime || self.waiting.len() == WAITING_MAX {
             let refused = Answer::Refused(ErrorCode::ConcurrentTransactions.into());
             return context.answer(waiting.to, refused);
         }
@@ -327,8 +350,15 @@ impl<T> Entry<T> {
         write: Write<T>,
     ) {
         self.write = Some(write);
+        if !self.is_running() {
+            // If this write doesn't begin a transaction, a later one sets the time again.
+            self.started = context.now.uptime;
+        }
+        if metadata.is_some() {
+            self.updated = context.now.uptime;
+        }
         let metadata = metadata.map(|next| TransactionMetadata {
-            updated: context.now,
+            updated: context.now.wall,
             ..next
         });
         context.effects.push(Effect::Write {

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::coordinator::{Core, Effect, LoadedPartition};
 use crate::replica::FencingToken;
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp};
+use klamm_model::{ErrorCode, LeaderEpoch, Now, Offset, Refusal, Uptime};
 
 /// The most ids that are removed at one tick.
 const EXPIRED_AT_ONCE_MAX: usize = 1_000;
@@ -27,7 +27,7 @@ pub enum Purpose {
 
 /// What the ids of a shard share.
 pub(super) struct Context<T> {
-    pub now: Timestamp,
+    pub now: Now,
     /// Its end advances with each committed record.
     pub partition: LoadedPartition,
     pub effects: Vec<TransactionEffect<T>>,
@@ -56,12 +56,12 @@ impl<T> Context<T> {
 /// At most one time for each id.
 #[derive(Default)]
 struct Timers {
-    by_time: BTreeSet<(Timestamp, TransactionalId)>,
-    by_id: BTreeMap<TransactionalId, Timestamp>,
+    by_time: BTreeSet<(Uptime, TransactionalId)>,
+    by_id: BTreeMap<TransactionalId, Uptime>,
 }
 
 impl Timers {
-    fn set(&mut self, id: &TransactionalId, time: Option<Timestamp>) {
+    fn set(&mut self, id: &TransactionalId, time: Option<Uptime>) {
         if let Some(before) = self.by_id.remove(id) {
             self.by_time.remove(&(before, id.clone()));
         }
@@ -71,11 +71,11 @@ impl Timers {
         }
     }
 
-    fn first(&self) -> Option<Timestamp> {
+    fn first(&self) -> Option<Uptime> {
         self.by_time.first().map(|(time, _)| *time)
     }
 
-    fn due(&self, now: Timestamp) -> impl Iterator<Item = TransactionalId> + '_ {
+    fn due(&self, now: Uptime) -> impl Iterator<Item = TransactionalId> + '_ {
         let due = self
             .by_time
             .iter()
@@ -102,7 +102,7 @@ impl<T> TransactionShard<T> {
             deadlines: Timers::default(),
             expiries: Timers::default(),
             context: Context {
-                now: Timestamp::NONE,
+                now: Now::at(0),
                 partition: LoadedPartition {
                     epoch: LeaderEpoch(0),
                     end: Offset::ZERO,
@@ -139,7 +139,7 @@ impl<T> TransactionShard<T> {
         if self.entries.len() < IDS_MAX || self.entries.contains_key(id) {
             return Ok(());
         }
-        let oldest = self.expiries.due(Timestamp(i64::MAX)).next();
+        let oldest = self.expiries.due(Uptime::NEVER).next();
         let message = "the coordinator has as many running transactions as it can keep";
         let oldest =
             oldest.ok_or_else(|| Refusal::new(ErrorCode::CoordinatorNotAvailable, message))?;
@@ -162,8 +162,7 @@ impl<T> TransactionShard<T> {
                 transactional_id: id.clone(),
                 producer_id: metadata.producer.id,
                 state: metadata.state,
-                running_ms: (metadata.state.is_running())
-                    .then(|| self.context.now - metadata.started),
+                running_ms: entry.running_ms(self.context.now.uptime),
             })
         });
         Answer::Listed(listed.collect())
@@ -195,22 +194,18 @@ impl<T: Send + 'static> Core for TransactionShard<T> {
         self.context.partition = partition;
     }
 
-    fn loaded(&mut self, now: Timestamp) -> Vec<TransactionEffect<T>> {
+    fn loaded(&mut self, now: Now) -> Vec<TransactionEffect<T>> {
         self.context.now = now;
         for id in self.entries.keys().cloned().collect::<Vec<_>>() {
             self.update(&id, |entry, context| {
-                if let Some(metadata) = &mut entry.metadata {
-                    // The previous coordinator's clock may have been ahead.
-                    metadata.started = metadata.started.min(now);
-                }
-                entry.loaded();
+                entry.loaded(now);
                 entry.advance(context);
             });
         }
         self.take_effects()
     }
 
-    fn handle(&mut self, now: Timestamp, request: Request, to: T) -> Vec<TransactionEffect<T>> {
+    fn handle(&mut self, now: Now, request: Request, to: T) -> Vec<TransactionEffect<T>> {
         self.context.now = now;
         match (self.admit(&request), request.transactional_id().cloned()) {
             (Err(refusal), _) => self.context.answer(to, Answer::Refused(refusal)),
@@ -227,7 +222,7 @@ impl<T: Send + 'static> Core for TransactionShard<T> {
 
     fn written(
         &mut self,
-        now: Timestamp,
+        now: Now,
         purpose: Purpose,
         written: Result<(), ErrorCode>,
     ) -> Vec<TransactionEffect<T>> {
@@ -241,19 +236,19 @@ impl<T: Send + 'static> Core for TransactionShard<T> {
         self.take_effects()
     }
 
-    fn next_tick(&self) -> Option<Timestamp> {
+    fn next_tick(&self) -> Option<Uptime> {
         [self.deadlines.first(), self.expiries.first()]
             .into_iter()
             .flatten()
             .min()
     }
 
-    fn tick(&mut self, now: Timestamp) -> Vec<TransactionEffect<T>> {
+    fn tick(&mut self, now: Now) -> Vec<TransactionEffect<T>> {
         self.context.now = now;
-        for id in self.deadlines.due(now).collect::<Vec<_>>() {
+        for id in self.deadlines.due(now.uptime).collect::<Vec<_>>() {
             self.update(&id, Entry::advance);
         }
-        let expired = self.expiries.due(now).take(EXPIRED_AT_ONCE_MAX);
+        let expired = self.expiries.due(now.uptime).take(EXPIRED_AT_ONCE_MAX);
         for id in expired.collect::<Vec<_>>() {
             self.update(&id, Entry::remove);
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use klamm::engine::coordinator::{Core, Effect, EffectOf, LoadedPartition, Markers, Record};
 use klamm::engine::replica::FencingToken;
 use klamm::engine::transaction::*;
-use klamm::model::{ErrorCode, LeaderEpoch, Marker, Offset, Timestamp};
+use klamm::model::{ErrorCode, LeaderEpoch, Marker, Offset, Uptime};
 
 use super::events::*;
 use super::rules::Broken;
@@ -115,7 +115,7 @@ impl Coordinators {
             failed: VecDeque::new(),
             deliveries: BTreeMap::new(),
         };
-        let mut effects = coordinator.shard.loaded(env.now);
+        let mut effects = coordinator.shard.loaded(env.clocks());
         if env.is(Broken::MarkersNotResumed) {
             effects.retain(|effect| !matches!(effect, Effect::WriteMarkers { .. }));
         }
@@ -146,7 +146,7 @@ impl Coordinators {
         }
     }
 
-    pub fn next_tick(&self) -> Option<Timestamp> {
+    pub fn next_tick(&self) -> Option<Uptime> {
         let ticks = self.running.values().filter_map(|it| it.shard.next_tick());
         ticks.min()
     }
@@ -158,7 +158,7 @@ impl Coordinators {
                 .next_tick()
                 .is_some_and(|at| at <= env.now)
             {
-                let effects = coordinator.shard.tick(env.now);
+                let effects = coordinator.shard.tick(env.clocks());
                 coordinator.carry_out(env, &mut self.log, effects);
             }
         }
@@ -181,7 +181,7 @@ impl Coordinator {
                 if env.is(Broken::LateEndTaken) {
                     take_for_current_epoch(&mut request, &log.records[..self.replayed]);
                 }
-                let effects = self.shard.handle(env.now, request, asker);
+                let effects = self.shard.handle(env.clocks(), request, asker);
                 self.carry_out(env, log, effects);
             }
             CoordinatorEvent::Replicated(end) if self.deposed_at.is_none() => {
@@ -229,7 +229,7 @@ impl Coordinator {
         purpose: Purpose,
         written: Result<(), ErrorCode>,
     ) {
-        let effects = self.shard.written(env.now, purpose, written);
+        let effects = self.shard.written(env.clocks(), purpose, written);
         self.carry_out(env, log, effects);
     }
 

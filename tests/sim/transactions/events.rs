@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use klamm::engine::replica::FencingToken;
 use klamm::engine::transaction::{Request, TransactionalId};
 use klamm::model::{
-    ErrorCode, Marker, ProducerIdentity, Refusal, Timestamp, TopicPartition, TransactionVersion,
+    ErrorCode, Marker, Now, ProducerIdentity, Refusal, TopicPartition, TransactionVersion, Uptime,
 };
 use klamm_harness::rng::Rng;
 
@@ -104,7 +104,7 @@ pub enum ProducerEvent {
 }
 
 pub struct Env {
-    pub now: Timestamp,
+    pub now: Uptime,
     pub random: Rng,
     pub history: History,
     /// One message in so many is late, and a quarter as many are lost. `None`: there are no faults any more.
@@ -115,7 +115,7 @@ pub struct Env {
     pub coordinators: Vec<i32>,
     pub leader_epochs: [i32; PARTITIONS],
     broken: Option<Broken>,
-    events: BTreeMap<(Timestamp, u64), Event>,
+    events: BTreeMap<(Uptime, u64), Event>,
     numbers: u64,
 }
 
@@ -123,7 +123,7 @@ impl Env {
     pub fn new(seed: u64, broken: Option<Broken>) -> Env {
         let mut random = Rng::new(seed);
         Env {
-            now: Timestamp(0),
+            now: Uptime(0),
             fault_rarity: random.pick(&[8, 20, 200]),
             marker_delay_ms_max: random.pick(&[1, REQUEST_TIMEOUT_MS]).unwrap(),
             random,
@@ -152,7 +152,7 @@ impl Env {
     }
 
     pub fn after(&mut self, ms: usize, event: Event) {
-        let key = (Timestamp(self.now.0 + ms as i64), self.unique());
+        let key = (self.now + ms as i64, self.unique());
         self.events.insert(key, event);
     }
 
@@ -193,7 +193,12 @@ impl Env {
         found.expect("the leading coordinator never stops")
     }
 
-    pub fn next_time(&self) -> Option<Timestamp> {
+    /// The time for a coordinator.
+    pub fn clocks(&self) -> Now {
+        Now::at(self.now.0)
+    }
+
+    pub fn next_time(&self) -> Option<Uptime> {
         self.events.first_key_value().map(|((at, _), _)| *at)
     }
 

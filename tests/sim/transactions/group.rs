@@ -53,7 +53,7 @@ impl Group {
             held: BTreeMap::new(),
         };
         committed.iter().for_each(|entry| group.replay(env, entry));
-        assert!(group.shard.loaded(env.now).is_empty());
+        assert!(group.shard.loaded(env.clocks()).is_empty());
         group
     }
 
@@ -123,7 +123,7 @@ impl Group {
             version: batch.version,
         };
         let request = commit_request(batch.value, Some(transaction));
-        let effects = self.shard.handle(env.now, request, Some(call));
+        let effects = self.shard.handle(env.clocks(), request, Some(call));
         let write = carry_out(env, effects)?;
         self.in_flight[(batch.value % PLACES) as usize] += 1;
         Some(write)
@@ -139,7 +139,7 @@ impl Group {
                 partitions: vec![("in".into(), (value % PLACES) as i32)],
             }),
         };
-        let effects = self.shard.handle(env.now, request, None);
+        let effects = self.shard.handle(env.clocks(), request, None);
         carry_out(env, effects)
     }
 
@@ -153,7 +153,7 @@ impl Group {
         if let Some(value) = value {
             self.in_flight[(value % PLACES) as usize] -= 1;
         }
-        let effects = self.shard.written(env.now, purpose, written);
+        let effects = self.shard.written(env.clocks(), purpose, written);
         assert!(carry_out(env, effects).is_none());
     }
 
@@ -192,7 +192,7 @@ impl Group {
             stability,
             image: Default::default(),
         });
-        match self.shard.handle(env.now, request, None).pop() {
+        match self.shard.handle(env.clocks(), request, None).pop() {
             Some(Effect::Answer {
                 answer: Answer::Fetch(FetchAnswer(mut topics)),
                 ..

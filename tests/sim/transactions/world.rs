@@ -79,7 +79,7 @@ impl World {
     }
 
     fn run_for(&mut self, ms: usize) -> Result<(), String> {
-        let end = Timestamp(self.env.now.0 + ms as i64);
+        let end = self.env.now + ms as i64;
         loop {
             self.verdict()?;
             self.events += 1;

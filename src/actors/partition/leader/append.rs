@@ -9,7 +9,7 @@ use crate::latency::{MAILBOX_WAIT, REPLICATION};
 use crate::partition::messages::{Append, AppendItem, AppendReceipt, AppendResult, AppendTicket};
 use crate::partition::traffic::Appended;
 use klamm_engine::replica::{Acks, Commit};
-use klamm_model::{ErrorCode, Refusal, Timestamp};
+use klamm_model::{ErrorCode, Refusal, Timestamp, Uptime};
 use klamm_record::Batch;
 use klamm_storage::log::{AppendError, AppendedBatch};
 
@@ -94,7 +94,9 @@ impl PartitionLeader {
             self.appends_fail_since = None;
         }
         appended.records = (self.keeper.log.end_offset() - end) as u64;
-        let released = self.replica.appended(self.keeper.log.end_offset(), now);
+        let released = self
+            .replica
+            .appended(self.keeper.log.end_offset(), Uptime::now());
         for (((acks, deadline, ticket), result), batch) in
             tickets.into_iter().zip(results).zip(&batches)
         {
@@ -140,7 +142,7 @@ impl PartitionLeader {
     pub(super) fn settle(
         &mut self,
         acks: Acks,
-        deadline: Timestamp,
+        deadline: Uptime,
         ticket: AppendTicket,
         appended: AppendedBatch,
     ) -> Option<(AppendTicket, AppendResult)> {
@@ -178,7 +180,7 @@ impl PartitionLeader {
     }
 
     fn expire(&mut self) {
-        let expired = self.replica.expire(Timestamp::now());
+        let expired = self.replica.expire(Uptime::now());
         let late = Refusal::new(
             ErrorCode::RequestTimedOut,
             "the leader has written the records, but they were not committed in time",

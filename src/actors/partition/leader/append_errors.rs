@@ -5,7 +5,7 @@ use actix::prelude::*;
 
 use super::PartitionLeader;
 use klamm_engine::metadata::alter_partition::step_down;
-use klamm_model::{Refusal, Timestamp};
+use klamm_model::{Refusal, Uptime};
 use klamm_storage::log::LogError;
 use klamm_storage::syncer::abort_if_fatal;
 
@@ -36,7 +36,7 @@ impl PartitionLeader {
     }
 
     fn step_down_if_it_lasts(&mut self) {
-        let now = Timestamp::now();
+        let now = Uptime::now();
         let since = *self.appends_fail_since.get_or_insert(now);
         if now - since < FAILING_MS_MAX {
             return;

@@ -6,7 +6,7 @@ use actix::prelude::*;
 
 use super::PartitionLeader;
 use klamm_engine::replica::BeyondEndRead;
-use klamm_model::{ErrorCode, Offset, Refusal, Timestamp};
+use klamm_model::{ErrorCode, Offset, Refusal, Uptime};
 
 impl PartitionLeader {
     /// Refuses a read beyond the end with a retriable error, until it is confirmed that this replica leads.
@@ -18,7 +18,7 @@ impl PartitionLeader {
         if offset <= self.keeper.log.end_offset() || !self.replica.has_others() {
             return Ok(());
         }
-        match self.beyond_end.read(offset, Timestamp::now()) {
+        match self.beyond_end.read(offset, Uptime::now()) {
             BeyondEndRead::OutOfRange => return Ok(()),
             BeyondEndRead::Ask(question) => self.confirm_leadership(question, context),
             BeyondEndRead::Wait => {}

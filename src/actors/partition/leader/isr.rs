@@ -13,7 +13,7 @@ use klamm_engine::metadata::alter_partition::{IsrChange, IsrMember};
 use klamm_engine::metadata::change::{Change, Decided};
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::replica::IsrProposal;
-use klamm_model::{BrokerId, ErrorCode, Incarnation, PartitionEpoch, Timestamp};
+use klamm_model::{BrokerId, ErrorCode, Incarnation, PartitionEpoch, Uptime};
 
 /// How soon a proposal with an unknown outcome is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -73,7 +73,7 @@ impl PartitionLeader {
         let lag_max_ms = i64::try_from(self.isr.lag_max.as_millis()).unwrap_or(i64::MAX);
         let image = self.isr.metadata.image();
         let may_join = |id| image.is_active(id);
-        let now = Timestamp::now();
+        let now = Uptime::now();
         let Some(proposal) = self.replica.propose_isr(lag_max_ms, now, may_join) else {
             return;
         };

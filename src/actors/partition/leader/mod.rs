@@ -36,7 +36,7 @@ use klamm_engine::replica::{
     ReplicaSelector, Verifications,
 };
 use klamm_engine::supervision::Assignment;
-use klamm_model::{BrokerId, ErrorCode, Isolation, Refusal, Timestamp};
+use klamm_model::{BrokerId, ErrorCode, Isolation, Refusal, Uptime};
 use klamm_storage::log::LogError;
 
 use append::{Expiry, Waiting};
@@ -66,7 +66,7 @@ pub struct PartitionLeader {
     exit_guard: ExitGuard,
     corruption: CorruptionReporter,
     /// Since when all appends have failed because of the disk.
-    appends_fail_since: Option<Timestamp>,
+    appends_fail_since: Option<Uptime>,
 }
 
 impl PartitionLeader {
@@ -88,7 +88,7 @@ impl PartitionLeader {
             synced: keeper.log.synced_offset(),
             high_watermark: keeper.log.high_watermark(),
         };
-        let replica = LeaderReplica::new(start, membership(assignment), Timestamp::now());
+        let replica = LeaderReplica::new(start, membership(assignment), Uptime::now());
         let mut leader = PartitionLeader {
             node,
             pushing: Pushing::new(context.id, replicator, assignment),
@@ -133,7 +133,7 @@ impl PartitionLeader {
         };
         // This drops the waiting tickets and readers: producers learn that the leader has changed, and fetches ask
         // again.
-        self.replica = LeaderReplica::new(start, membership(assignment), Timestamp::now());
+        self.replica = LeaderReplica::new(start, membership(assignment), Uptime::now());
         self.stable_readers.wake();
         self.beyond_end = ReadsBeyondEnd::default();
         self.verifications = Verifications::default();
@@ -314,9 +314,7 @@ impl Handler<Update> for PartitionLeader {
         if assignment.epoch() > self.replica.epoch() {
             self.begin_epoch(&assignment);
         } else {
-            let released = self
-                .replica
-                .assign(membership(&assignment), Timestamp::now());
+            let released = self.replica.assign(membership(&assignment), Uptime::now());
             self.release(released);
         }
         self.answer_deletions();

@@ -21,7 +21,7 @@ use crate::replication::{
 use klamm_engine::metadata::TopicConfig;
 use klamm_engine::replica::{Epochs, Pace, Push, PushPlan, ThrottledPush};
 use klamm_engine::supervision::Assignment;
-use klamm_model::{BrokerId, Incarnation, LeaderEpoch, Offset, PartitionId, Timestamp};
+use klamm_model::{BrokerId, Incarnation, LeaderEpoch, Offset, PartitionId, Uptime};
 use klamm_protocol::Records;
 use klamm_record::BatchHeader;
 use klamm_storage::log::FirstBatch;
@@ -137,7 +137,7 @@ impl PartitionLeader {
             return self.give_back_turns(to);
         }
         while !self.pushing.reading.contains(&to) {
-            let now = Timestamp::now();
+            let now = Uptime::now();
             let epochs = LogEpochs(&self.keeper.log);
             let Some(plan) = self.replica.next_push(to, &epochs, now) else {
                 self.give_back_turns(to);
@@ -225,7 +225,7 @@ impl PartitionLeader {
             };
             // The epoch or the follower's position may have changed meanwhile.
             let epochs = LogEpochs(&leader.keeper.log);
-            let due = leader.replica.next_push(to, &epochs, Timestamp::now());
+            let due = leader.replica.next_push(to, &epochs, Uptime::now());
             let is_same = |due: &PushPlan| due.push.offset == plan.push.offset && due.with_records;
             if let Some(due) = due.filter(is_same) {
                 leader.send(to, due, records, context);
@@ -260,7 +260,7 @@ impl PartitionLeader {
         let outcome = self.pushing.replicator.push(to, &message, me);
         match outcome {
             SendOutcome::Sent => {
-                self.replica.sent(to, end, bytes, Timestamp::now());
+                self.replica.sent(to, end, bytes, Uptime::now());
                 let turns = self.pushing.turns.get_mut(&to);
                 if let Some(turns) = turns.filter(|_| plan.pace == Pace::CatchUp && bytes > 0) {
                     turns.use_next(bytes);
@@ -281,7 +281,7 @@ impl PartitionLeader {
         self.pushing.recheck_scheduled = true;
         context.run_later(RECHECK_INTERVAL, |leader, context| {
             leader.pushing.recheck_scheduled = false;
-            leader.replica.tick(Timestamp::now());
+            leader.replica.tick(Uptime::now());
             leader.propose_isr(context);
             leader.push_all(context);
         });
@@ -323,7 +323,7 @@ impl Handler<FollowerReplied> for PartitionLeader {
         match reply {
             FollowerReply::Ack(ack) => {
                 self.isr.incarnations.insert(from, incarnation);
-                let released = self.replica.acked(from, ack, Timestamp::now());
+                let released = self.replica.acked(from, ack, Uptime::now());
                 self.release(released);
                 self.answer_deletions();
                 self.propose_isr(context);
@@ -359,7 +359,7 @@ impl Handler<LinkEvent> for PartitionLeader {
         let (LinkEvent::Up(node) | LinkEvent::Down(node) | LinkEvent::HasRoom(node)) = event;
         self.pushing.awaiting_room.remove(&node);
         if event != LinkEvent::HasRoom(node) {
-            self.replica.link_lost(node, Timestamp::now());
+            self.replica.link_lost(node, Uptime::now());
         }
         self.push_all(context);
     }

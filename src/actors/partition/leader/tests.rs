@@ -26,7 +26,7 @@ use klamm_engine::metadata::{
     BrokerDefaults, BrokerState, MetadataCommand, MetadataImage, Partition, TopicConfig,
 };
 use klamm_engine::replica::{Acks, CommitRule};
-use klamm_model::{Incarnation, LeaderEpoch, Offset, PartitionId, TopicId};
+use klamm_model::{Incarnation, LeaderEpoch, Offset, PartitionId, Timestamp, TopicId, Uptime};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, MAX_TIMESTAMP};
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp};
 use klamm_storage::cleaner::Cleaner;
@@ -279,7 +279,7 @@ async fn try_append(leader: &PartitionHandle) -> AppendResult {
         expected_offset: Offset::NONE,
         needs_known_producer: false,
         verifier: None,
-        deadline: Timestamp(i64::MAX),
+        deadline: Uptime::NEVER,
         ticket: AppendTicket::new(Arc::new(Results(sender)), key),
     }]);
     results.recv().await.unwrap()

@@ -13,7 +13,7 @@ use crate::partition::traffic::Appended;
 use klamm_engine::replica::{Acks, FencingToken};
 use klamm_model::{
     LeaderEpoch, Marker, Offset, PartitionId, ProducerIdentity, Refusal, Timestamp,
-    TransactionVersion,
+    TransactionVersion, Uptime,
 };
 use klamm_record::RecordError;
 use klamm_storage::log::AppendedBatch;
@@ -52,7 +52,7 @@ pub struct AppendMarker {
     /// The marker.
     pub request: MarkerRequest,
     /// Until when to wait for the in-sync replicas.
-    pub deadline: Timestamp,
+    pub deadline: Uptime,
     /// Gets the result.
     pub ticket: AppendTicket,
 }
@@ -172,7 +172,7 @@ impl Handler<AppendMarker> for PartitionLeader {
             Ok(appended) => appended,
             Err(refusal) => return AppendTicket::answer_all([(ticket, Err(refusal.into()))]),
         };
-        let released = (self.replica).appended(self.keeper.log.end_offset(), Timestamp::now());
+        let released = (self.replica).appended(self.keeper.log.end_offset(), Uptime::now());
         // A coordinator replays results in the order in which they come, so earlier batches are answered first.
         self.release(released);
         AppendTicket::answer_all(self.settle(Acks::All, deadline, ticket, appended));

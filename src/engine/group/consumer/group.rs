@@ -19,7 +19,7 @@ use super::target::retarget;
 use super::viewer::Viewers;
 use super::{classic_members, heartbeat, membership, ConsumerState, Viewer};
 use crate::metadata::MetadataImage;
-use klamm_model::{ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Now, Uptime};
 
 /// An action that a member must take before a deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,8 +37,8 @@ pub(in super::super) enum Wait {
 /// Deadlines are often extended. The timer isn't moved then, but set again when it fires: see [`ConsumerGroup::timer`].
 #[derive(Clone, Copy, Debug)]
 struct Deadline {
-    until: Timestamp,
-    timer: Option<Timestamp>,
+    until: Uptime,
+    timer: Option<Uptime>,
 }
 
 /// A request or a missed deadline that waits to be processed.
@@ -111,7 +111,7 @@ impl<T> ConsumerGroup<T> {
     }
 
     /// Records that the group is empty from now on. Needed if its records don't say since when it has been empty.
-    pub fn begin_rest(&mut self, context: &mut Context<T>, now: Timestamp) {
+    pub fn begin_rest(&mut self, context: &mut Context<T>, now: Now) {
         let mut draft = Draft::new(self.id.clone(), self.state.clone());
         let image = context.image.clone();
         let moment = self.moment(context, now, &draft, &image);
@@ -120,7 +120,7 @@ impl<T> ConsumerGroup<T> {
     }
 
     /// Resumes from the state that a former coordinator committed. All deadlines start again in full.
-    pub fn restore(&mut self, context: &mut Context<T>, now: Timestamp) {
+    pub fn restore(&mut self, context: &mut Context<T>, now: Now) {
         let members = self.state.members().clone();
         for (id, member) in &members {
             let session_ms = classic_members::session_ms(member, &context.settings.consumer);
@@ -138,7 +138,7 @@ impl<T> ConsumerGroup<T> {
     }
 
     /// Processes the request now, or as soon as the write in flight is committed.
-    pub fn request(&mut self, context: &mut Context<T>, now: Timestamp, request: Request, to: T) {
+    pub fn request(&mut self, context: &mut Context<T>, now: Now, request: Request, to: T) {
         if self.waiting.len() >= WAITING_MAX {
             let answer = request.refused(ErrorCode::CoordinatorNotAvailable.into());
             return context.answer(to, answer);
@@ -151,8 +151,8 @@ impl<T> ConsumerGroup<T> {
     pub fn timer(
         &mut self,
         context: &mut Context<T>,
-        now: Timestamp,
-        at: Timestamp,
+        now: Now,
+        at: Uptime,
         (member, wait): (MemberId, Wait),
     ) {
         let key = (member, wait);
@@ -163,7 +163,7 @@ impl<T> ConsumerGroup<T> {
             return;
         }
         deadline.timer = None;
-        if deadline.until > now {
+        if deadline.until > now.uptime {
             let until = deadline.until;
             return self.arm(context, key, until);
         }
@@ -175,7 +175,7 @@ impl<T> ConsumerGroup<T> {
     pub fn written(
         &mut self,
         context: &mut Context<T>,
-        now: Timestamp,
+        now: Now,
         answers: Vec<(T, Answer)>,
         written: Result<(), ErrorCode>,
     ) {
@@ -209,7 +209,7 @@ impl<T> ConsumerGroup<T> {
 
     /// Starts the members' sessions after the conversion from a classic group, whose deadlines no longer apply.
     /// Otherwise a member that never sends another request would stay in the group.
-    fn begin_sessions(&mut self, context: &mut Context<T>, now: Timestamp) {
+    fn begin_sessions(&mut self, context: &mut Context<T>, now: Now) {
         for (id, member) in self.state.members().clone() {
             let session_ms = classic_members::session_ms(&member, &context.settings.consumer);
             let session = Pace::WithinUnlessSet(id, Wait::Session, session_ms);
@@ -228,7 +228,7 @@ impl<T> ConsumerGroup<T> {
     }
 
     /// Processes waiting requests and missed deadlines, up to the size limit of one write.
-    pub fn work(&mut self, context: &mut Context<T>, now: Timestamp) {
+    pub fn work(&mut self, context: &mut Context<T>, now: Now) {
         if self.next.is_some() {
             return;
         }
@@ -270,7 +270,7 @@ impl<T> ConsumerGroup<T> {
     fn decide(
         &mut self,
         context: &mut Context<T>,
-        now: Timestamp,
+        now: Now,
         draft: &mut Draft,
         request: &Request,
     ) -> Option<Answer> {
@@ -342,12 +342,12 @@ impl<T> ConsumerGroup<T> {
     fn moment<'a>(
         &'a self,
         context: &'a Context<T>,
-        now: Timestamp,
+        now: Now,
         draft: &Draft,
         image: &'a Arc<MetadataImage>,
     ) -> Moment<'a> {
         Moment {
-            now,
+            now: now.wall,
             settings: &context.settings.consumer,
             image,
             seen: self.seen.as_ref(),
@@ -360,13 +360,16 @@ impl<T> ConsumerGroup<T> {
     fn time_out(
         &mut self,
         context: &mut Context<T>,
-        now: Timestamp,
+        now: Now,
         draft: &mut Draft,
         member: MemberId,
         wait: Wait,
     ) {
         let key = (member, wait);
-        let is_over = self.deadlines.get(&key).is_some_and(|d| d.until <= now);
+        let is_over = self
+            .deadlines
+            .get(&key)
+            .is_some_and(|d| d.until <= now.uptime);
         if !is_over || draft.state().member(key.0.as_str()).is_none() {
             return;
         }
@@ -379,7 +382,7 @@ impl<T> ConsumerGroup<T> {
         downgrade_if_due(draft, moment, before.state(), context.settings.max_size);
     }
 
-    fn pace(&mut self, context: &mut Context<T>, now: Timestamp, pace: Pace) {
+    fn pace(&mut self, context: &mut Context<T>, now: Now, pace: Pace) {
         let (key, ms) = match pace {
             Pace::Done(member, wait) => {
                 self.deadlines.remove(&(member, wait));
@@ -402,7 +405,7 @@ impl<T> ConsumerGroup<T> {
         }
     }
 
-    fn arm(&mut self, context: &mut Context<T>, key: (MemberId, Wait), at: Timestamp) {
+    fn arm(&mut self, context: &mut Context<T>, key: (MemberId, Wait), at: Uptime) {
         if let Some(deadline) = self.deadlines.get_mut(&key) {
             deadline.timer = Some(at);
         }

@@ -2,7 +2,7 @@
 
 use super::LeaderReplica;
 use crate::replica::{Released, Waiter};
-use klamm_model::{BrokerId, LeaderEpoch, Timestamp};
+use klamm_model::{BrokerId, LeaderEpoch, Uptime};
 
 /// The ISR that the leader asks the controller for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
     pub fn propose_isr(
         &mut self,
         lag_max_ms: i64,
-        now: Timestamp,
+        now: Uptime,
         may_join: impl Fn(BrokerId) -> bool,
     ) -> Option<IsrProposal> {
         if self.proposed.is_some() {

@@ -3,7 +3,7 @@
 use super::LeaderReplica;
 use crate::replica::progress::{epoch_before, Announce, LogBounds, Progress};
 use crate::replica::{Epochs, Membership, Push, Waiter};
-use klamm_model::{BrokerId, LeaderEpoch, Offset, ReplicaSelector, Timestamp};
+use klamm_model::{BrokerId, LeaderEpoch, Offset, ReplicaSelector, Uptime};
 
 /// How a follower keeps up with the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
         &mut self,
         to: BrokerId,
         epochs: &impl Epochs,
-        now: Timestamp,
+        now: Uptime,
     ) -> Option<PushPlan> {
         self.log_start = epochs.start_offset();
         let (epoch, log_end, bounds) = (self.epoch, self.log_end, self.bounds());
@@ -84,7 +84,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
     }
 
     /// A push was sent, with records up to `end`.
-    pub fn sent(&mut self, to: BrokerId, end: Offset, bytes: usize, now: Timestamp) {
+    pub fn sent(&mut self, to: BrokerId, end: Offset, bytes: usize, now: Uptime) {
         let (log_end, bounds) = (self.log_end, self.bounds());
         let counts = self.membership.in_sync.contains(&to) || self.is_proposed(to);
         if let Some(follower) = self.follower(to, self.epoch) {
@@ -97,7 +97,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
     }
 
     /// Asks followers again that have been silent for too long about what they were sent.
-    pub fn tick(&mut self, now: Timestamp) {
+    pub fn tick(&mut self, now: Uptime) {
         for follower in &mut self.followers {
             follower.tick(self.rule, now);
         }

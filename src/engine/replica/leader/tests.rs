@@ -39,17 +39,17 @@ fn start(rule: CommitRule) -> LeaderStart {
 }
 
 fn replica(rule: CommitRule) -> Replica {
-    LeaderReplica::new(start(rule), alone(), Timestamp(0))
+    LeaderReplica::new(start(rule), alone(), Uptime(0))
 }
 
-const LATER: Timestamp = Timestamp(1_000);
+const LATER: Uptime = Uptime(1_000);
 
 #[test]
 fn a_sync_answers_all_waiting_writes_that_it_covers_and_no_others() {
     let mut replica = replica(CommitRule::Synced);
     for (end, ticket) in [(11, "a"), (15, "b"), (16, "c")] {
         assert!(replica
-            .appended(Offset(end), Timestamp(0))
+            .appended(Offset(end), Uptime(0))
             .committed
             .is_empty());
         assert_eq!(
@@ -66,7 +66,7 @@ fn a_sync_answers_all_waiting_writes_that_it_covers_and_no_others() {
 #[test]
 fn without_syncs_an_append_commits() {
     let mut replica = replica(CommitRule::Written);
-    replica.appended(Offset(12), Timestamp(0));
+    replica.appended(Offset(12), Uptime(0));
     assert_eq!(replica.high_watermark(), Offset(12));
     assert_eq!(
         replica.wait_for_commit(Offset(12), LATER, "a"),
@@ -77,7 +77,7 @@ fn without_syncs_an_append_commits() {
 #[test]
 fn the_high_watermark_never_goes_back() {
     let mut replica = replica(CommitRule::Synced);
-    replica.appended(Offset(20), Timestamp(0));
+    replica.appended(Offset(20), Uptime(0));
     replica.synced(Offset(20));
     replica.synced(Offset(12));
     assert_eq!(replica.high_watermark(), Offset(20));
@@ -86,7 +86,7 @@ fn the_high_watermark_never_goes_back() {
 #[test]
 fn a_duplicate_of_a_record_that_is_not_yet_on_disk_waits_in_its_place() {
     let mut replica = replica(CommitRule::Synced);
-    replica.appended(Offset(12), Timestamp(0));
+    replica.appended(Offset(12), Uptime(0));
     replica.wait_for_commit(Offset(11), LATER, "first");
     replica.wait_for_commit(Offset(12), LATER, "second");
     replica.wait_for_commit(Offset(11), LATER, "first again");
@@ -98,9 +98,9 @@ fn a_duplicate_of_a_record_that_is_not_yet_on_disk_waits_in_its_place() {
 fn a_reader_is_woken_once_by_the_next_advance() {
     let mut replica = replica(CommitRule::Synced);
     replica.wait_for_advance(Reader("r"));
-    assert!(replica.appended(Offset(11), Timestamp(0)).woken.is_empty());
+    assert!(replica.appended(Offset(11), Uptime(0)).woken.is_empty());
     assert_eq!(replica.synced(Offset(11)).woken, [Reader("r")]);
-    replica.appended(Offset(12), Timestamp(0));
+    replica.appended(Offset(12), Uptime(0));
     assert!(replica.synced(Offset(12)).woken.is_empty());
 }
 
@@ -116,11 +116,11 @@ fn readers_that_left_are_not_kept() {
 #[test]
 fn a_producer_waits_no_longer_than_its_deadline() {
     let mut replica = replica(CommitRule::Synced);
-    replica.appended(Offset(12), Timestamp(0));
-    replica.wait_for_commit(Offset(11), Timestamp(50), "hasty");
-    replica.wait_for_commit(Offset(12), Timestamp(90), "patient");
-    assert!(replica.expire(Timestamp(49)).is_empty());
-    assert_eq!(replica.expire(Timestamp(50)), ["hasty"]);
+    replica.appended(Offset(12), Uptime(0));
+    replica.wait_for_commit(Offset(11), Uptime(50), "hasty");
+    replica.wait_for_commit(Offset(12), Uptime(90), "patient");
+    assert!(replica.expire(Uptime(49)).is_empty());
+    assert_eq!(replica.expire(Uptime(50)), ["hasty"]);
     assert_eq!(replica.synced(Offset(12)).committed, ["patient"]);
 }
 
@@ -133,12 +133,12 @@ fn too_few_in_sync_replicas_refuse_acks_all_only() {
         min_in_sync: 2,
         ..alone()
     };
-    replica.assign(membership.clone(), Timestamp(0));
+    replica.assign(membership.clone(), Uptime(0));
     assert_eq!(replica.admit(Acks::All), Err(ErrorCode::NotEnoughReplicas));
     assert_eq!(replica.admit(Acks::Leader), Ok(()));
     membership.partition_epoch = 2;
     membership.in_sync.push(BrokerId(2));
-    replica.assign(membership, Timestamp(0));
+    replica.assign(membership, Uptime(0));
     assert_eq!(replica.admit(Acks::All), Ok(()));
 }
 
@@ -151,7 +151,7 @@ fn a_leader_is_not_at_rest_while_a_complete_follower_is_out_of_sync() {
         partition_epoch: 1,
         ..alone()
     };
-    replica.assign(membership.clone(), Timestamp(0));
+    replica.assign(membership.clone(), Uptime(0));
     let end = Offset(10);
     let ack = Ack {
         leader_epoch: LeaderEpoch(3),
@@ -159,15 +159,15 @@ fn a_leader_is_not_at_rest_while_a_complete_follower_is_out_of_sync() {
         synced: end,
         log_start: Offset(0),
     };
-    replica.acked(other, ack, Timestamp(1));
-    replica.sent(other, end, 0, Timestamp(1));
+    replica.acked(other, ack, Uptime(1));
+    replica.sent(other, end, 0, Uptime(1));
     // The follower is still fenced, and will send nothing more.
-    assert_eq!(replica.propose_isr(1_000, Timestamp(1), |_| false), None);
+    assert_eq!(replica.propose_isr(1_000, Uptime(1), |_| false), None);
     assert!(!replica.is_at_rest());
-    let proposal = replica.propose_isr(1_000, Timestamp(2), |_| true).unwrap();
+    let proposal = replica.propose_isr(1_000, Uptime(2), |_| true).unwrap();
     membership.partition_epoch = 2;
     membership.in_sync = proposal.isr;
-    replica.assign(membership, Timestamp(3));
+    replica.assign(membership, Uptime(3));
     assert!(replica.is_at_rest());
 }
 
@@ -181,7 +181,7 @@ fn a_consumer_can_read_from_followers_that_are_in_sync_and_have_what_it_wants() 
         partition_epoch: 1,
         ..alone()
     };
-    replica.assign(membership, Timestamp(0));
+    replica.assign(membership, Uptime(0));
     let ack = Ack {
         leader_epoch: LeaderEpoch(3),
         written: Offset(8),
@@ -189,7 +189,7 @@ fn a_consumer_can_read_from_followers_that_are_in_sync_and_have_what_it_wants() 
         log_start: Offset(5),
     };
     for other in others {
-        replica.acked(other, ack, Timestamp(7));
+        replica.acked(other, ack, Uptime(7));
     }
     let readable = |offset| {
         let all = replica.readable_at(Offset(offset));
@@ -249,7 +249,7 @@ fn complete_followers_get_a_push_when_records_are_deleted() {
         partition_epoch: 1,
         ..alone()
     };
-    replica.assign(membership, Timestamp(0));
+    replica.assign(membership, Uptime(0));
     let mut log = Log {
         start: Offset(0),
         end: Offset(10),
@@ -261,12 +261,12 @@ fn complete_followers_get_a_push_when_records_are_deleted() {
         log_start: Offset(log_start),
     };
     let push = |replica: &mut Replica, log: &Log, ms| {
-        let plan = replica.next_push(other, log, Timestamp(ms))?;
-        replica.sent(other, plan.push.offset, 0, Timestamp(ms));
+        let plan = replica.next_push(other, log, Uptime(ms))?;
+        replica.sent(other, plan.push.offset, 0, Uptime(ms));
         Some((plan.push.log_start, plan.with_records))
     };
     push(&mut replica, &log, 0).unwrap();
-    replica.acked(other, ack(0), Timestamp(1));
+    replica.acked(other, ack(0), Uptime(1));
     while push(&mut replica, &log, 1).is_some() {}
     assert!(replica.is_at_rest());
 
@@ -275,9 +275,9 @@ fn complete_followers_get_a_push_when_records_are_deleted() {
     assert_eq!(push(&mut replica, &log, 2), None);
     assert!(!replica.is_at_rest() && !replica.is_deleted_everywhere(Offset(7)));
     // The follower has ignored the push.
-    replica.tick(Timestamp(3_000));
+    replica.tick(Uptime(3_000));
     assert_eq!(push(&mut replica, &log, 3_000), Some((Offset(7), false)));
-    replica.acked(other, ack(7), Timestamp(3_001));
+    replica.acked(other, ack(7), Uptime(3_001));
     assert!(replica.is_at_rest() && replica.is_deleted_everywhere(Offset(7)));
     assert_eq!(push(&mut replica, &log, 3_001), None);
 }
@@ -300,7 +300,7 @@ fn a_high_watermark_waits_for_the_next_records_unless_followers_need_it() {
             selector,
             ..start(CommitRule::Synced)
         };
-        let (now, end) = (Timestamp(0), start.log_end);
+        let (now, end) = (Uptime(0), start.log_end);
         let log = Log {
             start: Offset::ZERO,
             end,

@@ -12,7 +12,7 @@ use crate::coordinator::{Core, Effect, EffectOf, LoadedPartition, Markers, Recor
 use klamm_model::Outcome::{Abort, Commit};
 use klamm_model::TransactionVersion::{V1, V2};
 use klamm_model::{
-    ErrorCode, LeaderEpoch, Offset, Outcome, ProducerIdentity, Timestamp, TopicPartition,
+    ErrorCode, LeaderEpoch, Now, Offset, Outcome, ProducerIdentity, TopicPartition,
     TransactionVersion,
 };
 
@@ -27,7 +27,7 @@ type Shard = TransactionShard<usize>;
 
 struct Runtime {
     shard: Shard,
-    now: Timestamp,
+    now: Now,
     epoch: i32,
     log: Vec<TransactionRecord>,
     writes: Vec<(Vec<TransactionRecord>, Purpose)>,
@@ -40,7 +40,7 @@ impl Runtime {
     fn new() -> Runtime {
         let mut runtime = Runtime {
             shard: Shard::new(SETTINGS),
-            now: Timestamp(1_000),
+            now: Now::at(1_000),
             epoch: 0,
             log: Vec::new(),
             writes: Vec::new(),
@@ -90,7 +90,7 @@ impl Runtime {
         self.call(Shard::loaded);
     }
 
-    fn call(&mut self, call: impl FnOnce(&mut Shard, Timestamp) -> Vec<EffectOf<Shard>>) {
+    fn call(&mut self, call: impl FnOnce(&mut Shard, Now) -> Vec<EffectOf<Shard>>) {
         for effect in call(&mut self.shard, self.now) {
             match effect {
                 Effect::Answer { to, answer } => assert_eq!(self.answers.insert(to, answer), None),
@@ -146,8 +146,12 @@ impl Runtime {
     }
 
     fn advance(&mut self, ms: i64) {
-        self.now = Timestamp(self.now.0 + ms);
-        while self.shard.next_tick().is_some_and(|at| at <= self.now) {
+        self.now = self.now + ms;
+        while self
+            .shard
+            .next_tick()
+            .is_some_and(|at| at <= self.now.uptime)
+        {
             self.call(Shard::tick);
         }
     }

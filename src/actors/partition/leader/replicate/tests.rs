@@ -15,6 +15,7 @@ use crate::peer::PeerIdentity;
 use crate::peer::PushError;
 use crate::replication::DataLinks;
 use klamm_engine::replica::{Ack, FollowerReplica, PushOutcome, PushedBatch};
+use klamm_model::Timestamp;
 use klamm_protocol::peer::Kind;
 use klamm_protocol::Segments;
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp};

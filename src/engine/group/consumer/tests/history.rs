@@ -14,7 +14,7 @@ use crate::group::{
     Answer, ConsumerGroupState, GroupRecord, GroupSettings, GroupShard, Purpose, Request,
 };
 use crate::metadata::{MetadataCommand, MetadataImage};
-use klamm_model::{BrokerId, ErrorCode, Timestamp, TopicId};
+use klamm_model::{BrokerId, ErrorCode, Now, TopicId};
 
 type Shard = GroupShard<usize>;
 
@@ -90,7 +90,7 @@ struct Client {
 
 struct World {
     shard: Shard,
-    now: Timestamp,
+    now: Now,
     image: Arc<MetadataImage>,
     topics_created: u128,
     clients: Vec<Client>,
@@ -115,7 +115,7 @@ fn shard() -> Shard {
 impl World {
     fn new() -> World {
         let mut shard = shard();
-        shard.loaded(Timestamp(0));
+        shard.loaded(Now::at(0));
         let client = |number: usize| Client {
             topics: [number % TOPICS.len(), 0].into(),
             says_all: true,
@@ -123,7 +123,7 @@ impl World {
         };
         World {
             shard,
-            now: Timestamp(0),
+            now: Now::at(0),
             image: Arc::default(),
             topics_created: 0,
             clients: (0..CLIENTS).map(client).collect(),
@@ -323,15 +323,19 @@ impl World {
     }
 
     fn advance(&mut self, ms: i64) {
-        let end = Timestamp(self.now.0 + ms);
-        while self.now < end {
-            self.now = Timestamp(self.now.0 + STEP_MS.min(ms));
-            if self.shard.next_tick().is_some_and(|at| at <= self.now) {
+        let end = self.now.uptime + ms;
+        while self.now.uptime < end {
+            self.now = self.now + STEP_MS.min(ms);
+            if self
+                .shard
+                .next_tick()
+                .is_some_and(|at| at <= self.now.uptime)
+            {
                 let effects = self.shard.tick(self.now);
                 self.carry_out(effects);
             }
             // Live members always send their heartbeats in time.
-            if self.now.0 / STEP_MS % 10 == 0 {
+            if self.now.uptime.0 / STEP_MS % 10 == 0 {
                 self.all_beat();
             }
         }
