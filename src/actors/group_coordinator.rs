@@ -15,8 +15,7 @@ use klamm_engine::metadata::MetadataImage;
 use klamm_engine::transaction::TRANSACTIONS_TOPIC;
 use klamm_model::{ErrorCode, TopicId};
 
-/// The topic of groups and committed offsets, as in Kafka.
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+pub use klamm_engine::metadata::protection::OFFSETS_TOPIC;
 
 /// Whether only coordinators write to this topic.
 pub fn is_internal_topic(name: &str) -> bool {

@@ -1,12 +1,12 @@
 //! CreatePartitions: adds partitions to a topic, but not to an internal one. The partition of a group or a transactional
-//! id depends on their number, so their state would be lost.
+//! id depends on their number, and the schema registry reads only the first one.
 
 use super::create_topics::await_leaders;
 use super::quotas::{change_partitions, OverQuota};
 use super::{outcome, ApiContext, Session};
-use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_engine::metadata::change::{Decided, Intent};
 use klamm_engine::metadata::create_partitions::NewPartitions;
+use klamm_engine::metadata::protection::ProtectedTopic;
 use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::create_partitions::{
     CreatePartitionsTopic, CreatePartitionsTopicResult, Request, Response,
@@ -38,9 +38,9 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
 }
 
 fn more_partitions(topic: CreatePartitionsTopic) -> Result<NewPartitions, Refusal> {
-    if is_internal_topic(&topic.name) {
+    if ProtectedTopic::compacted(&topic.name).is_some() {
         let message = format!(
-            "The number of partitions of {} can't change: coordinators are found by it.",
+            "The number of partitions of the internal topic {} can't change, since the brokers wouldn't find their records.",
             topic.name
         );
         return Err(Refusal::new(ErrorCode::InvalidPartitions, message));

@@ -3,15 +3,12 @@
 use futures_util::future::join_all;
 
 use super::described_config::describe_entry;
-use super::internal_topics::check_creatable;
+use super::internal_topics::{check_creatable, with_internal_settings};
 use super::quotas::{change_partitions, OverQuota};
 use super::{wait_time, ApiContext, Session};
-use klamm_actors::group_coordinator::OFFSETS_TOPIC;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::create_topics::NewTopic;
-use klamm_engine::metadata::SCHEMAS_TOPIC;
 use klamm_engine::metadata::{MetadataCommand, TopicConfig};
-use klamm_engine::transaction::TRANSACTIONS_TOPIC;
 use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicId};
 use klamm_protocol::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, Request, Response,
@@ -53,12 +50,7 @@ pub fn require_create(context: &ApiContext, session: &Session, name: &str) -> Re
 
 /// Creates topics for a Metadata request: `auto.create.topics.enable`.
 pub async fn auto_create(context: &ApiContext, session: &Session, names: &[&str]) {
-    let topics = names.iter().map(|name| match *name {
-        OFFSETS_TOPIC => context.offsets_topic.new_topic(),
-        TRANSACTIONS_TOPIC => context.transactions_topic.new_topic(),
-        name => with_defaults(name),
-    });
-    let topics = creatable(context, topics.map(Ok));
+    let topics = creatable(context, names.iter().map(|name| Ok(with_defaults(name))));
     let decided = change_partitions(context, session, OverQuota::Skip, Intent::Apply, topics).await;
     for refusal in decided.iter().filter_map(|decided| decided.as_ref().err()) {
         log::debug!("can't create a topic automatically: {refusal}");
@@ -98,26 +90,9 @@ fn creatable(
             let message = format!("Creation of internal topic {METADATA_TOPIC} is prohibited.");
             Err(Refusal::new(ErrorCode::InvalidRequest, message))
         }
-        SCHEMAS_TOPIC => Ok(with_registry_defaults(topic)),
-        name => check_creatable(context, name).map(|()| topic),
+        name => check_creatable(context, name).map(|()| with_internal_settings(context, topic)),
     };
     topics.map(|topic| topic.and_then(check)).collect()
-}
-
-/// The registry reads one partition, whose records must not expire.
-fn with_registry_defaults(mut topic: NewTopic) -> NewTopic {
-    if !topic
-        .configs
-        .iter()
-        .any(|(name, _)| name == "cleanup.policy")
-    {
-        let compact = ("cleanup.policy".to_owned(), Some("compact".to_owned()));
-        topic.configs.push(compact);
-    }
-    if topic.partitions == -1 && topic.assignments.is_empty() {
-        topic.partitions = 1;
-    }
-    topic
 }
 
 fn new_topic(topic: CreatableTopic) -> NewTopic {

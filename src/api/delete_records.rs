@@ -1,13 +1,13 @@
 //! DeleteRecords: raises a partition's log start offset. It fails for topics that are only compacted, since it would
-//! delete the last values of keys, and for internal topics, since coordinators load their state from them.
+//! delete the last values of keys, and for internal topics, since brokers load their state from them.
 
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::audit::{text, ChangeEvent, Outcome};
 use super::{wait_time, ApiContext, Session};
-use klamm_actors::group_coordinator::is_internal_topic;
 use klamm_actors::partition::{DeleteRecords, PartitionHandle};
+use klamm_engine::metadata::protection::ProtectedTopic;
 use klamm_engine::metadata::CleanupPolicy;
 use klamm_model::{ErrorCode, Offset, Operation, Refusal, Resource};
 use klamm_protocol::delete_records::{
@@ -90,7 +90,7 @@ fn deletable(
 ) -> Result<PartitionHandle, Refusal> {
     let image = context.image();
     let is_there = (image.topic_by_name(topic)).is_some_and(|it| it.partition(partition).is_some());
-    if is_there && is_internal_topic(topic) {
+    if is_there && ProtectedTopic::compacted(topic).is_some() {
         let message = format!("Records of the internal topic {topic} can't be deleted.");
         return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
     }

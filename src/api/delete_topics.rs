@@ -1,4 +1,7 @@
 //! DeleteTopics, by name or by ID (KIP-516).
+//!
+//! An internal topic is deleted only if the request has both its name and its ID. Kafka refuses such a request, so none
+//! of its clients sends one.
 
 use std::collections::HashMap;
 
@@ -6,6 +9,7 @@ use super::quotas::{change_partitions, OverQuota};
 use super::{ApiContext, Session};
 use klamm_engine::metadata::change::{Decided, Intent};
 use klamm_engine::metadata::delete_topics::TopicRef;
+use klamm_engine::metadata::protection::ProtectedTopic;
 use klamm_engine::metadata::{MetadataCommand, MetadataImage};
 use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicId};
 use klamm_protocol::delete_topics::{DeletableTopicResult, DeleteTopicState, Request, Response};
@@ -18,10 +22,12 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
     let image = context.image();
     let mut requested = distinct(request.topics);
     let refs = requested.iter_mut().map(|requested| {
-        let topic = topic_ref(requested)?;
+        let topic = topic_ref(&image, requested)?;
         match &topic {
             TopicRef::Name(name) => check_name(context, session, &image, name)?,
-            TopicRef::Id(_) => check_id(context, session, &image, &mut requested.topic)?,
+            TopicRef::Id(_) | TopicRef::Confirmed(_) => {
+                check_id(context, session, &image, &mut requested.topic)?;
+            }
         }
         Ok(topic)
     });
@@ -61,14 +67,20 @@ fn distinct(topics: Vec<DeleteTopicState>) -> Vec<RequestedTopic> {
     requested
 }
 
-fn topic_ref(requested: &RequestedTopic) -> Result<TopicRef, Refusal> {
+fn topic_ref(image: &MetadataImage, requested: &RequestedTopic) -> Result<TopicRef, Refusal> {
     let invalid = |message| Err(Refusal::new(ErrorCode::InvalidRequest, message));
     match (&requested.topic.name, requested.topic.topic_id) {
         (None, TopicId::NONE) => invalid("Neither topic name nor id were specified."),
         (Some(_), TopicId::NONE) if requested.is_repeated => invalid("Duplicate topic name."),
         (Some(name), TopicId::NONE) => Ok(TopicRef::Name(name.clone())),
-        (Some(_), _) => invalid("You may not specify both topic name and topic id."),
-        (None, _) if requested.is_repeated => invalid("Duplicate topic id."),
+        (Some(name), id) if ProtectedTopic::of(name, id).is_none() => {
+            invalid("You may not specify both topic name and topic id.")
+        }
+        _ if requested.is_repeated => invalid("Duplicate topic id."),
+        (Some(name), id) => match image.topic(id) {
+            Some(topic) if topic.name.as_str() == name => Ok(TopicRef::Confirmed(id)),
+            _ => Err(ErrorCode::UnknownTopicId.into()),
+        },
         (None, id) => Ok(TopicRef::Id(id)),
     }
 }

@@ -1,5 +1,5 @@
-//! The topics of coordinators: `__consumer_offsets` and `__transaction_state`. Each is created when a client first looks
-//! for a coordinator of its kind.
+//! The settings with which internal topics are created. `__consumer_offsets` and `__transaction_state` are created when a
+//! client first looks for a coordinator of their kind, and `_schemas` with the first schema.
 
 use tokio::sync::Mutex;
 
@@ -7,7 +7,8 @@ use super::create_topics::await_leaders;
 use super::ApiContext;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::create_topics::NewTopic;
-use klamm_engine::metadata::VERSION_OF_TRANSACTIONS;
+use klamm_engine::metadata::protection::OFFSETS_TOPIC;
+use klamm_engine::metadata::{SCHEMAS_TOPIC, VERSION_OF_TRANSACTIONS};
 use klamm_engine::transaction::TRANSACTIONS_TOPIC;
 use klamm_model::{ErrorCode, Refusal, TopicId};
 
@@ -15,6 +16,8 @@ use klamm_model::{ErrorCode, Refusal, TopicId};
 const CREATION_TIMEOUT_MS: i32 = 5_000;
 /// As in Kafka. Small segments are compacted earlier, so that coordinators load faster.
 const SEGMENT_BYTES: &str = "104857600";
+/// Schemas are needed to read records, so they have more replicas than other topics by default.
+const SCHEMAS_REPLICAS_MAX: i16 = 3;
 
 /// The settings with which an internal topic is created.
 pub struct InternalTopic {
@@ -64,7 +67,7 @@ impl InternalTopic {
         self.name
     }
 
-    pub(crate) fn new_topic(&self) -> NewTopic {
+    fn new_topic(&self) -> NewTopic {
         let configs = self.configs.iter();
         NewTopic {
             name: self.name.to_owned(),
@@ -99,6 +102,40 @@ impl InternalTopic {
             Err(refusal) => Err(refusal),
         }
     }
+}
+
+/// The replication factor with which `_schemas` is created.
+pub fn schemas_replication_factor(context: &ApiContext) -> i16 {
+    let others = context.peers.as_ref().map_or(0, |peers| peers.all().len());
+    SCHEMAS_REPLICAS_MAX.min(i16::try_from(1 + others).unwrap_or(i16::MAX))
+}
+
+/// If a request creates an internal topic, the settings that it leaves open are those that the brokers would choose. With
+/// the defaults for other topics, its records would expire.
+pub(crate) fn with_internal_settings(context: &ApiContext, mut topic: NewTopic) -> NewTopic {
+    let own = match &*topic.name {
+        OFFSETS_TOPIC => context.offsets_topic.new_topic(),
+        TRANSACTIONS_TOPIC => context.transactions_topic.new_topic(),
+        SCHEMAS_TOPIC => NewTopic {
+            partitions: 1,
+            replication_factor: schemas_replication_factor(context),
+            configs: vec![("cleanup.policy".into(), Some("compact".into()))],
+            ..topic.clone()
+        },
+        _ => return topic,
+    };
+    if topic.assignments.is_empty() && topic.partitions == -1 {
+        topic.partitions = own.partitions;
+    }
+    if topic.assignments.is_empty() && topic.replication_factor == -1 {
+        topic.replication_factor = own.replication_factor;
+    }
+    for config in own.configs {
+        if topic.configs.iter().all(|(name, _)| *name != config.0) {
+            topic.configs.push(config);
+        }
+    }
+    topic
 }
 
 /// An active controller of an earlier build would create `__transaction_state` as an ordinary topic.

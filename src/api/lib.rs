@@ -104,7 +104,7 @@ pub use context::{ApiContext, ApiSettings};
 pub use create_topics::is_topic_created;
 pub use dispatch::{answer, Answer};
 pub use fetch_sessions::FetchSessions;
-pub use internal_topics::InternalTopic;
+pub use internal_topics::{schemas_replication_factor, InternalTopic};
 pub use producer_ids::ProducerIds;
 pub use session::{ListenerSettings, Session};
 

@@ -146,7 +146,7 @@ fn create_topic(topic: &NewTopic) -> ChangeEvent {
 fn delete_topic(image: &MetadataImage, topic: &TopicRef) -> ChangeEvent {
     let (known, details) = match topic {
         TopicRef::Name(name) => (image.topic_by_name(name), json!({ "topic": text(name) })),
-        TopicRef::Id(id) => {
+        TopicRef::Id(id) | TopicRef::Confirmed(id) => {
             let known = image.topic(*id);
             let name = known.map(|topic| topic.name.as_str());
             (known, json!({ "topic": name, "id": id }))

@@ -1,7 +1,7 @@
 //! The audit topic: its creation, and its protection from requests.
 //!
-//! Its id is a UUID of version 8, while all other topics have one of version 4. That tells it from a topic of the same
-//! name that a user has created while the audit was off. Such a topic stays an ordinary one, and gets no events.
+//! A topic of the same name that a user has created while the audit was off has another kind of id
+//! ([`protection::is_audit_topic`]). It stays an ordinary topic, and gets no events.
 
 use uuid::{Builder, Uuid, Version};
 
@@ -10,7 +10,7 @@ use klamm_engine::metadata::alter_configs::{ConfigChange, TopicConfigChanges};
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::create_topics::NewTopic;
 use klamm_engine::metadata::delete_topics::TopicRef;
-use klamm_engine::metadata::Topic;
+use klamm_engine::metadata::{protection, Topic};
 use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicId, TopicName, AUDIT_TOPIC};
 
 const RETENTION_MS: &str = "retention.ms";
@@ -91,11 +91,7 @@ impl TopicSettings {
 
 /// Whether brokers have created this topic for their events.
 pub(crate) fn is_audit_topic(topic: &Topic) -> bool {
-    is_audit_id(topic.id) && topic.name.as_str() == AUDIT_TOPIC
-}
-
-fn is_audit_id(id: TopicId) -> bool {
-    id.0.get_version() == Some(Version::Custom)
+    protection::is_audit_topic(topic.name.as_str(), topic.id)
 }
 
 impl ApiContext {
@@ -159,8 +155,12 @@ pub(crate) fn remove_refused(context: &ApiContext, change: &mut Change) -> Vec<O
         }),
         Change::DeleteTopics(topics) if is_on => remove(topics, |it| match it {
             TopicRef::Name(name) => check(name, "delete"),
-            TopicRef::Id(id) if is_audit_id(*id) => Err(protected("delete")),
-            TopicRef::Id(_) => Ok(()),
+            TopicRef::Id(id) | TopicRef::Confirmed(id) => {
+                match protection::is_audit_topic(AUDIT_TOPIC, *id) {
+                    true => Err(protected("delete")),
+                    false => Ok(()),
+                }
+            }
         }),
         Change::CreatePartitions(topics) => {
             remove(topics, |it| check(&it.topic, "add partitions to"))

@@ -82,7 +82,7 @@ impl Mutation for TopicRef {
     fn estimate(&self, image: &MetadataImage) -> usize {
         let topic = match self {
             TopicRef::Name(name) => image.topic_by_name(name),
-            TopicRef::Id(id) => image.topic(*id),
+            TopicRef::Id(id) | TopicRef::Confirmed(id) => image.topic(*id),
         };
         topic.map_or(0, |topic| topic.partitions.len())
     }

@@ -57,12 +57,22 @@ impl Admin {
         check_topic(&topic.name, result.error_code, result.error_message)
     }
 
-    /// Deletes a topic and all its records.
+    /// Deletes a topic and all its records. For an internal topic it fails, and the error says what would be lost.
     pub async fn delete_topic(&self, name: &str) -> Result<(), ClientError> {
+        self.delete(name, TopicId::NONE).await
+    }
+
+    /// Deletes an internal topic, such as `_schemas`, with all the state that the brokers keep in it. `id` is the one from
+    /// [`Admin::describe_topic`], and confirms that exactly this topic is meant.
+    pub async fn delete_internal_topic(&self, name: &str, id: TopicId) -> Result<(), ClientError> {
+        self.delete(name, id).await
+    }
+
+    async fn delete(&self, name: &str, topic_id: TopicId) -> Result<(), ClientError> {
         let request = delete_topics::Request {
             topics: vec![delete_topics::DeleteTopicState {
                 name: Some(name.to_string()),
-                topic_id: TopicId::NONE,
+                topic_id,
             }],
             timeout_ms: millis(CHANGE_TIMEOUT),
             ..Default::default()

@@ -8,8 +8,8 @@ use super::sweep::{of_topic, Sweep, CHANGES_PER_PROPOSAL_MAX};
 use super::topic_config::check_altered;
 use super::valid_value::list_items;
 use super::{
-    BrokerDefaults, CleanupPolicy, ConfigKey, ConfigKind, MetadataCommand, MetadataImage,
-    MetadataLimits, Partition, Refusal, Topic, TopicConfig, SCHEMAS_TOPIC,
+    protection, BrokerDefaults, ConfigKey, ConfigKind, MetadataCommand, MetadataImage,
+    MetadataLimits, Partition, Refusal, Topic, TopicConfig,
 };
 use klamm_model::{BrokerId, ErrorCode};
 
@@ -93,9 +93,7 @@ fn set_configs(
     limits: &MetadataLimits,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
     check_altered(&topic.configs, &configs, limits)?;
-    if topic.name.as_str() == SCHEMAS_TOPIC {
-        check_schemas_are_kept(&topic.configs, &configs, defaults)?;
-    }
+    protection::check_configs(topic.name.as_str(), &topic.configs, &configs, defaults)?;
     let command = difference(&topic.configs, &configs).map(|(set, removed)| {
         MetadataCommand::SetTopicConfigs {
             id: topic.id,
@@ -121,22 +119,6 @@ fn set_configs(
         .into_iter()
         .chain(of_topic(topic, changes))
         .collect())
-}
-
-/// Refuses to let the registry's records expire. Without their schemas, the records of other topics can't be read.
-fn check_schemas_are_kept(
-    now: &Configs,
-    wanted: &Configs,
-    defaults: &BrokerDefaults,
-) -> Result<(), Refusal> {
-    let policy = |configs| TopicConfig::resolve(configs, defaults).cleanup_policy;
-    if policy(now) != CleanupPolicy::Compact || policy(wanted) == CleanupPolicy::Compact {
-        return Ok(());
-    }
-    let message = format!(
-        "The topic {SCHEMAS_TOPIC} needs cleanup.policy=compact, or its schemas would be deleted."
-    );
-    Err(Refusal::new(ErrorCode::InvalidConfig, message))
 }
 
 /// Config values by name.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::change::Decided;
 use super::placement::Placement;
+use super::protection::check_new_topic;
 use super::topic_config::check_settings;
 use super::{MetadataCommand, MetadataImage, MetadataLimits, Refusal};
 use klamm_model::{BrokerId, ErrorCode, TopicId, TopicName};
@@ -76,6 +77,7 @@ fn create_topic(
     } else {
         topic.assignments.len()
     };
+    check_new_topic(&topic.name, wanted, &configs)?;
     check_counts(image, wanted, already_in_request, limits)?;
     if image.topic_count() >= limits.topics_max {
         let message = format!("The cluster holds {} topics at most.", limits.topics_max);

@@ -38,6 +38,7 @@ pub mod metadata_version;
 mod placement;
 pub mod producer_ids;
 mod proposal;
+pub mod protection;
 pub mod readmit_voter;
 pub mod reassign;
 pub mod register_broker;

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use actix_rt::task::spawn_blocking;
-use klamm_api::{is_topic_created, ApiContext};
+use klamm_api::{is_topic_created, schemas_replication_factor, ApiContext};
 use klamm_client::{Batches, Client, Consumer, ConsumerConfig, StartAt};
 use klamm_engine::metadata::{BrokerDefaults, CleanupPolicy, MetadataImage, TopicConfig};
 use klamm_model::{BrokerId, Isolation, Offset, TopicId};
@@ -26,8 +26,6 @@ const POLL: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Fewer records aren't worth a second thread.
 const PARALLEL_RECORDS_MIN: usize = 100;
-/// Of the topic in a cluster with more nodes.
-const REPLICAS_MAX: i16 = 3;
 
 /// Clones share the state.
 #[derive(Clone)]
@@ -57,7 +55,7 @@ impl Store {
                 ..Settings::default()
             },
             defaults: broker.settings.defaults.clone(),
-            replication_factor: replication_factor(broker),
+            replication_factor: schemas_replication_factor(broker),
         }
     }
 
@@ -192,12 +190,6 @@ fn topic_id(image: &MetadataImage) -> Option<TopicId> {
 
 fn unreadable(error: impl Display) -> ApiError {
     ApiError::store(format!("can't read {TOPIC}: {error}"))
-}
-
-/// Schemas are needed to read records, so they have more replicas than other topics by default.
-fn replication_factor(broker: &ApiContext) -> i16 {
-    let others = broker.peers.as_ref().map_or(0, |peers| peers.all().len());
-    i16::try_from(1 + others).map_or(REPLICAS_MAX, |nodes| nodes.min(REPLICAS_MAX))
 }
 
 fn next(consumer: &Consumer) -> Offset {
