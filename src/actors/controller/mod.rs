@@ -27,6 +27,7 @@ use crate::exit_guard::ExitGuard;
 use crate::status::ActorStatus;
 use klamm_engine::metadata::change::{Change, ChangeSettings, Decided, Intent};
 use klamm_engine::metadata::change_batch::ChangeBatch;
+use klamm_engine::metadata::narrate;
 use klamm_model::{ErrorCode, Refusal};
 use klamm_raft::{Leadership, ProposeError, Raft};
 
@@ -240,13 +241,10 @@ impl Deciding {
             }
             return Ok(decided);
         }
-        match self.raft.propose(commands).await {
+        match self.raft.propose(commands.clone()).await {
             Ok(now) => {
-                if now.metadata_version() > image.metadata_version() {
-                    log::info!(
-                        "the cluster speaks metadata version {} from now on: nodes whose build doesn't support it stop",
-                        now.metadata_version()
-                    );
+                for sentence in narrate(&commands, &image, &now) {
+                    log::info!("{sentence}");
                 }
                 Ok(decided)
             }

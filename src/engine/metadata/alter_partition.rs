@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::change::{Change, Decided};
 use super::election::settle;
 use super::fence_broker::check_broker;
+use super::narration::list;
 use super::sweep::{of_topic, Sweep};
 use super::{BrokerDefaults, BrokerEpoch, BrokerState, MetadataImage, Partition, Refusal};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, PartitionEpoch, PartitionId};
@@ -136,8 +137,9 @@ fn check(
     let are_replicas = members.iter().all(|id| now.replicas.contains(id));
     if !are_replicas || !members.iter().enumerate().all(is_once) {
         let message = format!(
-            "The ISR {members:?} has duplicates, or brokers that aren't among the replicas {:?}.",
-            now.replicas
+            "The ISR ({}) has duplicates, or brokers that aren't among the replicas ({}).",
+            list(&members),
+            list(&now.replicas)
         );
         return refuse(ErrorCode::InvalidRequest, message);
     }

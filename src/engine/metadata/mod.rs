@@ -35,6 +35,7 @@ pub mod give_up_log;
 mod image;
 mod limits;
 pub mod metadata_version;
+mod narration;
 mod placement;
 pub mod producer_ids;
 mod proposal;
@@ -62,6 +63,7 @@ pub use command::{
 pub use config_catalogue::{ConfigKey, BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS};
 pub use image::{Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, Partition, Topic};
 pub use limits::MetadataLimits;
+pub use narration::narrate;
 pub use proposal::{Proposal, ProposalId, Replayed, SessionId};
 pub use schema_configs::SCHEMAS_TOPIC;
 pub use sweep::CHANGES_PER_PROPOSAL_MAX;

@@ -1,0 +1,210 @@
+//! Describes committed commands in sentences, for the log of the active controller.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+
+use super::{BrokerState, MetadataCommand, MetadataImage, PartitionChange};
+use klamm_model::{quota_value, Acl, BrokerId, PatternType, Permission, RoleChange, TopicId};
+
+/// The most partitions whose changes are described one by one. The loss of a broker may change thousands.
+const PARTITIONS_MAX: usize = 20;
+
+/// Describes the commands of one proposal, which have led from the image `before` to `after`. No sentence contains a
+/// password or a key.
+pub fn narrate(
+    commands: &[MetadataCommand],
+    before: &MetadataImage,
+    after: &MetadataImage,
+) -> Vec<String> {
+    let mut narrator = Narrator {
+        images: [after, before],
+        sentences: Vec::new(),
+        changed_partitions: 0,
+    };
+    commands.iter().for_each(|it| narrator.describe(it));
+    if let omitted @ 1.. = narrator.changed_partitions.saturating_sub(PARTITIONS_MAX) {
+        let omitted = count(omitted, "more partition");
+        (narrator.sentences).push(format!("changed the leader or the replicas of {omitted}"));
+    }
+    narrator.sentences
+}
+
+struct Narrator<'a> {
+    /// Where the names of topics are looked up.
+    images: [&'a MetadataImage; 2],
+    sentences: Vec<String>,
+    changed_partitions: usize,
+}
+
+impl Narrator<'_> {
+    fn describe(&mut self, command: &MetadataCommand) {
+        use MetadataCommand::*;
+        let sentence = match command {
+            BootstrapCluster { cluster_id, .. } => format!("created the cluster {cluster_id}"),
+            SetMetadataVersion { version } => format!(
+                "the cluster speaks metadata version {version} from now on: nodes whose build doesn't support it stop"
+            ),
+            RegisterBroker { id, .. } => format!("registered broker {id}"),
+            UnregisterBroker { id, .. } => format!("unregistered broker {id}"),
+            ChangeBrokerState { id, state, .. } => broker_state(*id, *state),
+            ReadmitVoter { voter, directory } => {
+                format!("readmitted voter {voter} with the copy {directory} of the metadata")
+            }
+            CreateTopic { name, id, partitions, configs } => new_topic(name, *id, partitions, configs),
+            DeleteTopic { id } => format!("deleted topic {} (id {id})", self.name(*id)),
+            AddPartitions { id, partitions, .. } => {
+                let added = count(partitions.len(), "partition");
+                format!("added {added} to topic {}", self.name(*id))
+            }
+            SetTopicConfigs { id, set, removed } => configs(format!("topic {}", self.name(*id)), set, removed),
+            SetBrokerConfigs { broker, set, removed } => {
+                let brokers = broker.map_or("all brokers".into(), |id| format!("broker {id}"));
+                configs(brokers, set, removed)
+            }
+            ChangePartitionLeader { partition, leader, .. } => {
+                let change = PartitionChange {
+                    partition: partition.partition,
+                    leader: Some(*leader),
+                    ..PartitionChange::default()
+                };
+                return self.describe_partitions(partition.topic_id, &[change]);
+            }
+            ChangePartitions { topic, changes } => return self.describe_partitions(*topic, changes),
+            // Routine, and of no consequence for anybody.
+            AllocateProducerIds { .. } => return,
+            SetCredential { user, mechanism, .. } => {
+                format!("set the {} password of user {user:?}", mechanism.name())
+            }
+            DeleteCredential { user, mechanism } => {
+                format!("deleted the {} password of user {user:?}", mechanism.name())
+            }
+            CreateAcl { acl } => return self.describe_acls("created", std::slice::from_ref(acl)),
+            DeleteAcls { acls } => return self.describe_acls("deleted", acls),
+            SetQuotas { entity, thousandths } => {
+                let quotas = thousandths.iter().map(|(kind, limit)| match limit {
+                    Some(limit) => format!("{kind}={}", quota_value(*limit)),
+                    None => format!("no {kind}"),
+                });
+                format!("changed the quotas of {entity}: {}", list(quotas))
+            }
+            ChangeRole { change } => membership(change),
+            SetTokenKey { replace: false, .. } => "created the key that signs tokens".into(),
+            SetTokenKey { replace: true, .. } => "replaced the key that signs tokens, which revokes them all".into(),
+        };
+        self.sentences.push(sentence);
+    }
+
+    fn describe_partitions(&mut self, topic: TopicId, changes: &[PartitionChange]) {
+        let room = PARTITIONS_MAX.saturating_sub(self.changed_partitions);
+        for change in changes.iter().take(room) {
+            let (name, number) = (self.name(topic), change.partition);
+            let news = partition_news(change);
+            (self.sentences).push(format!("partition {name}-{number}: {news}"));
+        }
+        self.changed_partitions += changes.len();
+    }
+
+    fn describe_acls(&mut self, verb: &str, acls: &[Acl]) {
+        let sentence = |acl: &Acl| {
+            let effect = match acl.permission {
+                Permission::Allow => "allows",
+                Permission::Deny => "denies",
+            };
+            let pattern = match acl.pattern_type {
+                PatternType::Literal => "name",
+                PatternType::Prefixed => "prefix",
+            };
+            format!(
+                "{verb} the ACL that {effect} {} from host {} the operation {} on the {} with the {pattern} {:?}",
+                acl.principal, acl.host, acl.operation, acl.resource_type, acl.resource_name
+            )
+        };
+        self.sentences.extend(acls.iter().map(sentence));
+    }
+
+    /// The id stands in for a topic that was created and deleted in the same proposal.
+    fn name(&self, id: TopicId) -> String {
+        let topic = self.images.iter().find_map(|image| image.topic(id));
+        topic.map_or_else(|| id.to_string(), |topic| topic.name.to_string())
+    }
+}
+
+fn broker_state(id: BrokerId, state: BrokerState) -> String {
+    match state {
+        BrokerState::Unfenced => format!("unfenced broker {id}: it can lead partitions"),
+        BrokerState::Fenced => format!("fenced broker {id}: it has stopped, or doesn't respond"),
+        BrokerState::ShuttingDown => {
+            format!("broker {id} is shutting down, and hands over its partitions")
+        }
+    }
+}
+
+fn new_topic(
+    name: impl Display,
+    id: TopicId,
+    partitions: &[Vec<BrokerId>],
+    configs: &BTreeMap<String, String>,
+) -> String {
+    let mut properties = vec![
+        count(partitions.len(), "partition"),
+        format!(
+            "replication factor {}",
+            partitions.first().map_or(0, Vec::len)
+        ),
+    ];
+    properties.extend(settings(configs));
+    format!("created topic {name} (id {id}) with {}", list(properties))
+}
+
+fn configs(owner: String, set: &BTreeMap<String, String>, removed: &BTreeSet<String>) -> String {
+    let reset = removed.iter().map(|key| format!("{key} has its default"));
+    let changes = list(settings(set).chain(reset));
+    format!("changed the configs of {owner}: {changes}")
+}
+
+fn settings(configs: &BTreeMap<String, String>) -> impl Iterator<Item = String> + '_ {
+    configs.iter().map(|(key, value)| format!("{key}={value}"))
+}
+
+fn partition_news(change: &PartitionChange) -> String {
+    let leader = change.leader.map(|leader| match leader {
+        BrokerId::NONE => "it has no leader".to_owned(),
+        leader => format!("broker {leader} leads"),
+    });
+    let sets = [
+        ("in sync", &change.isr),
+        ("replicas", &change.replicas),
+        ("being added", &change.adding_replicas),
+        ("being removed", &change.removing_replicas),
+        ("eligible to lead", &change.eligible_leaders),
+    ];
+    let sets = sets
+        .into_iter()
+        .filter_map(|(label, brokers)| Some(format!("{label}: {}", list(brokers.as_ref()?))));
+    let news: Vec<_> = leader.into_iter().chain(sets).collect();
+    match news.is_empty() {
+        true => "its leader and its replicas stay the same".into(),
+        false => news.join("; "),
+    }
+}
+
+fn membership(change: &RoleChange) -> String {
+    let RoleChange { role, member, .. } = change;
+    match change.is_member {
+        true => format!("added {member} to the role {role:?}"),
+        false => format!("removed {member} from the role {role:?}"),
+    }
+}
+
+fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// The items with commas between them, or "none".
+pub(super) fn list(items: impl IntoIterator<Item: Display>) -> String {
+    let items: Vec<_> = items.into_iter().map(|item| item.to_string()).collect();
+    match items.is_empty() {
+        true => "none".into(),
+        false => items.join(", "),
+    }
+}
