@@ -15,6 +15,7 @@ pub(super) use topics::{is_stale_metadata, leader_in, TOPIC_PROPAGATION};
 
 use super::connection::{Connection, Purpose};
 use super::metadata::{BrokerAddress, Cache};
+use super::node::{self, NodeDialer};
 use super::{
     Admin, Appender, ClientError, Consumer, ConsumerConfig, Producer, ProducerConfig, Security,
     TransactionConfig,
@@ -45,7 +46,7 @@ pub struct Client {
 #[derive(Debug)]
 struct Inner {
     config: ClientConfig,
-    security: Security,
+    access: Access,
     bootstrap: Vec<String>,
     cluster_id: Mutex<Option<String>>,
     cache: Mutex<Cache>,
@@ -58,6 +59,15 @@ struct Inner {
     refresh_lock: tokio::sync::Mutex<()>,
     /// The number of cross-checks so far, by which they alternate between the brokers.
     cross_checks: AtomicUsize,
+}
+
+/// How a client reaches brokers.
+#[derive(Debug)]
+enum Access {
+    /// At the addresses that they advertise.
+    Listeners(Security),
+    /// By their ids, as one of them.
+    Nodes(Arc<dyn NodeDialer>),
 }
 
 /// The place of one connection, which is opened again when it is lost.
@@ -111,10 +121,28 @@ impl Client {
                 "the config has no bootstrap address".into(),
             ));
         }
-        let client = Client {
+        let client = Client::new(config, bootstrap, Access::Listeners(security));
+        client.refresh_cluster().await?;
+        Ok(client)
+    }
+
+    /// For a node that is a client of its own cluster. It connects at its first use, and asks this node first.
+    #[doc(hidden)]
+    pub fn of_node(node: BrokerId, dialer: Arc<dyn NodeDialer>) -> Client {
+        let config = ClientConfig {
+            bootstrap: node::address_of(node),
+            client_id: format!("klamm-node-{node}"),
+            ..ClientConfig::default()
+        };
+        let bootstrap = vec![config.bootstrap.clone()];
+        Client::new(config, bootstrap, Access::Nodes(dialer))
+    }
+
+    fn new(config: ClientConfig, bootstrap: Vec<String>, access: Access) -> Client {
+        Client {
             inner: Arc::new(Inner {
                 config,
-                security,
+                access,
                 bootstrap,
                 cluster_id: Mutex::default(),
                 cache: Mutex::default(),
@@ -123,9 +151,7 @@ impl Client {
                 refresh_lock: tokio::sync::Mutex::default(),
                 cross_checks: AtomicUsize::new(0),
             }),
-        };
-        client.refresh_cluster().await?;
-        Ok(client)
+        }
     }
 
     /// Creates a producer on this client's connections.
@@ -186,10 +212,24 @@ impl Client {
         &self,
         id: BrokerId,
     ) -> Result<Arc<Connection>, ClientError> {
-        let address = self.address_of(id)?;
-        let connection =
-            Connection::open(&address, &self.inner.config, &self.inner.security).await?;
-        self.check_cluster(&address, connection)
+        self.open(&self.address_of(id)?).await
+    }
+
+    async fn open(&self, address: &str) -> Result<Arc<Connection>, ClientError> {
+        let config = &self.inner.config;
+        let connection = match &self.inner.access {
+            Access::Listeners(security) => Connection::open(address, config, security).await?,
+            Access::Nodes(dialer) => Connection::open_from_node(address, config, &**dialer).await?,
+        };
+        self.check_cluster(address, connection)
+    }
+
+    /// The address under which this client knows a broker.
+    fn address(&self, broker: &BrokerAddress) -> String {
+        match self.inner.access {
+            Access::Listeners(_) => broker.to_string(),
+            Access::Nodes(_) => node::address_of(broker.id),
+        }
     }
 
     /// Refreshes the list of brokers if it lacks this one.
@@ -204,7 +244,7 @@ impl Client {
         let address = lock(&self.inner.cache)
             .brokers
             .get(&id)
-            .map(BrokerAddress::to_string);
+            .map(|it| self.address(it));
         match address {
             Some(address) => Ok(address),
             None => Err(ClientError::NoBroker {
@@ -244,8 +284,7 @@ impl Client {
         if let Some(retry_at) = retry_at {
             sleep_until(retry_at).await;
         }
-        let opened = Connection::open(address, &self.inner.config, &self.inner.security).await;
-        match opened.and_then(|connection| self.check_cluster(address, connection)) {
+        match self.open(address).await {
             Ok(connection) => {
                 slot.failures = 0;
                 *lock(backoff) = None;
@@ -298,7 +337,7 @@ impl Client {
     fn addresses(&self) -> Vec<String> {
         let last_responsive = lock(&self.inner.last_responsive).clone();
         let cache = lock(&self.inner.cache);
-        let known = cache.brokers.values().map(BrokerAddress::to_string);
+        let known = cache.brokers.values().map(|it| self.address(it));
         order_addresses(last_responsive, known, &self.inner.bootstrap)
     }
 

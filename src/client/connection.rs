@@ -22,6 +22,7 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout, timeout_at, Instant};
 
+use super::node::{self, NodeDialer, NodeRoute};
 use super::{ClientConfig, ClientError, Security};
 use klamm_protocol::fetch::QUOTA_WAIT_MAX;
 use klamm_protocol::kafka::Field;
@@ -31,6 +32,7 @@ use klamm_protocol::{
 
 use dial::dial;
 use login::Renewal;
+use task::Socket;
 
 /// How often the connection looks for overdue requests without a caller. Also how much later than a caller it gives
 /// up.
@@ -120,11 +122,45 @@ impl Connection {
             address: address.to_string(),
             reason,
         })?;
-        let binding = stream.channel_binding();
+        Connection::start(Socket::Dialed(stream), address, config, security).await
+    }
+
+    /// The same for a node that is a client of its own cluster. `address` is from [`node::address_of`].
+    pub(super) async fn open_from_node(
+        address: &str,
+        config: &ClientConfig,
+        dialer: &dyn NodeDialer,
+    ) -> Result<Arc<Connection>, ClientError> {
+        let failed = |reason| ClientError::Connect {
+            address: address.to_string(),
+            reason,
+        };
+        let broker = node::broker_at(address).ok_or_else(|| failed("it is not a node".into()))?;
+        match dialer.dial(broker).await.map_err(failed)? {
+            NodeRoute::Open(socket) => {
+                let no_login = Security::default();
+                Connection::start(Socket::OfNode(socket), address, config, &no_login).await
+            }
+            NodeRoute::Listener { address, security } => {
+                Connection::open(&address, config, &security).await
+            }
+        }
+    }
+
+    async fn start(
+        socket: Socket,
+        address: &str,
+        config: &ClientConfig,
+        security: &Security,
+    ) -> Result<Arc<Connection>, ClientError> {
+        let binding = match &socket {
+            Socket::Dialed(stream) => stream.channel_binding(),
+            Socket::OfNode(_) => None,
+        };
         let (outgoing, requests) = mpsc::unbounded_channel();
         let shared = Arc::new(Shared::default());
         tokio::spawn(task::run(
-            stream,
+            socket,
             requests,
             shared.clone(),
             address.to_string(),

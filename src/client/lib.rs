@@ -94,6 +94,8 @@ mod denial;
 mod error;
 mod groups;
 mod metadata;
+#[doc(hidden)]
+pub mod node;
 mod partitioner;
 mod producer;
 mod security;

@@ -30,11 +30,6 @@ pub(super) fn validate(config: &Config) -> Result<(), ConfigError> {
     at_least("audit.replication_factor", it.replication_factor, 1)?;
     at_least("audit.queue_bytes_max", it.queue_bytes_max, QUEUE_BYTES_MIN)?;
     require(
-        !it.enabled || config.listeners.native.enabled,
-        "audit.enabled",
-        "needs listeners.native.enabled, since nodes write their events through that listener",
-    )?;
-    require(
         !it.enabled || config.log.message_max_bytes >= AUDIT_BATCH_BYTES_MAX,
         "audit.enabled",
         format!("needs a log.message_max_bytes of at least {AUDIT_BATCH_BYTES_MAX}"),

@@ -1,7 +1,6 @@
 //! Writes this node's audit events to their topic, as a client of its own cluster.
 
 use std::error::Error;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +8,7 @@ use tokio::time::{sleep, timeout, Instant};
 
 use klamm_api::audit::{Audit, TopicSettings};
 use klamm_api::ApiContext;
-use klamm_client::{Client, ClientConfig, Producer, ProducerConfig, ProducerRecord, Security};
+use klamm_client::{Client, Producer, ProducerConfig, ProducerRecord};
 use klamm_config::{Config, AUDIT_BATCH_BYTES_MAX};
 use klamm_model::AUDIT_TOPIC;
 
@@ -38,15 +37,11 @@ pub fn new(config: &Config) -> Audit {
     }
 }
 
-/// Starts the writer if the audit is on. `native` is how the node reaches its native listener.
-pub fn start_writer(
-    config: &Config,
-    context: &Arc<ApiContext>,
-    native: Option<&(SocketAddr, Security)>,
-) {
-    let Some(native) = native.filter(|_| context.audit.is_on()) else {
+/// Starts the writer if the audit is on.
+pub fn start_writer(config: &Config, context: &Arc<ApiContext>, client: Client) {
+    if !context.audit.is_on() {
         return;
-    };
+    }
     let nodes = i16::try_from(config.cluster.nodes.0.len().max(1)).unwrap_or(i16::MAX);
     let topic = TopicSettings {
         retention_ms: config.audit.retention_ms,
@@ -56,7 +51,7 @@ pub fn start_writer(
     context.audit.started(&topic);
     let writer = Writer {
         context: context.clone(),
-        native: native.clone(),
+        client,
         topic,
         has_applied_retention: false,
         producer: None,
@@ -84,7 +79,7 @@ pub fn report_unwritten(audit: &Audit) {
 
 struct Writer {
     context: Arc<ApiContext>,
-    native: (SocketAddr, Security),
+    client: Client,
     topic: TopicSettings,
     /// Only once, since nodes with different configs would undo each other's change all the time.
     has_applied_retention: bool,
@@ -117,10 +112,7 @@ impl Writer {
             self.topic.apply_retention(&self.context).await?;
             self.has_applied_retention = true;
         }
-        let producer = match producer {
-            Some(producer) => producer,
-            None => self.connect().await?,
-        };
+        let producer = producer.unwrap_or_else(|| self.new_producer());
         let mut deliveries = Vec::with_capacity(records.len());
         for record in records.iter() {
             let record = ProducerRecord::to(AUDIT_TOPIC).value(record.as_bytes());
@@ -143,14 +135,11 @@ impl Writer {
         Ok(())
     }
 
-    async fn connect(&self) -> Result<Producer, Box<dyn Error>> {
-        let (address, security) = &self.native;
-        let config = ClientConfig::from(address.to_string().as_str());
-        let client = Client::connect_with(config, security.clone()).await?;
-        Ok(client.producer(ProducerConfig {
+    fn new_producer(&self) -> Producer {
+        self.client.producer(ProducerConfig {
             batch_bytes: self.topic.batch_bytes_max / 2,
             delivery_timeout: DELIVERY_TIMEOUT,
             ..ProducerConfig::default()
-        }))
+        })
     }
 }

@@ -10,6 +10,7 @@ mod coordinators;
 mod disk_watch;
 mod error;
 mod listeners;
+mod local_client;
 mod membership;
 mod process;
 mod registration;
@@ -26,12 +27,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Arbiter;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use tokio::time::timeout;
 
 use klamm_actors::supervisor::{NodeResources, SupervisorHandle};
 use klamm_api::ApiContext;
 use klamm_model::Incarnation;
+use klamm_server::NodeListener;
 use klamm_web::Web;
 
 pub use error::NodeError;
@@ -47,8 +49,9 @@ pub struct Node {
     supervisor: SupervisorHandle,
     links: Option<Links>,
     listeners: Vec<BoundListener>,
+    node_listener: Arc<NodeListener>,
     /// Open until the node is dropped.
-    _web: Web,
+    web: Web,
     context: Arc<ApiContext>,
     incarnation: Incarnation,
     drain_timeout: Duration,
@@ -59,6 +62,7 @@ pub struct Node {
 impl Node {
     /// Accepts connections until Raft fails, or until the future is dropped.
     async fn serve(&self) -> Result<(), NodeError> {
+        let _ready = self.web.serving();
         let described = self.listeners.iter().map(BoundListener::description);
         log::info!(
             "broker {} listens {}, data in {}",
@@ -78,19 +82,10 @@ impl Node {
         join_all(listeners.map(|listener| listener.accept_all(&self.context, arbiters))).await;
     }
 
-    /// Returns whether all audit events are written. The listeners accept meanwhile, since the writer is their client.
-    async fn flush_audit(&self) -> bool {
-        tokio::select! {
-            biased;
-            is_flushed = audit::flush(&self.context.audit) => is_flushed,
-            () = self.accept_all() => false,
-        }
-    }
-
     /// Stops the broker, and marks the data directory as clean if all logs are closed.
     async fn stop(&self) -> Result<(), NodeError> {
         self.context.audit.stopping();
-        let is_flushed = self.flush_audit().await;
+        let is_flushed = audit::flush(&self.context.audit).await;
         if self.links.is_some() {
             let NodeResources {
                 controller,
@@ -101,12 +96,13 @@ impl Node {
             leave(controller, raft, *node, self.raft_heartbeat).await;
             if is_flushed {
                 // The events of the time that this has taken.
-                self.flush_audit().await;
+                audit::flush(&self.context.audit).await;
             }
         }
         self.context.stopping.cancel();
         let closing = self.listeners.iter().map(BoundListener::all_closed);
-        let drained = timeout(self.drain_timeout, join_all(closing)).await;
+        let closing = join(join_all(closing), self.node_listener.all_closed());
+        let drained = timeout(self.drain_timeout, closing).await;
         if drained.is_err() {
             log::warn!("some requests got no response within shutdown.drain_timeout_ms");
         }

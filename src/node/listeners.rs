@@ -1,7 +1,6 @@
-//! The listeners for clients, one for each encoding.
+//! The listeners for clients: one for each encoding, and one for the nodes of the cluster.
 
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,10 +10,13 @@ use super::security::Security;
 use super::NodeError;
 use klamm_api::{ApiContext, ListenerSettings};
 use klamm_config as config;
-use klamm_engine::metadata::Endpoint;
+use klamm_engine::metadata::{Endpoint, NODE_LISTENER};
 use klamm_protocol::frame::FRAME_BYTES_MAX_INITIAL;
 use klamm_protocol::Encoding;
-use klamm_server::{Budget, ConnectionLimits, Listener, ListenerLimits, ListenerTls};
+use klamm_server::{Budget, ConnectionLimits, Listener, ListenerLimits, ListenerTls, NodeListener};
+
+/// The name of the listener for Klamm's own protocol.
+pub const NATIVE_LISTENER: &str = "native";
 
 /// A listener that is bound to its address.
 pub struct BoundListener {
@@ -33,7 +35,7 @@ impl BoundListener {
     ) -> Result<Vec<BoundListener>, NodeError> {
         let budget = Budget::new(listeners.queued_max_request_bytes);
         let known = [
-            ("native", Encoding::MessagePack, &listeners.native),
+            (NATIVE_LISTENER, Encoding::MessagePack, &listeners.native),
             ("kafka", Encoding::Kafka, &listeners.kafka),
         ];
         let mut all = Vec::new();
@@ -53,14 +55,7 @@ impl BoundListener {
         tls: Option<ListenerTls>,
         budget: Arc<Budget>,
     ) -> Result<BoundListener, NodeError> {
-        let settings = ListenerSettings {
-            name,
-            encoding,
-            authentication: config
-                .authentication
-                .unwrap_or(config::Authentication::NONE),
-            fetch_bytes_max: config.frame_bytes_max.min(config.in_flight_bytes_max),
-        };
+        let settings = settings(name, encoding, config);
         let limits = limits(encoding, config);
         let bound = Listener::bind(config.bind, settings, tls, limits, budget).await;
         let listener = bound.map_err(|source| NodeError::Bind {
@@ -74,19 +69,6 @@ impl BoundListener {
             config: config.clone(),
             listener,
         })
-    }
-
-    /// Where this process reaches its native listener.
-    pub fn native_address(all: &[BoundListener]) -> Option<SocketAddr> {
-        let native = all.iter().find(|it| it.encoding == Encoding::MessagePack)?;
-        let mut address = native.listener.local_address().ok()?;
-        if address.ip().is_unspecified() {
-            address.set_ip(match address {
-                SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
-                SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
-            });
-        }
-        Some(address)
     }
 
     /// The address that clients of this listener get.
@@ -122,6 +104,34 @@ impl BoundListener {
     /// Returns when all connections are closed.
     pub async fn all_closed(&self) {
         self.listener.all_closed().await;
+    }
+}
+
+/// The listener for nodes has the native listener's limits of sizes and times, also if that is disabled. Its memory budget
+/// is its own, so that the requests of users don't hold up those of services.
+pub fn node_listener(
+    listeners: &config::Listeners,
+    context: &Arc<ApiContext>,
+    arbiters: Vec<ArbiterHandle>,
+) -> NodeListener {
+    let (encoding, config) = (Encoding::MessagePack, &listeners.native);
+    let settings = ListenerSettings {
+        authentication: config::Authentication::NONE,
+        ..settings(NODE_LISTENER, encoding, config)
+    };
+    let budget = Budget::new(listeners.queued_max_request_bytes);
+    let limits = limits(encoding, config).connection;
+    NodeListener::new(settings, limits, budget, context, arbiters)
+}
+
+fn settings(name: &'static str, encoding: Encoding, config: &config::Listener) -> ListenerSettings {
+    ListenerSettings {
+        name,
+        encoding,
+        authentication: config
+            .authentication
+            .unwrap_or(config::Authentication::NONE),
+        fetch_bytes_max: config.frame_bytes_max.min(config.in_flight_bytes_max),
     }
 }
 

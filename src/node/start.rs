@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::broker_settings::broker_defaults;
 use super::coordinators::{offsets_topic, start_coordinators, transactions_topic};
 use super::disk_watch::{watch_disk, DiskUsers};
-use super::listeners::BoundListener;
+use super::listeners::{node_listener, BoundListener};
 use super::membership::{
     await_unfenced, join_cluster, previous_run, start_raft, unless_faulty, Links,
 };
@@ -20,7 +20,7 @@ use super::security::{authorizer, protect_metadata, Security};
 use super::settings::{api_settings, change_settings, partition_settings};
 use super::stray_logs::remove_stray_logs;
 use super::supervision::keep_supervisor_running;
-use super::{audit, Node, NodeError, Versions};
+use super::{audit, local_client, Node, NodeError, Versions};
 use klamm_actors::controller::{keep_sessions, ChangeService, ControllerHandle, QuorumService};
 use klamm_actors::log_dir::LogDir;
 use klamm_actors::partition::{
@@ -39,6 +39,7 @@ use klamm_engine::metadata::BrokerDefaults;
 use klamm_model::{ClusterId, Incarnation, PartitionId, Uptime};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Raft;
+use klamm_server::NodeListener;
 use klamm_storage::cleaner::Cleaner;
 use klamm_storage::data_dir::DataDir;
 use klamm_storage::fs::{BlockDevice, RealFs};
@@ -62,17 +63,19 @@ impl Node {
         let image = member.raft.image().borrow().clone();
         remove_stray_logs(&image, &data_dir, node, member.incarnation)?;
         let resources = member.start_replicas(data_dir, &control, defaults)?;
-        let native = BoundListener::native_address(&listeners);
-        let native = native.map(|address| (address, security.own_client(&member.config)));
+        let own_security = security.own_client(&member.config);
         let context = Arc::new(member.api_context(&resources, security.authentication)?);
-        audit::start_writer(&member.config, &context, native.as_ref());
-        member.web.started(&context, native);
+        let node_listener = member.serve_nodes(&context);
+        let client = local_client::new(&context, node_listener.clone(), own_security);
+        audit::start_writer(&member.config, &context, client.clone());
+        member.web.joined(context.clone(), client);
         let node = Node {
             resources,
             supervisor: control.supervisor,
             links: member.links,
             listeners,
-            _web: member.web,
+            node_listener,
+            web: member.web,
             context,
             incarnation: member.incarnation,
             drain_timeout: Duration::from_millis(member.config.shutdown.drain_timeout_ms),
@@ -258,6 +261,16 @@ impl Member {
             }
         }
         Ok(resources)
+    }
+
+    /// Starts to serve the nodes of the cluster as clients, including this one.
+    fn serve_nodes(&self, context: &Arc<ApiContext>) -> Arc<NodeListener> {
+        let arbiters = handles(&self.arbiters);
+        let listener = Arc::new(node_listener(&self.config.listeners, context, arbiters));
+        if let Some(links) = &self.links {
+            links.services.serve_clients(listener.clone());
+        }
+        listener
     }
 
     /// Creates the context for requests. Also starts the coordinators, which belong to it.

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use super::listener::{Accepted, ListenerState};
 use super::reader::STRANGER_FRAME_BYTES_MAX;
-use super::socket::Socket;
+use super::socket::TcpSocket;
 use klamm_api::authentication::TlsSession;
 use klamm_model::{ErrorCode, Refusal};
 use klamm_protocol::{split_frame, Encoding};
@@ -70,7 +70,7 @@ impl ListenerTls {
         &self,
         socket: std::net::TcpStream,
         listener: &ListenerState,
-    ) -> Result<(Socket, Option<TlsSession>), Failure> {
+    ) -> Result<(TcpSocket, Option<TlsSession>), Failure> {
         let socket = TcpStream::from_std(socket).map_err(Failure::Handshake)?;
         let limits = &listener.limits;
         let silence_max = match self.is_required {
@@ -106,7 +106,7 @@ impl ListenerTls {
         let (tcp, tls) = stream.into_parts();
         let tcp = tcp.into_std().map_err(Failure::Handshake)?;
         Ok((
-            Socket {
+            TcpSocket {
                 tcp,
                 tls: tls.map(Box::new),
             },

@@ -16,12 +16,13 @@ use super::connection::Connection;
 use super::handshake::ListenerTls;
 use super::reader::ConnectionLimits;
 use super::silent::{Silent, SilentConnections};
-use super::socket::Socket;
+use super::socket::{Socket, TcpSocket};
 use super::warnings::Warnings;
 use klamm_actors::socket::send_at_once;
 use klamm_api::authentication::TlsSession;
 use klamm_api::quotas::{admit_connection, Admission};
 use klamm_api::{ApiContext, ListenerSettings};
+use klamm_model::Principal;
 
 /// The delay after a failure to accept, since the usual reason, a lack of descriptors, doesn't end at once.
 const ACCEPT_BACK_OFF: Duration = Duration::from_millis(100);
@@ -49,11 +50,27 @@ pub struct ListenerState {
     pub warnings: Warnings,
     /// Limited separately, so that no other warning hides them.
     pub failed_logins: Warnings,
+    /// The caller of all connections, if they are authenticated before they arrive.
+    pub caller: Option<Principal>,
+}
+
+impl ListenerState {
+    pub fn new(settings: ListenerSettings, limits: ConnectionLimits, budget: Arc<Budget>) -> Self {
+        ListenerState {
+            settings: Arc::new(settings),
+            limits,
+            budget,
+            silent: Arc::default(),
+            warnings: Warnings::default(),
+            failed_logins: Warnings::default(),
+            caller: None,
+        }
+    }
 }
 
 /// A new connection that has no actor yet.
-pub struct Accepted {
-    pub socket: Socket,
+pub struct Accepted<S = TcpSocket> {
+    pub socket: S,
     pub tls: Option<TlsSession>,
     pub peer: SocketAddr,
     pub listener: Arc<ListenerState>,
@@ -95,7 +112,9 @@ impl Accepted {
             () = self.context.stopping.cancelled() => false,
         }
     }
+}
 
+impl<S: Socket> Accepted<S> {
     /// Starts the actor.
     pub fn start(self) {
         let (listener, peer) = (self.listener.clone(), self.peer);
@@ -135,14 +154,7 @@ impl Listener {
             addresses: Addresses::default(),
             connections_max: limits.connections_max,
             connections_per_address_max: limits.connections_per_address_max,
-            state: Arc::new(ListenerState {
-                settings: Arc::new(settings),
-                limits: limits.connection,
-                budget,
-                silent: Arc::default(),
-                warnings: Warnings::default(),
-                failed_logins: Warnings::default(),
-            }),
+            state: Arc::new(ListenerState::new(settings, limits.connection, budget)),
         })
     }
 
@@ -175,7 +187,7 @@ impl Listener {
                 }
             };
             let accepted = Accepted {
-                socket: Socket { tcp, tls: None },
+                socket: TcpSocket { tcp, tls: None },
                 tls: None,
                 peer,
                 listener: self.state.clone(),
@@ -194,9 +206,7 @@ impl Listener {
 
     /// Returns when all connections are closed and their responses are written.
     pub async fn all_closed(&self) {
-        let all = u32::try_from(self.connections_max).unwrap_or(u32::MAX);
-        // This semaphore is never closed.
-        let _ = self.connections.acquire_many(all).await;
+        all_closed(&self.connections, self.connections_max).await;
     }
 
     async fn accept(&self) -> (TcpStream, SocketAddr) {
@@ -218,7 +228,7 @@ impl Listener {
     fn free_permit(&self, peer: SocketAddr) -> Option<ConnectionPermit> {
         let all = self.connections.clone().try_acquire_owned().ok()?;
         let address = self.semaphore_of(peer).try_acquire_owned().ok()?;
-        Some(ConnectionPermit::new(all, address))
+        Some(ConnectionPermit::new(all, Some(address)))
     }
 
     /// A permit for a new connection. If none is free, silent connections are closed. `None` if that doesn't help.
@@ -236,7 +246,7 @@ impl Listener {
                 }
                 let all = self.connections.clone().acquire_owned().await.ok()?;
                 let address = of_address.clone().acquire_owned().await.ok()?;
-                Some(ConnectionPermit::new(all, address))
+                Some(ConnectionPermit::new(all, Some(address)))
             };
             match timeout(CLOSE_TIMEOUT, freed).await {
                 Ok(Some(permit)) => return Some(permit),
@@ -248,14 +258,24 @@ impl Listener {
     }
 }
 
+/// Returns when no connection has one of these permits.
+pub async fn all_closed(permits: &Semaphore, connections_max: usize) {
+    let all = u32::try_from(connections_max).unwrap_or(u32::MAX);
+    // This semaphore is never closed.
+    let _ = permits.acquire_many(all).await;
+}
+
 /// Counts a connection for the limits of its listener and of its address, until it is dropped.
 pub struct ConnectionPermit {
     _all: OwnedSemaphorePermit,
-    _address: OwnedSemaphorePermit,
+    _address: Option<OwnedSemaphorePermit>,
 }
 
 impl ConnectionPermit {
-    fn new(all: OwnedSemaphorePermit, address: OwnedSemaphorePermit) -> ConnectionPermit {
+    pub fn new(
+        all: OwnedSemaphorePermit,
+        address: Option<OwnedSemaphorePermit>,
+    ) -> ConnectionPermit {
         ConnectionPermit {
             _all: all,
             _address: address,

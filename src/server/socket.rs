@@ -1,14 +1,14 @@
-//! A client's socket, with or without TLS.
+//! A client's socket: TCP with or without TLS, or one within this process.
 
 mod tls;
 
 use std::io;
+use std::os::fd::AsFd;
 use std::rc::Rc;
 
 use bytes::BytesMut;
 use tokio::io::AsyncWriteExt;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::net::TcpStream;
+use tokio::net::{tcp, unix, TcpStream, UnixStream};
 
 use klamm_protocol::{try_receive, Pieces};
 use klamm_transport::rustls::Connection;
@@ -16,94 +16,115 @@ use klamm_transport::rustls::Connection;
 use tls::Tls;
 
 /// A connected socket that belongs to no thread.
-pub struct Socket {
+pub trait Socket: Send + 'static {
+    /// Registers the socket with the current arbiter.
+    fn into_split(self) -> io::Result<(SocketReader, SocketWriter)>;
+}
+
+/// A socket to another process.
+pub struct TcpSocket {
     pub tcp: std::net::TcpStream,
     /// After the handshake.
     pub tls: Option<Box<Connection>>,
 }
 
 /// The receiving half.
-pub struct SocketReader {
-    tcp: OwnedReadHalf,
-    tls: Option<Rc<Tls>>,
+pub enum SocketReader {
+    Plain(tcp::OwnedReadHalf),
+    Tls(tcp::OwnedReadHalf, Rc<Tls>),
+    Local(unix::OwnedReadHalf),
 }
 
 /// The sending half.
-pub struct SocketWriter {
-    tcp: OwnedWriteHalf,
-    tls: Option<Rc<Tls>>,
+pub enum SocketWriter {
+    Plain(tcp::OwnedWriteHalf),
+    Tls(tcp::OwnedWriteHalf, Rc<Tls>),
+    Local(unix::OwnedWriteHalf),
 }
 
-impl Socket {
-    /// Registers the socket with the current arbiter.
-    pub fn into_split(self) -> io::Result<(SocketReader, SocketWriter)> {
-        let (read_half, write_half) = TcpStream::from_std(self.tcp)?.into_split();
-        let tls = self.tls.map(|session| Rc::new(Tls::new(*session)));
-        let reader = SocketReader {
-            tcp: read_half,
-            tls: tls.clone(),
-        };
-        let writer = SocketWriter {
-            tcp: write_half,
-            tls,
-        };
-        Ok((reader, writer))
+impl Socket for TcpSocket {
+    fn into_split(self) -> io::Result<(SocketReader, SocketWriter)> {
+        let (reader, writer) = TcpStream::from_std(self.tcp)?.into_split();
+        Ok(match self.tls.map(|session| Rc::new(Tls::new(*session))) {
+            None => (SocketReader::Plain(reader), SocketWriter::Plain(writer)),
+            Some(tls) => (
+                SocketReader::Tls(reader, tls.clone()),
+                SocketWriter::Tls(writer, tls),
+            ),
+        })
+    }
+}
+
+impl Socket for std::os::unix::net::UnixStream {
+    fn into_split(self) -> io::Result<(SocketReader, SocketWriter)> {
+        let (reader, writer) = UnixStream::from_std(self)?.into_split();
+        Ok((SocketReader::Local(reader), SocketWriter::Local(writer)))
     }
 }
 
 impl SocketReader {
     /// Waits until there is something to read. An idle connection needs no buffer for this.
     pub async fn readable(&self) -> io::Result<()> {
-        if let Some(tls) = &self.tls {
-            tls.yield_if_needed().await;
-        }
-        match self.has_buffered_bytes() {
-            true => Ok(()),
-            false => self.tcp.readable().await,
+        match self {
+            SocketReader::Plain(tcp) => tcp.readable().await,
+            SocketReader::Tls(tcp, tls) => {
+                tls.yield_if_needed().await;
+                match tls.has_buffered_bytes() {
+                    true => Ok(()),
+                    false => tcp.readable().await,
+                }
+            }
+            SocketReader::Local(socket) => socket.readable().await,
         }
     }
 
     /// Reads into the buffer's free capacity. Fails with `WouldBlock` if there is nothing to read.
     pub fn try_read(&self, buffer: &mut BytesMut) -> io::Result<usize> {
-        match &self.tls {
-            None => try_receive(self.tcp.as_ref(), buffer),
-            Some(tls) => tls.try_read(self.tcp.as_ref(), buffer),
+        match self {
+            SocketReader::Plain(tcp) => try_receive(tcp.as_ref(), buffer),
+            SocketReader::Tls(tcp, tls) => tls.try_read(tcp.as_ref(), buffer),
+            SocketReader::Local(socket) => socket.try_read_buf(buffer),
         }
     }
 
     /// The size of all TLS records since the handshake, whatever they contain. 0 without TLS.
     pub fn tls_bytes_received(&self) -> u64 {
-        self.tls.as_ref().map_or(0, |tls| tls.bytes_received())
+        match self {
+            SocketReader::Tls(_, tls) => tls.bytes_received(),
+            SocketReader::Plain(_) | SocketReader::Local(_) => 0,
+        }
     }
 
     /// Whether bytes have arrived that aren't read yet.
     pub fn has_unread_bytes(&self) -> bool {
-        let socket: &TcpStream = self.tcp.as_ref();
-        self.has_buffered_bytes()
-            || rustix::io::ioctl_fionread(socket).is_ok_and(|unread| unread > 0)
-    }
-
-    fn has_buffered_bytes(&self) -> bool {
-        self.tls
-            .as_ref()
-            .is_some_and(|tls| tls.has_buffered_bytes())
+        let socket = match self {
+            SocketReader::Tls(_, tls) if tls.has_buffered_bytes() => return true,
+            SocketReader::Plain(tcp) | SocketReader::Tls(tcp, _) => tcp.as_ref().as_fd(),
+            SocketReader::Local(socket) => socket.as_ref().as_fd(),
+        };
+        rustix::io::ioctl_fionread(socket).is_ok_and(|unread| unread > 0)
     }
 }
 
 impl SocketWriter {
     /// After an error, `pieces` contains the rest that wasn't written.
     pub async fn write_all(&mut self, pieces: &mut Pieces) -> io::Result<()> {
-        match &self.tls {
-            None => pieces.write_all(&mut self.tcp).await,
-            Some(tls) => tls.write_all(self.tcp.as_ref(), pieces).await,
+        match self {
+            SocketWriter::Plain(tcp) => pieces.write_all(tcp).await,
+            SocketWriter::Tls(tcp, tls) => tls.write_all(tcp.as_ref(), pieces).await,
+            SocketWriter::Local(socket) => pieces.write_all(socket).await,
         }
     }
 
     /// Ends the stream to the client.
     pub async fn shutdown(&mut self) -> io::Result<()> {
-        if let Some(tls) = &self.tls {
-            tls.close(self.tcp.as_ref()).await?;
+        match self {
+            SocketWriter::Plain(tcp) => tcp.shutdown().await,
+            SocketWriter::Tls(tcp, tls) => {
+                tls.close(tcp.as_ref()).await?;
+                tcp.shutdown().await
+            }
+            SocketWriter::Local(socket) => socket.shutdown().await,
         }
-        self.tcp.shutdown().await
     }
 }

@@ -18,18 +18,17 @@ mod metrics;
 mod registry;
 mod routes;
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use actix::ArbiterHandle;
 use tokio::task::JoinHandle;
 
-use broker::{Broker, Services};
+use broker::{Broker, Phase, Services};
 use encryption::Encryption;
 use klamm_actors::status::Registry as Actors;
 use klamm_api::produce::SchemaValidator;
 use klamm_api::ApiContext;
-use klamm_client::Security;
+use klamm_client::Client;
 use klamm_config::{HttpListener, TlsMode};
 use klamm_transport::ServerTls;
 
@@ -70,15 +69,29 @@ impl Web {
         self.services.registry.clone()
     }
 
-    /// The broker has started. `native` is the address of this node's native listener, if there is one, and how the
-    /// node itself logs in there.
-    pub fn started(&self, context: &Arc<ApiContext>, native: Option<(SocketAddr, Security)>) {
-        if native.is_none() {
-            log::warn!("there is no schema registry, since it needs listeners.native.enabled");
+    /// The broker has joined its cluster, so it has metrics. `client` is the node's client of that cluster.
+    pub fn joined(&self, context: Arc<ApiContext>, client: Client) {
+        (self.services.broker).get_or_init(|| Arc::new(Broker { context, client }));
+    }
+
+    /// The broker's logs are open, and it accepts clients. It is ready until the result is dropped.
+    pub fn serving(&self) -> Serving<'_> {
+        if let Some(broker) = self.services.broker.get() {
+            let registry = self.services.registry.clone();
+            actix_rt::spawn(registry.start_when_needed(broker.clone()));
         }
-        let broker = || Arc::new(Broker::new(context.clone(), native));
-        let broker = self.services.broker.get_or_init(broker).clone();
-        actix_rt::spawn(self.services.registry.clone().start_when_needed(broker));
+        self.services.phase.send_replace(Phase::Serving);
+        Serving(self)
+    }
+}
+
+/// See [`Web::serving`].
+#[must_use]
+pub struct Serving<'a>(&'a Web);
+
+impl Drop for Serving<'_> {
+    fn drop(&mut self) {
+        self.0.services.phase.send_replace(Phase::Stopping);
     }
 }
 

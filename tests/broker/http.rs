@@ -1,8 +1,10 @@
 //! Health and metrics over HTTP.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::io::Write;
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::process::Command;
 
 use klamm::model::Offset;
 use klamm::protocol::find_coordinator;
@@ -11,8 +13,9 @@ use klamm::protocol::offset_commit::{
     self, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use klamm_harness::batches::batch;
-use klamm_harness::http::{get, http_address};
+use klamm_harness::http::{get, http_address, request};
 use klamm_harness::node::free_address;
+use klamm_harness::process::Process;
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::wire::Wire;
 use klamm_harness::{eventually, Setup};
@@ -66,6 +69,36 @@ fn health_says_that_the_broker_is_ready() {
         });
     }
     assert_eq!(get(address, "/nothing").0, 404);
+}
+
+#[test]
+fn a_broker_is_not_ready_while_it_recovers_a_log() {
+    let address: SocketAddr = free_address().parse().unwrap();
+    let setup = Setup::new().with("listeners.http.bind", format!("\"{address}\""));
+    let broker = setup.start();
+    broker.connect().create_topic("orders", 1, &[]);
+    broker.kill();
+    // Recovery begins with the checkpoint. Opening a pipe in its place takes until somebody opens the other end.
+    let mut logs = std::fs::read_dir(setup.data_dir().join("logs")).unwrap();
+    let checkpoint = logs.next().unwrap().unwrap().path().join("checkpoint");
+    let _ = std::fs::remove_file(&checkpoint);
+    assert!(Command::new("mkfifo")
+        .arg(&checkpoint)
+        .status()
+        .unwrap()
+        .success());
+
+    let _broker = Process::start(setup.command(), false);
+    eventually("the broker has metrics of its topics", || {
+        request(address, "GET", "/metrics", "").is_ok_and(|(_, metrics)| metrics.contains("orders"))
+    });
+    let (status, reason) = get(address, "/health/ready");
+    assert!(status == 503 && reason.contains("recovers"), "{reason}");
+    let _other_end = File::options().write(true).open(&checkpoint).unwrap();
+    std::fs::remove_file(&checkpoint).unwrap();
+    eventually("the broker is ready", || {
+        get(address, "/health/ready").0 == 200
+    });
 }
 
 #[test]

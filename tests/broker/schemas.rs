@@ -2,10 +2,10 @@
 
 use std::net::SocketAddr;
 
-use klamm::client::{Client, ProducerRecord, Resource};
-use klamm::model::{ErrorCode, Offset};
-use klamm::protocol::incremental_alter_configs::AlterConfigOp;
+use klamm::client::{Client, ProducerRecord};
+use klamm::model::Offset;
 use klamm_harness::http::{http_address, request};
+use klamm_harness::node::free_address;
 use klamm_harness::{eventually, Broker, Setup};
 use serde_json::{json, Value};
 
@@ -109,17 +109,18 @@ fn each_format_is_understood_and_bad_schemas_are_refused_with_their_place() {
     );
 }
 
+/// As behind a port mapping, or with no native listener at all.
 #[test]
-fn a_topic_that_would_lose_schemas_is_not_written_to() {
-    let setup = Setup::new();
-    let registry = Registry::start(&setup);
-    let mut wire = registry.broker.connect();
-    wire.create_topic("_schemas", 1, &[("cleanup.policy", "delete")]);
-    let schema = json!({ "type": "enum", "name": "E", "symbols": ["A"] });
-    let (status, refused) = registry.register("orders", &schema);
-    assert_eq!((status, &refused["error_code"]), (500, &json!(50001)));
-    let message = refused["message"].as_str().unwrap();
-    assert!(message.contains("cleanup.policy=compact"), "{message}");
+fn the_registry_does_not_depend_on_the_native_listener() {
+    let unreachable = format!("{:?}", free_address());
+    for setup in [
+        Setup::new().with("listeners.native.advertised", unreachable),
+        Setup::new().with("listeners.native.enabled", false),
+    ] {
+        let registry = Registry::start(&setup);
+        let (status, answer) = registry.register("orders", &json!("long"));
+        assert_eq!((status, &answer["id"]), (200, &json!(1)), "{answer}");
+    }
 }
 
 /// The records that delete the versions are larger than a batch.
@@ -143,22 +144,13 @@ fn a_subject_with_many_versions_can_be_deleted_for_good() {
 }
 
 #[tokio::test]
-async fn the_topic_of_schemas_stays_compacted() {
-    let registry = Registry::start(&Setup::new());
-    registry.register("orders", &json!("long"));
-    let address = registry.broker.address.to_string();
-    let admin = Client::connect(address.as_str()).await.unwrap().admin();
-    let topic = Resource::Topic("_schemas".into());
-    let reset = [("cleanup.policy".into(), AlterConfigOp::Delete, None)];
-    let refused = admin.alter_configs(&topic, &reset).await.unwrap_err();
-    assert_eq!(refused.code(), Some(ErrorCode::InvalidConfig));
-}
-
-#[test]
-fn the_registry_starts_again_when_its_topic_is_deleted() {
+async fn the_registry_starts_again_when_its_topic_is_deleted() {
     let registry = Registry::start(&Setup::new());
     registry.register("old", &json!("long"));
-    assert!(registry.broker.connect().delete_topic("_schemas").is_ok());
+    let address = registry.broker.address.to_string();
+    let admin = Client::connect(address.as_str()).await.unwrap().admin();
+    let id = admin.describe_topic("_schemas").await.unwrap().id;
+    admin.delete_internal_topic("_schemas", id).await.unwrap();
     eventually("the schemas are forgotten", || {
         registry.call("GET", "/subjects", None).1 == json!([])
     });

@@ -9,6 +9,7 @@ use klamm::client::NewTopic;
 use klamm::model::{BrokerId, ErrorCode};
 use klamm_harness::batches::batch;
 use klamm_harness::http::{get, register_schema, request};
+use klamm_harness::node::free_address;
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::wire::Wire;
 use klamm_harness::{eventually, Cluster, NODES};
@@ -145,4 +146,45 @@ async fn a_new_schema_counts_on_all_nodes_at_once_and_also_while_its_topic_is_of
         get(nodes[1], "/subjects/E0_1/versions"),
         (200, "[1]".into())
     );
+}
+
+/// Each node registers a schema, and reads those of the others. Two of them don't lead `_schemas`.
+fn assert_registries_work_together(nodes: &[SocketAddr]) {
+    for (number, node) in nodes.iter().enumerate() {
+        let body = json!({ "schema": text(0, number) }).to_string();
+        let path = format!("/subjects/s{number}/versions");
+        eventually("the node registers a schema", || {
+            matches!(request(*node, "POST", &path, &body), Ok((200, _)))
+        });
+    }
+    for node in nodes {
+        eventually("the node knows all subjects", || {
+            get(*node, "/subjects") == (200, r#"["s0","s1","s2"]"#.into())
+        });
+    }
+}
+
+fn start_with_http(settings: &[(&str, &str)]) -> (Cluster, Vec<SocketAddr>) {
+    let mut cluster = Cluster::start_with(3, |_, _, address| address.into(), settings);
+    let nodes = cluster.serve_http();
+    (cluster, nodes)
+}
+
+/// As behind port mappings, or with the native listeners on each machine's loopback.
+#[test]
+fn registries_reach_other_nodes_whose_advertised_addresses_they_cannot_reach() {
+    let unreachable = free_address();
+    for tls in ["off", "required"] {
+        let (_cluster, nodes) = start_with_http(&[
+            ("KLAMM__LISTENERS__NATIVE__ADVERTISED", &unreachable),
+            ("KLAMM__LISTENERS__PEER__TLS", tls),
+        ]);
+        assert_registries_work_together(&nodes);
+    }
+}
+
+#[test]
+fn registries_reach_nodes_of_an_earlier_build_at_their_native_listeners() {
+    let (_cluster, nodes) = start_with_http(&[("KLAMM_LINK_VERSION_MAX", "2")]);
+    assert_registries_work_together(&nodes);
 }

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::drive::{drive, send, Connection};
 use super::gauges::ConnectionGauges;
-use super::handshake::{accept, io_error, Established, HandshakeError};
+use super::handshake::{accept, io_error, Established, HandshakeError, Opened};
 use super::hub::{stopping, Hub};
 use super::roster::Side;
 use super::session::Session;
@@ -85,8 +85,17 @@ async fn admit(
         accepted.await
     };
     let timeout = hub.settings.handshake_timeout;
-    let established = tokio::time::timeout(timeout, handshake).await;
-    let established = established.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
+    let opened = tokio::time::timeout(timeout, handshake).await;
+    let established = match opened.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?? {
+        Opened::Link(established) => *established,
+        Opened::Client(stream) => {
+            // Usual while this node starts or stops, and the other one tries again.
+            if let Err(error) = hub.services.accept_client(stream) {
+                log::debug!("another node can't connect as a client: {error}");
+            }
+            return Ok(());
+        }
+    };
     let Ok(permit) = permits.clone().try_acquire_owned() else {
         let message =
             "this node has reached its limit of peer connections (listeners.peer.connections_max)";

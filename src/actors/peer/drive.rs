@@ -52,7 +52,7 @@ impl Timing {
     pub fn silence(&self, lane: Lane) -> Duration {
         match lane {
             Lane::Control => self.silent_after,
-            Lane::Data => self.data_silent_after,
+            Lane::Data | Lane::Client => self.data_silent_after,
         }
     }
 }
@@ -343,7 +343,7 @@ impl Requests {
     fn permit(&self, kind: Kind, lane: Lane) -> Option<Permit> {
         let count_max = match lane {
             Lane::Control => CONTROL_REQUESTS_MAX,
-            Lane::Data => CALLS_MAX,
+            Lane::Data | Lane::Client => CALLS_MAX,
         };
         let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let count = counts.entry(kind).or_default();

@@ -55,7 +55,7 @@ impl PeerSocket {
 /// This node's links to all others. Clones share them.
 #[derive(Clone)]
 pub struct Peers {
-    hub: Arc<Hub>,
+    pub(super) hub: Arc<Hub>,
 }
 
 impl Peers {

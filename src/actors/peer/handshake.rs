@@ -18,7 +18,7 @@ use klamm_protocol::frame::FrameError;
 use klamm_protocol::peer::{
     decode_ready, decode_welcome, ready, split_handshake_frame, welcome, Challenge, FrameReader,
     FrameWriter, HandshakeFrameError, Hello, Lane, PeerFrameError, PeerSecret, Proof, Refusal,
-    RefusalCode, Transcript,
+    RefusalCode, SessionKeys, Transcript,
 };
 use klamm_transport::Stream;
 
@@ -80,6 +80,20 @@ pub struct Established {
     pub connection: Connection,
 }
 
+/// What a peer has opened.
+pub enum Opened {
+    Link(Box<Established>),
+    /// A connection on [`Lane::Client`].
+    Client(Stream),
+}
+
+/// What the side that connects knows after the handshake.
+struct Dialed {
+    peer: PeerIdentity,
+    frame_bytes_max: Option<usize>,
+    keys: SessionKeys,
+}
+
 /// The handshake of the side that connects. `admit` checks the peer's incarnation.
 pub async fn dial(
     socket: Stream,
@@ -89,6 +103,39 @@ pub async fn dial(
     admit: impl Fn(&PeerIdentity) -> Result<(), Refusal>,
 ) -> Result<Established, HandshakeError> {
     let mut wire = Wire::new(socket);
+    let Dialed {
+        peer,
+        frame_bytes_max,
+        keys,
+    } = greet(&mut wire, me, to, lane, admit).await?;
+    Ok(Established {
+        peer,
+        lane,
+        frame_bytes_max,
+        connection: wire.into_connection(keys.of_dialer, keys.of_acceptor, me.frame_bytes_max)?,
+    })
+}
+
+/// The same on [`Lane::Client`]. Returns the socket, which is ready for the first request.
+pub async fn dial_as_client(
+    socket: Stream,
+    me: &LocalIdentity,
+    to: BrokerId,
+) -> Result<Stream, HandshakeError> {
+    let mut wire = Wire::new(socket);
+    greet(&mut wire, me, to, Lane::Client, |_| Ok(())).await?;
+    // An earlier request could end up in the buffer of the acceptor's handshake.
+    decode_ready(&wire.read().await?)?;
+    Ok(wire.socket)
+}
+
+async fn greet(
+    wire: &mut Wire,
+    me: &LocalIdentity,
+    to: BrokerId,
+    lane: Lane,
+    admit: impl Fn(&PeerIdentity) -> Result<(), Refusal>,
+) -> Result<Dialed, HandshakeError> {
     let hello = Hello {
         versions: me.versions.clone(),
         cluster_id: me.cluster_id.clone(),
@@ -119,12 +166,10 @@ pub async fn dial(
     wire.write(&transcript.proof().encode()).await?;
     let frame_bytes_max = decode_welcome(&wire.read().await?)?;
     wire.write(&ready()).await?;
-    let keys = transcript.session_keys();
-    Ok(Established {
+    Ok(Dialed {
         peer,
-        lane,
         frame_bytes_max,
-        connection: wire.into_connection(keys.of_dialer, keys.of_acceptor, me.frame_bytes_max)?,
+        keys: transcript.session_keys(),
     })
 }
 
@@ -147,7 +192,7 @@ pub async fn accept(
     socket: Stream,
     me: &LocalIdentity,
     admit: impl Fn(&PeerIdentity) -> Result<(), Refusal>,
-) -> Result<Established, HandshakeError> {
+) -> Result<Opened, HandshakeError> {
     let mut wire = Wire::new(socket);
     let greeting = match wire.read().await {
         Err(HandshakeError::Unreadable(error)) => return Err(wire.refuse(malformed(&error)).await),
@@ -180,14 +225,18 @@ pub async fn accept(
     wire.write(&welcome(peer.version, me.frame_bytes_max))
         .await?;
     decode_ready(&wire.read().await?)?;
+    if hello.lane == Lane::Client {
+        wire.write(&ready()).await?;
+        return Ok(Opened::Client(wire.socket));
+    }
     let keys = transcript.session_keys();
-    Ok(Established {
+    Ok(Opened::Link(Box::new(Established {
         peer,
         lane: hello.lane,
         // The dialer doesn't send its limit. It isn't needed: this side only sends answers, which have no limit.
         frame_bytes_max: Some(me.frame_bytes_max),
         connection: wire.into_connection(keys.of_acceptor, keys.of_dialer, me.frame_bytes_max)?,
-    })
+    })))
 }
 
 fn check_hello(hello: &Hello, me: &LocalIdentity) -> Result<PeerIdentity, Refusal> {

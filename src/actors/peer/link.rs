@@ -221,7 +221,7 @@ impl Link {
     }
 
     /// Connects, with TLS unless it is off. Where it is optional and the peer lacks it, connects again in plaintext.
-    async fn open(&self, address: &Arc<str>, hub: &Hub) -> Result<Stream, DialError> {
+    pub(super) async fn open(&self, address: &Arc<str>, hub: &Hub) -> Result<Stream, DialError> {
         let tls = &hub.settings.tls;
         let socket = connect(address).await?;
         match tls.connect(socket).await.map_err(io_error)? {

@@ -12,6 +12,7 @@
 //! | `hub` | what all links of a node share |
 //! | `link` | `PeerLink`, the actor that keeps a link to a peer open |
 //! | `connection` | `PeerConnection`, the actor of a connection that a peer has opened |
+//! | `client_lane` | further connections, on which a node is a client of another one |
 //! | `handshake` | both sides prove who they are |
 //! | `tls` | [`LinkTls`]: encryption, if it is configured |
 //! | `drive` | the read and write loops of an open connection |
@@ -27,6 +28,7 @@
 //! [`LinkState`] changes within milliseconds. A process that hangs is noticed after [`Timing::silent_after`].
 
 mod backoff;
+mod client_lane;
 mod connection;
 mod drive;
 mod gauges;
@@ -53,10 +55,11 @@ use klamm_model::{BrokerId, ClusterId, Incarnation};
 use klamm_protocol::peer::{PeerSecret, VERSIONS};
 use klamm_transport::TlsError;
 
+pub use client_lane::ClientLaneError;
 pub use drive::Timing;
 pub use handle::{PeerError, PeerHandle, PeerSocket, Peers};
 pub use raft_transport::RaftLinks;
-pub use services::{PeerReceiver, PeerService, Services};
+pub use services::{ClientService, PeerReceiver, PeerService, Services};
 pub use session::{PushError, Received, Session, SessionLimits};
 pub use state::{Down, LinkState};
 pub use tls::LinkTls;

@@ -1,7 +1,8 @@
 //! The handlers of peers' requests and messages.
 
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::io;
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use super::session::{Received, Session};
 use super::PeerIdentity;
 use klamm_protocol::peer::{CallError, Kind};
 use klamm_protocol::Segments;
+use klamm_transport::Stream;
 
 /// Answers requests of one kind, several at the same time.
 #[async_trait]
@@ -27,6 +29,12 @@ pub trait PeerReceiver: Send + Sync + 'static {
     fn receive(&self, from: &Arc<Session>, messages: Vec<Received>);
 }
 
+/// Serves other nodes as clients.
+pub trait ClientService: Send + Sync + 'static {
+    /// Takes over a connection whose other side has proved that it is a node. Must not block.
+    fn accept(&self, stream: Stream) -> io::Result<()>;
+}
+
 /// The handlers of a node. They may be registered after the links have started: until then requests are refused, and
 /// one-way messages aren't read from the connection.
 #[derive(Clone, Default)]
@@ -35,6 +43,7 @@ pub struct Services(Arc<Served>);
 struct Served {
     calls: RwLock<HashMap<Kind, Arc<dyn PeerService>>>,
     receiver: watch::Sender<Option<Arc<dyn PeerReceiver>>>,
+    clients: OnceLock<Arc<dyn ClientService>>,
 }
 
 impl Default for Served {
@@ -42,6 +51,7 @@ impl Default for Served {
         Served {
             calls: RwLock::default(),
             receiver: watch::Sender::new(None),
+            clients: OnceLock::new(),
         }
     }
 }
@@ -57,6 +67,18 @@ impl Services {
     /// Registers `receiver` for all one-way messages.
     pub fn receive(&self, receiver: Arc<dyn PeerReceiver>) {
         self.0.receiver.send_replace(Some(receiver));
+    }
+
+    /// Registers the one service for nodes that connect as clients.
+    pub fn serve_clients(&self, service: Arc<dyn ClientService>) {
+        self.0.clients.get_or_init(|| service);
+    }
+
+    pub(super) fn accept_client(&self, stream: Stream) -> io::Result<()> {
+        match self.0.clients.get() {
+            Some(service) => service.accept(stream),
+            None => Err(io::Error::other("the broker is starting")),
+        }
     }
 
     pub(super) fn service(&self, kind: Kind) -> Option<Arc<dyn PeerService>> {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout, Instant};
 
 use super::{lock, Client, FIRST_ATTEMPT_TIMEOUT};
-use crate::metadata::{BrokerAddress, TopicMetadata};
+use crate::metadata::TopicMetadata;
 use crate::{denial, ClientError};
 use klamm_model::{BrokerId, ErrorCode, Operation};
 use klamm_protocol::metadata;
@@ -167,7 +167,7 @@ impl Client {
         let mut addresses = self.addresses();
         let cache = lock(&self.inner.cache);
         let others = cache.brokers.values().filter(|it| it.id != suspect);
-        let others: HashSet<String> = others.map(BrokerAddress::to_string).collect();
+        let others: HashSet<String> = others.map(|it| self.address(it)).collect();
         addresses.sort_by_key(|address| !others.contains(address));
         addresses
     }
@@ -178,7 +178,7 @@ impl Client {
         let last_responsive = lock(&self.inner.last_responsive).clone();
         let mut others: Vec<String> = {
             let cache = lock(&self.inner.cache);
-            let known = cache.brokers.values().map(BrokerAddress::to_string);
+            let known = cache.brokers.values().map(|it| self.address(it));
             known
                 .filter(|address| Some(address) != last_responsive.as_ref())
                 .collect()

@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 
 use super::progress::Counted;
 use super::{Outgoing, Shared};
+use crate::node::NodeSocket;
 use klamm_protocol::{response_correlation_id, split_frame, Pieces, ANSWER_BYTES_MAX};
 use klamm_transport::{explain, Stream};
 
@@ -19,16 +20,27 @@ const READ_BYTES_MIN: usize = 64 * 1024;
 /// A large response gets its buffer space at once, up to this size.
 const READ_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// What a connection runs on.
+pub(super) enum Socket {
+    Dialed(Stream),
+    OfNode(Box<dyn NodeSocket>),
+}
+
 /// Reads and writes until either ends or the connection fails.
 pub(super) async fn run(
-    stream: Stream,
+    socket: Socket,
     requests: mpsc::UnboundedReceiver<Outgoing>,
     shared: Arc<Shared>,
     address: String,
 ) {
-    let ended = match stream {
-        Stream::Plain(mut socket) => transfer(socket.split(), requests, &shared).await,
-        Stream::Tls(stream) => transfer(tokio::io::split(stream), requests, &shared).await,
+    let ended = match socket {
+        Socket::Dialed(Stream::Plain(mut socket)) => {
+            transfer(socket.split(), requests, &shared).await
+        }
+        Socket::Dialed(Stream::Tls(stream)) => {
+            transfer(tokio::io::split(stream), requests, &shared).await
+        }
+        Socket::OfNode(socket) => transfer(tokio::io::split(socket), requests, &shared).await,
     };
     let reason = match ended {
         Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => explain(&error),

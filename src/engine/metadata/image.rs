@@ -18,6 +18,10 @@ use klamm_model::{
     TopicId, TopicName,
 };
 
+/// The listener on which nodes are clients of each other. It registers no endpoint: its clients reach brokers by their
+/// ids, so any other endpoint can stand in for it in responses.
+pub const NODE_LISTENER: &str = "node";
+
 /// The address of a broker on one of its listeners.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Endpoint {
@@ -91,7 +95,8 @@ impl Broker {
 
     /// The endpoint on the listener with this name. `None` if the broker has no such listener.
     pub fn endpoint(&self, listener: &str) -> Option<&Endpoint> {
-        self.endpoints.iter().find(|e| e.listener == listener)
+        let is_wanted = |it: &&Endpoint| it.listener == listener || listener == NODE_LISTENER;
+        self.endpoints.iter().find(is_wanted)
     }
 }
 

@@ -61,7 +61,9 @@ pub use command::{
     VERSION_OF_TRANSACTIONS,
 };
 pub use config_catalogue::{ConfigKey, BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS};
-pub use image::{Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, Partition, Topic};
+pub use image::{
+    Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, Partition, Topic, NODE_LISTENER,
+};
 pub use limits::MetadataLimits;
 pub use narration::narrate;
 pub use proposal::{Proposal, ProposalId, Replayed, SessionId};

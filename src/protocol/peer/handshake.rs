@@ -22,6 +22,9 @@
 //! `Ready` shows that the dialer was still running after the welcome. If a node restarts and the
 //! handshakes of both incarnations overlap, the earlier one never sends it.
 //!
+//! On [`Lane::Client`] the acceptor answers it with a `Ready` of its own, after which both sides leave
+//! the connection to the protocol of clients.
+//!
 //! A hello is read before a version is agreed on, so additional fields of later versions are ignored.
 
 use std::fmt;
@@ -338,7 +341,7 @@ pub fn decode_welcome(frame: &[u8]) -> Result<Option<usize>, HandshakeFrameError
     Ok(frame_bytes_max)
 }
 
-/// The dialer's last frame of the handshake.
+/// The last frame of the handshake.
 pub fn ready() -> Bytes {
     bare(Tag::Ready)
 }

@@ -57,8 +57,10 @@ pub use refusal::{Refusal, RefusalCode};
 ///
 /// The format of the metadata log depends on the metadata version instead, on which all nodes agree.
 ///
-/// Version 2 added the largest frame size to the welcome.
-pub const VERSIONS: RangeInclusive<u16> = 1..=2;
+/// Version 2 added the largest frame size to the welcome, and version 3 [`Lane::Client`].
+pub const VERSIONS: RangeInclusive<u16> = 1..=3;
+/// The first version with [`Lane::Client`].
+pub const CLIENT_LANE_VERSION: u16 = 3;
 
 /// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -68,14 +70,17 @@ pub enum Lane {
     Control = 0,
     /// Records for followers, their acknowledgements, and the requests of transactions.
     Data = 1,
+    /// No link: after the handshake the dialer is a client of the acceptor, in the native protocol.
+    Client = 2,
 }
 
 impl Lane {
-    /// Both lanes.
+    /// The lanes of links.
     pub const ALL: [Lane; 2] = [Lane::Control, Lane::Data];
 
     fn from_code(code: u8) -> Option<Lane> {
-        Lane::ALL.into_iter().find(|lane| *lane as u8 == code)
+        let mut lanes = Lane::ALL.into_iter().chain([Lane::Client]);
+        lanes.find(|lane| *lane as u8 == code)
     }
 }
 
@@ -84,6 +89,7 @@ impl fmt::Display for Lane {
         f.write_str(match self {
             Lane::Control => "control",
             Lane::Data => "data",
+            Lane::Client => "client",
         })
     }
 }

@@ -16,7 +16,7 @@ use crate::budget::Reservation;
 use crate::listener::{Accepted, ConnectionPermit};
 use crate::reader::{arrivals, FrameLimit};
 use crate::request_order::RequestOrder;
-use crate::socket::{SocketReader, SocketWriter};
+use crate::socket::{Socket, SocketReader, SocketWriter};
 use crate::writer::{write_and_close, Outbox};
 use crate::ConnectionLimits;
 use klamm_actors::status::{ActorStatus, Kind};
@@ -27,11 +27,14 @@ use klamm_model::{Caller, Principal};
 
 impl Connection {
     /// Starts the actor on the current arbiter. The error is the reason why the connection is closed instead.
-    pub(crate) fn start(accepted: Accepted) -> Result<(), String> {
+    pub(crate) fn start(accepted: Accepted<impl Socket>) -> Result<(), String> {
         let (listener, context, address) = (accepted.listener, accepted.context, accepted.peer);
         let (settings, limits) = (listener.settings.clone(), listener.limits.clone());
         let encoding = settings.encoding;
-        let (login, session) = admit(&context, settings, &limits, address.ip(), accepted.tls)?;
+        let (login, mut session) = admit(&context, settings, &limits, address.ip(), accepted.tls)?;
+        if let Some(caller) = &listener.caller {
+            session.set_principal(caller.clone().into());
+        }
         let in_flight = Arc::new(Semaphore::new(limits.in_flight_bytes_max));
         let reservation = Rc::new(Reservation::new(listener.budget.clone()));
         let frame_limit = Rc::new(Cell::new(match login.is_stranger() {

@@ -40,17 +40,9 @@ pub async fn collect(broker: &Broker) -> Groups {
     let (mut ends, elsewhere) = local_ends(&broker.context, &all);
     // One leader that doesn't answer must not hide the others.
     let asked = elsewhere.into_values().map(|partitions| async {
-        let found = async {
-            Some(
-                broker
-                    .client()
-                    .await?
-                    .admin()
-                    .find_offsets(partitions)
-                    .await,
-            )
-        };
-        timeout(LEADER_WAIT, found).await.ok().flatten()
+        let admin = broker.client.admin();
+        let found = timeout(LEADER_WAIT, admin.find_offsets(partitions));
+        found.await.ok()
     });
     let found = join_all(asked).await.into_iter().flatten().flatten();
     ends.extend(found.filter_map(|(partition, end)| Some((partition, end.ok()?))));

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use klamm_registry::ApiError;
 use tokio::sync::{Notify, SetOnce};
 
 use super::{SchemaRegistry, SharedState, TOPIC};
@@ -13,8 +12,7 @@ use crate::broker::Broker;
 pub struct RegistryHandle {
     /// Empty until the registry has started.
     pub(super) state: Arc<SharedState>,
-    /// `None` where it can't run.
-    running: SetOnce<Option<SchemaRegistry>>,
+    running: SetOnce<SchemaRegistry>,
     wanted: Notify,
 }
 
@@ -26,14 +24,13 @@ impl RegistryHandle {
             _ = images.wait_for(|image| image.topic_by_name(TOPIC).is_some()) => {}
             () = self.wanted.notified() => {}
         }
-        let start = |client| SchemaRegistry::start(client, self.state.clone(), &broker.context);
-        let _ = self.running.set(broker.client().await.cloned().map(start));
+        let (client, state) = (broker.client.clone(), self.state.clone());
+        let _ = (self.running).set(SchemaRegistry::start(client, state, &broker.context));
     }
 
     /// Waits until the registry has started.
-    pub(super) async fn running(&self) -> Result<&SchemaRegistry, ApiError> {
+    pub(super) async fn running(&self) -> &SchemaRegistry {
         self.wanted.notify_one();
-        let disabled = || ApiError::new(503, "the schema registry needs listeners.native.enabled");
-        self.running.wait().await.as_ref().ok_or_else(disabled)
+        self.running.wait().await
     }
 }

@@ -52,7 +52,7 @@ impl RestApi {
             true => parse()?,
             false => self.parser.run(parse).await.map_err(panicked)??,
         };
-        let registry = self.services.registry.running().await?;
+        let registry = self.services.registry.running().await;
         let starting = || ApiError::new(503, "The broker is starting");
         let broker = self.services.broker.get().ok_or_else(starting)?;
         let query = Query::new(request, caller, broker.context.clone());

@@ -62,9 +62,7 @@ impl SchemaValidator for RegistryHandle {
     fn catch_up(&self) -> BoxFuture<'_, Result<(), Refusal>> {
         let refusal = |code, why| Refusal::new(code, format!("can't validate the records: {why}"));
         let caught_up = async move {
-            let registry = self.running().await;
-            let registry = registry.map_err(|it| refusal(ErrorCode::InvalidRecord, it.message))?;
-            let caught_up = registry.store.catch_up().await;
+            let caught_up = self.running().await.store.catch_up().await;
             caught_up.map_err(|error| refusal(RETRY, error.message))
         };
         Box::pin(async move {

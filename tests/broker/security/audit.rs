@@ -7,8 +7,8 @@ use rustix::process::Signal;
 use serde_json::{json, Value};
 
 use klamm::client::{
-    Admin, Client, Credentials, Election, NewToken, PartitionTarget, Resource as Configurable,
-    Security,
+    Admin, Client, ClientError, Credentials, Election, NewToken, PartitionTarget,
+    Resource as Configurable, Security,
 };
 use klamm::model::{
     Acl, AclFilter, BrokerId, ErrorCode, Offset, Operation, Principal, QuotaEntity, QuotaKind,
@@ -20,6 +20,7 @@ use klamm::protocol::{alter_configs, delete_topics, offset_delete};
 use klamm_harness::batches::batch;
 use klamm_harness::binary::klamm;
 use klamm_harness::http::{get, http_address, register_schema, request};
+use klamm_harness::node::free_address;
 use klamm_harness::requests::delete_request;
 use klamm_harness::security::{create_user, Certificates};
 use klamm_harness::wire::Wire;
@@ -356,11 +357,21 @@ async fn no_super_user_changes_the_topic_but_the_config_does() {
     let broker = setup.with("audit.retention_ms", -1).start();
     Events::until(broker.address, json!({ "details": { "retention_ms": -1 } }));
     assert_eq!(retention(&broker).await.unwrap(), "-1");
+    let refused = delete_with_confirmation(&broker).await.unwrap_err();
+    assert_eq!(refused.code(), Some(ErrorCode::InvalidTopicException));
     broker.stop();
 
     let broker = Setup::new().with_data_in(data.path()).start();
     assert_unchangeable(&broker).await;
-    assert_eq!(broker.connect().delete_topic(AUDIT_TOPIC), ErrorCode::None);
+    let unconfirmed = broker.connect().delete_topic(AUDIT_TOPIC);
+    assert_eq!(unconfirmed, ErrorCode::InvalidTopicException);
+    delete_with_confirmation(&broker).await.unwrap();
+}
+
+async fn delete_with_confirmation(broker: &Broker) -> Result<(), ClientError> {
+    let admin = Client::connect(&*broker.address.to_string()).await?.admin();
+    let id = admin.describe_topic(AUDIT_TOPIC).await?.id;
+    admin.delete_internal_topic(AUDIT_TOPIC, id).await
 }
 
 #[test]
@@ -403,15 +414,21 @@ fn a_users_topic_of_that_name_stays_theirs_and_events_wait_or_are_counted_as_los
     assert!(metrics.contains(&format!("\nklamm_audit_lost_events_total {lost}\n")));
 }
 
+/// As behind a port mapping, or with no native listener at all.
 #[test]
-fn the_audit_needs_the_native_listener() {
-    let (_, log) = audited()
-        .with("listeners.native.enabled", false)
-        .start_fails();
-    assert!(
-        log.contains("audit.enabled needs listeners.native.enabled"),
-        "{log}"
-    );
+fn the_audit_does_not_depend_on_the_native_listener() {
+    let unreachable = format!("{:?}", free_address());
+    for setup in [
+        audited().with("listeners.native.advertised", unreachable),
+        audited().with("listeners.native.enabled", false),
+    ] {
+        let broker = setup.start();
+        let address = http_address(&broker);
+        eventually("the event of the start is written", || {
+            let (_, metrics) = get(address, "/metrics");
+            metrics.contains("\nklamm_audit_records_total 1\n")
+        });
+    }
 }
 
 #[tokio::test]
