@@ -17,7 +17,7 @@ use super::choices::{time, Isolation};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::json_record::JsonRecord;
-use super::schema::{RecordReader, RegistryAddress};
+use super::schema::{AvroJsonArg, RecordReader, RegistryAddress};
 use crate::output::{warn, Stdout};
 
 /// Longest wait of a poll. Between polls the command checks whether everything is read.
@@ -69,6 +69,8 @@ pub struct Args {
     /// are printed as {"base64": …}
     #[arg(long, value_enum, default_value_t = Form::Value, value_name = "FORM")]
     output: Form,
+    #[command(flatten)]
+    avro_json: AvroJsonArg,
     #[command(flatten)]
     registry: RegistryAddress,
     #[command(flatten)]
@@ -234,7 +236,10 @@ impl Printer {
         Ok(Printer {
             form: args.output,
             shows_topic: args.group.is_some(),
-            schemas: RecordReader::new(args.registry.client(args.bootstrap.profile()?)),
+            schemas: RecordReader::new(
+                args.registry.client(args.bootstrap.profile()?),
+                args.avro_json.into(),
+            ),
         })
     }
 

@@ -91,6 +91,8 @@ pub struct Args {
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration, requires = "transaction")]
     transaction_timeout: Duration,
     #[command(flatten)]
+    avro_json: super::schema::AvroJsonArg,
+    #[command(flatten)]
     registry: RegistryAddress,
     #[command(flatten)]
     bootstrap: Bootstrap,

@@ -1,8 +1,11 @@
 //! `klamm schema`: the schema registry of a broker, or any other with Confluent's REST API.
 
+mod avro_json;
+mod catalog;
 mod http;
 mod https;
 mod records;
+mod reference;
 
 use std::path::{Path, PathBuf};
 
@@ -11,9 +14,11 @@ use klamm_config::text_file;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+pub use self::avro_json::AvroJsonArg;
 use self::http::Registry;
 pub use self::http::RegistryAddress;
 pub use self::records::{RecordReader, RecordWriter};
+use self::reference::ReferenceArg;
 use super::connect::SecurityArgs;
 use super::error::CliError;
 use super::output::{print, print_document, table, Column, Output};
@@ -76,6 +81,10 @@ struct SchemaFile {
     /// [default: by the file's name, which ends in .proto, .json or anything else for Avro]
     #[arg(long = "type", value_enum, value_name = "TYPE")]
     schema_type: Option<SchemaType>,
+    /// A registered schema that this one uses; can be repeated. NAME is the path of the import, the full name of the Avro
+    /// type, or the URL in $ref. The subject defaults to NAME, and the version to the latest
+    #[arg(long = "reference", value_name = "NAME[=SUBJECT][:VERSION]")]
+    references: Vec<ReferenceArg>,
 }
 
 #[derive(Debug, clap::Args)]
@@ -162,6 +171,7 @@ impl SchemaFile {
             subject: subject.to_owned(),
             file: file.to_owned(),
             schema_type: None,
+            references: Vec::new(),
         }
     }
 
@@ -184,7 +194,9 @@ impl SchemaFile {
         let schema_type = self
             .schema_type
             .unwrap_or_else(|| SchemaType::of_file(&self.file));
-        Ok(json!({ "schema": text, "schemaType": schema_type.name() }))
+        Ok(
+            json!({ "schema": text, "schemaType": schema_type.name(), "references": self.references }),
+        )
     }
 }
 

@@ -12,13 +12,16 @@ mod error;
 mod framing;
 #[cfg(test)]
 mod oracle;
+mod tags;
 mod varint;
 
 use std::borrow::Cow;
 
+pub use avro::AvroJson;
 pub use difference::Difference;
 pub use error::SchemaError;
 pub use framing::{Framed, RecordPart, SchemaIdentifier};
+pub use tags::{Entity, EntityType, SchemaTags};
 
 /// The formats of schemas, with Confluent's names.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -133,9 +136,9 @@ impl Schema {
 
     /// The JSON text, on one line, of the data that a serialiser has written with this schema. The data is what follows the
     /// schema's id in a record. JSON isn't checked against its schema.
-    pub fn decode(&self, data: &[u8]) -> Result<String, SchemaError> {
+    pub fn decode(&self, data: &[u8], form: AvroJson) -> Result<String, SchemaError> {
         match self {
-            Schema::Avro(schema) => schema.decode(data),
+            Schema::Avro(schema) => schema.decode(data, form),
             Schema::Json(_) => json::compact(data),
             Schema::Protobuf(schema) => schema.decode(data),
         }
@@ -163,10 +166,11 @@ impl Schema {
         }
     }
 
-    /// The data of a record for which this is the JSON text. Of a Protobuf schema it is the first message.
-    pub fn encode(&self, json: &str) -> Result<Vec<u8>, SchemaError> {
+    /// The data of a record for which this is the JSON text. Of a Protobuf schema it is the first message. If the JSON
+    /// doesn't fit the schema, the error's place is a JSON pointer into it.
+    pub fn encode(&self, json: &str, form: AvroJson) -> Result<Vec<u8>, SchemaError> {
         match self {
-            Schema::Avro(schema) => schema.encode(json),
+            Schema::Avro(schema) => schema.encode(json, form),
             Schema::Json(schema) => schema.encode(json),
             Schema::Protobuf(schema) => schema.encode(json),
         }

@@ -23,7 +23,8 @@ impl Encoding {
                 .clone()
                 .unwrap_or_else(|| format!("{}-{part}", args.topic));
             let schema = schema.as_ref();
-            let writer = schema.map(|which| RecordWriter::new(&registry, &subject, which));
+            let writer = schema
+                .map(|which| RecordWriter::new(&registry, &subject, which, args.avro_json.into()));
             writer.transpose()
         };
         Ok(Encoding {

@@ -3,81 +3,20 @@
 use std::collections::HashMap;
 use std::path::Path;
 
-use serde::Deserialize;
 use serde_json::value::RawValue;
 use tokio::task::spawn_blocking;
 
 use klamm_record::RecordView;
-use klamm_schema::{Framed, RecordPart, Reference, Schema, SchemaIdentifier, SchemaType};
+use klamm_schema::{AvroJson, Framed, RecordPart, Schema, SchemaIdentifier};
 
+use super::catalog::Catalog;
 use super::http::Registry;
-use super::{Registered, SchemaFile};
+use super::SchemaFile;
 use crate::error::CliError;
 use crate::output::warn;
 
-/// References of references.
-const DEPTH_MAX: usize = 100;
 /// After this many, a topic without a subject of its own is taken to hold other data, and the registry is left alone.
 const UNKNOWN_IDS_MAX: usize = 20;
-
-/// A schema as the registry stores it.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Stored {
-    schema: String,
-    schema_type: Option<String>,
-    #[serde(default)]
-    references: Vec<StoredReference>,
-}
-
-#[derive(Deserialize)]
-struct StoredReference {
-    name: String,
-    subject: String,
-    version: u32,
-}
-
-fn find(registry: &Registry, schema: SchemaIdentifier) -> Result<Option<Schema>, CliError> {
-    let kind = match schema {
-        SchemaIdentifier::Id(_) => "ids",
-        SchemaIdentifier::Guid(_) => "guids",
-    };
-    let stored = registry.find(&["schemas", kind, &schema.to_string()], "")?;
-    stored.map(|stored| parse(registry, stored)).transpose()
-}
-
-fn parse(registry: &Registry, stored: Stored) -> Result<Schema, CliError> {
-    let name = stored.schema_type.as_deref().unwrap_or_default();
-    let schema_type = match name {
-        "" => SchemaType::Avro,
-        name => SchemaType::from_name(name)
-            .ok_or_else(|| CliError::failed(format!("there are no {name} schemas here")))?,
-    };
-    let references = references(registry, stored.references, 0)?;
-    let schema = Schema::parse_stored(schema_type, &stored.schema, &references);
-    schema.map_err(|error| CliError::failed(format!("the registry's schema is invalid: {error}")))
-}
-
-fn references(
-    registry: &Registry,
-    stored: Vec<StoredReference>,
-    depth: usize,
-) -> Result<Vec<Reference>, CliError> {
-    if depth == DEPTH_MAX {
-        return Err(CliError::failed("the schema's references have no end"));
-    }
-    let found = stored.into_iter().map(|reference| {
-        let version = reference.version.to_string();
-        let path = ["subjects", &reference.subject, "versions", &version];
-        let stored: Stored = registry.get(&path, "deleted=true")?;
-        Ok(Reference {
-            name: reference.name,
-            text: stored.schema,
-            references: references(registry, stored.references, depth + 1)?,
-        })
-    });
-    found.collect()
-}
 
 /// Turns keys and values into JSON, if their topic has schemas.
 ///
@@ -85,7 +24,8 @@ fn references(
 /// strategies: `TOPIC-key` or `TOPIC-value`, the record's name, or `TOPIC-` and that name.
 pub struct RecordReader {
     /// `None` after it hasn't answered.
-    registry: Option<Registry>,
+    catalog: Option<Catalog>,
+    form: AvroJson,
     /// The subjects that were looked for, and whether they exist.
     subjects: HashMap<String, bool>,
     /// Without those that the registry doesn't have.
@@ -94,9 +34,10 @@ pub struct RecordReader {
 }
 
 impl RecordReader {
-    pub fn new(registry: Registry) -> RecordReader {
+    pub fn new(registry: Registry, form: AvroJson) -> RecordReader {
         RecordReader {
-            registry: Some(registry),
+            catalog: Some(Catalog::new(registry)),
+            form,
             subjects: HashMap::new(),
             known: HashMap::new(),
             unknown_ids: 0,
@@ -128,12 +69,12 @@ impl RecordReader {
         let has_topic_subject = self.has_subject(format!("{topic}-{part}")).await;
         let may_ask = has_topic_subject || self.unknown_ids < UNKNOWN_IDS_MAX;
         if may_ask && !self.known.contains_key(&id) {
-            let schema = self.ask(move |registry| find(registry, id)).await.flatten();
+            let schema = self.ask(move |catalog| catalog.find(id)).await.flatten();
             self.unknown_ids += usize::from(schema.is_none());
             self.known.insert(id, schema);
         }
         let schema = self.known.get(&id)?.as_ref()?;
-        let json = schema.decode(&data).ok()?;
+        let json = schema.decode(&data, self.form).ok()?;
         if !has_topic_subject {
             let name = schema.record_name(&data)?.into_owned();
             if !self.has_subject(format!("{topic}-{name}")).await && !self.has_subject(name).await {
@@ -148,10 +89,10 @@ impl RecordReader {
             return *exists;
         }
         let wanted = subject.clone();
-        let find = move |registry: &Registry| {
+        let find = move |catalog: &mut Catalog| {
             // Records need their schemas also after these are deleted.
             let path = ["subjects", &wanted, "versions"];
-            let versions = registry.find::<Vec<u32>>(&path, "deleted=true")?;
+            let versions = catalog.registry.find::<Vec<u32>>(&path, "deleted=true")?;
             Ok(versions.is_some())
         };
         let exists = self.ask(find).await.unwrap_or(false);
@@ -159,20 +100,25 @@ impl RecordReader {
         exists
     }
 
-    /// Asks on another thread, so that a member of a group can go on with its heartbeats. `None` if the registry doesn't
+    /// Asks on another thread, so that a member of a group can continue its heartbeats. `None` if the registry doesn't
     /// answer. It isn't asked again then.
     async fn ask<T: Send + 'static>(
         &mut self,
-        question: impl FnOnce(&Registry) -> Result<T, CliError> + Send + 'static,
+        question: impl FnOnce(&mut Catalog) -> Result<T, CliError> + Send + 'static,
     ) -> Option<T> {
-        let registry = self.registry.clone()?;
-        match spawn_blocking(move || question(&registry)).await.ok()? {
-            Ok(answer) => Some(answer),
-            Err(error) => {
+        let mut catalog = self.catalog.take()?;
+        match spawn_blocking(move || (question(&mut catalog), catalog))
+            .await
+            .ok()?
+        {
+            (Ok(answer), catalog) => {
+                self.catalog = Some(catalog);
+                Some(answer)
+            }
+            (Err(error), _) => {
                 warn(&format!(
                     "can't get the records' schemas, so bytes are shown instead: {error}"
                 ));
-                self.registry = None;
                 None
             }
         }
@@ -183,23 +129,25 @@ impl RecordReader {
 pub struct RecordWriter {
     id: u32,
     schema: Schema,
+    form: AvroJson,
 }
 
 impl RecordWriter {
     /// `which` is `latest`, a version of the subject, or a file, whose schema is registered there first.
-    pub fn new(registry: &Registry, subject: &str, which: &str) -> Result<RecordWriter, CliError> {
-        let is_version = which == "latest" || which.parse::<u32>().is_ok();
-        let id = match is_version {
-            true => {
-                let path = ["subjects", subject, "versions", which];
-                registry.get::<Registered>(&path, "")?.id
-            }
-            false => SchemaFile::new(subject, Path::new(which)).register(registry)?,
+    pub fn new(
+        registry: &Registry,
+        subject: &str,
+        which: &str,
+        form: AvroJson,
+    ) -> Result<RecordWriter, CliError> {
+        let mut catalog = Catalog::new(registry.clone());
+        let (id, schema) = if which == "latest" || which.parse::<u32>().is_ok() {
+            catalog.version(subject, which)?
+        } else {
+            let id = SchemaFile::new(subject, Path::new(which)).register(registry)?;
+            (id, catalog.of_subject(subject, id)?)
         };
-        let schema = find(registry, SchemaIdentifier::Id(id))?;
-        let schema = schema
-            .ok_or_else(|| CliError::failed(format!("the registry has no schema with id {id}")))?;
-        Ok(RecordWriter { id, schema })
+        Ok(RecordWriter { id, schema, form })
     }
 
     /// The bytes of a value that the JSON text describes.
@@ -209,7 +157,7 @@ impl RecordWriter {
         let json = json.trim_start_matches('\u{feff}');
         let data = self
             .schema
-            .encode(json)
+            .encode(json, self.form)
             .map_err(|error| error.to_string())?;
         Ok(SchemaIdentifier::Id(self.id).frame(&data))
     }

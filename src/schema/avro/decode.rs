@@ -1,24 +1,34 @@
 //! Turns records in Avro's binary encoding into JSON.
 //!
-//! The JSON is Avro's own: bytes are strings with a character for each byte, and a value of a union has the name of its
-//! type. The name is left out where a value has one type or is `null`, which most unions are for. [`super::encode`] reads
-//! both forms.
+//! Bytes are strings with a character for each byte, as in Avro's specification. [`AvroJson`] says how logical types and
+//! the values of unions are written.
 
 use std::fmt::Write;
 
+use base64::prelude::{Engine, BASE64_STANDARD};
+
 use super::binary::Reader;
 use super::json::{write_text, Json};
+use super::logical::Logical;
 use super::place::Place;
+use super::readable::{self, Underlying};
 use super::types::{Kind, Primitive, Record, TypeId, Types};
+use super::AvroJson;
 use crate::SchemaError;
 
 /// A few bytes can say that an array has billions of `null`. This many values may take no byte.
 const EMPTY_VALUES_MAX: usize = 1_000_000;
 
 /// Returns the JSON text, without white space.
-pub fn decode(types: &Types, root: TypeId, bytes: &[u8]) -> Result<String, SchemaError> {
+pub fn decode(
+    types: &Types,
+    root: TypeId,
+    bytes: &[u8],
+    form: AvroJson,
+) -> Result<String, SchemaError> {
     let mut decoder = Decoder {
         types,
+        form,
         reader: Reader::new(bytes, bytes.len() + EMPTY_VALUES_MAX),
         json: String::with_capacity(2 * bytes.len()),
         members: 0,
@@ -30,6 +40,7 @@ pub fn decode(types: &Types, root: TypeId, bytes: &[u8]) -> Result<String, Schem
 
 struct Decoder<'a> {
     types: &'a Types,
+    form: AvroJson,
     reader: Reader<'a>,
     json: String,
     /// How many members the last object had.
@@ -41,8 +52,41 @@ type Done = Result<(), SchemaError>;
 impl Decoder<'_> {
     fn value(&mut self, id: TypeId, place: &Place<'_>) -> Done {
         self.reader.begin_value(place)?;
-        let types = self.types;
-        match &types.get(id).kind {
+        let known = self.types.get(id);
+        match Logical::of(known).filter(|_| self.form == AvroJson::Readable) {
+            Some(logical) => self.logical(logical, &known.kind, place)?,
+            None => self.underlying(&known.kind, place)?,
+        }
+        self.reader.end_value();
+        Ok(())
+    }
+
+    /// A value that its logical type can't have is still shown, in a form that isn't mistaken for another value.
+    fn logical(&mut self, logical: Logical, kind: &Kind, place: &Place<'_>) -> Done {
+        let value = match kind {
+            Kind::Primitive(Primitive::Int) => Underlying::Number(self.reader.int(place)?.into()),
+            Kind::Primitive(Primitive::Long) => Underlying::Number(self.reader.long(place)?),
+            Kind::Primitive(Primitive::Bytes) => {
+                Underlying::Bytes(self.reader.bytes(place)?.into())
+            }
+            Kind::Fixed(size) => {
+                Underlying::Bytes(self.reader.fixed((*size).into(), place)?.into())
+            }
+            _ => return self.underlying(kind, place),
+        };
+        match (readable::print(logical, &value), value) {
+            (Some(text), _) => write_text(&text, &mut self.json),
+            (None, Underlying::Number(number)) => self.display(number),
+            (None, Underlying::Bytes(bytes)) => {
+                let base64 = BASE64_STANDARD.encode(bytes);
+                self.display(format_args!(r#"{{"base64":"{base64}"}}"#));
+            }
+        }
+        Ok(())
+    }
+
+    fn underlying(&mut self, kind: &Kind, place: &Place<'_>) -> Done {
+        match kind {
             Kind::Primitive(primitive) => self.primitive(*primitive, place)?,
             Kind::Fixed(size) => {
                 let bytes = self.reader.fixed((*size).into(), place)?;
@@ -54,7 +98,6 @@ impl Decoder<'_> {
             Kind::Union(branches) => self.union(branches, place)?,
             Kind::Record(record) => self.record(record, place)?,
         }
-        self.reader.end_value();
         Ok(())
     }
 
@@ -166,7 +209,7 @@ impl Decoder<'_> {
         self.value(branch, place)?;
         // An object with this name as its only key would be mistaken for the form with the name.
         let looks_named = || self.members == 1 && self.json[start..].starts_with(&name);
-        if branches.len() > nulls + 1 || looks_named() {
+        if self.form == AvroJson::Standard || branches.len() > nulls + 1 || looks_named() {
             self.json.insert_str(start, &name);
             self.json.push('}');
         }

@@ -180,12 +180,7 @@ fn fits_primitive(value: &Json, primitive: Primitive) -> bool {
         Primitive::Boolean => matches!(value, Json::Bool(_)),
         Primitive::Int => value.as_i32().is_some(),
         Primitive::Long => matches!(value, Json::Integer(_)),
-        Primitive::Float | Primitive::Double => {
-            matches!(
-                value,
-                Json::Integer(_) | Json::BigInteger(_) | Json::Double(_)
-            )
-        }
+        Primitive::Float | Primitive::Double => value.is_number(),
         Primitive::Bytes | Primitive::String => value.as_text().is_some(),
     }
 }

@@ -3,18 +3,29 @@
 //! It takes the forms that [`super::decode`] writes, and those that people write by hand: the type of a union's value may
 //! be left out, and so may fields with a default.
 
+use std::mem;
+
 use super::json::{Json, Properties};
+use super::logical::{self, Logical};
 use super::place::Place;
-use super::types::{Kind, Primitive, Record, TypeId, Types};
+use super::readable::{self, Underlying};
+use super::types::{Kind, Primitive, Record, Type, TypeId, Types};
+use super::AvroJson;
 use crate::{varint, SchemaError};
 
 /// Defaults of a recursive type may contain each other without end.
 const MAX_DEPTH: usize = 500;
 
 /// Returns the bytes of a value that fits the type.
-pub fn encode(types: &Types, root: TypeId, value: &Json) -> Result<Vec<u8>, SchemaError> {
+pub fn encode(
+    types: &Types,
+    root: TypeId,
+    value: &Json,
+    form: AvroJson,
+) -> Result<Vec<u8>, SchemaError> {
     let mut encoder = Encoder {
         types,
+        form,
         bytes: Vec::new(),
         depth: 0,
     };
@@ -24,6 +35,7 @@ pub fn encode(types: &Types, root: TypeId, value: &Json) -> Result<Vec<u8>, Sche
 
 struct Encoder<'a> {
     types: &'a Types,
+    form: AvroJson,
     bytes: Vec<u8>,
     depth: usize,
 }
@@ -38,9 +50,34 @@ impl Encoder<'_> {
             )));
         }
         self.depth += 1;
+        let known = self.types.get(id);
+        match self.logical(known, value) {
+            Some(parsed) => match (parsed.map_err(|reason| place.error(reason))?, &known.kind) {
+                (Underlying::Number(number), _) => varint::write(number, &mut self.bytes),
+                (Underlying::Bytes(bytes), Kind::Fixed(_)) => self.bytes.extend(&*bytes),
+                (Underlying::Bytes(bytes), _) => self.sized(&bytes),
+            },
+            None => self.underlying(id, value, place)?,
+        }
+        self.depth -= 1;
+        Ok(())
+    }
+
+    /// What is stored for a value of a logical type, or why it doesn't fit. `None` if no logical type applies.
+    fn logical(&self, known: &Type, value: &Json) -> Option<Result<Underlying<'static>, String>> {
+        if self.form != AvroJson::Readable {
+            return None;
+        }
+        if logical::is_invalid_decimal(known) {
+            let reason = "the schema's precision or scale isn't valid for this decimal, so readers see only bytes";
+            return Some(Err(reason.to_owned()));
+        }
+        Some(readable::parse(Logical::of(known)?, &known.kind, value))
+    }
+
+    fn underlying(&mut self, id: TypeId, value: &Json, place: &Place<'_>) -> Done {
         let types = self.types;
-        let known = types.get(id);
-        match (&known.kind, value) {
+        match (&types.get(id).kind, value) {
             (Kind::Primitive(primitive), _) => {
                 let written = self.primitive(*primitive, value);
                 written.ok_or_else(|| self.mismatch(id, value, place))?;
@@ -84,7 +121,6 @@ impl Encoder<'_> {
             }
             _ => return Err(self.mismatch(id, value, place)),
         }
-        self.depth -= 1;
         Ok(())
     }
 
@@ -96,7 +132,20 @@ impl Encoder<'_> {
             }
             _ => self.types.get(id).full_name().to_owned(),
         };
-        place.error(format!("expected {expected}, found {}", value.kind()))
+        let found = match (&self.types.get(id).kind, value) {
+            (Kind::Primitive(Primitive::Float | Primitive::Double), _) if value.is_number() => {
+                "a number beyond its range"
+            }
+            (
+                Kind::Primitive(Primitive::Int | Primitive::Long),
+                Json::Integer(_) | Json::BigInteger(_),
+            ) => "an integer beyond its range",
+            (Kind::Primitive(Primitive::Bytes) | Kind::Fixed(_), Json::Text(_)) => {
+                "a character above U+00FF, which is no byte"
+            }
+            _ => value.kind(),
+        };
+        place.error(format!("expected {expected}, found {found}"))
     }
 
     /// `None` if the value doesn't fit.
@@ -106,11 +155,8 @@ impl Encoder<'_> {
             (Primitive::Boolean, Json::Bool(value)) => self.bytes.push(u8::from(*value)),
             (Primitive::Int, _) => varint::write(value.as_i32()?.into(), &mut self.bytes),
             (Primitive::Long, Json::Integer(number)) => varint::write(*number, &mut self.bytes),
-            (Primitive::Float, _) => {
-                let number = number(value)? as f32;
-                self.bytes.extend(number.to_le_bytes());
-            }
-            (Primitive::Double, _) => self.bytes.extend(number(value)?.to_le_bytes()),
+            (Primitive::Float, _) => self.bytes.extend(float(value)?.to_le_bytes()),
+            (Primitive::Double, _) => self.bytes.extend(double(value)?.to_le_bytes()),
             (Primitive::Bytes, Json::Text(text)) => {
                 let bytes = latin1(text)?;
                 self.sized(&bytes);
@@ -126,15 +172,22 @@ impl Encoder<'_> {
             return Err(place.error(format!("there is no field {unknown:?}")));
         }
         for (name, field) in &record.fields {
-            let value = members.get(name).or(field.default.as_ref());
-            let value =
-                value.ok_or_else(|| place.error(format!("the field {name:?} is missing")))?;
-            self.value(field.field_type, value, &place.key(name))?;
+            match (members.get(name), &field.default) {
+                (Some(value), _) => self.value(field.field_type, value, &place.key(name))?,
+                (None, Some(default)) => {
+                    // Schemas give the defaults of logical types as they are stored.
+                    let form = mem::replace(&mut self.form, AvroJson::Standard);
+                    self.value(field.field_type, default, &place.key(name))?;
+                    self.form = form;
+                }
+                (None, None) => return Err(place.error(format!("the field {name:?} is missing"))),
+            }
         }
         Ok(())
     }
 
-    /// The branch that the value names, or the first that it fits, and the value without the name.
+    /// The branch that the value names, or else the first that holds it unchanged, or else the first that it fits. With it
+    /// the value without the name.
     fn branch<'v>(&self, branches: &[TypeId], value: &'v Json) -> Option<(usize, &'v Json)> {
         if let Json::Object(members) = value {
             if let (1, Some((name, inner))) = (members.len(), members.first()) {
@@ -144,19 +197,42 @@ impl Encoder<'_> {
                 }
             }
         }
-        let index = branches.iter().position(|id| self.may_fit(*id, value))?;
+        let fits = |id: &TypeId| self.may_fit(*id, value);
+        let keeps = |id: &TypeId| fits(id) && !is_changed_by(&self.types.get(*id).kind, value);
+        let index = (branches.iter().position(keeps))
+            .or_else(|| branches.iter().position(fits))
+            .or_else(|| self.only_candidate(branches, value))?;
         Some((index, value))
+    }
+
+    /// The only type of a union besides `null`. Its own error says best why a value doesn't fit.
+    fn only_candidate(&self, branches: &[TypeId], value: &Json) -> Option<usize> {
+        let is_null = |index: &usize| {
+            matches!(
+                self.types.get(branches[*index]).kind,
+                Kind::Primitive(Primitive::Null)
+            )
+        };
+        let mut others = (0..branches.len()).filter(|index| !is_null(index));
+        others
+            .next()
+            .filter(|_| others.next().is_none() && *value != Json::Null)
     }
 
     /// Whether the value has the form of this type, without a look at what it contains.
     fn may_fit(&self, id: TypeId, value: &Json) -> bool {
-        match (&self.types.get(id).kind, value) {
+        let known = self.types.get(id);
+        if let Some(parsed) = self.logical(known, value) {
+            return parsed.is_ok();
+        }
+        match (&known.kind, value) {
             (Kind::Primitive(primitive), _) => match primitive {
                 Primitive::Null => matches!(value, Json::Null),
                 Primitive::Boolean => matches!(value, Json::Bool(_)),
                 Primitive::Int => value.as_i32().is_some(),
                 Primitive::Long => matches!(value, Json::Integer(_)),
-                Primitive::Float | Primitive::Double => number(value).is_some(),
+                Primitive::Float => float(value).is_some(),
+                Primitive::Double => double(value).is_some(),
                 Primitive::Bytes => value.as_text().and_then(latin1).is_some(),
                 Primitive::String => value.as_text().is_some(),
             },
@@ -193,10 +269,42 @@ impl Encoder<'_> {
     }
 }
 
-fn number(value: &Json) -> Option<f64> {
+/// Whether this type would round a number, or turn a word such as "NaN" into one.
+fn is_changed_by(kind: &Kind, value: &Json) -> bool {
+    let stored = match kind {
+        // By the digits that it is printed with.
+        Kind::Primitive(Primitive::Float) => {
+            float(value).and_then(|it| it.to_string().parse().ok())
+        }
+        Kind::Primitive(Primitive::Double) => double(value),
+        _ => return false,
+    };
+    match value {
+        Json::Text(_) => true,
+        Json::Integer(number) => stored.map(|it: f64| it as i128) != Some((*number).into()),
+        _ => stored != double(value),
+    }
+}
+
+/// `None` also for a number that would become infinite.
+fn float(value: &Json) -> Option<f32> {
+    let wide = double(value)?;
+    let narrow = match value {
+        // Rounding twice can give another number.
+        Json::Fraction(digits) => digits.parse().ok()?,
+        _ => wide as f32,
+    };
+    (narrow.is_finite() == wide.is_finite()).then_some(narrow)
+}
+
+/// `None` also for a number that would become infinite.
+fn double(value: &Json) -> Option<f64> {
     match value {
         Json::Integer(number) => Some(*number as f64),
-        Json::BigInteger(digits) => digits.parse().ok(),
+        Json::BigInteger(digits) | Json::Fraction(digits) => digits
+            .parse()
+            .ok()
+            .filter(|number: &f64| number.is_finite()),
         Json::Double(number) => Some(*number),
         Json::Text(word) => match &**word {
             "NaN" => Some(f64::NAN),

@@ -14,6 +14,8 @@ pub enum Json {
     BigInteger(Box<str>),
     /// A number that was written with a fraction or an exponent.
     Double(f64),
+    /// The same in a record, where all digits may count: as it was written.
+    Fraction(Box<str>),
     Text(String),
     Array(Vec<Json>),
     Object(Box<Properties>),
@@ -53,13 +55,20 @@ impl Json {
         }
     }
 
+    pub fn is_number(&self) -> bool {
+        matches!(
+            self,
+            Json::Integer(_) | Json::BigInteger(_) | Json::Double(_) | Json::Fraction(_)
+        )
+    }
+
     /// For messages.
     pub fn kind(&self) -> &'static str {
         match self {
             Json::Null => "null",
             Json::Bool(_) => "a boolean",
             Json::Integer(_) | Json::BigInteger(_) => "an integer",
-            Json::Double(_) => "a number",
+            Json::Double(_) | Json::Fraction(_) => "a number",
             Json::Text(_) => "a string",
             Json::Array(_) => "an array",
             Json::Object(_) => "an object",
@@ -88,7 +97,7 @@ impl Json {
                 // Writing to a string never fails.
                 let _ = write!(out, "{number}");
             }
-            Json::BigInteger(digits) => out.push_str(digits),
+            Json::BigInteger(digits) | Json::Fraction(digits) => out.push_str(digits),
             Json::Double(number) => write_double(*number, out),
             Json::Text(text) => write_text(text, out),
             Json::Array(elements) => {

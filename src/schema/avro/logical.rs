@@ -1,62 +1,80 @@
-//! Logical types. Java's library ignores one that doesn't fit its type, so they are never an error.
+//! Logical types. Java's library ignores one that doesn't fit its type, so they are never an error in a schema.
 
+use super::calendar::Unit::{self, Micros, Millis, Nanos};
 use super::json::Json;
 use super::types::{Kind, Primitive, Type};
 
-/// The properties that make a valid logical type of a type, or none.
-pub fn keys(annotated: &Type) -> &'static [&'static str] {
-    let property = |key| annotated.properties.get(key);
-    let Some(word) = property("logicalType").and_then(Json::as_text) else {
-        return &[];
-    };
-    let primitive = match &annotated.kind {
-        Kind::Primitive(primitive) => Some(*primitive),
-        _ => None,
-    };
-    let size = match &annotated.kind {
-        Kind::Fixed(size) => Some(*size),
-        _ => None,
-    };
-    let fits = match word {
-        "decimal" => return decimal_keys(annotated, primitive, size),
-        "big-decimal" => primitive == Some(Primitive::Bytes),
-        "uuid" => primitive == Some(Primitive::String) || size == Some(16),
-        "duration" => size == Some(12),
-        "date" | "time-millis" => primitive == Some(Primitive::Int),
-        "time-micros"
-        | "timestamp-millis"
-        | "timestamp-micros"
-        | "timestamp-nanos"
-        | "local-timestamp-millis"
-        | "local-timestamp-micros"
-        | "local-timestamp-nanos" => primitive == Some(Primitive::Long),
-        _ => false,
-    };
-    if fits {
-        &["logicalType"]
-    } else {
-        &[]
+/// A logical type that is valid for the type that has it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Logical {
+    Decimal {
+        precision: i32,
+        scale: i32,
+    },
+    /// Each value has its own scale.
+    BigDecimal,
+    Uuid,
+    Duration,
+    Date,
+    Time(Unit),
+    Timestamp(Unit),
+    LocalTimestamp(Unit),
+}
+
+impl Logical {
+    pub fn of(annotated: &Type) -> Option<Logical> {
+        use Primitive::{Bytes, Int, Long, String};
+        Some(match (word(annotated)?, &annotated.kind) {
+            ("decimal", Kind::Primitive(Bytes)) => decimal(annotated, f64::from(i32::MAX))?,
+            ("decimal", Kind::Fixed(size)) => {
+                let bits = 8.0 * f64::from(*size) - 1.0;
+                decimal(annotated, (f64::log10(2.0) * bits).floor())?
+            }
+            ("big-decimal", Kind::Primitive(Bytes)) => Logical::BigDecimal,
+            ("uuid", Kind::Primitive(String) | Kind::Fixed(16)) => Logical::Uuid,
+            ("duration", Kind::Fixed(12)) => Logical::Duration,
+            ("date", Kind::Primitive(Int)) => Logical::Date,
+            ("time-millis", Kind::Primitive(Int)) => Logical::Time(Millis),
+            ("time-micros", Kind::Primitive(Long)) => Logical::Time(Micros),
+            ("timestamp-millis", Kind::Primitive(Long)) => Logical::Timestamp(Millis),
+            ("timestamp-micros", Kind::Primitive(Long)) => Logical::Timestamp(Micros),
+            ("timestamp-nanos", Kind::Primitive(Long)) => Logical::Timestamp(Nanos),
+            ("local-timestamp-millis", Kind::Primitive(Long)) => Logical::LocalTimestamp(Millis),
+            ("local-timestamp-micros", Kind::Primitive(Long)) => Logical::LocalTimestamp(Micros),
+            ("local-timestamp-nanos", Kind::Primitive(Long)) => Logical::LocalTimestamp(Nanos),
+            _ => return None,
+        })
     }
 }
 
-fn decimal_keys(
-    annotated: &Type,
-    primitive: Option<Primitive>,
-    size: Option<i32>,
-) -> &'static [&'static str] {
-    let max_precision = match size {
-        Some(size) => (f64::log10(2.0) * (8.0 * f64::from(size) - 1.0)).floor(),
-        None if primitive == Some(Primitive::Bytes) => f64::from(i32::MAX),
-        None => 0.0,
-    };
-    let number = |key| annotated.properties.get(key).map(Json::as_i32);
-    let precision = number("precision").flatten().unwrap_or(0);
-    let scale = number("scale").unwrap_or(Some(0)).unwrap_or(-1);
-    if precision <= 0 || f64::from(precision) > max_precision || !(0..=precision).contains(&scale) {
-        &[]
-    } else if scale == 0 {
-        &["logicalType", "precision"]
-    } else {
-        &["logicalType", "precision", "scale"]
+/// The properties that make a valid logical type of a type, or none.
+pub fn keys(annotated: &Type) -> &'static [&'static str] {
+    match Logical::of(annotated) {
+        None => &[],
+        Some(Logical::Decimal { scale: 0, .. }) => &["logicalType", "precision"],
+        Some(Logical::Decimal { .. }) => &["logicalType", "precision", "scale"],
+        Some(_) => &["logicalType"],
     }
+}
+
+/// Whether bytes are meant to be a decimal, but lack a valid precision or scale.
+pub fn is_invalid_decimal(annotated: &Type) -> bool {
+    matches!(
+        annotated.kind,
+        Kind::Primitive(Primitive::Bytes) | Kind::Fixed(_)
+    ) && word(annotated) == Some("decimal")
+        && Logical::of(annotated).is_none()
+}
+
+fn word(annotated: &Type) -> Option<&str> {
+    annotated.properties.get("logicalType")?.as_text()
+}
+
+fn decimal(annotated: &Type, precision_max: f64) -> Option<Logical> {
+    let number = |key| annotated.properties.get(key).map(Json::as_i32);
+    let precision = number("precision")??;
+    let scale = number("scale").unwrap_or(Some(0))?;
+    let is_valid =
+        precision > 0 && f64::from(precision) <= precision_max && (0..=precision).contains(&scale);
+    is_valid.then_some(Logical::Decimal { precision, scale })
 }

@@ -3,7 +3,9 @@
 mod attributes;
 mod binary;
 mod branches;
+mod calendar;
 mod compare;
+mod decimal;
 mod decode;
 mod defaults;
 mod difference;
@@ -15,6 +17,8 @@ mod normal;
 mod parse;
 mod place;
 mod read;
+mod readable;
+mod tags;
 mod types;
 mod validate;
 mod write;
@@ -27,6 +31,20 @@ use parse::{Checks, Parser};
 use std::collections::HashSet;
 use types::{Kind, Primitive, TypeId, Types};
 use write::{write, Form};
+
+/// How records are written in JSON.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum AvroJson {
+    /// Logical types as people write them, such as `"12.34"` and `"2026-01-31"`. A union's value names its type only
+    /// if it could have several besides `null`.
+    #[default]
+    Readable,
+    /// The same, but logical types are the numbers and bytes that they are stored as.
+    Underlying,
+    /// The JSON encoding of Avro's specification: logical types as they are stored, and each union's value with the name
+    /// of its type.
+    Standard,
+}
 
 /// A valid schema with its references.
 #[derive(Clone, Debug)]
@@ -96,14 +114,14 @@ impl AvroSchema {
     }
 
     /// See [`Schema::decode`](crate::Schema::decode).
-    pub fn decode(&self, data: &[u8]) -> Result<String, SchemaError> {
+    pub fn decode(&self, data: &[u8], form: AvroJson) -> Result<String, SchemaError> {
         if !self.is_raw_bytes() {
-            return decode::decode(&self.types, self.root, data);
+            return decode::decode(&self.types, self.root, data, form);
         }
         let mut with_length = Vec::new();
         varint::write(data.len() as i64, &mut with_length);
         with_length.extend_from_slice(data);
-        decode::decode(&self.types, self.root, &with_length)
+        decode::decode(&self.types, self.root, &with_length, form)
     }
 
     /// See [`Schema::validate`](crate::Schema::validate).
@@ -129,8 +147,8 @@ impl AvroSchema {
     }
 
     /// See [`Schema::encode`](crate::Schema::encode).
-    pub fn encode(&self, json: &str) -> Result<Vec<u8>, SchemaError> {
-        let encoded = encode::encode(&self.types, self.root, &read::read(json)?)?;
+    pub fn encode(&self, json: &str, form: AvroJson) -> Result<Vec<u8>, SchemaError> {
+        let encoded = encode::encode(&self.types, self.root, &read::read_record(json)?, form)?;
         if !self.is_raw_bytes() {
             return Ok(encoded);
         }

@@ -6,9 +6,26 @@ use crate::SchemaError;
 /// How deep arrays and objects may be nested, as in Java.
 pub const MAX_DEPTH: usize = 1000;
 
-/// Reads a text that holds one value. The error tells line and column.
+/// What a text holds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Content {
+    Schema,
+    Record,
+}
+
+/// Reads the text of a schema. The error tells line and column.
 pub fn read(text: &str) -> Result<Json, SchemaError> {
+    read_as(Content::Schema, text)
+}
+
+/// The same for a record, whose numbers keep all their digits.
+pub fn read_record(text: &str) -> Result<Json, SchemaError> {
+    read_as(Content::Record, text)
+}
+
+fn read_as(content: Content, text: &str) -> Result<Json, SchemaError> {
     let mut reader = Reader {
+        content,
         text,
         bytes: text.as_bytes(),
         position: 0,
@@ -22,13 +39,15 @@ pub fn read(text: &str) -> Result<Json, SchemaError> {
     }
     let value = reader.value()?;
     reader.skip_space()?;
-    match reader.peek() {
-        None => Ok(value),
-        Some(_) => Err(reader.error("there is more text after the schema")),
+    match (reader.peek(), content) {
+        (None, _) => Ok(value),
+        (_, Content::Schema) => Err(reader.error("there is more text after the schema")),
+        (_, Content::Record) => Err(reader.error("there is more text after the value")),
     }
 }
 
 struct Reader<'t> {
+    content: Content,
     text: &'t str,
     bytes: &'t [u8],
     position: usize,
@@ -228,6 +247,7 @@ impl Reader<'_> {
         Ok(match number.parse() {
             Ok(small) if integral => Json::Integer(small),
             _ if integral => Json::BigInteger(number.into()),
+            _ if self.content == Content::Record => Json::Fraction(number.into()),
             _ => Json::Double(number.parse().unwrap_or(f64::NAN)),
         })
     }

@@ -22,6 +22,7 @@ mod load;
 mod number;
 mod parse;
 mod pattern;
+mod tags;
 mod types;
 mod uri;
 mod validate;

@@ -82,8 +82,32 @@ const CONFLUENT_DECIMAL: &str =
 
 const CONFLUENT_VARIANT: &str = "message Variant { bytes metadata = 1; bytes value = 2; }";
 
+/// By their paths, whose folders are their packages.
+const TEXTS: &[(&str, &str)] = &[
+    ("confluent/meta.proto", CONFLUENT_META),
+    ("confluent/type/decimal.proto", CONFLUENT_DECIMAL),
+    ("confluent/type/variant.proto", CONFLUENT_VARIANT),
+    ("google/type/calendar_period.proto", CALENDAR_PERIOD),
+    ("google/type/color.proto", COLOR),
+    ("google/type/date.proto", DATE),
+    ("google/type/datetime.proto", DATE_TIME),
+    ("google/type/dayofweek.proto", DAY_OF_WEEK),
+    ("google/type/decimal.proto", DECIMAL),
+    ("google/type/expr.proto", EXPR),
+    ("google/type/fraction.proto", FRACTION),
+    ("google/type/interval.proto", INTERVAL),
+    ("google/type/latlng.proto", LAT_LNG),
+    ("google/type/localized_text.proto", LOCALIZED_TEXT),
+    ("google/type/money.proto", MONEY),
+    ("google/type/month.proto", MONTH),
+    ("google/type/phone_number.proto", PHONE_NUMBER),
+    ("google/type/postal_address.proto", POSTAL_ADDRESS),
+    ("google/type/quaternion.proto", QUATERNION),
+    ("google/type/timeofday.proto", TIME_OF_DAY),
+];
+
 /// The file at this path with all that it imports. Nothing if it isn't built in.
-pub fn files(path: &str) -> Vec<FileDescriptorProto> {
+fn files(path: &str) -> Vec<FileDescriptorProto> {
     let mut files: Vec<FileDescriptorProto> = file(path).into_iter().collect();
     let mut done = 0;
     while let Some(next) = files.get(done) {
@@ -98,47 +122,30 @@ pub fn files(path: &str) -> Vec<FileDescriptorProto> {
     files
 }
 
-fn file(path: &str) -> Option<FileDescriptorProto> {
+/// The same without its imports.
+pub fn file(path: &str) -> Option<FileDescriptorProto> {
     if path.starts_with("google/protobuf/") {
         let file = DescriptorPool::global().get_file_by_name(path)?;
         return Some(file.file_descriptor_proto().clone());
     }
-    let (package, body) = match path {
-        "confluent/meta.proto" => ("confluent", CONFLUENT_META),
-        "confluent/type/decimal.proto" => ("confluent.type", CONFLUENT_DECIMAL),
-        "confluent/type/variant.proto" => ("confluent.type", CONFLUENT_VARIANT),
-        _ => (
-            "google.type",
-            google_type(path.strip_prefix("google/type/")?)?,
-        ),
-    };
+    let (_, body) = TEXTS.iter().find(|(known, _)| *known == path)?;
+    let package = path.rsplit_once('/')?.0.replace('/', ".");
     let text = format!("syntax = \"proto3\"; package {package}; {body}");
     let mut file = protox_parse::parse(path, &text).ok()?;
     file.source_code_info = None;
     Some(file)
 }
 
-fn google_type(name: &str) -> Option<&'static str> {
-    Some(match name {
-        "calendar_period.proto" => CALENDAR_PERIOD,
-        "color.proto" => COLOR,
-        "date.proto" => DATE,
-        "datetime.proto" => DATE_TIME,
-        "dayofweek.proto" => DAY_OF_WEEK,
-        "decimal.proto" => DECIMAL,
-        "expr.proto" => EXPR,
-        "fraction.proto" => FRACTION,
-        "interval.proto" => INTERVAL,
-        "latlng.proto" => LAT_LNG,
-        "localized_text.proto" => LOCALIZED_TEXT,
-        "money.proto" => MONEY,
-        "month.proto" => MONTH,
-        "phone_number.proto" => PHONE_NUMBER,
-        "postal_address.proto" => POSTAL_ADDRESS,
-        "quaternion.proto" => QUATERNION,
-        "timeofday.proto" => TIME_OF_DAY,
-        _ => return None,
-    })
+/// A pool with all built-in files.
+pub fn pool() -> &'static DescriptorPool {
+    static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
+        let mut pool = DescriptorPool::global();
+        let files = TEXTS.iter().filter_map(|(path, _)| file(path));
+        // A test compiles each of them.
+        let _ = pool.add_file_descriptor_protos(files);
+        pool
+    });
+    &POOL
 }
 
 /// The type of descriptors of files. Its options know those of `confluent/meta.proto`.

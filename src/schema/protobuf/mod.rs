@@ -9,14 +9,15 @@
 //! - Its normal text has enum values with negative numbers first, which proto3 forbids. Here they come last.
 //! - Its text lacks weak imports, and quotes around the default values of bytes. Here it has them.
 //! - It doesn't compare groups. Here they are compared as messages.
-//! - It takes types without their import, and fields whose names are the same in JSON. Here both are errors, as for
-//!   every Protobuf compiler.
+//! - It takes invalid names, numbers and ranges, such as a name or a field number that is defined twice. Here such
+//!   schemas can only be imported.
 
 mod builtin;
 mod compatibility;
 mod compile;
-mod data;
 mod descriptor;
+mod json;
+mod link;
 mod map_entry;
 mod message_path;
 mod names;
@@ -27,6 +28,7 @@ mod reexport;
 mod serialized;
 mod source;
 mod strict;
+mod tags;
 mod tree;
 mod validate;
 mod visit;
@@ -65,6 +67,16 @@ impl ProtobufSchema {
             messages: reexport::imported_file(&tree, references).map_or(tree.clone(), Arc::new),
             tree,
             compiled,
+        })
+    }
+
+    /// Takes any file with a valid grammar. Only its text is kept: it has no messages for records.
+    pub fn unchecked(text: &str) -> Result<ProtobufSchema, SchemaError> {
+        let tree = Source::read(text)?.tree;
+        Ok(ProtobufSchema {
+            text: printer::print(&tree).into(),
+            tree: tree.into(),
+            ..ProtobufSchema::parse(r#"syntax = "proto3";"#, &[])?
         })
     }
 
@@ -118,7 +130,7 @@ impl ProtobufSchema {
     /// See [`Schema::decode`](crate::Schema::decode).
     pub fn decode(&self, data: &[u8]) -> Result<String, SchemaError> {
         let (message, data) = self.split(data)?;
-        data::decode(&message, data)
+        json::decode(&message, data)
     }
 
     /// See [`Schema::validate`](crate::Schema::validate).
@@ -136,9 +148,8 @@ impl ProtobufSchema {
 
     /// See [`Schema::encode`](crate::Schema::encode).
     pub fn encode(&self, json: &str) -> Result<Vec<u8>, SchemaError> {
-        let mut bytes = encode_message_path(&[0]);
-        data::encode(&self.message(&[0])?, json, &mut bytes)?;
-        Ok(bytes)
+        let data = json::encode(&self.message(&[0])?, json)?;
+        Ok([encode_message_path(&[0]), data].concat())
     }
 
     fn message(&self, path: &[i32]) -> Result<MessageDescriptor, SchemaError> {

@@ -46,30 +46,51 @@ impl<'a> Names<'a> {
         self.pool.get_extension_by_name(&full)
     }
 
-    /// The innermost scope that has it counts.
     fn resolve(&self, name: &str, scope: &Scope, exists: impl Fn(&str) -> bool) -> Option<String> {
-        if let Some(full) = name.strip_prefix('.') {
-            return exists(full).then(|| full.to_owned());
-        }
-        let mut prefix = self.package.to_owned();
-        for part in scope {
-            if !prefix.is_empty() {
-                prefix.push('.');
-            }
-            prefix.push_str(part);
-        }
-        while !prefix.is_empty() {
-            let candidate = format!("{prefix}.{name}");
-            if exists(&candidate) {
-                return Some(candidate);
-            }
-            prefix.truncate(prefix.rfind('.').unwrap_or(0));
-        }
-        exists(name).then(|| name.to_owned())
+        let scope = (scope.iter()).fold(self.package.to_owned(), |outer, name| join(&outer, name));
+        resolve(name, &scope, exists)
     }
 }
 
-fn is_scalar(name: &str) -> bool {
+/// The full name for which `exists` holds. The innermost scope that has it counts.
+pub fn resolve(name: &str, scope: &str, exists: impl Fn(&str) -> bool) -> Option<String> {
+    if let Some(full) = name.strip_prefix('.') {
+        return exists(full).then(|| full.to_owned());
+    }
+    let mut prefix = scope;
+    while !prefix.is_empty() {
+        let candidate = format!("{prefix}.{name}");
+        if exists(&candidate) {
+            return Some(candidate);
+        }
+        prefix = &prefix[..prefix.rfind('.').unwrap_or(0)];
+    }
+    exists(name).then(|| name.to_owned())
+}
+
+/// The full name of something in a package or a message.
+pub fn join(scope: &str, name: &str) -> String {
+    match scope {
+        "" => name.to_owned(),
+        _ => format!("{scope}.{name}"),
+    }
+}
+
+/// The name that a field has in JSON unless an option gives it another.
+pub fn json_name(field: &str) -> String {
+    let mut derived = String::new();
+    let mut after_underscore = false;
+    for letter in field.chars() {
+        match letter {
+            '_' => after_underscore = true,
+            _ if std::mem::take(&mut after_underscore) => derived.push(letter.to_ascii_uppercase()),
+            _ => derived.push(letter),
+        }
+    }
+    derived
+}
+
+pub fn is_scalar(name: &str) -> bool {
     matches!(
         name,
         "double"

@@ -23,7 +23,7 @@ pub fn imported_file(file: &File, references: &[Reference]) -> Option<File> {
     match compile::by_name(references).get(import.path.as_str()) {
         Some(reference) => Some(Source::read(&reference.text).ok()?.tree),
         None => {
-            let descriptor = builtin::files(&import.path).first()?.encode_to_vec();
+            let descriptor = builtin::file(&import.path)?.encode_to_vec();
             descriptor::to_tree(&descriptor).ok()
         }
     }

@@ -6,10 +6,11 @@ use base64::prelude::{Engine, BASE64_STANDARD};
 use prost_reflect::prost::Message;
 use prost_reflect::{DynamicMessage, ReflectMessage, Value};
 
-use super::builtin;
 use super::compile::Compiled;
 use super::descriptor::{DOUBLE, FLOAT};
+use super::strict::written_name;
 use super::tree::print_float;
+use super::{builtin, names};
 
 /// In base64. Imports that nobody gave are left out, since the client couldn't find them either.
 pub fn serialize(schema: &Compiled) -> String {
@@ -64,6 +65,9 @@ fn clean_fields(parent: &mut DynamicMessage, field: &str) {
             }
             continue;
         }
+        if let Some(Value::String(name)) = child.get_field_by_name_mut("name") {
+            name.truncate(written_name(name).len());
+        }
         if has_derived_name(child) {
             child.clear_field_by_name("json_name");
         }
@@ -79,16 +83,7 @@ fn has_derived_name(field: &DynamicMessage) -> bool {
     let (Some(name), Some(json_name)) = (text("name"), text("json_name")) else {
         return false;
     };
-    let mut derived = String::new();
-    let mut after_underscore = false;
-    for letter in name.as_str().unwrap_or_default().chars() {
-        match letter {
-            '_' => after_underscore = true,
-            _ if std::mem::take(&mut after_underscore) => derived.push(letter.to_ascii_uppercase()),
-            _ => derived.push(letter),
-        }
-    }
-    json_name.as_str() == Some(&derived)
+    json_name.as_str() == Some(&names::json_name(name.as_str().unwrap_or_default()))
 }
 
 /// A default value with an exponent instead of dozens of digits, which clients refuse.

@@ -6,40 +6,53 @@
 //! - enums of proto3 that don't begin with zero, or lack it
 //! - reserved names and numbers, which may be used nevertheless
 //! - options behind a single extension number, which `protox-parse` doesn't know
+//! - fields whose names are the same in JSON, which get their own names there
+//! - enum values that share a number without `allow_alias`, empty oneofs, and labels in oneofs
+
+use std::collections::{HashMap, HashSet};
 
 use prost_reflect::DescriptorPool;
 
-use super::names::Names;
+use super::names::{json_name, Names};
 use super::normalize::normalize_options;
-use super::tree::{Enum, EnumValue, File, Import, ImportKind, Setting};
+use super::tree::{Enum, EnumValue, Field, File, Label, Message, Setting, Value};
 use super::{builtin, visit};
 
 /// The import for Confluent's options.
-pub const CONFLUENT_META: &str = "confluent/meta.proto";
+const CONFLUENT_META: &str = "confluent/meta.proto";
 
-/// A file that means the same for records.
-pub fn strict(file: &File) -> File {
-    let mut file = file.clone();
+/// Between the name and the number of a field that had to be renamed.
+const RENAMED: &str = "__renamed__";
+
+/// The file means the same for records afterwards.
+pub fn strict(file: &mut File) {
     let known = builtin::file_descriptor_type();
     let known = known.parent_pool();
     let mut has_extensions = false;
-    visit::options(&mut file, &mut |options, kind| {
+    visit::options(file, &mut |options, kind| {
         strict_options(options, kind, known);
         has_extensions |= options.iter().any(|option| option.name[0].is_extension);
     });
-    let mut imports = file.imports.iter();
-    if has_extensions && !imports.any(|import| import.path == CONFLUENT_META) {
-        file.imports.push(Import {
-            kind: ImportKind::Plain,
-            path: CONFLUENT_META.to_owned(),
-        });
+    if has_extensions {
+        file.import(CONFLUENT_META);
     }
     let is_proto3 = file.syntax.as_deref() == Some("proto3");
     file.enums
         .iter_mut()
         .for_each(|item| strict_enum(item, is_proto3));
-    visit::messages(&mut file, &mut |message| {
+    visit::messages(file, &mut |message| {
         message.reserved.clear();
+        message
+            .oneofs
+            .retain(|oneof| !oneof.fields.is_empty() || !oneof.groups.is_empty());
+        for field in message
+            .oneofs
+            .iter_mut()
+            .flat_map(|oneof| &mut oneof.fields)
+        {
+            field.label.take_if(|label| *label == Label::Optional);
+        }
+        separate_names(message, is_proto3);
         message
             .enums
             .iter_mut()
@@ -52,11 +65,87 @@ pub fn strict(file: &File) -> File {
             range.is_range = true;
         }
     });
-    file
+}
+
+/// Leaves only the options that say how records are encoded. The others may be repeated, or have values of a wrong type.
+pub fn remove_inessential_options(file: &mut File) {
+    visit::options(file, &mut |options, _| {
+        let mut essential = vec!["packed", "map_entry", "allow_alias", "json_name"];
+        options.retain(|option| {
+            let position = essential.iter().position(|name| option.is_standard(name));
+            position
+                .map(|position| essential.swap_remove(position))
+                .is_some()
+        });
+    });
+}
+
+/// The name that a field has in the schema's text.
+pub fn written_name(compiled: &str) -> &str {
+    compiled
+        .rsplit_once(RENAMED)
+        .map_or(compiled, |(written, _)| written)
+}
+
+/// In proto3 the compiler also refuses names that differ only in underscores and letter case.
+fn separate_names(message: &mut Message, is_proto3: bool) {
+    let mut uses: HashMap<Vec<u8>, usize> = HashMap::new();
+    for field in message.all_fields() {
+        *uses.entry(name_in_json(field)).or_default() += 1;
+    }
+    let (mut written, mut folded) = (HashSet::new(), HashSet::new());
+    for field in message.all_fields() {
+        // The very same name twice remains an error.
+        if !written.insert(field.name.clone()) {
+            continue;
+        }
+        let in_json = name_in_json(field);
+        let is_ambiguous = uses[&in_json] > 1;
+        let is_similar = is_proto3 && !folded.insert(field.name.replace('_', "").to_lowercase());
+        if is_ambiguous || is_similar {
+            let in_json = if is_ambiguous {
+                field.name.clone().into()
+            } else {
+                in_json
+            };
+            field
+                .options
+                .retain(|option| !option.is_standard("json_name"));
+            field
+                .options
+                .push(Setting::standard("json_name", Value::Text(in_json)));
+        }
+        if is_similar {
+            field.name = format!("{}{RENAMED}{}", field.name, field.number);
+        }
+    }
+}
+
+fn name_in_json(field: &Field) -> Vec<u8> {
+    match field
+        .options
+        .iter()
+        .find(|option| option.is_standard("json_name"))
+    {
+        Some(Setting {
+            value: Value::Text(name),
+            ..
+        }) => name.clone(),
+        _ => json_name(&field.name).into(),
+    }
 }
 
 fn strict_enum(item: &mut Enum, is_proto3: bool) {
     item.reserved.clear();
+    let mut numbers = HashSet::new();
+    if !item.values.iter().all(|value| numbers.insert(value.number)) {
+        item.options
+            .retain(|option| !option.is_standard("allow_alias"));
+        item.options.push(Setting::standard(
+            "allow_alias",
+            Value::Word("true".to_owned()),
+        ));
+    }
     if !is_proto3 {
         return;
     }

@@ -190,6 +190,26 @@ pub enum Value {
 /// The highest number that a field can have.
 pub const MAX_FIELD_NUMBER: i32 = 536_870_911;
 
+impl File {
+    /// Adds an import unless the file has it.
+    pub fn import(&mut self, path: &str) {
+        if !self.imports.iter().any(|import| import.path == path) {
+            self.imports.push(Import {
+                kind: ImportKind::Plain,
+                path: path.to_owned(),
+            });
+        }
+    }
+}
+
+impl Message {
+    /// With those of its oneofs.
+    pub fn all_fields(&mut self) -> impl Iterator<Item = &mut Field> {
+        let in_oneofs = self.oneofs.iter_mut().flat_map(|oneof| &mut oneof.fields);
+        self.fields.iter_mut().chain(in_oneofs)
+    }
+}
+
 impl Setting {
     /// An option of Protobuf's own.
     pub fn standard(name: &str, value: Value) -> Setting {

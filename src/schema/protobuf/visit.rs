@@ -1,5 +1,6 @@
 //! Changes all options or all messages of a [tree](super::tree), wherever they are.
 
+use super::names::join;
 use super::tree::{Enum, Extend, Field, File, Group, Message, Setting};
 
 /// Gets a list of options and the name of their type in `google.protobuf`.
@@ -21,35 +22,33 @@ pub fn options(file: &mut File, change: ChangeOptions) {
 
 /// Calls `change` for each message, for the nested ones and the bodies of groups too.
 pub fn messages(file: &mut File, change: &mut dyn FnMut(&mut Message)) {
-    bodies_in_extends(&mut file.extends, change);
-    file.messages
-        .iter_mut()
-        .for_each(|message| inner(message, change));
+    named_messages(file, &mut |message, _| change(message));
 }
 
-fn inner(message: &mut Message, change: &mut dyn FnMut(&mut Message)) {
-    change(message);
-    bodies(&mut message.groups, change);
-    for oneof in &mut message.oneofs {
-        bodies(&mut oneof.groups, change);
+/// The same with the full name of each.
+pub fn named_messages(file: &mut File, change: &mut dyn FnMut(&mut Message, &str)) {
+    let package = file.package.as_deref().unwrap_or_default();
+    let in_extends = file.extends.iter_mut().flat_map(|it| &mut it.groups);
+    for message in in_extends
+        .map(|group| &mut group.body)
+        .chain(&mut file.messages)
+    {
+        inner(message, package, change);
     }
-    bodies_in_extends(&mut message.extends, change);
-    message
-        .messages
-        .iter_mut()
-        .for_each(|nested| inner(nested, change));
 }
 
-fn bodies(groups: &mut [Group], change: &mut dyn FnMut(&mut Message)) {
-    groups
-        .iter_mut()
-        .for_each(|group| inner(&mut group.body, change));
-}
-
-fn bodies_in_extends(extends: &mut [Extend], change: &mut dyn FnMut(&mut Message)) {
-    extends
-        .iter_mut()
-        .for_each(|extend| bodies(&mut extend.groups, change));
+fn inner(message: &mut Message, scope: &str, change: &mut dyn FnMut(&mut Message, &str)) {
+    let name = join(scope, &message.name);
+    change(message, &name);
+    let in_oneofs = message.oneofs.iter_mut().flat_map(|it| &mut it.groups);
+    let in_extends = message.extends.iter_mut().flat_map(|it| &mut it.groups);
+    let groups = message.groups.iter_mut().chain(in_oneofs).chain(in_extends);
+    for nested in groups
+        .map(|group| &mut group.body)
+        .chain(&mut message.messages)
+    {
+        inner(nested, &name, change);
+    }
 }
 
 fn in_message(message: &mut Message, change: ChangeOptions) {

@@ -2,13 +2,14 @@
 
 use super::{parse, random, record};
 use crate::avro::AvroSchema;
+use crate::AvroJson::{Standard, Underlying};
 
 /// Encodes the JSON text, checks how it is written then, and returns the bytes.
 fn there_and_back(schema: &AvroSchema, json: &str, written: &str) -> Vec<u8> {
     let bytes = schema
-        .encode(json)
+        .encode(json, Underlying)
         .unwrap_or_else(|error| panic!("{error}: {json}"));
-    assert_eq!(schema.decode(&bytes).as_deref(), Ok(written));
+    assert_eq!(schema.decode(&bytes, Underlying).as_deref(), Ok(written));
     assert_eq!(schema.validate(&bytes), Ok(()));
     bytes
 }
@@ -90,7 +91,7 @@ fn an_error_names_the_place_and_what_is_wrong() {
         ),
         (
             r#"{"list":[{"n":2147483648}]}"#,
-            "expected int, found an integer (at /list/0/n)",
+            "expected int, found an integer beyond its range (at /list/0/n)",
         ),
         (
             r#"{"list":[{}]}"#,
@@ -103,15 +104,20 @@ fn an_error_names_the_place_and_what_is_wrong() {
             "expected a name in quotes, but the text ends (at line 1, column 2)",
         ),
     ] {
-        assert_eq!(schema.encode(json).unwrap_err().to_string(), error);
+        assert_eq!(
+            schema.encode(json, Underlying).unwrap_err().to_string(),
+            error
+        );
     }
-    let bytes = schema.encode(r#"{"list":[{"n":1000}]}"#).unwrap();
+    let bytes = schema
+        .encode(r#"{"list":[{"n":1000}]}"#, Underlying)
+        .unwrap();
     for end in 0..bytes.len() {
-        let error = schema.decode(&bytes[..end]).unwrap_err();
+        let error = schema.decode(&bytes[..end], Underlying).unwrap_err();
         assert_eq!(error.message, "the data ends too early", "{end}");
     }
     let more = [&bytes[..], b"x"].concat();
-    let error = schema.decode(&more).unwrap_err().to_string();
+    let error = schema.decode(&more, Underlying).unwrap_err().to_string();
     assert_eq!(error, "1 more bytes follow the value (at /)");
 }
 
@@ -120,11 +126,11 @@ fn an_error_names_the_place_and_what_is_wrong() {
 fn a_few_bytes_do_not_become_billions_of_values() {
     let nulls = parse(r#"{"type":"array","items":"null"}"#);
     let error = nulls
-        .decode(b"\xfe\xff\xff\xff\xff\xff\xff\x7f")
+        .decode(b"\xfe\xff\xff\xff\xff\xff\xff\x7f", Underlying)
         .unwrap_err();
     assert_eq!(error.message, "there are too many values without any bytes");
     let list = parse(&record(r#"{"name":"next","type":["null","R"]}"#));
-    let error = list.decode(&[2; 10_000]).unwrap_err();
+    let error = list.decode(&[2; 10_000], Underlying).unwrap_err();
     assert!(error.message.ends_with("500 levels deep"), "{error}");
 }
 
@@ -138,16 +144,18 @@ fn what_any_bytes_say_can_be_written_again() {
         };
         let bytes: Vec<u8> = (0..100).map(|at| random::byte(seed, at)).collect();
         // Each length, since few of them are right.
-        let Some(json) = (0..bytes.len()).find_map(|end| schema.decode(&bytes[..end]).ok()) else {
+        let Some(json) =
+            (0..bytes.len()).find_map(|end| schema.decode(&bytes[..end], Underlying).ok())
+        else {
             continue;
         };
         decoded += 1;
         let bytes = schema
-            .encode(&json)
+            .encode(&json, Underlying)
             .unwrap_or_else(|error| panic!("{error}: {json} {text}"));
         // A key that was there twice is there once now.
-        let json = schema.decode(&bytes).unwrap();
-        assert_eq!(schema.encode(&json), Ok(bytes), "{json} {text}");
+        let json = schema.decode(&bytes, Underlying).unwrap();
+        assert_eq!(schema.encode(&json, Underlying), Ok(bytes), "{json} {text}");
     }
     assert!(decoded > 200, "{decoded}");
 }
@@ -158,4 +166,62 @@ fn bytes_alone_have_no_length() {
         there_and_back(&parse(r#""bytes""#), r#""ab""#, r#""ab""#),
         b"ab"
     );
+}
+
+#[test]
+fn the_standard_form_names_the_type_of_each_value_of_a_union() {
+    let optional = parse(r#"["null","string"]"#);
+    assert_eq!(
+        optional.decode(b"\x02\x02a", Standard).unwrap(),
+        r#"{"string":"a"}"#
+    );
+    assert_eq!(optional.decode(b"\0", Standard).unwrap(), "null");
+}
+
+#[test]
+fn a_union_prefers_a_type_that_keeps_the_value() {
+    for (schema, json, written) in [
+        (r#"["float","long"]"#, "16777217", r#"{"long":16777217}"#),
+        (
+            r#"["double","long"]"#,
+            "9007199254740993",
+            r#"{"long":9007199254740993}"#,
+        ),
+        (r#"["double","long"]"#, "1", r#"{"double":1.0}"#),
+        (r#"["float","double"]"#, "0.1", r#"{"float":0.1}"#),
+        (
+            r#"["float","double"]"#,
+            "0.123456789012",
+            r#"{"double":0.123456789012}"#,
+        ),
+        (r#"["double","string"]"#, r#""NaN""#, r#"{"string":"NaN"}"#),
+        (
+            r#"["null","int","float"]"#,
+            "0.123456789012",
+            r#"{"float":0.12345679}"#,
+        ),
+    ] {
+        there_and_back(&parse(schema), json, written);
+    }
+}
+
+#[test]
+fn numbers_do_not_become_infinite_and_optional_values_have_their_own_errors() {
+    let optional = format!(r#"["null",{}]"#, record(r#"{"name":"n","type":"int"}"#));
+    for (schema, json, error) in [
+        (
+            r#""float""#,
+            "1e39",
+            "expected float, found a number beyond its range (at /)",
+        ),
+        (
+            r#""double""#,
+            "-1e309",
+            "expected double, found a number beyond its range (at /)",
+        ),
+        (&optional, r#"{"m":1}"#, r#"there is no field "m" (at /)"#),
+    ] {
+        let refused = parse(schema).encode(json, Underlying).unwrap_err();
+        assert_eq!(refused.to_string(), error);
+    }
 }

@@ -5,6 +5,7 @@ mod compatibility;
 mod data;
 mod errors;
 mod java;
+mod logical;
 mod random;
 mod size;
 mod text;

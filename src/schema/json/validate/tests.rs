@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::json::JsonSchema;
-use crate::{Reference, Schema, SchemaType};
+use crate::{AvroJson, Reference, Schema, SchemaType};
 
 const V4: &str = "http://json-schema.org/draft-04/schema#";
 const V7: &str = "http://json-schema.org/draft-07/schema#";
@@ -130,8 +130,17 @@ fn encoding_validates_through_references() {
     let id = reference("id.json", r#"{"type":"integer"}"#, vec![]);
     let ids = reference("ids.json", r#"{"items":{"$ref":"id.json"}}"#, vec![id]);
     let schema = Schema::parse(SchemaType::Json, r#"{"$ref":"ids.json"}"#, &[ids]).unwrap();
-    assert_eq!(schema.encode("[1, 2]").unwrap(), b"[1,2]");
-    assert_eq!(schema.encode("[1, true]").unwrap_err().place, "/1");
+    assert_eq!(
+        schema.encode("[1, 2]", AvroJson::default()).unwrap(),
+        b"[1,2]"
+    );
+    assert_eq!(
+        schema
+            .encode("[1, true]", AvroJson::default())
+            .unwrap_err()
+            .place,
+        "/1"
+    );
 }
 
 #[test]

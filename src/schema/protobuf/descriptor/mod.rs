@@ -36,12 +36,13 @@ const BYTES: i32 = 12;
 pub fn to_tree(bytes: &[u8]) -> Result<File, SchemaError> {
     let file = DynamicMessage::decode(builtin::file_descriptor_type(), bytes)
         .map_err(|error| SchemaError::new(error.to_string(), "/"))?;
-    let syntax = text(&file, "syntax");
+    // Confluent's registry stores the descriptor of a file with an edition as proto2.
+    let syntax = text(&file, "syntax").filter(|syntax| syntax != "editions");
     if syntax
         .as_deref()
         .is_some_and(|syntax| !matches!(syntax, "proto2" | "proto3"))
     {
-        let message = "editions aren't supported, only proto2 and proto3";
+        let message = "the syntax is neither proto2 nor proto3";
         return Err(SchemaError::new(message, "/syntax"));
     }
     let is_proto3 = syntax.as_deref() == Some("proto3");

@@ -4,6 +4,8 @@ mod apicurio;
 mod bad_input;
 mod compatibility;
 mod confluent;
+mod data;
+mod lenient;
 mod message_path;
 mod properties;
 mod random;

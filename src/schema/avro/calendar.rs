@@ -1,0 +1,137 @@
+//! Dates, times and durations between ISO 8601 and the numbers that Avro stores.
+//!
+//! Instants are computed as dates and times in UTC, because jiff's `Timestamp` ends before 9999-12-31, which many
+//! databases use for "never".
+
+use jiff::civil::{date, DateTime};
+use jiff::fmt::temporal::Pieces;
+use jiff::{SignedDuration, Span};
+
+use super::readable::Misfit;
+
+const EPOCH: DateTime = date(1970, 1, 1).at(0, 0, 0, 0);
+const SECONDS_PER_DAY: i64 = 24 * 60 * 60;
+
+/// What a time counts. Its number is that of its digits after the seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unit {
+    Millis = 3,
+    Micros = 6,
+    Nanos = 9,
+}
+
+impl Unit {
+    pub fn per_day(self) -> i64 {
+        SECONDS_PER_DAY * 10_i64.pow(self as u32)
+    }
+
+    fn duration(self, count: i64) -> SignedDuration {
+        match self {
+            Unit::Millis => SignedDuration::from_millis(count),
+            Unit::Micros => SignedDuration::from_micros(count),
+            Unit::Nanos => SignedDuration::from_nanos(count),
+        }
+    }
+
+    fn count(self, duration: SignedDuration) -> Result<i64, Misfit> {
+        let (nanos, unit) = (duration.as_nanos(), self.duration(1).as_nanos());
+        if nanos % unit != 0 {
+            return Err(Misfit::value(format!(
+                "the seconds can have at most {} digits after the point",
+                self as u32
+            )));
+        }
+        i64::try_from(nanos / unit)
+            .map_err(|_| Misfit::value("nanoseconds reach only from the year 1677 to 2262"))
+    }
+}
+
+/// `None` beyond the year 9999, as for all dates here.
+pub fn print_date(days: i64) -> Option<String> {
+    let since_epoch = SignedDuration::from_secs(days.checked_mul(SECONDS_PER_DAY)?);
+    Some(EPOCH.checked_add(since_epoch).ok()?.date().to_string())
+}
+
+pub fn print_time(count: i64, unit: Unit) -> Option<String> {
+    let time = EPOCH.time().checked_add(unit.duration(count)).ok()?;
+    Some(format!("{time:.*}", unit as usize))
+}
+
+pub fn print_date_time(count: i64, unit: Unit) -> Option<String> {
+    let time = EPOCH.checked_add(unit.duration(count)).ok()?;
+    Some(format!("{time:.*}", unit as usize))
+}
+
+/// The bytes are months, days and milliseconds, each in four bytes, little-endian.
+pub fn print_duration(bytes: &[u8]) -> Option<String> {
+    let (&[months, days, millis], []) = bytes.as_chunks() else {
+        return None;
+    };
+    let [months, days, millis] = [months, days, millis].map(u32::from_le_bytes);
+    Some(format!(
+        "P{months}M{days}DT{}.{:03}S",
+        millis / 1000,
+        millis % 1000
+    ))
+}
+
+pub fn parse_date(text: &str) -> Result<i64, Misfit> {
+    let pieces = without_offset(text)?;
+    if pieces.time().is_some() {
+        return Err(Misfit::Form);
+    }
+    Ok(since_epoch(&pieces).as_secs() / SECONDS_PER_DAY)
+}
+
+pub fn parse_time(text: &str, unit: Unit) -> Result<i64, Misfit> {
+    // ISO 8601 also has "1430", but such digits are more likely the stored number.
+    if !text.contains(':') {
+        return Err(Misfit::Form);
+    }
+    parse_local(&format!("{}T{text}", EPOCH.date()), unit)
+}
+
+pub fn parse_local(text: &str, unit: Unit) -> Result<i64, Misfit> {
+    unit.count(since_epoch(&without_offset(text)?))
+}
+
+pub fn parse_timestamp(text: &str, unit: Unit) -> Result<i64, Misfit> {
+    let pieces = pieces(text)?;
+    let offset = pieces.to_numeric_offset().ok_or(Misfit::Form)?;
+    unit.count(since_epoch(&pieces) - SignedDuration::from_secs(offset.seconds().into()))
+}
+
+pub fn parse_duration(text: &str) -> Result<Vec<u8>, Misfit> {
+    let span: Span = text.parse().map_err(|_| Misfit::Form)?;
+    let months = 12 * i64::from(span.get_years()) + i64::from(span.get_months());
+    let days = 7 * i64::from(span.get_weeks()) + i64::from(span.get_days());
+    let time = SignedDuration::try_from(span.years(0).months(0).weeks(0).days(0));
+    let millis = Unit::Millis.count(time.map_err(|_| Misfit::Form)?)?;
+    let beyond = |_| {
+        Misfit::value(
+            "a duration isn't negative, and its hours, minutes and seconds are less than 2^32 ms",
+        )
+    };
+    let mut bytes = Vec::new();
+    for part in [months, days, millis] {
+        bytes.extend(u32::try_from(part).map_err(beyond)?.to_le_bytes());
+    }
+    Ok(bytes)
+}
+
+fn pieces(text: &str) -> Result<Pieces<'_>, Misfit> {
+    Pieces::parse(text).map_err(|_| Misfit::Form)
+}
+
+/// An offset or a time zone would be lost.
+fn without_offset(text: &str) -> Result<Pieces<'_>, Misfit> {
+    let pieces = pieces(text)?;
+    let is_local = pieces.offset().is_none() && pieces.time_zone_annotation().is_none();
+    is_local.then_some(pieces).ok_or(Misfit::Form)
+}
+
+/// As if the date and the time were in UTC.
+fn since_epoch(pieces: &Pieces<'_>) -> SignedDuration {
+    let time = pieces.date().to_datetime(pieces.time().unwrap_or_default());
+    time.duration_since(EPOCH)
+}
