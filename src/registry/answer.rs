@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use klamm_schema::SchemaTags;
 use serde::Serialize;
 
 use crate::json::to_bytes;
@@ -96,6 +97,8 @@ pub(crate) struct Described<'a> {
     pub text: Cow<'a, str>,
     /// As the request wants them named.
     pub references: Cow<'a, [SchemaReference]>,
+    /// Those that were asked for.
+    pub tags: Vec<SchemaTags>,
 }
 
 impl<'a> Described<'a> {
@@ -105,6 +108,7 @@ impl<'a> Described<'a> {
             version,
             text: Cow::Borrowed(&version.content.text),
             references: Cow::Borrowed(&version.content.references),
+            tags: Vec::new(),
         }
     }
 
@@ -128,6 +132,7 @@ impl<'a> Described<'a> {
             references: &self.references,
             metadata: content.metadata.as_deref(),
             schema: &self.text,
+            schema_tags: &self.tags,
             deleted: self.version.deleted,
             aliases: Vec::new(),
             rule_set: content.rule_set.as_deref(),
@@ -158,6 +163,7 @@ impl<'a> Described<'a> {
             guid: content.guid.to_string(),
             schema_type: content.written_type(),
             schema: &self.text,
+            schema_tags: &self.tags,
             references: &self.references,
             metadata: content.metadata.as_deref(),
             rule_set: content.rule_set.as_deref(),
@@ -190,6 +196,8 @@ pub(crate) struct Full<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     metadata: Option<&'a Metadata>,
     schema: &'a str,
+    #[serde(skip_serializing_if = "is_empty")]
+    schema_tags: &'a [SchemaTags],
     #[serde(skip_serializing_if = "is_false")]
     deleted: bool,
     /// Names that stand for this subject.
@@ -236,6 +244,8 @@ pub(crate) struct ById<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     schema_type: Option<&'a str>,
     schema: &'a str,
+    #[serde(skip_serializing_if = "is_empty")]
+    schema_tags: &'a [SchemaTags],
     #[serde(skip_serializing_if = "is_empty")]
     references: &'a [SchemaReference],
     #[serde(skip_serializing_if = "Option::is_none")]

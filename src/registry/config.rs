@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::records::Unknown;
-use crate::{ApiError, Metadata, RuleSet};
+use crate::{lenient, ApiError, Metadata, RuleSet};
 
 /// Which earlier versions a new one has to get along with, and in which direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -139,7 +139,7 @@ impl Config {
                  backward_transitive, forward_transitive, and full_transitive",
             ));
         }
-        let config: Config = serde_json::from_value(Value::Object(fields)).map_err(bad)?;
+        let config: Config = lenient::from_value(Value::Object(fields))?;
         for rules in [&config.default_rule_set, &config.override_rule_set] {
             rules.as_ref().map_or(Ok(()), RuleSet::check)?;
         }

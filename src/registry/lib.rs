@@ -24,7 +24,7 @@
 //! - A deletion for good has all forms of a key in the topic, so that old schemas don't come back.
 //! - The answer to a registered Protobuf descriptor leaves out the `.proto` text. The client in Python would remember it as
 //!   a descriptor.
-//! - Tags in requests, associations and the format `ignore_extensions` are ignored.
+//! - Associations and the format `ignore_extensions` are ignored.
 
 mod answer;
 mod config;
@@ -32,6 +32,7 @@ mod content;
 mod decide;
 mod error;
 mod json;
+mod lenient;
 mod metadata;
 mod mode;
 mod names;
@@ -54,7 +55,7 @@ pub use metadata::Metadata;
 pub use mode::Mode;
 pub use records::{Record, RecordError, Unknown};
 pub use request::{
-    Deleted, Filter, Page, Request, SchemaBody, SchemaId, SubjectVersion, VersionId,
+    Deleted, Filter, Page, Request, SchemaBody, SchemaId, SubjectVersion, TagChanges, VersionId,
 };
 pub use rules::{Rule, RuleSet};
 pub use state::ParsedRecord;

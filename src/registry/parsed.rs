@@ -5,6 +5,7 @@ use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use klamm_schema::json::JsonSchema;
+use klamm_schema::protobuf::ProtobufSchema;
 use klamm_schema::{Reference, Schema, SchemaError, SchemaType};
 
 use crate::state::State;
@@ -33,7 +34,7 @@ pub(crate) enum Rules {
     New,
     /// Those that every version of the registry had.
     Stored,
-    /// As `Stored`, but any JSON is a schema.
+    /// As `Stored`, but any JSON is a JSON schema, and a Protobuf schema needs only a valid grammar.
     Imported,
 }
 
@@ -158,6 +159,9 @@ fn parse(
     match (rules, schema_type) {
         (Rules::New, _) => Schema::parse(schema_type, text, references),
         (Rules::Imported, SchemaType::Json) => JsonSchema::unchecked(text).map(Schema::Json),
+        (Rules::Imported, SchemaType::Protobuf) => ProtobufSchema::parse(text, references)
+            .or_else(|_| ProtobufSchema::unchecked(text))
+            .map(Schema::Protobuf),
         _ => Schema::parse_stored(schema_type, text, references),
     }
 }

@@ -136,6 +136,18 @@ impl RuleSet {
         Some(merged)
     }
 
+    /// Removes the rules with these names.
+    pub(crate) fn remove(&mut self, names: &[String]) {
+        let names: HashSet<&String> = names.iter().collect();
+        for rules in [
+            &mut self.migration_rules,
+            &mut self.domain_rules,
+            &mut self.encoding_rules,
+        ] {
+            rules.retain(|rule| !rule.name.as_ref().is_some_and(|name| names.contains(name)));
+        }
+    }
+
     /// Whether any rule has this implementation.
     pub(crate) fn has_type(&self, rule_type: &str) -> bool {
         let mut rules = self.all().flat_map(|(rules, _)| rules);

@@ -10,8 +10,7 @@ use actix::fut::wrap_future;
 use actix::prelude::*;
 use axum::body::Body;
 use axum::extract::Request;
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use axum::Router;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -23,12 +22,14 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use crate::authentication::Remote;
 use crate::encryption::Encryption;
+use crate::registry::refusal;
 use klamm_actors::status::{ActorStatus, Kind, NoGauges, Registration, Registry};
 
 /// More than a browser sends.
 const HEADERS_BYTES_MAX: usize = 32 * 1024;
 const NEEDS_TLS: &str =
-    "this port needs https://, since listeners.http.tls is \"required\", but the request came in plaintext\n";
+    "this port needs https://, since listeners.http.tls is \"required\", but the request came in plaintext";
+const TOO_LATE: &str = "the answer took too long, but a change may still take effect: see /health";
 
 /// What all connections of the listener have in common.
 #[derive(Clone)]
@@ -106,7 +107,7 @@ async fn serve(
         .max_buf_size(HEADERS_BYTES_MAX);
     if !encryption.admits(&stream) {
         let refuse = service_fn(|_: hyper::Request<Incoming>| async {
-            Ok::<_, Infallible>((StatusCode::BAD_REQUEST, NEEDS_TLS).into_response())
+            Ok::<_, Infallible>(failure(400, NEEDS_TLS))
         });
         let served = (http.keep_alive(false)).serve_connection(TokioIo::new(stream), refuse);
         return served.await.map_err(io::Error::other);
@@ -121,12 +122,17 @@ async fn serve(
         status.message_sent();
         let answer = actor.send(HttpRequest(request.map(Body::new)));
         async {
-            let unavailable = StatusCode::SERVICE_UNAVAILABLE;
-            Ok::<_, Infallible>(answer.await.unwrap_or_else(|_| unavailable.into_response()))
+            let ended = |_| failure(503, "the connection is being closed");
+            Ok::<_, Infallible>(answer.await.unwrap_or_else(ended))
         }
     });
     let served = http.serve_connection(TokioIo::new(stream), answer);
     served.await.map_err(io::Error::other)
+}
+
+/// In JSON, since the registry's clients parse the body of every error.
+fn failure(status: u32, message: &str) -> Response {
+    refusal(&klamm_registry::ApiError::new(status, message))
 }
 
 impl Actor for HttpConnection {
@@ -155,13 +161,9 @@ impl Handler<HttpRequest> for HttpConnection {
         }
         let answer = tokio::time::timeout(self.timeout, self.routes.call(request));
         Box::pin(wrap_future(async {
-            let late = (
-                StatusCode::SERVICE_UNAVAILABLE,
-                "the answer took too long, but a change may still take effect: see /health\n",
-            );
             match answer.await {
                 Ok(Ok(answer)) => answer,
-                Err(_) => late.into_response(),
+                Err(_) => failure(503, TOO_LATE),
             }
         }))
     }

@@ -1,12 +1,13 @@
 //! The schema registry of a single broker.
 
-use std::net::SocketAddr;
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
 
 use klamm::client::{Client, ProducerRecord};
 use klamm::model::Offset;
 use klamm_harness::http::{http_address, request};
 use klamm_harness::node::free_address;
-use klamm_harness::{eventually, Broker, Setup};
+use klamm_harness::{eventually, Broker, Setup, WAIT_MAX};
 use serde_json::{json, Value};
 
 struct Registry {
@@ -29,6 +30,18 @@ impl Registry {
         let body = body.map_or(String::new(), |body| body.to_string());
         let (status, answer) = request(self.address, method, path, &body).unwrap();
         (status, serde_json::from_str(&answer).unwrap_or(Value::Null))
+    }
+
+    /// Sends a request line and headers. Returns the answer's head, in lower case, and its body.
+    fn exchange(&self, line: &str, headers: &str) -> (String, String) {
+        let mut stream = TcpStream::connect(self.address).unwrap();
+        stream.set_read_timeout(Some(WAIT_MAX)).unwrap();
+        let request = format!("{line} HTTP/1.1\r\nConnection: close\r\n{headers}\r\n");
+        stream.write_all(request.as_bytes()).unwrap();
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).unwrap();
+        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        (head.to_lowercase(), body.to_owned())
     }
 
     fn register(&self, subject: &str, schema: &Value) -> (u16, Value) {
@@ -186,4 +199,82 @@ async fn a_topic_in_confluents_format_is_read_in_full_and_in_order() {
         .unwrap();
     let versions = registry.call("GET", "/subjects/s/versions", None).1;
     assert_eq!(versions, json!((2..=500).collect::<Vec<_>>()));
+}
+
+#[test]
+fn methods_and_headers_work_as_in_confluents_registry() {
+    let registry = Registry::start(&Setup::new());
+    let json = "Accept: text/html, application/json;q=0.5\r\n";
+    for (line, headers, status, header, has_body) in [
+        ("HEAD /subjects", "", 200, "content-length: 2", false),
+        ("HEAD /subjects/a/versions", "", 404, "v1+json", false),
+        (
+            "OPTIONS /subjects",
+            "",
+            200,
+            "allow: get, head, options",
+            false,
+        ),
+        (
+            "GET /subjects/a",
+            "",
+            405,
+            "allow: post, delete, options",
+            true,
+        ),
+        (
+            "GET /subjects",
+            json,
+            200,
+            "content-type: application/json",
+            true,
+        ),
+    ] {
+        let (head, body) = registry.exchange(line, headers);
+        assert!(
+            head.starts_with(&format!("http/1.1 {status}")),
+            "{line}: {head}"
+        );
+        assert!(head.contains(header), "{line}: {head}");
+        assert_eq!(!body.is_empty(), has_body, "{line}: {body}");
+    }
+}
+
+#[test]
+fn a_request_that_takes_too_long_gets_an_error_in_json() {
+    let registry = Registry::start(&Setup::new().with("listeners.http.timeout_ms", 1000));
+    let (_, body) = registry.exchange("POST /subjects/a/versions", "Content-Length: 10\r\n");
+    let error: Value = serde_json::from_str(&body).expect(&body);
+    assert_eq!(error["error_code"], 503);
+}
+
+#[test]
+fn what_confluents_registry_accepts_is_registered() {
+    let registry = Registry::start(&Setup::new());
+    let protobuf = |text: &str| json!({"schemaType": "PROTOBUF", "schema": text});
+    let mut importing = protobuf(r#"import "lib/dep.proto"; message M { optional Dep d = 1; }"#);
+    importing["references"] = json!([{"name": "dep.proto", "subject": "dep", "version": 1}]);
+    let alike = protobuf("message M { optional string user_id=1; optional string userId=2; }");
+    let entity = json!({"entityPath": "M.d", "entityType": "sr_field"});
+    let tags = json!({"tagsToAdd": [{"schemaEntity": entity, "tags": ["PII"]}]});
+    let requests = [
+        ("dep/versions", protobuf("message Dep {}").to_string()),
+        ("importing/versions", importing.to_string()),
+        ("alike/versions", alike.to_string()),
+        (
+            "marked/versions",
+            format!("\u{feff}{}", protobuf("message M {}")),
+        ),
+        ("importing/versions/1/tags", tags.to_string()),
+    ];
+    let answers = requests.map(|(path, body)| {
+        request(
+            registry.address,
+            "POST",
+            &format!("/subjects/{path}"),
+            &body,
+        )
+        .unwrap()
+    });
+    assert!(answers.iter().all(|it| it.0 == 200), "{answers:#?}");
 }

@@ -35,13 +35,15 @@ impl Registry {
         Ok(described)
     }
 
-    /// The same, with contexts in front of its references' subjects if `reference_format` is `qualified`.
-    pub(super) fn describe_with_references<'a>(
+    /// The same, with contexts in front of its references' subjects if `reference_format` is `qualified`, and with the
+    /// entities that have one of `find_tags`.
+    pub(super) fn describe_in_detail<'a>(
         &self,
         subject: &'a str,
         version: &'a Version,
         format: &str,
         reference_format: &str,
+        find_tags: &[String],
     ) -> Result<Described<'a>, ApiError> {
         let mut described = self.describe(subject, version, format)?;
         if reference_format == "qualified" {
@@ -50,6 +52,9 @@ impl Registry {
                 ..reference.clone()
             };
             described.references = described.references.iter().map(qualify).collect();
+        }
+        if !find_tags.is_empty() {
+            described.tags = self.find_tags(subject, version, find_tags)?;
         }
         Ok(described)
     }

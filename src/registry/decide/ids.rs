@@ -28,6 +28,7 @@ impl Registry {
         id: &SchemaId,
         format: &str,
         reference_format: &str,
+        find_tags: &[String],
         with_id_max: bool,
         view: View<'_>,
     ) -> Result<Answer, ApiError> {
@@ -35,7 +36,8 @@ impl Registry {
             .find_id(id, view)
             .ok_or_else(|| ApiError::no_such_schema(id.id))?;
         let id_max = with_id_max.then(|| self.state.id_max(names::context(subject)));
-        let schema = self.describe_with_references(subject, version, format, reference_format)?;
+        let schema =
+            self.describe_in_detail(subject, version, format, reference_format, find_tags)?;
         Answer::json(&schema.by_id(id.subject.is_some(), id_max))
     }
 

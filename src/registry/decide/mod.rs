@@ -13,6 +13,7 @@ mod register;
 mod reserved;
 mod rights;
 mod subjects;
+mod tags;
 
 #[cfg(test)]
 mod tests;
@@ -46,7 +47,11 @@ impl Registry {
                 normalize,
                 force,
                 format,
-            } => self.register(subject, schema, *normalize, *force, format),
+            } => {
+                let schema = self.with_requested_tags(subject, schema)?;
+                self.register(subject, &schema, *normalize, *force, format)
+            }
+            ChangeTags { version, changes } => self.change_tags(version, changes),
             DeleteSubject { subject, permanent } => self.delete_subject(subject, *permanent),
             DeleteVersion { version, permanent } => self.delete_version(version, *permanent),
             DeleteContext { context } => self.delete_context(context),
@@ -85,8 +90,16 @@ impl Registry {
                 deleted,
                 format,
                 reference_format,
+                find_tags,
                 only_text,
-            } => self.get_version(version, *deleted, format, reference_format, *only_text),
+            } => self.get_version(
+                version,
+                *deleted,
+                format,
+                reference_format,
+                find_tags,
+                *only_text,
+            ),
             ListReferrers {
                 version,
                 deleted,
@@ -123,9 +136,10 @@ impl Registry {
                 id,
                 format,
                 reference_format,
+                find_tags,
                 with_id_max,
                 ..
-            } => self.get_by_id(id, format, reference_format, *with_id_max, view),
+            } => self.get_by_id(id, format, reference_format, find_tags, *with_id_max, view),
             ListUses {
                 id,
                 with_versions,

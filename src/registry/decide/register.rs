@@ -102,7 +102,7 @@ impl Registry {
     }
 
     /// A request for a new version may leave out what the latest one has.
-    fn completed_body(&self, subject: &str, body: &SchemaBody) -> SchemaBody {
+    pub(super) fn completed_body(&self, subject: &str, body: &SchemaBody) -> SchemaBody {
         let latest = self.state.latest(subject);
         let (metadata, rule_set) = self.completed(subject, body, latest);
         let mut body = SchemaBody {

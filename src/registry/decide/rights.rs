@@ -114,6 +114,7 @@ impl Registry {
                 force,
                 ..
             } => check.registration(subject, schema, *force),
+            ChangeTags { version, .. } => check.subject(&[Write], &version.subject),
             DeleteSubject { subject, .. } => check.subject(&[Delete], subject),
             DeleteVersion { version, .. } => check.subject(&[Delete], &version.subject),
             GetById { id, .. } | ListUses { id, .. } => check.id(id),

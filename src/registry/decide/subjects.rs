@@ -52,10 +52,12 @@ impl Registry {
         deleted: bool,
         format: &str,
         reference_format: &str,
+        find_tags: &[String],
         only_text: bool,
     ) -> Result<Answer, ApiError> {
         let (subject, version) = self.find_version(which, deleted)?;
-        let schema = self.describe_with_references(&subject, version, format, reference_format)?;
+        let schema =
+            self.describe_in_detail(&subject, version, format, reference_format, find_tags)?;
         match only_text {
             true => Ok(schema.text_alone()),
             false => Answer::json(&schema.full()),

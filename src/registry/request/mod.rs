@@ -1,9 +1,10 @@
 //! The registry's requests.
 
+mod body;
 mod path;
 mod query;
 
-use klamm_schema::SchemaType;
+use klamm_schema::{SchemaTags, SchemaType};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -47,6 +48,13 @@ pub enum Request {
         /// Of the text in the answer.
         format: String,
     },
+    /// Adds a copy of a version to its subject, with other tags, metadata or rules.
+    ChangeTags {
+        /// Which.
+        version: SubjectVersion,
+        /// See [`TagChanges`].
+        changes: TagChanges,
+    },
     /// The version of a subject that has a schema.
     LookUp {
         /// Its name.
@@ -70,6 +78,8 @@ pub enum Request {
         format: String,
         /// How references name subjects: `qualified` always has the context.
         reference_format: String,
+        /// List the records and fields with one of these tags. `*` stands for any.
+        find_tags: Vec<String>,
         /// Answer the schema's text alone.
         only_text: bool,
     },
@@ -115,6 +125,8 @@ pub enum Request {
         format: String,
         /// As in [`GetVersion`](Request::GetVersion).
         reference_format: String,
+        /// As in [`GetVersion`](Request::GetVersion).
+        find_tags: Vec<String>,
         /// Answer the context's highest id too.
         with_id_max: bool,
         /// Answer the schema's text alone.
@@ -252,6 +264,37 @@ pub struct SchemaBody {
     pub version: i32,
     /// For an import.
     pub id: Option<i32>,
+    /// To write into the text before it is registered.
+    #[serde(deserialize_with = "null_as_default")]
+    pub schema_tags_to_add: Vec<SchemaTags>,
+    /// To remove from the text after that.
+    #[serde(deserialize_with = "null_as_default")]
+    pub schema_tags_to_remove: Vec<SchemaTags>,
+    /// The text gets the tags of the latest version too.
+    #[serde(deserialize_with = "null_as_default")]
+    pub propagate_schema_tags: bool,
+}
+
+/// How the copy of a version differs from it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct TagChanges {
+    /// The number that the copy is to have, which must be the next.
+    pub new_version: Option<i32>,
+    /// To write into the text.
+    #[serde(deserialize_with = "null_as_default")]
+    pub tags_to_add: Vec<SchemaTags>,
+    /// To remove from the text after that.
+    #[serde(deserialize_with = "null_as_default")]
+    pub tags_to_remove: Vec<SchemaTags>,
+    /// Instead of the version's.
+    pub metadata: Option<Metadata>,
+    /// Instead of the latest version's.
+    pub rule_set: Option<RuleSet>,
+    /// To add to those of the latest version.
+    pub rules_to_merge: Option<RuleSet>,
+    /// The names of rules to remove from those.
+    pub rules_to_remove: Option<Vec<String>>,
 }
 
 impl SchemaBody {

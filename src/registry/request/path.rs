@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use super::query::Query;
-use super::{Deleted, Filter, Request, SchemaId, SubjectVersion, VersionId};
+use super::{body, Deleted, Filter, Request, SchemaId, SubjectVersion, VersionId};
 use crate::names::{self, DEFAULT_CONTEXT};
 use crate::ApiError;
 
@@ -37,7 +37,8 @@ impl Request {
             .collect();
         let mut parts: Vec<&str> = parts.iter().map(String::as_str).collect();
         let mut http = Http {
-            method,
+            // The server leaves out the answer's body.
+            method: if method == "HEAD" { "GET" } else { method },
             context: None,
             query: Query::parse(query),
             body,
@@ -51,6 +52,7 @@ impl Request {
             parts = rest.to_vec();
         }
         match parts[..] {
+            [] if method == "POST" => Ok(Request::Root),
             [] => http.only("GET", Request::Root),
             ["subjects", ref rest @ ..] => http.subjects(rest),
             ["schemas", ref rest @ ..] => http.schemas(rest),
@@ -66,6 +68,16 @@ impl Request {
             ["v1", "metadata", "version"] => http.only("GET", Request::GetServerVersion),
             _ => Err(not_found()),
         }
+    }
+
+    /// The methods that a path has, for the header `Allow`. None if there is no such path.
+    pub fn methods_of(path: &str) -> Vec<&'static str> {
+        let is_allowed = |method: &&str| {
+            let request = Request::from_http(method, path, "", b"{}");
+            !request.is_err_and(|error| matches!(error.code, 404 | 405))
+        };
+        let methods = ["GET", "HEAD", "POST", "PUT", "DELETE"];
+        methods.into_iter().filter(is_allowed).collect()
     }
 }
 
@@ -158,9 +170,15 @@ impl Http<'_> {
                     deleted: query.flag("deleted"),
                     format: query.text("format"),
                     reference_format: query.text("referenceFormat"),
+                    find_tags: query.all("findTags").map(str::to_owned).collect(),
                     only_text: !parts.is_empty(),
                 },
             ),
+            ["tags"] if self.method == "POST" => Ok(Request::ChangeTags {
+                version,
+                changes: self.json()?,
+            }),
+            ["tags"] => Err(self.not_allowed()),
             ["referencedby"] => self.only(
                 "GET",
                 Request::ListReferrers {
@@ -202,6 +220,7 @@ impl Http<'_> {
                 id: self.id(id)?,
                 format: query.text("format"),
                 reference_format: query.text("referenceFormat"),
+                find_tags: query.all("findTags").map(str::to_owned).collect(),
                 with_id_max: query.flag("fetchMaxId"),
                 only_text: parts.len() == 3,
             },
@@ -321,8 +340,7 @@ impl Http<'_> {
     }
 
     fn json<T: DeserializeOwned>(&self) -> Result<T, ApiError> {
-        serde_json::from_slice(self.body)
-            .map_err(|error| ApiError::new(400, format!("The body can't be read: {error}")))
+        body::read(self.body)
     }
 
     fn only(&self, method: &str, request: Request) -> Result<Request, ApiError> {

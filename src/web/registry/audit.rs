@@ -1,7 +1,7 @@
 //! Describes the changes of the registry for the audit.
 
 use klamm_api::audit::ChangeEvent;
-use klamm_registry::{Answer, Deleted, Page, Registry, Request, VersionId};
+use klamm_registry::{Answer, Deleted, Page, Registry, Request, SubjectVersion, VersionId};
 use serde_json::{json, Map, Value};
 
 /// `answer` is the one that the request gets if the change succeeds, and `registry` the state before it.
@@ -29,7 +29,11 @@ pub fn describe(registry: &Registry, request: &Request, answer: &Answer) -> Chan
     };
     let event = ChangeEvent::new;
     match request {
-        Request::Register { subject, .. } => {
+        Request::Register { subject, .. }
+        | Request::ChangeTags {
+            version: SubjectVersion { subject, .. },
+            ..
+        } => {
             let details = json!({ "subject": subject, "id": body(answer)["id"] });
             event("register_schema", details).replacing(versions(subject))
         }

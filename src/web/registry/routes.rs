@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::State;
-use axum::http::{header::CONTENT_TYPE, Method, StatusCode, Uri};
+use axum::http::header::{ACCEPT, ALLOW, CONTENT_TYPE};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::Extension;
 
@@ -15,8 +16,12 @@ use crate::broker::Services;
 use klamm_model::Caller;
 use klamm_registry::{Answer, ApiError, Request};
 
-/// The first of the types that Confluent's registry offers.
-const JSON: &str = "application/vnd.schemaregistry.v1+json";
+/// The media types that Confluent's registry offers, in the order in which it prefers them.
+const MEDIA_TYPES: [&str; 3] = [
+    "application/vnd.schemaregistry.v1+json",
+    "application/vnd.schemaregistry+json",
+    "application/json",
+];
 
 /// Shared by all requests to the registry.
 pub struct RestApi {
@@ -66,10 +71,33 @@ pub async fn answer(
     Extension(caller): Extension<Caller>,
     method: Method,
     uri: Uri,
+    headers: HeaderMap,
     body: Body,
 ) -> Response {
-    let answered = api.answer(caller, method, uri, body).await;
-    answered.map_or_else(|error| refusal(&error), response)
+    let answered = api.answer(caller, method.clone(), uri.clone(), body).await;
+    let mut response = answered.map_or_else(|error| refusal(&error), response);
+    if let Some(media_type) = accepted_type(&headers) {
+        (response.headers_mut()).insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
+    }
+    if response.status() != StatusCode::METHOD_NOT_ALLOWED {
+        return response;
+    }
+    let methods = Request::methods_of(uri.path()).join(", ");
+    let allow = [(ALLOW, format!("{methods}, OPTIONS"))];
+    match method {
+        Method::OPTIONS => allow.into_response(),
+        _ => (allow, response).into_response(),
+    }
+}
+
+/// The best of the offered types that the request names.
+fn accepted_type(headers: &HeaderMap) -> Option<&'static str> {
+    let is_named = |offered: &&str| {
+        let lists = headers.get_all(ACCEPT).iter().flat_map(HeaderValue::to_str);
+        let mut named = lists.flat_map(|list| list.split([',', ';']));
+        named.any(|named| named.trim().eq_ignore_ascii_case(offered))
+    };
+    MEDIA_TYPES.into_iter().find(is_named)
 }
 
 /// An error in the form of Confluent's registry.
@@ -79,5 +107,5 @@ pub fn refusal(error: &ApiError) -> Response {
 
 fn response(answer: Answer) -> Response {
     let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    (status, [(CONTENT_TYPE, JSON)], answer.body).into_response()
+    (status, [(CONTENT_TYPE, MEDIA_TYPES[0])], answer.body).into_response()
 }

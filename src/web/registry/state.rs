@@ -56,9 +56,12 @@ impl SharedState {
         match &query.request {
             Request::GetById {
                 format,
+                find_tags,
                 with_id_max: false,
                 ..
-            } if format.is_empty() => Some(query.try_decide(&*self.try_read()?)?.answer),
+            } if format.is_empty() && find_tags.is_empty() => {
+                Some(query.try_decide(&*self.try_read()?)?.answer)
+            }
             _ => None,
         }
     }

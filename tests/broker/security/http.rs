@@ -169,7 +169,7 @@ impl Client {
 #[test]
 fn all_paths_but_health_need_tls_and_a_caller() {
     let server = Server::start("required", "plain,certificate", "off");
-    let (stranger, cause) = (server.https(), "listeners.http.tls is \"required\"");
+    let (stranger, cause) = (server.https(), r#"listeners.http.tls is \"required\""#);
     server.plaintext().expect("GET /health", "", 400, cause);
     server
         .plaintext()

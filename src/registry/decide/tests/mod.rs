@@ -1,5 +1,6 @@
 //! Requests with their answers, by subject.
 
+mod bodies;
 mod compatibility;
 mod config;
 mod contexts;
@@ -16,6 +17,7 @@ mod references;
 mod register;
 mod replay;
 mod rights;
+mod tags;
 mod validation;
 
 use crate::{Answer, ApiError, Record, Registry, Request};

@@ -13,6 +13,7 @@ fn paths_are_decoded() {
         deleted: true,
         format: "a b".to_owned(),
         reference_format: String::new(),
+        find_tags: Vec::new(),
         only_text: false,
     };
     let path = "GET /subjects/a%2Fb%20c+%C3%B6/versions/7?format=a+b&deleted=TRUE&x";
@@ -51,7 +52,9 @@ fn unknown_paths_and_methods_are_refused() {
     for (request, code) in [
         ("GET /", 0),
         ("GET /subjects/", 0),
-        ("POST /", 405),
+        ("HEAD /subjects", 0),
+        ("POST /", 0),
+        ("PUT /", 405),
         ("GET /subject", 404),
         ("GET /subjects/a", 405),
         ("GET /subjects/a/version", 404),
@@ -74,6 +77,16 @@ fn unknown_paths_and_methods_are_refused() {
         let result = read(request, "").map_err(|error| error.code);
         assert_eq!(result.err().unwrap_or_default(), code, "{request}");
     }
+}
+
+#[test]
+fn a_path_tells_its_methods() {
+    assert_eq!(
+        Request::methods_of("/mode"),
+        ["GET", "HEAD", "PUT", "DELETE"]
+    );
+    assert_eq!(Request::methods_of("/subjects/a/versions/1/tags"), ["POST"]);
+    assert!(Request::methods_of("/subject").is_empty());
 }
 
 #[test]

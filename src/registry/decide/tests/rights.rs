@@ -78,6 +78,7 @@ fn each_request_needs_one_of_its_rights_and_no_other_helps() {
         ("GET /schemas/ids/4/versions", "", reads),
         ("GET /schemas/ids/1?subject=:.shop:", "", reads),
         ("POST /subjects/orders-key/versions", int, &[(Write, "orders")]),
+        ("POST /subjects/orders-key/versions/1/tags", "{}", &[(Write, "orders")]),
         ("DELETE /subjects/orders-key", "", &[(Delete, "orders")]),
         ("DELETE /subjects/orders-key/versions/1", "", &[(Delete, "orders")]),
         ("GET /config/orders-key?defaultToGlobal=true", "", settings),
