@@ -3,7 +3,7 @@
 #
 #   packaging/build.sh [DIRECTORY [BINARY]]     default: target/package, and a new release build
 #
-# makes klamm-VERSION-MACHINE.tar.gz and, where there is dpkg-deb, klamm_VERSION_ARCHITECTURE.deb.
+# makes klamm-VERSION-MACHINE.tar.gz and, where there is dpkg-dev, klamm_VERSION_ARCHITECTURE.deb.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -41,14 +41,15 @@ mv "$work/$name/completions/klamm" "$work/$name/completions/klamm.bash"
 tar -C "$work" --owner=0 --group=0 -czf "$output/$name.tar.gz" "$name"
 echo "$output/$name.tar.gz"
 
-if ! command -v dpkg-deb >/dev/null; then
-    echo 'no .deb: there is no dpkg-deb'
+if ! command -v dpkg-shlibdeps >/dev/null; then
+    echo 'no .deb: there is no dpkg-shlibdeps, which is in the package dpkg-dev'
     exit
 fi
 architecture=$(dpkg --print-architecture)
-# The newest glibc symbol in the binary determines the required version.
-libc=$(objdump -T "$klamm" | grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -n 1)
 install -d "$root/DEBIAN"
+# The packages of the libraries that the binary links, with their versions. The tool needs a debian/control.
+install -D -m 644 /dev/null "$work/debian/control"
+libraries=$(cd "$work" && dpkg-shlibdeps -O "$root/usr/bin/klamm")
 install -m 755 packaging/postinst packaging/prerm "$root/DEBIAN"
 echo /etc/klamm/klamm.toml >"$root/DEBIAN/conffiles"
 cat >"$root/DEBIAN/control" <<END
@@ -56,7 +57,8 @@ Package: klamm
 Version: $version
 Architecture: $architecture
 Maintainer: The Klamm developers <klamm@localhost>
-Depends: libc6 (>= ${libc#GLIBC_}), adduser
+Depends: ${libraries#shlibs:Depends=}, adduser, procps
+Recommends: ca-certificates
 Section: database
 Priority: optional
 Installed-Size: $(du -sk "$root" | cut -f 1)

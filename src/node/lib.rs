@@ -19,6 +19,7 @@ mod settings;
 mod start;
 mod stray_logs;
 mod supervision;
+mod systemd;
 mod token_issuer;
 mod versions;
 
@@ -70,6 +71,7 @@ impl Node {
             described.collect::<io::Result<Vec<_>>>()?.join(", "),
             self.resources.data_dir.path().display()
         );
+        systemd::ready();
         tokio::select! {
             () = self.accept_all() => Ok(()),
             fault = self.resources.raft.fault() => Err(NodeError::MetadataFault(fault)),

@@ -5,22 +5,27 @@ use std::io;
 use rustix::process::{getrlimit, setrlimit, Resource};
 use tokio::signal::unix::{signal, Signal, SignalKind};
 
-use super::{Node, NodeError, Versions};
+use super::{systemd, Node, NodeError, Versions};
 use klamm_config::Config;
 
 /// The maximum number of threads for disk I/O of each runtime.
 const BLOCKING_THREADS_MAX: usize = 8;
 
-/// Runs a broker until SIGTERM or SIGINT. Another SIGINT ends the process at once.
+/// Runs a broker until SIGTERM or SIGINT. Another SIGINT ends the process at once. SIGHUP never ends it.
 pub fn run(config: Config, versions: Versions) -> Result<(), NodeError> {
     raise_descriptor_limit(&config);
     let system = actix::System::with_tokio_rt(runtime);
     system.block_on(async {
         let mut signals = Signals::new()?;
+        actix_rt::spawn(log_hangups(
+            signal(SignalKind::hangup())?,
+            config.has_tls_listener(),
+        ));
         let node = tokio::select! {
             node = Node::start(config, versions) => node?,
             name = signals.stop() => {
                 log::info!("{name}: stopping before the start was complete");
+                systemd::stopping();
                 return Ok(());
             }
         };
@@ -31,11 +36,23 @@ pub fn run(config: Config, versions: Versions) -> Result<(), NodeError> {
                 Ok(())
             }
         };
+        systemd::stopping();
         tokio::select! {
             stopped = node.stop() => served.and(stopped),
             () = signals.interrupted() => std::process::exit(130),
         }
     })
+}
+
+/// Says what a SIGHUP does. The certificate's watcher gets the signal too.
+async fn log_hangups(mut hangup: Signal, has_tls: bool) {
+    let effect = match has_tls {
+        true => "reading the files in [tls] again",
+        false => "no listener has TLS, so there is nothing to read again",
+    };
+    while hangup.recv().await.is_some() {
+        log::info!("SIGHUP: {effect}; a change of the config needs a restart");
+    }
 }
 
 /// Raises the limit of open files as far as allowed, since each log needs a file and each connection a socket.

@@ -31,6 +31,7 @@ mod read_committed;
 mod schema_validation;
 mod schemas;
 mod security;
+mod service;
 mod stop;
 mod transaction_offsets;
 
