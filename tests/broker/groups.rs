@@ -1,16 +1,19 @@
 //! The answers to group members of different versions, and the offsets of topics that are deleted.
 
+use klamm::client::{Client, Resource};
 use klamm::model::{ErrorCode, LeaderEpoch, Offset};
 use klamm::protocol::create_partitions::CreatePartitionsTopic;
 use klamm::protocol::delete_topics::DeleteTopicState;
 use klamm::protocol::find_coordinator::KEY_GROUP;
+use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm::protocol::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use klamm::protocol::offset_fetch::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchResponseGroup,
 };
 use klamm::protocol::{
     consumer_group_describe, consumer_group_heartbeat, create_partitions, delete_groups,
-    delete_topics, find_coordinator, offset_commit, offset_delete, offset_fetch,
+    delete_topics, find_coordinator, join_group, offset_commit, offset_delete, offset_fetch,
+    sync_group,
 };
 use klamm_harness::wire::Wire;
 use klamm_harness::{Broker, Setup, ENCODINGS};
@@ -252,4 +255,41 @@ fn the_topic_of_offsets_keeps_its_number_of_partitions() {
         assert_eq!(wire.topic("__consumer_offsets").partitions.len(), 2);
     }
     assert_eq!(committed(&mut wire), (Offset(5), vec![Offset(5)]));
+}
+
+/// Joins a group as its only member, and returns the answer to its SyncGroup, for which the group is written.
+fn join_and_sync(wire: &mut Wire, group: &str, metadata_bytes: usize) -> ErrorCode {
+    wire.begin_to_join(group, vec![0; metadata_bytes]);
+    let joined = wire.receive::<join_group::Api>().unwrap().1.unwrap();
+    assert_eq!(joined.error_code, ErrorCode::None);
+    let request = sync_group::Request {
+        group_id: group.into(),
+        generation_id: joined.generation_id,
+        member_id: joined.member_id,
+        ..Default::default()
+    };
+    wire.call::<sync_group::Api>(&request).error_code
+}
+
+#[tokio::test]
+async fn a_higher_max_message_bytes_makes_room_for_large_members_without_a_restart() {
+    let setup = Setup::new().with("groups.offsets_topic_num_partitions", 1);
+    let broker = setup.with("groups.initial_rebalance_delay_ms", 0).start();
+    let mut wire = broker.connect();
+    let too_large = join_and_sync(&mut wire, "before", 2_000_000);
+    assert_eq!(too_large, ErrorCode::UnknownServerError);
+
+    let client = Client::connect(&*broker.address.to_string()).await.unwrap();
+    let topic = Resource::Topic("__consumer_offsets".into());
+    let raise = [(
+        "max.message.bytes".into(),
+        AlterConfigOp::Set,
+        Some("20000000".into()),
+    )];
+    client.admin().alter_configs(&topic, &raise).await.unwrap();
+    // The supervisor applies changes in order, so the new config is in use once this topic has its leader.
+    wire.create_topic(TOPIC, 1, &[]);
+    for (group, bytes) in [("large", 8_000_000), ("larger", 16_000_000)] {
+        assert_eq!(join_and_sync(&mut wire, group, bytes), ErrorCode::None);
+    }
 }

@@ -11,7 +11,7 @@ use super::load::load;
 use super::writes::Write;
 use super::{HostedCore, Participants, Ticket};
 use crate::exit_guard::ExitGuard;
-use crate::partition::PartitionHandle;
+use crate::partition::{PartitionHandle, Partitions};
 use crate::status::{values_in_words, ActorStatus, Gauges};
 use klamm_engine::coordinator::{Effect, EffectOf, LoadedPartition, Markers};
 use klamm_model::{ErrorCode, LeaderEpoch, Now, Refusal, Uptime};
@@ -24,9 +24,20 @@ pub(super) struct CoordinatedPartition {
     pub handle: PartitionHandle,
     /// The coordinator ends with this leader epoch.
     pub epoch: LeaderEpoch,
-    /// The topic's `max.message.bytes`.
+    /// The topic's `max.message.bytes`, as of the latest decision.
     pub batch_bytes_max: usize,
+    /// The replicas of this node, which have the topic's current configs.
+    pub partitions: Partitions,
+    pub topic: &'static str,
     pub participants: Arc<dyn Participants>,
+}
+
+impl CoordinatedPartition {
+    fn update_batch_bytes_max(&mut self) {
+        if let Some(topic) = self.partitions.current().topic(self.topic) {
+            self.batch_bytes_max = usize::try_from(topic.config.max_message_bytes).unwrap_or(0);
+        }
+    }
 }
 
 pub(super) enum Phase<C> {
@@ -85,6 +96,8 @@ impl<C: HostedCore> Coordinator<C> {
     ) {
         let now = Now::read();
         if let Phase::Active(core) = &mut self.phase {
+            self.partition.update_batch_bytes_max();
+            core.set_batch_bytes_max(self.partition.batch_bytes_max);
             let effects = decide(core, now);
             self.carry_out(effects, context);
         }

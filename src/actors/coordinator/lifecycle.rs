@@ -182,6 +182,8 @@ impl<C: HostedCore> Lifecycle<C> {
                 handle,
                 epoch: slot.epoch,
                 batch_bytes_max: usize::try_from(config.max_message_bytes).unwrap_or(0),
+                partitions: self.settings.partitions.clone(),
+                topic: self.settings.topic,
                 participants: self.settings.participants.clone(),
             };
             let coordinator = Coordinator::new(

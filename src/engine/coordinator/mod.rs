@@ -131,6 +131,9 @@ pub trait Core: Sized {
     /// Called before [`Core::loaded`].
     fn set_partition(&mut self, _partition: LoadedPartition) {}
 
+    /// The largest batch that can be written from now on: the topic's `max.message.bytes`, which may change at any time.
+    fn set_batch_bytes_max(&mut self, _bytes: usize) {}
+
     /// All existing records have been replayed: from now on the core makes decisions.
     fn loaded(&mut self, now: Now) -> Vec<EffectOf<Self>>;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::consumer::Wait;
-use super::settings::ALL_METADATA_BYTES_MAX;
+use super::settings::LARGEST_MEMBERS_MAX;
 use super::shard::{GroupEffect, Purpose};
 use super::{Answer, GroupId, GroupRecord, GroupSettings, JoinAnswer, MemberId, SyncAnswer};
 use crate::coordinator::Effect;
@@ -36,6 +36,8 @@ pub(super) struct Context<T> {
     pub effects: Vec<GroupEffect<T>>,
     /// Total size of the metadata of all members, in bytes.
     pub metadata_bytes: usize,
+    /// The limit for the metadata of one member, in bytes.
+    pub member_bytes_max: usize,
     /// Number of committed and pending offsets in all groups.
     pub offsets: usize,
     /// The latest cluster metadata received with a request.
@@ -65,7 +67,8 @@ impl<T> Context<T> {
 
     /// How many more bytes of metadata the members may send.
     pub fn room_bytes(&self) -> usize {
-        ALL_METADATA_BYTES_MAX.saturating_sub(self.metadata_bytes)
+        let all_bytes_max = self.member_bytes_max.saturating_mul(LARGEST_MEMBERS_MAX);
+        all_bytes_max.saturating_sub(self.metadata_bytes)
     }
 
     /// Stores the metadata if it is newer. Requests may arrive out of order.

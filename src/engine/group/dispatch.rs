@@ -42,7 +42,7 @@ impl<T> GroupShard<T> {
         let begun = match &request {
             Request::ConsumerHeartbeat(heartbeat) => self.begin_consumers(now, heartbeat),
             _ if !self.consumers.contains_key(&id) => return Some((request, to)),
-            Request::Join(join) => check_join(join, &self.context.settings).map_err(Refusal::from),
+            Request::Join(join) => check_join(join, &self.context).map_err(Refusal::from),
             _ => Ok(()),
         };
         let is_dead = (self.groups.get(&id)).is_some_and(|group| group.state == GroupState::Dead);

@@ -4,17 +4,15 @@ use super::context::{after, Context, Timer};
 use super::member::Member;
 use super::messages::NewMembers;
 use super::rebalance::Group;
-use super::settings::{
-    ALL_METADATA_BYTES_MAX, GROUPS_MAX, METADATA_BYTES_MAX, NAME_BYTES_MAX, PROTOCOLS_MAX,
-};
+use super::settings::{GROUPS_MAX, NAME_BYTES_MAX, PROTOCOLS_MAX};
 use super::shard::GroupShard;
-use super::{GroupSettings, GroupState, JoinRequest, MemberId};
+use super::{GroupState, JoinRequest, MemberId};
 use klamm_model::{ErrorCode, Now};
 
 impl<T> GroupShard<T> {
     pub(super) fn join(&mut self, now: Now, request: JoinRequest, to: T) {
         let member = request.member.clone();
-        if let Err(error) = check(&request, &self.context.settings) {
+        if let Err(error) = check(&request, &self.context) {
             return self.context.refuse_join(to, error, member);
         }
         let is_there = self.groups.contains_key(&request.group);
@@ -34,7 +32,8 @@ impl<T> GroupShard<T> {
 }
 
 /// Checks that don't depend on the group's state.
-pub(super) fn check(request: &JoinRequest, settings: &GroupSettings) -> Result<(), ErrorCode> {
+pub(super) fn check<T>(request: &JoinRequest, context: &Context<T>) -> Result<(), ErrorCode> {
+    let settings = &context.settings;
     let is_long = |name: &str| name.len() > NAME_BYTES_MAX;
     if request.group.is_empty() || is_long(request.group.as_str()) {
         return Err(ErrorCode::InvalidGroupId);
@@ -46,7 +45,7 @@ pub(super) fn check(request: &JoinRequest, settings: &GroupSettings) -> Result<(
     let metadata = request.protocols.iter().map(|(_, metadata)| metadata.len());
     let is_large = request.protocols.len() > PROTOCOLS_MAX
         || request.protocols.iter().any(|(name, _)| is_long(name))
-        || metadata.sum::<usize>() > METADATA_BYTES_MAX
+        || metadata.sum::<usize>() > context.member_bytes_max
         || is_long(&request.protocol_type)
         || request.instance.as_deref().is_some_and(is_long);
     match is_large {
@@ -59,7 +58,8 @@ impl<T> Group<T> {
     fn join(&mut self, context: &mut Context<T>, now: Now, request: &JoinRequest, to: T) {
         let metadata = request.protocols.iter();
         let bytes: usize = metadata.map(|(name, data)| name.len() + data.len()).sum();
-        if context.metadata_bytes + bytes > ALL_METADATA_BYTES_MAX {
+        let known = self.members.get(&request.member);
+        if bytes > context.room_bytes() + known.map_or(0, Member::metadata_bytes) {
             let error = ErrorCode::GroupMaxSizeReached;
             return context.refuse_join(to, error, request.member.clone());
         }

@@ -10,11 +10,11 @@ pub const OFFSETS_OF_A_GROUP_MAX: usize = 200_000;
 pub const NAME_BYTES_MAX: usize = 1_024;
 /// Maximum number of protocols per member.
 pub const PROTOCOLS_MAX: usize = 64;
-/// Maximum total size of a member's metadata for all its protocols, in bytes.
-pub const METADATA_BYTES_MAX: usize = 1024 * 1024;
-/// Maximum total size of the metadata of all members in one partition of `__consumer_offsets`, in bytes. The record of
-/// a group is always much smaller than this.
-pub const ALL_METADATA_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Maximum total size of a member's metadata for all its protocols, in bytes. If the `max.message.bytes` of
+/// `__consumer_offsets` is higher, that is the limit of a classic member.
+pub const METADATA_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The metadata of all members in one partition of `__consumer_offsets` may be this many times the limit of one.
+pub const LARGEST_MEMBERS_MAX: usize = 4;
 /// Maximum number of committed and pending offsets per partition of `__consumer_offsets`.
 pub const OFFSETS_MAX: usize = 2_000_000;
 /// Session timeout of a new member that waits for its first generation, in milliseconds. Its client can't send

@@ -6,6 +6,7 @@ use super::committed::{CommitKind, Offsets, Place};
 use super::consumer::{ConsumerGroup, ConsumerRecord, ConsumerState};
 use super::context::{write_error, Context, Timer};
 use super::rebalance::Group;
+use super::settings::METADATA_BYTES_MAX;
 use super::{Answer, GroupId, GroupRecord, GroupSettings, JoinAnswer, MemberId, Request};
 use crate::coordinator::{Core, Effect};
 use klamm_model::{ErrorCode, Now, Outcome, SettledClock, Uptime};
@@ -98,6 +99,7 @@ impl<T> GroupShard<T> {
                 retention_clock: SettledClock::new(Now::at(0)),
                 effects: Vec::new(),
                 metadata_bytes: 0,
+                member_bytes_max: METADATA_BYTES_MAX,
                 offsets: 0,
                 image: Default::default(),
             },
@@ -247,6 +249,10 @@ impl<T: Send + Unpin + 'static> Core for GroupShard<T> {
 
     fn replay_marker(&mut self, producer_id: i64, outcome: Outcome) {
         self.end_transaction(producer_id, outcome);
+    }
+
+    fn set_batch_bytes_max(&mut self, bytes: usize) {
+        self.context.member_bytes_max = bytes.max(METADATA_BYTES_MAX);
     }
 
     fn loaded(&mut self, now: Now) -> Vec<GroupEffect<T>> {

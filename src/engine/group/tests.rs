@@ -3,7 +3,7 @@
 
 use proptest::prelude::*;
 
-use super::settings::{ALL_METADATA_BYTES_MAX, METADATA_BYTES_MAX, OFFSETS_MAX};
+use super::settings::{LARGEST_MEMBERS_MAX, METADATA_BYTES_MAX, OFFSETS_MAX};
 use crate::coordinator::{Core, Effect, EffectOf, Record, Transaction};
 use crate::group::*;
 use klamm_model::{
@@ -41,7 +41,7 @@ fn large(name: &str, bytes: usize) -> Request {
 fn the_metadata_of_members_are_limited_and_freed_when_they_leave() {
     let mut shard: GroupShard<u32> = GroupShard::new(settings());
     let size = METADATA_BYTES_MAX;
-    let fit = ALL_METADATA_BYTES_MAX / (size + "range".len());
+    let fit = LARGEST_MEMBERS_MAX * size / (size + "range".len());
     for number in 0..fit {
         let effects = shard.handle(Now::at(0), large(&format!("g{number}"), size), 0);
         assert!(effects.is_empty(), "it waits for its first generation");
@@ -56,6 +56,12 @@ fn the_metadata_of_members_are_limited_and_freed_when_they_leave() {
     };
     let effects = shard.handle(Now::at(0), large("more", size), 0);
     assert_eq!(refused(&effects), ErrorCode::GroupMaxSizeReached);
+    let Request::Join(mut again) = large("g0", size) else {
+        unreachable!()
+    };
+    again.member = "g0-1".into();
+    let effects = shard.handle(Now::at(0), Request::Join(again), 0);
+    assert_ne!(refused(&effects), ErrorCode::GroupMaxSizeReached);
     let leave = Request::Leave(LeaveRequest {
         group: "g0".into(),
         members: vec![LeavingMember {

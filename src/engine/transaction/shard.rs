@@ -194,6 +194,10 @@ impl<T: Send + 'static> Core for TransactionShard<T> {
         self.context.partition = partition;
     }
 
+    fn set_batch_bytes_max(&mut self, bytes: usize) {
+        self.context.partition.batch_bytes_max = bytes;
+    }
+
     fn loaded(&mut self, now: Now) -> Vec<TransactionEffect<T>> {
         self.context.now = now;
         for id in self.entries.keys().cloned().collect::<Vec<_>>() {
