@@ -59,7 +59,6 @@ pub async fn keep_sessions(
             };
             let mut refused = false;
             for change in due {
-                log::info!("the controller changes the metadata: {change:?}");
                 refused |= decide(&controller, change).await.is_none();
             }
             if let Some(change) = elections {

@@ -8,6 +8,8 @@ use klamm_model::{quota_value, Acl, BrokerId, PatternType, Permission, RoleChang
 
 /// The most partitions whose changes are described one by one. The loss of a broker may change thousands.
 const PARTITIONS_MAX: usize = 20;
+/// The same for ACLs. One filter may delete all.
+const ACLS_MAX: usize = 1_000;
 
 /// Describes the commands of one proposal, which have led from the image `before` to `after`. No sentence contains a
 /// password or a key.
@@ -20,11 +22,16 @@ pub fn narrate(
         images: [after, before],
         sentences: Vec::new(),
         changed_partitions: 0,
+        changed_acls: 0,
     };
     commands.iter().for_each(|it| narrator.describe(it));
     if let omitted @ 1.. = narrator.changed_partitions.saturating_sub(PARTITIONS_MAX) {
         let omitted = count(omitted, "more partition");
         (narrator.sentences).push(format!("changed the leader or the replicas of {omitted}"));
+    }
+    if let omitted @ 1.. = narrator.changed_acls.saturating_sub(ACLS_MAX) {
+        let omitted = count(omitted, "more ACL");
+        (narrator.sentences).push(format!("created or deleted {omitted}"));
     }
     narrator.sentences
 }
@@ -34,6 +41,7 @@ struct Narrator<'a> {
     images: [&'a MetadataImage; 2],
     sentences: Vec<String>,
     changed_partitions: usize,
+    changed_acls: usize,
 }
 
 impl Narrator<'_> {
@@ -119,7 +127,9 @@ impl Narrator<'_> {
                 acl.principal, acl.host, acl.operation, acl.resource_type, acl.resource_name
             )
         };
-        self.sentences.extend(acls.iter().map(sentence));
+        let room = ACLS_MAX.saturating_sub(self.changed_acls);
+        self.sentences.extend(acls.iter().take(room).map(sentence));
+        self.changed_acls += acls.len();
     }
 
     /// The id stands in for a topic that was created and deleted in the same proposal.
@@ -206,5 +216,39 @@ pub(super) fn list(items: impl IntoIterator<Item: Display>) -> String {
     match items.is_empty() {
         true => "none".into(),
         false => items.join(", "),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_many_changed_partitions_the_first_are_described_and_the_others_counted() {
+        let (id, brokers) = (TopicId(uuid::Uuid::from_u128(1)), [1, 2].map(BrokerId));
+        let mut image = MetadataImage::default();
+        image.replay(&MetadataCommand::CreateTopic {
+            name: "orders".parse().unwrap(),
+            id,
+            partitions: vec![brokers.into(); 15],
+            configs: BTreeMap::new(),
+        });
+        let change = |partition| PartitionChange {
+            partition,
+            leader: Some(BrokerId(2)),
+            isr: Some(vec![BrokerId(2)]),
+            ..PartitionChange::default()
+        };
+        let command = MetadataCommand::ChangePartitions {
+            topic: id,
+            changes: (0..15).map(change).collect(),
+        };
+        let sentences = narrate(&[command.clone(), command], &image, &image);
+        assert_eq!(
+            sentences[0],
+            "partition orders-0: broker 2 leads; in sync: 2"
+        );
+        let counted = ["changed the leader or the replicas of 10 more partitions"];
+        assert_eq!(sentences[PARTITIONS_MAX..], counted);
     }
 }

@@ -10,6 +10,7 @@
 //! ([`Throttle::settle`]). Waiting pushes are served in order, but none waits for a bucket that it doesn't need.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
 
 use super::turns::CATCH_UP_PUSH_BYTES_MAX;
 use crate::quota::TokenBucket;
@@ -30,6 +31,21 @@ pub struct ThrottleRates {
     pub leader: Option<u64>,
     /// The limits for what it sends to the followers on one broker: its share of what that broker may receive.
     pub followers: BTreeMap<BrokerId, u64>,
+}
+
+impl fmt::Display for ThrottleRates {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.leader {
+            Some(rate) => write!(f, "at most {rate} bytes a second from this node")?,
+            None => write!(f, "data from this node without a limit for the total")?,
+        }
+        (self.followers.iter()).try_for_each(|(broker, rate)| {
+            write!(
+                f,
+                "; those on broker {broker} at most {rate} bytes a second"
+            )
+        })
+    }
 }
 
 /// The pushes of one partition to one follower, and the rates that limit them.
