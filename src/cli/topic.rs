@@ -97,6 +97,9 @@ pub struct Alter {
 pub struct Delete {
     #[arg(required = true, value_name = "NAME")]
     names: Vec<String>,
+    /// Also delete internal topics, such as _schemas. Without it, the error says what would be lost
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
@@ -148,7 +151,18 @@ async fn alter(args: Alter) -> Result<(), CliError> {
 async fn delete(args: Delete) -> Result<(), CliError> {
     let admin = args.bootstrap.connect().await?.admin();
     for name in args.names {
-        admin.delete_topic(&name).await?;
+        match admin.delete_topic(&name).await {
+            Err(ClientError::Topic {
+                code: ErrorCode::InvalidTopicException,
+                message: loss,
+                ..
+            }) if args.force => {
+                let id = admin.describe_topic(&name).await?.id;
+                admin.delete_internal_topic(&name, id).await?;
+                warn(&loss);
+            }
+            deleted => deleted?,
+        }
         print(&format!("deleted {name}"))?;
     }
     Ok(())

@@ -1,5 +1,8 @@
 //! Topics, configs, actors and the cluster, described and changed while the broker runs, and after a restart.
 
+mod internal_topics;
+mod log_messages;
+
 use std::io;
 
 use klamm::model::{BrokerId, ErrorCode};

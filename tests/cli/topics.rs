@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{data_dir, Broker};
+use super::{data_dir, stderr, Broker};
 
 #[test]
 fn topics_are_created_described_altered_and_deleted() {
@@ -55,4 +55,21 @@ fn topics_are_created_described_altered_and_deleted() {
         broker.json(&["topic", "list", "--output", "json"]),
         Value::Array(vec![])
     );
+}
+
+#[test]
+fn an_internal_topic_is_deleted_only_by_force() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    for name in ["_schemas", "orders"] {
+        broker.stdout(&["topic", "create", name]);
+    }
+    let refused = broker.failure(&["topic", "delete", "_schemas"]);
+    assert!(
+        refused.contains("wrong schema") && refused.contains("--force"),
+        "{refused}"
+    );
+    let forced = broker.run(&["topic", "delete", "--force", "_schemas", "orders"]);
+    assert_eq!(forced.stdout, b"deleted _schemas\ndeleted orders\n");
+    assert!(stderr(&forced).contains("loses all schemas"));
 }
