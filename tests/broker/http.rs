@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write;
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream};
 use std::process::Command;
 
 use klamm::model::Offset;
@@ -13,7 +13,7 @@ use klamm::protocol::offset_commit::{
     self, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use klamm_harness::batches::batch;
-use klamm_harness::http::{get, http_address, request};
+use klamm_harness::http::{get, http_address};
 use klamm_harness::node::free_address;
 use klamm_harness::process::Process;
 use klamm_harness::requests::ACKS_ALL;
@@ -73,8 +73,7 @@ fn health_says_that_the_broker_is_ready() {
 
 #[test]
 fn a_broker_is_not_ready_while_it_recovers_a_log() {
-    let address: SocketAddr = free_address().parse().unwrap();
-    let setup = Setup::new().with("listeners.http.bind", format!("\"{address}\""));
+    let setup = Setup::new();
     let broker = setup.start();
     broker.connect().create_topic("orders", 1, &[]);
     broker.kill();
@@ -88,9 +87,10 @@ fn a_broker_is_not_ready_while_it_recovers_a_log() {
         .unwrap()
         .success());
 
-    let _broker = Process::start(setup.command(), false);
+    let broker = Process::start(setup.command(), false);
+    let address = http_address(&broker);
     eventually("the broker has metrics of its topics", || {
-        request(address, "GET", "/metrics", "").is_ok_and(|(_, metrics)| metrics.contains("orders"))
+        get(address, "/metrics").1.contains("orders")
     });
     let (status, reason) = get(address, "/health/ready");
     assert!(status == 503 && reason.contains("recovers"), "{reason}");

@@ -1,12 +1,11 @@
 //! The schema registry of a single broker.
 
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 
 use klamm::client::{Client, ProducerRecord};
 use klamm::model::Offset;
 use klamm_harness::http::{http_address, request};
-use klamm_harness::node::free_address;
 use klamm_harness::{eventually, Broker, Setup, WAIT_MAX};
 use serde_json::{json, Value};
 
@@ -125,7 +124,8 @@ fn each_format_is_understood_and_bad_schemas_are_refused_with_their_place() {
 /// As behind a port mapping, or with no native listener at all.
 #[test]
 fn the_registry_does_not_depend_on_the_native_listener() {
-    let unreachable = format!("{:?}", free_address());
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let unreachable = format!("\"{}\"", silent.local_addr().unwrap());
     for setup in [
         Setup::new().with("listeners.native.advertised", unreachable),
         Setup::new().with("listeners.native.enabled", false),

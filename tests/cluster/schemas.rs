@@ -1,7 +1,7 @@
 //! The schema registries of several nodes, which write to the same topic.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -9,7 +9,6 @@ use klamm::client::NewTopic;
 use klamm::model::{BrokerId, ErrorCode};
 use klamm_harness::batches::batch;
 use klamm_harness::http::{get, register_schema, request};
-use klamm_harness::node::free_address;
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::wire::Wire;
 use klamm_harness::{eventually, Cluster, NODES};
@@ -173,7 +172,8 @@ fn start_with_http(settings: &[(&str, &str)]) -> (Cluster, Vec<SocketAddr>) {
 /// As behind port mappings, or with the native listeners on each machine's loopback.
 #[test]
 fn registries_reach_other_nodes_whose_advertised_addresses_they_cannot_reach() {
-    let unreachable = free_address();
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let unreachable = silent.local_addr().unwrap().to_string();
     for tls in ["off", "required"] {
         let (_cluster, nodes) = start_with_http(&[
             ("KLAMM__LISTENERS__NATIVE__ADVERTISED", &unreachable),

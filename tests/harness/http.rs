@@ -5,10 +5,11 @@ use std::net::{SocketAddr, TcpStream};
 
 use serde_json::{json, Value};
 
-use crate::{Broker, WAIT_MAX};
+use crate::process::Process;
+use crate::WAIT_MAX;
 
 /// The address that the broker's log names.
-pub fn http_address(broker: &Broker) -> SocketAddr {
+pub fn http_address(broker: &Process) -> SocketAddr {
     let line = broker.wait_for_log("metrics and health at http://");
     let address = line
         .split("http://")

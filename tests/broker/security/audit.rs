@@ -1,6 +1,7 @@
 //! The audit topic: its events, its protection, and `klamm audit`.
 
 use std::fs::read_to_string;
+use std::net::TcpListener;
 use std::process::{Child, Command};
 
 use rustix::process::Signal;
@@ -20,7 +21,6 @@ use klamm::protocol::{alter_configs, delete_topics, offset_delete};
 use klamm_harness::batches::batch;
 use klamm_harness::binary::klamm;
 use klamm_harness::http::{get, http_address, register_schema, request};
-use klamm_harness::node::free_address;
 use klamm_harness::requests::delete_request;
 use klamm_harness::security::{create_user, Certificates};
 use klamm_harness::wire::Wire;
@@ -417,7 +417,8 @@ fn a_users_topic_of_that_name_stays_theirs_and_events_wait_or_are_counted_as_los
 /// As behind a port mapping, or with no native listener at all.
 #[test]
 fn the_audit_does_not_depend_on_the_native_listener() {
-    let unreachable = format!("{:?}", free_address());
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let unreachable = format!("\"{}\"", silent.local_addr().unwrap());
     for setup in [
         audited().with("listeners.native.advertised", unreachable),
         audited().with("listeners.native.enabled", false),
