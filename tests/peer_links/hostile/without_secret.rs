@@ -6,8 +6,8 @@ use bytes::BytesMut;
 use klamm::actors::peer::Down;
 use klamm::model::{BrokerId, ClusterId, Incarnation};
 use klamm::protocol::peer::{
-    ready, welcome, Challenge, FrameWriter, Hello, Kind, Message, Outgoing, PeerSecret, Proof,
-    RefusalCode, Transcript,
+    ready, welcome, Challenge, FrameWriter, Hello, Kind, Lane, Message, Outgoing, PeerSecret,
+    Proof, RefusalCode, Transcript,
 };
 use tokio::net::TcpListener;
 
@@ -225,6 +225,24 @@ fn false_claims_in_a_greeting_are_refused_before_any_proof() {
             stranger.say(&claim.encode()).await;
             stranger.ends_refused(code).await;
         }
+        still_serves(&one.peer(TWO)).await;
+    });
+}
+
+/// A client on that lane has all rights.
+#[test]
+fn the_lane_of_clients_needs_the_secret_too() {
+    run(async {
+        let (one, two) = victim().await;
+        let hello = Hello {
+            versions: 3..=3,
+            lane: Lane::Client,
+            ..hello()
+        };
+        let mut stranger = Stranger::new(&two).await;
+        let (transcript, _) = converse(&mut stranger, &hello, b"another secret").await;
+        stranger.say(&transcript.proof().encode()).await;
+        stranger.ends_refused(RefusalCode::WrongSecret).await;
         still_serves(&one.peer(TWO)).await;
     });
 }
