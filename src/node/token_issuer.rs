@@ -11,9 +11,10 @@ use ureq::{Agent, Proxy};
 
 use klamm_api::authentication::{IssuerSettings, KeySet, KeySource};
 use klamm_config::{ConfigError, OAuth};
-use klamm_transport::{crypto_provider, PemFile};
+use klamm_transport::{crypto_provider, PemFile, LOOKUP_TIMEOUT};
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// For each step of a request except DNS, which has its own limit.
+const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 const KEY_SET_BYTES_MAX: u64 = 1024 * 1024;
 
 /// `None` without an issuer. Fails for a file that can't be used, but doesn't ask the issuer, which may be down.
@@ -66,7 +67,11 @@ fn http_source(url: &str, config: &OAuth) -> Result<KeySource, ConfigError> {
     let agent = Agent::config_builder()
         .tls_config(tls.build())
         .proxy(Proxy::try_from_env().filter(|_| !config.is_on_loopback()))
-        .timeout_global(Some(REQUEST_TIMEOUT))
+        .timeout_resolve(Some(LOOKUP_TIMEOUT))
+        .timeout_connect(Some(STEP_TIMEOUT))
+        .timeout_send_request(Some(STEP_TIMEOUT))
+        .timeout_recv_response(Some(STEP_TIMEOUT))
+        .timeout_recv_body(Some(STEP_TIMEOUT))
         .max_redirects(0)
         .max_idle_connections(0)
         .http_status_as_error(false)

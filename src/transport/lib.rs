@@ -1,8 +1,9 @@
-//! TLS for brokers and clients, by rustls: streams, certificates that are read again when their files change, and with
-//! the feature `issue` a certificate authority.
+//! How brokers and clients reach each other: the look-up of host names, and TLS by rustls. That has streams, certificates
+//! that are read again when their files change, and with the feature `issue` a certificate authority.
 
 mod certificate;
 mod client;
+mod dns;
 mod error;
 mod explain;
 mod flush;
@@ -22,6 +23,7 @@ use rustls::crypto::aws_lc_rs::{cipher_suite, default_provider};
 use rustls::crypto::CryptoProvider;
 
 pub use client::ClientTls;
+pub use dns::{LookupError, Resolved, Resolver, LOOKUP_TIMEOUT};
 pub use error::TlsError;
 pub use explain::explain;
 pub use flush::flush_records;

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 use std::time::SystemTime;
 
-use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -11,7 +10,7 @@ use super::BROKER_TIMEOUT;
 use crate::output::age;
 use klamm_model::BrokerId;
 use klamm_protocol::describe_cluster::DescribeClusterBroker;
-use klamm_transport::ClientTls;
+use klamm_transport::{ClientTls, Resolved, Resolver};
 
 /// 30 days.
 const WARNING_MS: i64 = 30 * 24 * 60 * 60 * 1000;
@@ -23,22 +22,19 @@ pub async fn times_left(
 ) -> HashMap<BrokerId, i64> {
     let handshakes = JoinSet::from_iter(brokers.iter().cloned().map(|broker| {
         let tls = tls.clone();
-        timeout(BROKER_TIMEOUT, async move {
-            Some((broker.broker_id, time_left(&tls, &broker).await?))
-        })
+        async move {
+            let address = format!("{}:{}", broker.host, broker.port);
+            let resolved = Resolver::system().resolve(&address).await.ok()?;
+            let left = timeout(BROKER_TIMEOUT, time_left(&tls, &broker.host, &resolved));
+            Some((broker.broker_id, left.await.ok()??))
+        }
     }));
-    let answered = handshakes.join_all().await.into_iter().flatten();
-    answered.flatten().collect()
+    handshakes.join_all().await.into_iter().flatten().collect()
 }
 
-async fn time_left(tls: &ClientTls, broker: &DescribeClusterBroker) -> Option<i64> {
-    let address = (broker.host.as_str(), u16::try_from(broker.port).ok()?);
-    let socket = TcpStream::connect(address).await.ok()?;
-    let expiry = tls
-        .connect(&broker.host, socket)
-        .await
-        .ok()?
-        .peer_expiry()?;
+async fn time_left(tls: &ClientTls, host: &str, resolved: &Resolved) -> Option<i64> {
+    let socket = resolved.connect(BROKER_TIMEOUT).await.ok()?;
+    let expiry = tls.connect(host, socket).await.ok()?.peer_expiry()?;
     let left = expiry.duration_since(SystemTime::now()).ok()?;
     left.as_millis().try_into().ok()
 }

@@ -12,6 +12,7 @@ use klamm_protocol::describe_cluster::DescribeClusterBroker;
 use klamm_protocol::{
     describe_actors, describe_cluster, describe_quorum, readmit_voter, unregister_broker,
 };
+use klamm_transport::Resolver;
 
 fn describe_cluster_request() -> describe_cluster::Request {
     describe_cluster::Request {
@@ -38,8 +39,12 @@ impl Admin {
         let mut descriptions = JoinSet::new();
         for broker in cluster.brokers.iter().filter(|it| it.process_id == 0) {
             let (admin, id) = (self.clone(), broker.broker_id);
-            let description = async move { admin.describe_broker(id).await };
-            descriptions.spawn(timeout(time_limit, description));
+            let address = format!("{}:{}", broker.host, broker.port);
+            descriptions.spawn(async move {
+                // DNS has its own time limit. If it fails, so does the call.
+                let _ = Resolver::system().resolve(&address).await;
+                timeout(time_limit, admin.describe_broker(id)).await
+            });
         }
         while let Some(description) = descriptions.join_next().await {
             let Ok(Ok(Ok(Some(described)))) = description else {
