@@ -24,18 +24,33 @@ const IMPURE: &[&str] = &[
     ".await",
 ];
 
+/// Linux's own calls and files. The first compiles for macOS, but panics there with any flag.
+const LINUX_ONLY: &[&str] = &[
+    "fallocate(",
+    "renameat_with",
+    "fadvise",
+    "preadv2",
+    "syncfs",
+    "set_tcp_congestion",
+    "os::linux",
+    "\"/proc/",
+    "\"/sys/",
+];
+
+#[test]
+fn only_the_platform_crate_depends_on_linux() {
+    let is_exempt = |file: &PathBuf| {
+        file.starts_with("src/platform") || file.iter().any(|part| part == "tests")
+    };
+    let mut files = sources(Path::new("src"));
+    files.retain(|file| !is_exempt(file));
+    let found = mentions(files, LINUX_ONLY);
+    assert!(found.is_empty(), "not portable:\n{}", found.join("\n"));
+}
+
 #[test]
 fn the_core_uses_no_clock_no_randomness_and_no_io() {
-    let mut impure = Vec::new();
-    for file in sources(Path::new("src/engine")) {
-        let source = read(&file);
-        let code = source.lines().filter(|line| !is_comment(line));
-        for line in code {
-            if IMPURE.iter().any(|word| line.contains(word)) {
-                impure.push(format!("{}: {}", file.display(), line.trim()));
-            }
-        }
-    }
+    let impure = mentions(sources(Path::new("src/engine")), IMPURE);
     assert!(impure.is_empty(), "not pure:\n{}", impure.join("\n"));
 }
 
@@ -46,6 +61,21 @@ fn every_file_begins_with_a_description() {
         .filter(|file| !read(file).starts_with("//!"))
         .collect();
     assert!(silent.is_empty(), "without //!: {silent:?}");
+}
+
+/// The lines of code that have one of the words.
+fn mentions(files: Vec<PathBuf>, words: &[&str]) -> Vec<String> {
+    let mut found = Vec::new();
+    for file in files {
+        let source = read(&file);
+        let code = source.lines().filter(|line| !is_comment(line));
+        for line in code {
+            if words.iter().any(|word| line.contains(word)) {
+                found.push(format!("{}: {}", file.display(), line.trim()));
+            }
+        }
+    }
+    found
 }
 
 fn is_comment(line: &str) -> bool {

@@ -6,12 +6,11 @@
 //! sending ([ADR 0028](../../docs/adr/0028-congestion-control.md)).
 
 use std::io;
+use std::os::fd::AsFd;
 
-use rustix::net::sockopt::set_tcp_congestion;
 use tokio::net::TcpStream;
 
-/// A congestion control without pacing. Every Linux has it, and every user may choose it.
-const UNPACED: &str = "reno";
+use klamm_platform::platform;
 
 /// Turns off Nagle's algorithm, and pacing if the peer is on this machine.
 pub fn send_at_once(socket: &TcpStream) -> io::Result<()> {
@@ -28,12 +27,12 @@ fn disable_local_pacing(socket: &TcpStream) {
     if local.ip() != peer.ip() {
         return;
     }
-    if let Err(error) = set_tcp_congestion(socket, UNPACED) {
+    if let Err(error) = platform().disable_pacing(socket.as_fd()) {
         log::debug!("can't turn off pacing for the connection with {peer}: {error}");
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux"))]
 mod tests {
     use rustix::net::sockopt::tcp_congestion;
     use tokio::net::TcpListener;
@@ -47,6 +46,6 @@ mod tests {
         let socket = socket.await.unwrap();
         send_at_once(&socket).unwrap();
         assert!(socket.nodelay().unwrap());
-        assert_eq!(tcp_congestion(&socket).unwrap(), UNPACED);
+        assert_eq!(tcp_congestion(&socket).unwrap(), "reno");
     }
 }

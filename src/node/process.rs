@@ -2,11 +2,12 @@
 
 use std::io;
 
-use rustix::process::{getrlimit, setrlimit, Resource};
+use rustix::process::{getrlimit, Resource};
 use tokio::signal::unix::{signal, Signal, SignalKind};
 
 use super::{systemd, Node, NodeError, Versions};
 use klamm_config::Config;
+use klamm_platform::platform;
 
 /// The maximum number of threads for disk I/O of each runtime.
 const BLOCKING_THREADS_MAX: usize = 8;
@@ -57,9 +58,7 @@ async fn log_hangups(mut hangup: Signal, has_tls: bool) {
 
 /// Raises the limit of open files as far as allowed, since each log needs a file and each connection a socket.
 fn raise_descriptor_limit(config: &Config) {
-    let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum;
-    if let Err(error) = setrlimit(Resource::Nofile, limit) {
+    if let Err(error) = platform().raise_open_files_limit() {
         log::warn!("can't raise the limit of open files: {error}");
     }
     let partitions = config.topics.partitions_max;

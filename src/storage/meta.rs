@@ -26,8 +26,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use rustix::fs::{fallocate, FallocateFlags};
-use rustix::io::Errno;
+use klamm_platform::platform;
 
 use super::fs::drop_cache;
 use error::open_error;
@@ -178,19 +177,13 @@ impl Shared {
         // The range starts at 0, since sled also writes to holes in the file. It rewrites a new
         // value's neighbours too.
         let len = end + WRITTEN_PER_BYTE * bytes + RESERVE_BYTES;
-        loop {
-            match fallocate(&self.file, FallocateFlags::KEEP_SIZE, 0, len) {
-                Err(Errno::INTR) => {}
-                Err(Errno::NOSPC | Errno::DQUOT) => {
-                    return Err(MetaError::NoRoom {
-                        dir: self.dir.clone(),
-                    })
-                }
-                // Not every file system supports this.
-                Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => return Ok(()),
-                Err(error) => return Err(io_error(error.into())),
-            }
-        }
+        let allocated = platform().preallocate(&self.file, 0, len);
+        allocated.map_err(|error| match error.kind() {
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => MetaError::NoRoom {
+                dir: self.dir.clone(),
+            },
+            _ => io_error(error),
+        })
     }
 
     fn flush(&self) -> Result<(), MetaError> {
@@ -230,7 +223,7 @@ fn prepare_files(dir: &Path) -> io::Result<()> {
         if file.file_name().to_string_lossy().ends_with(UNFINISHED) {
             fs::remove_file(file.path())?;
         } else if file.file_type()?.is_file() {
-            let mut file = File::open(file.path())?;
+            let mut file = File::options().read(true).write(true).open(file.path())?;
             drop_cache(&file, 0)?;
             // sled would take a read error for the end of its log, and remove what follows.
             io::copy(&mut file, &mut io::sink())?;

@@ -16,6 +16,7 @@ mod nearest;
 mod no_log;
 mod observers;
 mod placement;
+mod portable;
 mod quarantine;
 mod readers;
 mod schemas;

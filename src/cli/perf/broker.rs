@@ -1,6 +1,5 @@
-//! CPU and memory use of a broker on this machine, from `/proc`.
+//! CPU and memory use of a broker on this machine. Only Linux tells them.
 
-use std::fs;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
 use std::thread;
@@ -10,11 +9,10 @@ use serde::Serialize;
 
 use super::super::error::CliError;
 use super::wire::Wire;
+use klamm_platform::platform;
 use klamm_protocol::describe_cluster;
 
-/// Unit of the CPU times in `/proc`: USER_HZ is 100 on all supported architectures.
-const TICKS_PER_SECOND: f64 = 100.0;
-/// Name of the broker's process in `/proc`.
+/// Name of the broker's process.
 const PROCESS_NAME: &str = "klamm";
 /// In a shorter measurement the rounding to ticks would distort the CPU time per record.
 const MEASUREMENT_SECONDS_MIN: f64 = 1.0;
@@ -55,19 +53,17 @@ impl Broker {
                 .find(|broker| u16::try_from(broker.port) == Ok(wire.port()))
                 .map_or(0, |broker| broker.process_id),
         };
-        let name = fs::read_to_string(format!("/proc/{process_id}/comm")).unwrap_or_default();
-        Ok((name.trim() == PROCESS_NAME).then_some(Broker { process_id }))
+        let name = platform().process_name(process_id).unwrap_or_default();
+        Ok((name == PROCESS_NAME).then_some(Broker { process_id }))
     }
 
     /// CPU time of all its threads since it was started.
     pub fn cpu_seconds(&self) -> Option<f64> {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.process_id)).ok()?;
-        cpu_seconds(&stat)
+        platform().cpu_seconds(self.process_id)
     }
 
     pub fn rss_kib(&self) -> Option<u64> {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.process_id)).ok()?;
-        kib_of(&status, "VmRSS:")
+        platform().rss_kib(self.process_id)
     }
 
     /// Starts to measure CPU and memory use.
@@ -154,7 +150,7 @@ pub fn usage_rows(
     let Some(usage) = usage else {
         return vec![(
             "broker",
-            "not on this machine, so CPU and memory aren't measured".into(),
+            "CPU and memory are only measured on its own machine, on Linux".into(),
         )];
     };
     let per_record = match us_per_record {
@@ -170,31 +166,9 @@ pub fn usage_rows(
     ]
 }
 
-/// The sum of `utime` and `stime` in `/proc/<pid>/stat`. The second field, the process name, may contain
-/// spaces and parentheses.
-fn cpu_seconds(stat: &str) -> Option<f64> {
-    let (_, after_name) = stat.rsplit_once(')')?;
-    let mut fields = after_name.split_ascii_whitespace().skip(11);
-    let user: f64 = fields.next()?.parse().ok()?;
-    let system: f64 = fields.next()?.parse().ok()?;
-    Some((user + system) / TICKS_PER_SECOND)
-}
-
-fn kib_of(status: &str, name: &str) -> Option<u64> {
-    let line = status.lines().find(|line| line.starts_with(name))?;
-    line.split_ascii_whitespace().nth(1)?.parse().ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn cpu_time_is_parsed_after_any_process_name() {
-        let stat = "42 (a) b (c)) S 1 1 1 0 -1 4 9 0 0 0 250 50 0 0 20 0 8 0 1 2 3";
-        assert_eq!(cpu_seconds(stat), Some(3.0));
-        assert_eq!(cpu_seconds("42 (klamm"), None);
-    }
 
     #[test]
     fn short_measurements_have_no_cpu_time_per_record() {
@@ -210,12 +184,5 @@ mod tests {
         assert_eq!(usage(0.9).us_per_record(1_000_000), None);
         assert_eq!(usage(1.0).us_per_record(1_000_000), Some(0.5));
         assert_eq!(usage(1.0).us_per_record(0), None);
-    }
-
-    #[test]
-    fn memory_is_parsed_from_the_status() {
-        let status = "Name:\tklamm\nVmHWM:\t  999 kB\nVmRSS:\t  1234 kB\n";
-        assert_eq!(kib_of(status, "VmRSS:"), Some(1234));
-        assert_eq!(kib_of(status, "VmSwap:"), None);
     }
 }

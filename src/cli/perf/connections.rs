@@ -62,7 +62,9 @@ pub fn run(args: Args) -> Result<(), CliError> {
     raise_file_limit(count)?;
     let mut wire = args.target.connect()?;
     let broker = Broker::find(&mut wire)?.ok_or_else(|| {
-        CliError::failed("the broker doesn't run on this machine: run this command on the broker's")
+        CliError::failed(
+            "the broker doesn't run on this machine: run this command on the broker's, on Linux",
+        )
     })?;
     let end = match args.long_poll {
         Some(_) => Some(end_of_topic(&args, &mut wire)?),

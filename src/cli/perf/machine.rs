@@ -11,7 +11,6 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rustix::fs::FallocateFlags;
 use rustix::time::{clock_gettime, ClockId};
 use serde::Serialize;
 
@@ -257,8 +256,8 @@ fn scratch_file(dir: &Path, bytes: usize) -> Result<File, CliError> {
         .open(&path)
         .map_err(|error| CliError::io(path.display().to_string(), error))?;
     std::fs::remove_file(&path).map_err(|error| CliError::io(path.display().to_string(), error))?;
-    // Not every file system supports this. Without it the figures are those of a growing file.
-    if let Err(error) = rustix::fs::fallocate(&file, FallocateFlags::KEEP_SIZE, 0, bytes as u64) {
+    // Without this the figures are those of a growing file.
+    if let Err(error) = klamm_platform::platform().preallocate(&file, 0, bytes as u64) {
         log::debug!(
             "can't allocate space in advance in {}: {error}",
             dir.display()

@@ -1,7 +1,7 @@
 //! The file system operations that the storage needs: positioned reads and writes, and syncs of
 //! files, directories and the whole file system.
 //!
-//! They are traits, so that tests can simulate power loss and disk errors: [`RealFs`] is Linux's
+//! They are traits, so that tests can simulate power loss and disk errors: [`RealFs`] is the real
 //! file system, `FaultyFs` keeps written and synced data apart in memory. Dynamic dispatch costs
 //! nanoseconds, and a system call hundreds of them.
 //!
@@ -49,8 +49,8 @@ pub trait File: fmt::Debug + Send + Sync {
     /// holds. `None` if the first byte isn't cached.
     fn read_at_cached(&self, buffer: &mut [u8], position: u64) -> io::Result<Option<usize>>;
 
-    /// Writes content and length to disk (`fdatasync`). Never retry after an error: see
-    /// [`is_failed_sync`].
+    /// Writes content and length to disk (`fdatasync`, or `F_FULLFSYNC` on macOS). Never retry after
+    /// an error: see [`is_failed_sync`].
     fn sync_data(&self) -> io::Result<()>;
 
     /// Writes the file to disk and drops it from the page cache, from `position` on or from a little before. Data that

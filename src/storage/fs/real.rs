@@ -1,18 +1,19 @@
-//! Linux's file system, through `rustix`.
+//! The operating system's file system.
 
 use std::fs;
-use std::io::{self, IoSlice, IoSliceMut};
+use std::io::{self, IoSlice};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use rustix::fs::{fadvise, flock, Advice, FallocateFlags, FlockOperation, RenameFlags, CWD};
-use rustix::io::{Errno, ReadWriteFlags};
+use rustix::fs::{flock, FlockOperation};
+use rustix::io::Errno;
 
 use super::{sync_failed, File, FileSystem, Lock, Space};
 use klamm_model::Timestamp;
+use klamm_platform::platform;
 
 /// How many slices one write takes (`IOV_MAX`).
 const SLICES_A_WRITE_MAX: usize = 1024;
@@ -22,9 +23,6 @@ const SLICES_A_WRITE_MAX: usize = 1024;
 const FREE_BYTES: u64 = 2 << 20;
 /// The longest pause between two steps, even if the disk hung.
 const FREE_REST_MAX: Duration = Duration::from_millis(100);
-
-/// The page cache keeps a file in pieces of up to this size, and drops only whole ones.
-const CACHED_PIECE_BYTES_MAX: u64 = 2 << 20;
 
 /// The operating system's file system.
 ///
@@ -103,17 +101,12 @@ impl Drop for RemovedFile {
 }
 
 /// See [`File::drop_cache`].
-///
-/// Writing the same bytes again would not be enough. After a failed write, ext4 assumes that the
-/// blocks were written, although it never marked them so. Later writes to these pages then read as
-/// zeros after a reboot, even if they were synced.
 pub(crate) fn drop_cache(file: &fs::File, position: u64) -> io::Result<()> {
     // Only clean pages can be dropped.
     if let Err(error) = file.sync_data() {
         log::warn!("data that the last run wrote can't be synced to disk and is lost: {error}");
     }
-    let from = position / CACHED_PIECE_BYTES_MAX * CACHED_PIECE_BYTES_MAX;
-    Ok(fadvise(file, from, None, Advice::DontNeed)?)
+    platform().reconcile_cache(file, position)
 }
 
 /// The file as callers get it. In a build for chaos tests it also records how far it was synced.
@@ -168,17 +161,7 @@ impl File for RealFile {
     }
 
     fn read_at_cached(&self, buffer: &mut [u8], position: u64) -> io::Result<Option<usize>> {
-        loop {
-            let parts = &mut [IoSliceMut::new(buffer)];
-            match rustix::io::preadv2(&self.0, parts, position, ReadWriteFlags::NOWAIT) {
-                Ok(n) => return Ok(Some(n)),
-                Err(Errno::AGAIN) => return Ok(None),
-                Err(Errno::INTR) => {}
-                // This file system can't tell what is cached, so callers need a plain read.
-                Err(Errno::OPNOTSUPP) => return Ok(None),
-                Err(e) => return Err(e.into()),
-            }
-        }
+        platform().read_cached(&self.0, buffer, position)
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -198,8 +181,7 @@ impl File for RealFile {
     }
 
     fn preallocate(&self, position: u64, len: u64) -> io::Result<()> {
-        rustix::fs::fallocate(&self.0, FallocateFlags::KEEP_SIZE, position, len)?;
-        Ok(())
+        platform().preallocate(&self.0, position, len)
     }
 
     fn modified(&self) -> io::Result<Timestamp> {
@@ -236,10 +218,7 @@ impl FileSystem for RealFs {
     }
 
     fn replace(&self, from: &Path, to: &Path) -> io::Result<()> {
-        match rustix::fs::renameat_with(CWD, from, CWD, to, RenameFlags::EXCHANGE) {
-            Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => fs::rename(from, to),
-            exchanged => Ok(exchanged?),
-        }
+        platform().replace(from, to)
     }
 
     fn remove(&self, path: &Path) -> io::Result<RemovedFile> {
@@ -289,8 +268,7 @@ impl FileSystem for RealFs {
     }
 
     fn write_back(&self, path: &Path) -> io::Result<()> {
-        rustix::fs::syncfs(fs::File::open(path)?)?;
-        Ok(())
+        platform().write_back(path)
     }
 
     fn space(&self, path: &Path) -> io::Result<Space> {
@@ -371,6 +349,7 @@ mod tests {
         assert_eq!(fs::metadata(&backup).unwrap().len(), LARGE);
     }
 
+    #[cfg(target_os = "linux")]
     #[test]
     fn a_replaced_file_has_the_other_name() {
         let dir = tempfile::tempdir().unwrap();

@@ -1,0 +1,78 @@
+//! Everything that Klamm needs from the operating system beyond POSIX: Linux's calls, and fallbacks for macOS and others.
+//!
+//! The fallbacks compile everywhere, so the tests run them on Linux too. In a build for chaos tests, the environment
+//! variable `KLAMM_PORTABLE` makes a whole broker use them.
+//!
+//! Syncs need no fallback. On Apple's systems `fsync` leaves the data in the drive's cache, but the standard library's
+//! [`File::sync_data`] and [`File::sync_all`] use `F_FULLFSYNC` there.
+
+#[cfg(target_os = "linux")]
+mod linux;
+mod portable;
+#[cfg(test)]
+mod tests;
+
+use std::fs::File;
+use std::io;
+use std::os::fd::BorrowedFd;
+use std::path::Path;
+
+/// The calls that differ between systems.
+pub trait Platform: Sync {
+    /// Reads what is in the page cache, without waiting for the disk. `None` if the first byte isn't known to be there.
+    fn read_cached(
+        &self,
+        file: &File,
+        buffer: &mut [u8],
+        position: u64,
+    ) -> io::Result<Option<usize>>;
+
+    /// Makes sure that reads from `position` on return what is on disk. After a failed sync the page cache may hold
+    /// data that never got there. The file must be open for writing and synced, and nobody else may write to it.
+    fn reconcile_cache(&self, file: &File, position: u64) -> io::Result<()>;
+
+    /// Reserves `len` bytes from `position` on, without making the file longer. Where that isn't possible, it only
+    /// checks that the disk has room for them now.
+    fn preallocate(&self, file: &File, position: u64, len: u64) -> io::Result<()>;
+
+    /// Renames a file over another one. Where names can be exchanged, the replaced file is called `from` afterwards.
+    fn replace(&self, from: &Path, to: &Path) -> io::Result<()>;
+
+    /// Writes all changes of the file system of `path` to disk, if that makes the following syncs cheaper.
+    fn write_back(&self, path: &Path) -> io::Result<()>;
+
+    /// How many requests a block device has completed. `None` if there are no statistics of it.
+    fn completed_requests(&self, device: u64) -> Option<u64>;
+
+    /// Makes a TCP socket send without pacing.
+    fn disable_pacing(&self, socket: BorrowedFd<'_>) -> io::Result<()>;
+
+    /// Raises this process's limit of open files as far as allowed.
+    fn raise_open_files_limit(&self) -> io::Result<()>;
+
+    /// The name of a process's program. `None` if there is no such process, or the system doesn't tell.
+    fn process_name(&self, process_id: u32) -> Option<String>;
+
+    /// The CPU time of all threads of a process.
+    fn cpu_seconds(&self, process_id: u32) -> Option<f64>;
+
+    /// The resident memory of a process.
+    fn rss_kib(&self, process_id: u32) -> Option<u64>;
+}
+
+/// The calls of the system that this process runs on.
+pub fn platform() -> &'static dyn Platform {
+    #[cfg(feature = "chaos")]
+    {
+        use std::sync::LazyLock;
+        static IS_PORTABLE: LazyLock<bool> =
+            LazyLock::new(|| std::env::var_os("KLAMM_PORTABLE").is_some());
+        if *IS_PORTABLE {
+            return &portable::Portable;
+        }
+    }
+    #[cfg(target_os = "linux")]
+    return &linux::Linux;
+    #[cfg(not(target_os = "linux"))]
+    return &portable::Portable;
+}

@@ -1,0 +1,139 @@
+//! Linux's own calls, and its files in `/proc` and `/sys`.
+
+use std::fs::{self, File};
+use std::io::{self, IoSliceMut};
+use std::os::fd::BorrowedFd;
+use std::path::Path;
+
+use rustix::fs::{
+    fadvise, fallocate, major, minor, renameat_with, syncfs, Advice, FallocateFlags, RenameFlags,
+    CWD,
+};
+use rustix::io::{preadv2, retry_on_intr, Errno, ReadWriteFlags};
+use rustix::net::sockopt::set_tcp_congestion;
+
+use super::portable::Portable;
+use super::Platform;
+
+/// The page cache keeps a file in pieces of up to this size, and drops only whole ones.
+const CACHED_PIECE_BYTES_MAX: u64 = 2 << 20;
+/// The fields of [a block device's statistics][1] that count completed reads, writes, discards and flushes.
+///
+/// [1]: https://docs.kernel.org/block/stat.html
+const COMPLETED: [usize; 4] = [0, 4, 11, 15];
+/// A congestion control without pacing. Every Linux has it, and every user may choose it.
+const UNPACED: &str = "reno";
+/// Unit of the CPU times in `/proc`: USER_HZ is 100 on all supported architectures.
+const TICKS_PER_SECOND: f64 = 100.0;
+
+pub struct Linux;
+
+impl Platform for Linux {
+    fn read_cached(
+        &self,
+        file: &File,
+        buffer: &mut [u8],
+        position: u64,
+    ) -> io::Result<Option<usize>> {
+        let parts = &mut [IoSliceMut::new(buffer)];
+        match retry_on_intr(|| preadv2(file, parts, position, ReadWriteFlags::NOWAIT)) {
+            // The second means that this file system can't tell what is cached.
+            Err(Errno::AGAIN | Errno::OPNOTSUPP) => Ok(None),
+            read => Ok(Some(read?)),
+        }
+    }
+
+    /// Drops the cache. Writing the same bytes again would not be enough: after a failed write, ext4 assumes that the
+    /// blocks were written, although it never marked them so. Later writes to these pages then read as zeros after a
+    /// reboot, even if they were synced.
+    fn reconcile_cache(&self, file: &File, position: u64) -> io::Result<()> {
+        let from = position / CACHED_PIECE_BYTES_MAX * CACHED_PIECE_BYTES_MAX;
+        Ok(fadvise(file, from, None, Advice::DontNeed)?)
+    }
+
+    fn preallocate(&self, file: &File, position: u64, len: u64) -> io::Result<()> {
+        match retry_on_intr(|| fallocate(file, FallocateFlags::KEEP_SIZE, position, len)) {
+            Err(Errno::NOSYS | Errno::OPNOTSUPP) => Portable.preallocate(file, position, len),
+            allocated => Ok(allocated?),
+        }
+    }
+
+    fn replace(&self, from: &Path, to: &Path) -> io::Result<()> {
+        match renameat_with(CWD, from, CWD, to, RenameFlags::EXCHANGE) {
+            Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => Portable.replace(from, to),
+            exchanged => Ok(exchanged?),
+        }
+    }
+
+    fn write_back(&self, path: &Path) -> io::Result<()> {
+        Ok(syncfs(File::open(path)?)?)
+    }
+
+    fn completed_requests(&self, device: u64) -> Option<u64> {
+        let path = format!("/sys/dev/block/{}:{}/stat", major(device), minor(device));
+        let text = fs::read_to_string(path).ok()?;
+        let fields = text.split_whitespace().map_while(|it| it.parse().ok());
+        let fields: Vec<u64> = fields.collect();
+        // Older kernels have fewer fields.
+        let counts = COMPLETED.iter().filter_map(|field| fields.get(*field));
+        (!fields.is_empty()).then(|| counts.sum())
+    }
+
+    fn disable_pacing(&self, socket: BorrowedFd<'_>) -> io::Result<()> {
+        Ok(set_tcp_congestion(socket, UNPACED)?)
+    }
+
+    fn raise_open_files_limit(&self) -> io::Result<()> {
+        Portable.raise_open_files_limit()
+    }
+
+    fn process_name(&self, process_id: u32) -> Option<String> {
+        Some(process_file(process_id, "comm")?.trim().to_owned())
+    }
+
+    fn cpu_seconds(&self, process_id: u32) -> Option<f64> {
+        cpu_seconds(&process_file(process_id, "stat")?)
+    }
+
+    fn rss_kib(&self, process_id: u32) -> Option<u64> {
+        kib_of(&process_file(process_id, "status")?, "VmRSS:")
+    }
+}
+
+fn process_file(process_id: u32, name: &str) -> Option<String> {
+    fs::read_to_string(format!("/proc/{process_id}/{name}")).ok()
+}
+
+/// The sum of `utime` and `stime` in `/proc/<pid>/stat`. The second field, the process name, may contain
+/// spaces and parentheses.
+fn cpu_seconds(stat: &str) -> Option<f64> {
+    let (_, after_name) = stat.rsplit_once(')')?;
+    let mut fields = after_name.split_ascii_whitespace().skip(11);
+    let user: f64 = fields.next()?.parse().ok()?;
+    let system: f64 = fields.next()?.parse().ok()?;
+    Some((user + system) / TICKS_PER_SECOND)
+}
+
+fn kib_of(status: &str, name: &str) -> Option<u64> {
+    let line = status.lines().find(|line| line.starts_with(name))?;
+    line.split_ascii_whitespace().nth(1)?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cpu_time_is_parsed_after_any_process_name() {
+        let stat = "42 (a) b (c)) S 1 1 1 0 -1 4 9 0 0 0 250 50 0 0 20 0 8 0 1 2 3";
+        assert_eq!(cpu_seconds(stat), Some(3.0));
+        assert_eq!(cpu_seconds("42 (klamm"), None);
+    }
+
+    #[test]
+    fn memory_is_parsed_from_the_status() {
+        let status = "Name:\tklamm\nVmHWM:\t  999 kB\nVmRSS:\t  1234 kB\n";
+        assert_eq!(kib_of(status, "VmRSS:"), Some(1234));
+        assert_eq!(kib_of(status, "VmSwap:"), None);
+    }
+}
