@@ -180,6 +180,7 @@ fn node(id: BrokerId, services: Services) -> Result<(Peers, String), Failure> {
         cluster_id: None,
         secret: PeerSecret::new(b"both nodes of the benchmark know it"),
         tls: LinkTls::new(tls)?,
+        resolver: klamm::transport::Resolver::system(),
         versions: VERSIONS,
         timing: Timing {
             alive_interval: Duration::from_millis(100),

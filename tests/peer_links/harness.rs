@@ -15,6 +15,7 @@ use klamm::actors::status::Registry;
 use klamm::model::{BrokerId, ClusterId, Incarnation};
 use klamm::protocol::peer::{CallError, Kind, PeerSecret, VERSIONS};
 use klamm::protocol::Segments;
+use klamm::transport::Resolver;
 use klamm_harness::proxy::Proxy;
 use tokio::sync::{mpsc, watch};
 
@@ -41,6 +42,7 @@ pub fn settings(node: BrokerId) -> PeerSettings {
         cluster_id: Some(ClusterId("ours".into())),
         secret: PeerSecret::new(SECRET),
         tls: LinkTls::default(),
+        resolver: Resolver::system(),
         versions: VERSIONS,
         timing: Timing {
             alive_interval: Duration::from_millis(50),

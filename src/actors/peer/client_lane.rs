@@ -7,6 +7,7 @@ use thiserror::Error;
 use tokio::time::timeout;
 
 use super::handshake::dial_as_client;
+use super::link::resolve;
 use super::state::{DialError, LinkState};
 use super::Peers;
 use klamm_model::BrokerId;
@@ -36,8 +37,10 @@ impl Peers {
             LinkState::Up { .. } => return Err(ClientLaneError::Unsupported),
             LinkState::Down { .. } => return Err(unreachable("the link to it is down")),
         }
+        let resolved = resolve(&address, hub).await;
+        let resolved = resolved.map_err(|error| unreachable(&error.to_string()))?;
         let dialing = async {
-            let stream = links.control.open(&address, hub).await?;
+            let stream = links.control.open(&address, &resolved, hub).await?;
             Ok(dial_as_client(stream, &hub.identity(), node).await?)
         };
         let limit = hub.settings.handshake_timeout;

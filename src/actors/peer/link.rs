@@ -29,7 +29,7 @@ use klamm_config::TlsMode;
 use klamm_model::BrokerId;
 use klamm_protocol::peer::{Kind as MessageKind, Lane};
 use klamm_protocol::Segments;
-use klamm_transport::Stream;
+use klamm_transport::{Resolved, Stream};
 
 /// Only faults are sent to the actor.
 const MAILBOX_CAPACITY: usize = 16;
@@ -207,10 +207,11 @@ impl Link {
 
     async fn dial(&self, hub: &Hub) -> Result<Established, DialError> {
         let address = hub.address(self.node).ok_or(DialError::NoAddress)?;
+        let resolved = resolve(&address, hub).await?;
         let timeout = hub.settings.timing.silent_after;
         let identity = hub.identity();
         let dialing = async {
-            let stream = self.open(&address, hub).await?;
+            let stream = self.open(&address, &resolved, hub).await?;
             let established = dial(stream, &identity, self.node, self.lane, |peer| {
                 hub.check(peer)
             });
@@ -221,12 +222,19 @@ impl Link {
     }
 
     /// Connects, with TLS unless it is off. Where it is optional and the peer lacks it, connects again in plaintext.
-    pub(super) async fn open(&self, address: &Arc<str>, hub: &Hub) -> Result<Stream, DialError> {
+    pub(super) async fn open(
+        &self,
+        address: &Arc<str>,
+        resolved: &Resolved,
+        hub: &Hub,
+    ) -> Result<Stream, DialError> {
         let tls = &hub.settings.tls;
-        let socket = connect(address).await?;
+        let socket = connect(address, resolved, hub).await?;
         match tls.connect(socket).await.map_err(io_error)? {
             Some(stream) => Ok(stream),
-            None if tls.mode() == TlsMode::Optional => Ok(Stream::Plain(connect(address).await?)),
+            None if tls.mode() == TlsMode::Optional => {
+                Ok(Stream::Plain(connect(address, resolved, hub).await?))
+            }
             None => {
                 let refusal = tls_mismatch(hub.settings.node, self.node);
                 Err(HandshakeError::Refused(refusal).into())
@@ -288,9 +296,20 @@ impl Drop for SessionGuard<'_> {
     }
 }
 
-async fn connect(address: &Arc<str>) -> Result<TcpStream, DialError> {
+/// Has its own time limit: a peer isn't silent because DNS is.
+pub(super) async fn resolve(address: &Arc<str>, hub: &Hub) -> Result<Resolved, DialError> {
+    let resolved = hub.settings.resolver.resolve(address).await;
+    resolved.map_err(|error| DialError::Lookup(address.clone(), error))
+}
+
+async fn connect(
+    address: &Arc<str>,
+    resolved: &Resolved,
+    hub: &Hub,
+) -> Result<TcpStream, DialError> {
     let failed = |error| DialError::Connect(address.clone(), error);
-    let socket = TcpStream::connect(&**address).await.map_err(failed)?;
+    let limit = hub.settings.timing.silent_after;
+    let socket = resolved.connect(limit).await.map_err(failed)?;
     send_at_once(&socket).map_err(failed)?;
     Ok(socket)
 }

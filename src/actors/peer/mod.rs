@@ -53,7 +53,7 @@ use std::time::Duration;
 use klamm_config::Config;
 use klamm_model::{BrokerId, ClusterId, Incarnation};
 use klamm_protocol::peer::{PeerSecret, VERSIONS};
-use klamm_transport::TlsError;
+use klamm_transport::{Resolver, TlsError};
 
 pub use client_lane::ClientLaneError;
 pub use drive::Timing;
@@ -90,6 +90,8 @@ pub struct PeerSettings {
     pub secret: PeerSecret,
     /// Whether links are encrypted.
     pub tls: LinkTls,
+    /// Looks up the host names of peers.
+    pub resolver: Resolver,
     /// [`klamm_protocol::peer::VERSIONS`], except in tests.
     pub versions: RangeInclusive<u16>,
     /// Heartbeats and timeouts.
@@ -122,6 +124,7 @@ impl PeerSettings {
             cluster_id: None,
             secret: PeerSecret::new(secret.as_bytes()),
             tls: LinkTls::new(listener.tls)?,
+            resolver: Resolver::system(),
             versions: VERSIONS,
             timing: Timing {
                 alive_interval: Duration::from_millis(cluster.broker_heartbeat_interval_ms),

@@ -11,6 +11,7 @@ use super::drive::Ended;
 use super::handshake::HandshakeError;
 use klamm_model::Incarnation;
 use klamm_protocol::peer::RefusalCode;
+use klamm_transport::LookupError;
 
 /// The state of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,6 +76,8 @@ pub enum DialError {
     #[error("its address isn't known")]
     NoAddress,
     #[error("{0}: {1}")]
+    Lookup(Arc<str>, LookupError),
+    #[error("{0}: {1}")]
     Connect(Arc<str>, std::io::Error),
     #[error("no answer within {0:?}")]
     NoAnswer(Duration),
@@ -98,7 +101,7 @@ pub fn down_after_dialing(error: &DialError) -> Down {
             HandshakeError::ByPeer => Down::Reset,
             HandshakeError::Unreadable(_) | HandshakeError::Io(_) => Down::Broken,
         },
-        DialError::NoAddress => Down::Broken,
+        DialError::NoAddress | DialError::Lookup(..) => Down::Broken,
     }
 }
 

@@ -24,6 +24,7 @@ fn node(id: i32, silent_after: Duration) -> TestNode {
         cluster_id: None,
         secret: PeerSecret::new(b"a secret for tests, and long enough"),
         tls: LinkTls::default(),
+        resolver: klamm_transport::Resolver::system(),
         versions: VERSIONS,
         timing: Timing {
             alive_interval: Duration::from_millis(50),
