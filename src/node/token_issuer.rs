@@ -27,6 +27,8 @@ pub fn of_config(config: &OAuth) -> Result<Option<(IssuerSettings, KeySource)>, 
     let settings = IssuerSettings {
         issuer: config.issuer.clone().unwrap_or_default(),
         audiences: config.audiences(),
+        audience_claim: config.audience_claim.clone(),
+        requires_audience: config.require_audience,
         algorithms: config.algorithm_names(),
         subject_claim: config.subject_claim.clone(),
         roles_claim: config.roles_claim.clone(),

@@ -36,8 +36,12 @@ pub type KeySource = Box<dyn Fn() -> Result<KeySet, String> + Send + Sync>;
 pub struct IssuerSettings {
     /// The value of the claim `iss`.
     pub issuer: String,
-    /// The claim `aud` must have one of them.
+    /// A token that names audiences must name one of these.
     pub audiences: Vec<String>,
+    /// The claim with the audiences.
+    pub audience_claim: String,
+    /// Whether a token without that claim is refused.
+    pub requires_audience: bool,
     /// The names of the accepted algorithms.
     pub algorithms: Vec<String>,
     /// The claim with the user's name.
@@ -95,6 +99,8 @@ impl Issuer {
         let expected = Expected {
             issuer: &settings.issuer,
             audiences: &settings.audiences,
+            audience_claim: &settings.audience_claim,
+            requires_audience: settings.requires_audience,
             clock_skew: CLOCK_SKEW,
             subject_claim: &settings.subject_claim,
             roles_claim: settings.roles_claim.as_deref(),

@@ -93,6 +93,8 @@ fn check(cluster: &ClusterId, access: &Access, token: &str) -> Result<Identity, 
     let expected = Expected {
         issuer: &issuer[0],
         audiences: &issuer,
+        audience_claim: "aud",
+        requires_audience: true,
         clock_skew: Duration::ZERO,
         subject_claim: "sub",
         roles_claim: Some("roles"),

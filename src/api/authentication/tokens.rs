@@ -1,6 +1,7 @@
 //! Verifies bearer tokens. They are JSON Web Tokens, and their algorithm says who must have signed them: HS256 is this
 //! cluster's, and all others are the outside issuer's. So no key is ever used with an algorithm of the other kind.
 
+use std::slice;
 use std::time::{Duration, Instant};
 
 use jsonwebtoken::errors::ErrorKind;
@@ -44,6 +45,9 @@ pub(super) struct Expected<'a> {
     pub issuer: &'a str,
     /// One of them is enough.
     pub audiences: &'a [String],
+    pub audience_claim: &'a str,
+    /// Otherwise a token may lack that claim.
+    pub requires_audience: bool,
     /// By how much the issuer's clock may differ.
     pub clock_skew: Duration,
     pub subject_claim: &'a str,
@@ -89,31 +93,56 @@ impl Expected<'_> {
         key: &DecodingKey,
     ) -> Result<Value, TokenError> {
         let mut validation = Validation::new(algorithm);
-        validation.set_required_spec_claims(&["exp", "iss", "aud", "sub"]);
+        validation.set_required_spec_claims(&["exp", "iss"]);
         validation.set_issuer(&[self.issuer]);
-        validation.set_audience(self.audiences);
+        validation.validate_aud = false;
         validation.validate_nbf = true;
         validation.leeway = self.clock_skew.as_secs();
         let decoded = jsonwebtoken::decode(token, key, &validation);
-        decoded
+        let claims = decoded
             .map(|it| it.claims)
             .map_err(|error| match error.kind() {
                 ErrorKind::InvalidSignature => WRONG_SIGNATURE,
                 ErrorKind::ExpiredSignature => EXPIRED,
                 ErrorKind::ImmatureSignature => Invalid("the token isn't valid yet"),
                 ErrorKind::InvalidIssuer => Invalid("the token is from another issuer"),
-                ErrorKind::InvalidAudience => Invalid("the token is for another audience"),
                 ErrorKind::MissingRequiredClaim(_) => {
-                    Invalid("the token lacks one of the claims exp, iss, aud and sub")
+                    Invalid("the token lacks one of the claims exp and iss")
                 }
                 _ => MALFORMED,
-            })
+            })?;
+        self.check_audience(&claims)?;
+        Ok(claims)
+    }
+
+    /// The claim is a name, or a list of names.
+    fn check_audience(&self, claims: &Value) -> Result<(), TokenError> {
+        let named = match claim(claims, self.audience_claim) {
+            None | Some(Value::Null) => &[],
+            Some(Value::Array(names)) => &names[..],
+            Some(name) => slice::from_ref(name),
+        };
+        match named {
+            [] if self.requires_audience => Err(Invalid(
+                "the token lacks the claim with its audience (security.oauth.audience_claim)",
+            )),
+            [] => Ok(()),
+            _ if named
+                .iter()
+                .any(|name| self.audiences.iter().any(|it| name == it)) =>
+            {
+                Ok(())
+            }
+            _ => Err(Invalid("the token is for another audience")),
+        }
     }
 
     /// The caller that verified claims stand for.
     pub fn identity(&self, claims: &Value, own: Option<OwnToken>) -> Result<Identity, TokenError> {
         let user = claim(claims, self.subject_claim).and_then(Value::as_str);
-        let user = user.ok_or(Invalid("the token lacks the claim with the user's name"))?;
+        let user = user.ok_or(Invalid(
+            "the token lacks the claim with the user's name (security.oauth.subject_claim)",
+        ))?;
         validate_user_name(user).map_err(|_| Invalid("no user may have the token's name"))?;
         let expires = self.expiry(claims)?;
         Ok(Identity {

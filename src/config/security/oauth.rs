@@ -21,8 +21,12 @@ section! {
     OAuth {
         /// Kafka's `sasl.oauthbearer.expected.issuer`: the value of the claim `iss`.
         issuer: Option<String> = None,
-        /// Kafka's `sasl.oauthbearer.expected.audience`: the claim `aud` must have one of these, separated by commas.
+        /// Kafka's `sasl.oauthbearer.expected.audience`: the audience must be one of these, separated by commas.
         audience: Option<String> = None,
+        /// The claim with the audience.
+        audience_claim: String = "aud".to_owned(),
+        /// Whether a token without that claim is refused.
+        require_audience: bool = true,
         /// The accepted signature algorithms, separated by commas.
         algorithms: Option<String> = None,
         /// Kafka's `sasl.oauthbearer.jwks.endpoint.url`: the address of the issuer's keys.
@@ -79,13 +83,18 @@ impl OAuth {
                 "issuer",
                 self.issuer.as_ref().is_some_and(|it| !it.is_empty()),
             ),
-            ("audience", !self.audiences().is_empty()),
+            ("audience_claim", !self.audience_claim.is_empty()),
             ("algorithms", !algorithms.is_empty()),
             ("subject_claim", !self.subject_claim.is_empty()),
         ] {
             let reason = "must be set, since [security.oauth] is used";
             require(is_set, &key(name), reason)?;
         }
+        require(
+            !self.audiences().is_empty() || !self.require_audience,
+            &key("audience"),
+            "must be set, since [security.oauth] is used. If the tokens name no audience, set require_audience = false",
+        )?;
         for name in &algorithms {
             let reason = format!("has {name:?}: choose from {}", ALGORITHMS.join(", "));
             require(ALGORITHMS.contains(&&**name), &key("algorithms"), reason)?;
@@ -181,6 +190,7 @@ mod tests {
         let wrong = [
             ("issuer", ""),
             ("audience", " , "),
+            ("audience_claim", ""),
             ("algorithms", "RS256,HS256"),
             ("algorithms", "none"),
             ("jwks_file", "keys.json"),

@@ -34,10 +34,16 @@ fn asking(keys: &KeyServer) -> Setup {
     setup("jwks_url", format!("http://{}/keys", keys.address))
 }
 
-/// A broker whose issuer has one key, in a file.
-fn with_key_file(change: impl FnOnce(Setup) -> Setup) -> (Server, Key, tempfile::NamedTempFile) {
+/// A key, and a file that publishes it.
+fn key_in_file() -> (Key, tempfile::NamedTempFile) {
     let (key, file) = (Key::new("first"), tempfile::NamedTempFile::new().unwrap());
     std::fs::write(&file, json!({ "keys": [key.public()] }).to_string()).unwrap();
+    (key, file)
+}
+
+/// A broker whose issuer has one key, in a file.
+fn with_key_file(change: impl FnOnce(Setup) -> Setup) -> (Server, Key, tempfile::NamedTempFile) {
+    let (key, file) = key_in_file();
     let server = Server::start(change(setup("jwks_file", file.path())));
     (server, key, file)
 }
@@ -102,6 +108,47 @@ fn a_token_needs_the_issuers_signature_and_all_claims() {
 
     assert_eq!(keys.requests(), 1);
     check_signatures(&server, &key);
+}
+
+/// A broker with these further lines in `[security.oauth]`, and no audience unless they name one.
+fn with_rules(rules: &[(&str, &str)]) -> (Server, Key, tempfile::NamedTempFile) {
+    let (key, file) = key_in_file();
+    let mut setup = Setup::new()
+        .with("security.oauth.issuer", format!("{ISSUER:?}"))
+        .with("security.oauth.algorithms", r#""ES256""#)
+        .with("security.oauth.jwks_file", format!("{:?}", file.path()));
+    for (name, value) in rules {
+        setup = setup.with(&format!("security.oauth.{name}"), value);
+    }
+    (Server::start(setup), key, file)
+}
+
+#[test]
+fn the_user_and_the_audience_may_be_in_other_claims() {
+    let (server, key, _file) = with_rules(&[
+        ("audience", r#""shop""#),
+        ("audience_claim", r#""client_id""#),
+        ("subject_claim", r#""username""#),
+    ]);
+    let sign = |client: Value, user: Value| {
+        key.sign(json!({"aud": null, "sub": null, "client_id": client, "username": user}))
+    };
+    let (mut wire, _) = server.log_in(MessagePack, &sign(json!("shop"), json!("dana")));
+    assert_eq!(principal(&mut wire), "User:dana");
+    server.expect_refusal(&sign(json!("billing"), json!("dana")), "another audience");
+    server.expect_refusal(&sign(Value::Null, json!("dana")), "audience_claim");
+    server.expect_refusal(&sign(json!([]), json!("dana")), "audience_claim");
+    server.expect_refusal(&sign(json!("shop"), Value::Null), "subject_claim");
+}
+
+#[test]
+fn a_token_may_lack_an_audience_on_request_but_never_have_another() {
+    let (server, key, _file) = with_rules(&[("require_audience", "false")]);
+    let (mut wire, _) = server.log_in(MessagePack, &key.sign(json!({"aud": null, "sub": "dana"})));
+    assert_eq!(principal(&mut wire), "User:dana");
+    for audience in [json!("billing"), json!(["billing"]), json!(7)] {
+        server.expect_refusal(&key.sign(json!({ "aud": audience })), "another audience");
+    }
 }
 
 /// Also over HTTP.
