@@ -20,6 +20,7 @@ pub use cluster::{
     Cluster, ClusterNode, ClusterNodes, ReplicaSelector, Secret, Voters, SECRET_BYTES_MIN,
 };
 pub use groups::{ConsumerAssignor, ConsumerAssignors, Groups, MigrationPolicy};
+pub use hosts::{Host, Hosts};
 pub use listeners::{
     HttpListener, Listener, Listeners, PeerListener, FRAME_OVERHEAD_BYTES, PEER_FRAME_BYTES_MAX,
 };
@@ -49,6 +50,7 @@ mod checks;
 mod choices;
 mod cluster;
 mod groups;
+mod hosts;
 mod listeners;
 mod load;
 mod log;

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use serde::{Deserialize, Serialize};
 
 use super::checks::{at_least, at_most, require, timeout};
-use super::{Authentication, ConfigError, Log, TlsMode};
+use super::{Authentication, ConfigError, Hosts, Log, TlsMode};
 
 /// Room in a frame for names and numbers, beside the largest record batch.
 pub const FRAME_OVERHEAD_BYTES: usize = 4096;
@@ -100,6 +100,8 @@ section! {
         tls: TlsMode = TlsMode::Off,
         /// Who may connect. On loopback the default is `none`; elsewhere it must be set.
         authentication: Option<Authentication> = None,
+        /// Hosts whose web pages may send changes, besides the node's own names.
+        allowed_hosts: Hosts = Hosts::default(),
         /// Further connections are closed immediately.
         connections_max: usize = 1_000,
         /// For a request, its headers, and the time between two requests of a connection.

@@ -120,12 +120,7 @@ impl Member {
         let incarnation = Incarnation::random();
         let registry = Registry::default();
         let arbiters = start_arbiters(config.actors.arbiters);
-        let web = Web::start(
-            config.listeners.http(),
-            security.tls(),
-            handles(&arbiters),
-            &registry,
-        );
+        let web = Web::start(&config, security.tls(), handles(&arbiters), &registry);
         let links = Links::start(
             &config,
             &versions,

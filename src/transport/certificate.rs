@@ -1,10 +1,12 @@
 //! Checks a server's own certificate as its clients will.
 
+use std::net::IpAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::ParsedCertificate;
+use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 use x509_parser::time::ASN1Time;
 
@@ -25,6 +27,22 @@ impl Validity {
             end: time(parsed.validity().not_after),
         })
     }
+}
+
+/// The host names and IP addresses among its subject alternative names.
+pub fn names(certificate: &CertificateDer<'_>) -> Option<Vec<String>> {
+    let (_, parsed) = parse_x509_certificate(certificate).ok()?;
+    let all = parsed.subject_alternative_name().ok()??.value;
+    let text = |name: &GeneralName<'_>| match *name {
+        GeneralName::DNSName(name) => Some(name.to_owned()),
+        GeneralName::IPAddress(bytes) => {
+            let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+            let address = v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
+            Some(address.ok()?.to_string())
+        }
+        _ => None,
+    };
+    Some(all.general_names.iter().filter_map(text).collect())
 }
 
 /// Why clients that connect to these hosts would refuse the certificate now.

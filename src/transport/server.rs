@@ -14,7 +14,7 @@ use rustls::ServerConfig;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
-use super::certificate::{flaw, Validity};
+use super::certificate::{flaw, names, Validity};
 use super::pem::PemFile;
 use super::stream::limited;
 use super::{crypto_provider, Stream, TlsError};
@@ -139,6 +139,11 @@ impl ServerTls {
     /// Why clients that connect to these hosts would refuse the certificate: its time, or its names.
     pub fn flaw(&self, hosts: &[String]) -> Option<String> {
         flaw(&self.0.load().certificate, hosts)
+    }
+
+    /// The host names and IP addresses in the certificate.
+    pub fn names(&self) -> Vec<String> {
+        names(&self.0.load().certificate).unwrap_or_default()
     }
 
     /// When the certificate expires.

@@ -34,6 +34,8 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct Remote {
     pub address: SocketAddr,
+    /// The address to which the client has connected.
+    pub local_address: SocketAddr,
     pub is_tls: bool,
     /// Of a client certificate that the TLS handshake has verified.
     pub subject: Option<Arc<str>>,
@@ -294,6 +296,7 @@ mod tests {
         };
         let remote = Remote {
             address: ([127, 0, 0, 1], 1).into(),
+            local_address: config.bind,
             is_tls: true,
             subject: Some("CN=admin".into()),
         };

@@ -114,6 +114,7 @@ async fn serve(
     }
     let remote = Remote {
         address,
+        local_address: stream.tcp().local_addr()?,
         is_tls: stream.is_tls(),
         subject: stream.peer_subject().map(Arc::from),
     };

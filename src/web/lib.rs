@@ -5,7 +5,7 @@
 //! to such a client runs on a few blocking threads.
 //!
 //! `/health` answers everybody. Every other request needs a caller, and that caller's rights are the same ACLs as on
-//! the other listeners.
+//! the other listeners. No path takes a change from another site's page.
 
 mod authentication;
 mod blocking;
@@ -15,6 +15,7 @@ mod encryption;
 mod health;
 mod listener;
 mod metrics;
+mod origin;
 mod registry;
 mod routes;
 
@@ -29,8 +30,10 @@ use klamm_actors::status::Registry as Actors;
 use klamm_api::produce::SchemaValidator;
 use klamm_api::ApiContext;
 use klamm_client::Client;
-use klamm_config::{HttpListener, TlsMode};
+use klamm_config::{Config, TlsMode};
 use klamm_transport::ServerTls;
+use origin::OwnOrigins;
+use routes::routes;
 
 /// Serves HTTP until it is dropped.
 pub struct Web {
@@ -43,7 +46,7 @@ impl Web {
     /// has clients that need no HTTP. Unless the listener's TLS is off, it needs `tls`: the certificate, and the thread
     /// for handshakes, on which its connections then run.
     pub fn start(
-        listener: Option<&HttpListener>,
+        config: &Config,
         tls: Option<(Arc<ServerTls>, ArbiterHandle)>,
         arbiters: Vec<ArbiterHandle>,
         actors: &Actors,
@@ -52,11 +55,13 @@ impl Web {
             certificate: tls.as_ref().map(|(server, _)| server.clone()),
             ..Services::default()
         });
-        let accepting = listener.map(|config| {
-            let (server, tls_thread) = tls.filter(|_| config.tls != TlsMode::Off).unzip();
-            let encryption = Encryption::new(config, server);
-            let (config, services, actors) = (config.clone(), services.clone(), actors.clone());
-            listener::accept_all(config, encryption, services, arbiters, tls_thread, actors)
+        let origins = OwnOrigins::new(config, services.certificate.clone());
+        let accepting = config.listeners.http().map(|http| {
+            let (server, tls_thread) = tls.filter(|_| http.tls != TlsMode::Off).unzip();
+            let encryption = Encryption::new(http, server);
+            let routes = routes(services.clone(), http, origins, &arbiters);
+            let threads = tls_thread.map_or(arbiters, |thread| vec![thread]);
+            listener::accept_all(http.clone(), encryption, routes, threads, actors.clone())
         });
         Web {
             accepting: accepting.map(actix_rt::spawn),

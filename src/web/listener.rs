@@ -5,14 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::ArbiterHandle;
+use axum::Router;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
-use crate::broker::Services;
 use crate::connection::{HttpConnection, Shared};
 use crate::encryption::Encryption;
-use crate::routes::routes;
 use klamm_actors::status::Registry as Actors;
 use klamm_config::HttpListener;
 
@@ -25,20 +24,18 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 pub async fn accept_all(
     config: HttpListener,
     encryption: Encryption,
-    services: Arc<Services>,
-    arbiters: Vec<ArbiterHandle>,
-    tls_thread: Option<ArbiterHandle>,
+    routes: Router,
+    threads: Vec<ArbiterHandle>,
     actors: Actors,
 ) {
     let listener = bind(config.bind, encryption.scheme()).await;
     let places = Arc::new(Semaphore::new(config.connections_max));
     let shared = Shared {
-        routes: routes(services, &config, &arbiters),
+        routes,
         encryption,
         timeout: Duration::from_millis(config.timeout_ms),
         actors,
     };
-    let threads = tls_thread.map_or(arbiters, |thread| vec![thread]);
     for arbiter in threads.iter().cycle() {
         let (socket, peer) = accept(&listener).await;
         let Ok(place) = places.clone().try_acquire_owned() else {

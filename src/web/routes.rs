@@ -11,6 +11,7 @@ use crate::authentication::{authenticate, Logins};
 use crate::broker::Services;
 use crate::health;
 use crate::metrics::{self, Metrics};
+use crate::origin::{check_origin, OwnOrigins};
 use crate::registry::{self, RestApi};
 use klamm_config::HttpListener;
 
@@ -18,6 +19,7 @@ use klamm_config::HttpListener;
 pub fn routes(
     services: Arc<Services>,
     config: &HttpListener,
+    origins: OwnOrigins,
     arbiters: &[ArbiterHandle],
 ) -> Router {
     let metrics = Arc::new(Metrics::new(services.clone(), config, arbiters));
@@ -31,5 +33,7 @@ pub fn routes(
         .route("/health", get(health::ready))
         .route("/health/ready", get(health::ready))
         .route("/health/live", get(health::live))
+        // For all paths.
+        .layer(from_fn_with_state(Arc::new(origins), check_origin))
         .with_state(services)
 }

@@ -36,7 +36,12 @@ impl Certificates {
 
     /// Writes a new certificate and key for the node.
     pub fn renew_node(&self) {
-        let hosts = ["127.0.0.1", "localhost"].map(String::from);
+        self.certify_node(&["127.0.0.1", "localhost"]);
+    }
+
+    /// The same with these names.
+    pub fn certify_node(&self, hosts: &[&str]) {
+        let hosts = Vec::from_iter(hosts.iter().map(ToString::to_string));
         self.save("node", &self.authority.server(&hosts, LIFETIME).unwrap());
     }
 

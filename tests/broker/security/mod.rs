@@ -5,6 +5,7 @@ mod audit;
 mod http;
 mod logins;
 mod open_listeners;
+mod origins;
 mod quotas;
 mod rights;
 mod roles;

@@ -1,0 +1,164 @@
+//! Refuses changes that another site's page makes a browser send.
+//!
+//! A browser names the page in the header `Origin`. Programs send none, and pass. The header is compared with the
+//! node's own names and not with `Host`, since a page that rebinds its name in DNS has the same name in both.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::header::ORIGIN;
+use axum::middleware::Next;
+use axum::response::Response;
+use axum::Extension;
+
+use crate::authentication::Remote;
+use crate::registry::refusal;
+use klamm_config::{Config, Host, TlsMode};
+use klamm_registry::ApiError;
+use klamm_transport::ServerTls;
+
+const FOREIGN: &str = "Forbidden: the request comes from a web page whose Origin isn't a name and port of this node. \
+    If the page is yours, add its host to listeners.http.allowed_hosts";
+
+/// The origins of pages that this node may have served.
+pub struct OwnOrigins {
+    /// Those of loopback, and the advertised ones.
+    names: Vec<String>,
+    /// Its names count too. They change when it is renewed.
+    certificate: Option<Arc<ServerTls>>,
+    tls: TlsMode,
+    allowed: Vec<Host>,
+}
+
+impl OwnOrigins {
+    pub fn new(config: &Config, certificate: Option<Arc<ServerTls>>) -> OwnOrigins {
+        let listeners = &config.listeners;
+        let mut names = vec![
+            "localhost".to_owned(),
+            Ipv4Addr::LOCALHOST.to_string(),
+            Ipv6Addr::LOCALHOST.to_string(),
+        ];
+        let for_clients = [&listeners.native, &listeners.kafka].into_iter();
+        let for_clients = for_clients.filter(|it| it.enabled);
+        names.extend(for_clients.map(|it| it.advertised(it.bind).0));
+        names.extend(config.peer_address().map(|(name, _)| name));
+        OwnOrigins {
+            names,
+            certificate,
+            tls: listeners.http.tls,
+            allowed: listeners.http.allowed_hosts.0.clone(),
+        }
+    }
+
+    /// `local` is the node's end of the connection.
+    fn contains(&self, origin: &str, local: SocketAddr) -> bool {
+        let (host, default_port, is_served) = match origin.split_once("://") {
+            Some(("http", host)) => (host, 80, self.tls != TlsMode::Required),
+            Some(("https", host)) => (host, 443, self.tls != TlsMode::Off),
+            _ => return false,
+        };
+        let Ok(Host { name, port }) = host.parse() else {
+            return false;
+        };
+        let port = port.unwrap_or(default_port);
+        let is_allowed = |allowed: &Host| {
+            let has_port = match allowed.port {
+                Some(only) => port == only,
+                None => port == default_port || port == local.port(),
+            };
+            has_port && is_same_name(&allowed.name, &name)
+        };
+        self.allowed.iter().any(is_allowed)
+            || (is_served && port == local.port() && self.is_own_name(&name, local.ip()))
+    }
+
+    /// A wildcard in the certificate matches nothing, since it also covers other machines.
+    fn is_own_name(&self, name: &str, local: IpAddr) -> bool {
+        let certified = self.certificate.iter().flat_map(|it| it.names());
+        let names = self.names.iter().cloned().chain([local.to_string()]);
+        names.chain(certified).any(|own| is_same_name(&own, name))
+    }
+}
+
+fn is_same_name(one: &str, other: &str) -> bool {
+    match (one.parse::<IpAddr>(), other.parse::<IpAddr>()) {
+        (Ok(one), Ok(other)) => one.to_canonical() == other.to_canonical(),
+        _ => one.eq_ignore_ascii_case(other),
+    }
+}
+
+/// Passes the request on if its method changes nothing, or if it has no foreign origin.
+pub async fn check_origin(
+    State(own): State<Arc<OwnOrigins>>,
+    Extension(remote): Extension<Remote>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let is_own = |origin: &str| own.contains(origin, remote.local_address);
+    let mut origins = request.headers().get_all(ORIGIN).into_iter();
+    if request.method().is_safe() || origins.all(|it| it.to_str().is_ok_and(is_own)) {
+        return next.run(request).await;
+    }
+    log::debug!("{}: refused a change with a foreign Origin", remote.address);
+    refusal(&ApiError::new(403, FOREIGN))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_own(config: &str, origin: &str) -> bool {
+        let config = Config::parse(Some(config), []).unwrap();
+        OwnOrigins::new(&config, None).contains(origin, "[::ffff:10.0.0.7]:8081".parse().unwrap())
+    }
+
+    #[test]
+    fn an_origin_needs_a_name_the_port_and_the_scheme_of_the_node() {
+        let config = "listeners.kafka.advertised = 'Broker.example:9092'";
+        for host in [
+            "localhost",
+            "127.0.0.1",
+            "[::1]",
+            "10.0.0.7",
+            "broker.example",
+        ] {
+            assert!(is_own(config, &format!("http://{host}:8081")), "{host}");
+        }
+        for origin in [
+            "",
+            "null",
+            "http://localhost",
+            "http://localhost:3000",
+            "https://localhost:8081",
+            "ftp://localhost:8081",
+            "http://10.0.0.8:8081",
+            "http://broker.example:9092",
+            "http://localhost.shop.example:8081",
+            "http://localhost:8081@shop.example",
+            "http://localhost:8081 http://shop.example",
+        ] {
+            assert!(!is_own(config, origin), "{origin}");
+        }
+        let encrypted =
+            "tls.certificate_file = 'a'\ntls.key_file = 'b'\nlisteners.http.tls = 'required'";
+        assert!(is_own(encrypted, "https://localhost:8081"));
+        assert!(!is_own(encrypted, "http://localhost:8081"));
+    }
+
+    #[test]
+    fn an_allowed_host_has_its_own_port_or_the_usual_ones() {
+        let config = "listeners.http.allowed_hosts = 'Proxy.example, localhost:3000, [fd00:0::1]'";
+        for (origin, expected) in [
+            ("https://proxy.example", true),
+            ("http://proxy.example:8081", true),
+            ("http://localhost:3000", true),
+            ("http://[fd00::1]", true),
+            ("https://proxy.example:8443", false),
+            ("https://a.proxy.example", false),
+            ("http://localhost", false),
+        ] {
+            assert_eq!(is_own(config, origin), expected, "{origin}");
+        }
+    }
+}
