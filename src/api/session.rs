@@ -33,6 +33,8 @@ pub struct ListenerSettings {
     pub encoding: Encoding,
     /// Who may connect.
     pub authentication: Authentication,
+    /// Whether PLAIN is also accepted without TLS.
+    pub plain_without_tls: bool,
     /// The maximum size of the records in a response.
     pub fetch_bytes_max: usize,
 }

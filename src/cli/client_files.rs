@@ -100,7 +100,10 @@ impl Pems {
                 .map_err(|reason| CliError::failed(format!("{}: {reason}", file.display())))
         };
         Ok(Pems {
-            ca: profile.ca_file.as_deref().map(read).transpose()?,
+            ca: profile
+                .trust_store()?
+                .map(|it| it.trusted_pem())
+                .transpose()?,
             certificate: profile.certificate_file.as_deref().map(read).transpose()?,
             key: profile.key_file.as_deref().map(read).transpose()?,
         })
@@ -136,7 +139,11 @@ fn own(profile: &Profile) -> String {
     let line =
         |(key, value): (&str, Option<&str>)| Some(format!("{key} = {}\n", toml_string(value?)));
     let lines: String = settings.into_iter().filter_map(line).collect();
-    format!("{lines}tls = {}\n", profile.tls)
+    let permission = match profile.plain_without_tls {
+        true => "plain_without_tls = true\n",
+        false => "",
+    };
+    format!("{lines}{permission}tls = {}\n", profile.tls)
 }
 
 /// A string of JSON is one of TOML too.

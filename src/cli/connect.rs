@@ -1,10 +1,11 @@
 //! Connects commands to a broker.
 
 use std::future::Future;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use klamm_client::{parse_token, Client, Security};
+use klamm_transport::TlsFile;
 
 use super::error::CliError;
 use super::output::escape;
@@ -12,6 +13,8 @@ use super::profile::{read_password, Profile};
 
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:7070";
 const PASSWORD_VARIABLE: &str = "KLAMM_PASSWORD";
+const KEY_PASSWORD_VARIABLE: &str = "KLAMM_TLS_KEY_PASSWORD";
+const CA_PASSWORD_VARIABLE: &str = "KLAMM_TLS_CA_PASSWORD";
 const TOKEN_VARIABLE: &str = "KLAMM_TOKEN";
 
 /// `--bootstrap` and the options of the connection, for every command that talks to a broker.
@@ -57,18 +60,16 @@ pub struct SecurityArgs {
     /// Connect with TLS, and trust the system's authorities
     #[arg(long, help_heading = "Security")]
     tls: bool,
-    /// Connect with TLS, and trust the authorities in this PEM file
+    /// Connect with TLS, and trust the authorities in this file: PEM, DER or PKCS#12
     #[arg(long, value_name = "FILE", help_heading = "Security")]
     tls_ca: Option<PathBuf>,
-    /// Authenticate with the certificate in this PEM file
-    #[arg(
-        long,
-        value_name = "FILE",
-        requires = "tls_key",
-        help_heading = "Security"
-    )]
+    /// File that contains only the password of --tls-ca. KLAMM_TLS_CA_PASSWORD can hold it instead
+    #[arg(long, value_name = "FILE", help_heading = "Security")]
+    tls_ca_password_file: Option<PathBuf>,
+    /// Authenticate with the certificate in this file: PEM, DER or PKCS#12
+    #[arg(long, value_name = "FILE", help_heading = "Security")]
     tls_cert: Option<PathBuf>,
-    /// The key of that certificate
+    /// The key of that certificate, if it isn't in the same file
     #[arg(
         long,
         value_name = "FILE",
@@ -76,6 +77,9 @@ pub struct SecurityArgs {
         help_heading = "Security"
     )]
     tls_key: Option<PathBuf>,
+    /// File that contains only the password of the key. KLAMM_TLS_KEY_PASSWORD can hold it instead
+    #[arg(long, value_name = "FILE", help_heading = "Security")]
+    tls_key_password_file: Option<PathBuf>,
     /// Log in as this user. The password comes from --password-file, the profile, KLAMM_PASSWORD, or the terminal
     #[arg(
         long,
@@ -90,6 +94,9 @@ pub struct SecurityArgs {
     /// SCRAM-SHA-256 (the default), SCRAM-SHA-512 or PLAIN
     #[arg(long, value_name = "NAME", help_heading = "Security")]
     sasl_mechanism: Option<String>,
+    /// Allow sending the password itself without TLS: by PLAIN, and to a registry with http://
+    #[arg(long, help_heading = "Security")]
+    plain_without_tls: bool,
     /// Log in with the token in this file, which is read again for each login. KLAMM_TOKEN can hold a token instead
     #[arg(
         long,
@@ -120,15 +127,13 @@ impl SecurityArgs {
         let file = file.unwrap_or_default();
         let is_other_user = self.username.is_some() && self.username != file.username;
         let mut profile = Profile {
-            ca_file: self.tls_ca.clone().or(file.ca_file),
-            certificate_file: self.tls_cert.clone().or(file.certificate_file),
-            key_file: self.tls_key.clone().or(file.key_file),
+            plain_without_tls: self.plain_without_tls || file.plain_without_tls,
             username: self.username.clone().or(file.username),
             password: file.password.filter(|_| !is_other_user),
             sasl_mechanism: self.sasl_mechanism.clone().or(file.sasl_mechanism),
             ..file
         };
-        profile.tls |= self.tls || profile.ca_file.is_some() || profile.certificate_file.is_some();
+        self.apply_tls(&mut profile)?;
         self.apply_token(&mut profile)?;
         profile.password = match (&profile.username, &self.password_file) {
             (None, None) => None,
@@ -151,6 +156,31 @@ impl SecurityArgs {
         Ok(profile)
     }
 
+    /// A file in an option replaces the profile's, with its key and its password.
+    fn apply_tls(&self, profile: &mut Profile) -> Result<(), CliError> {
+        if self.tls_ca.is_some() {
+            (profile.ca_file, profile.ca_password) = (self.tls_ca.clone(), None);
+        }
+        if self.tls_cert.is_some() {
+            profile.certificate_file = self.tls_cert.clone();
+            (profile.key_file, profile.key_password) = (self.tls_key.clone(), None);
+        }
+        profile.tls |= self.tls || profile.ca_file.is_some() || profile.certificate_file.is_some();
+        profile.ca_password = tls_password(
+            profile.ca_file.iter(),
+            self.tls_ca_password_file.as_deref(),
+            profile.ca_password.take(),
+            CA_PASSWORD_VARIABLE,
+        )?;
+        profile.key_password = tls_password(
+            profile.certificate_file.iter().chain(&profile.key_file),
+            self.tls_key_password_file.as_deref(),
+            profile.key_password.take(),
+            KEY_PASSWORD_VARIABLE,
+        )?;
+        Ok(())
+    }
+
     /// A client has a user or a token. The options come first, then the variable, then the profile.
     fn apply_token(&self, profile: &mut Profile) -> Result<(), CliError> {
         if self.username.is_some() {
@@ -169,6 +199,31 @@ impl SecurityArgs {
         }
         Ok(())
     }
+}
+
+/// The password of these files: from the option's file, the profile, the variable, or the terminal if one needs it.
+fn tls_password<'a>(
+    mut files: impl Iterator<Item = &'a PathBuf>,
+    password_file: Option<&Path>,
+    of_profile: Option<String>,
+    variable: &str,
+) -> Result<Option<String>, CliError> {
+    if password_file.is_some() {
+        return read_password(password_file, "").map(Some);
+    }
+    if let Some(password) = of_profile.or_else(|| std::env::var(variable).ok()) {
+        return Ok(Some(password));
+    }
+    let ask = |file: &PathBuf| {
+        let file = file.display();
+        read_password(None, &format!("Password of {file}: ")).map_err(|error| {
+            CliError::failed(format!(
+                "{file} has a password, and {variable} isn't set: {error}"
+            ))
+        })
+    };
+    let locked = files.find(|it| TlsFile::read(it).is_ok_and(|it| it.needs_password()));
+    locked.map(ask).transpose()
 }
 
 fn get_or_try_init<T>(

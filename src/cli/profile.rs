@@ -10,6 +10,7 @@ use super::error::CliError;
 use klamm_client::{read_token, ClientTls, Credentials, Security};
 use klamm_config::text_file;
 use klamm_protocol::sasl::Mechanism;
+use klamm_transport::TlsFile;
 
 /// The name of the profile among a client's files.
 pub const PROFILE_FILE: &str = "profile.toml";
@@ -25,11 +26,16 @@ pub struct Profile {
     pub registry: Option<String>,
     pub tls: bool,
     pub ca_file: Option<PathBuf>,
+    pub ca_password: Option<String>,
     pub certificate_file: Option<PathBuf>,
+    /// Without it, the key is in `certificate_file`.
     pub key_file: Option<PathBuf>,
+    /// Of these two files.
+    pub key_password: Option<String>,
     pub username: Option<String>,
     pub password: Option<String>,
     pub sasl_mechanism: Option<String>,
+    pub plain_without_tls: bool,
     pub token_file: Option<PathBuf>,
     /// From the environment.
     #[serde(skip)]
@@ -72,6 +78,7 @@ impl Profile {
         Profile {
             certificate_file: None,
             key_file: None,
+            key_password: None,
             username: None,
             password: None,
             token_file: None,
@@ -109,6 +116,9 @@ impl Profile {
         if self.tls {
             security = security.with_tls(self.client_tls()?);
         }
+        if self.plain_without_tls {
+            security = security.with_plain_without_tls();
+        }
         if self.has_token() && !self.tls {
             return Err(needs_tls());
         }
@@ -117,36 +127,55 @@ impl Profile {
         } else if let Some(token) = &self.token {
             security = security.with_credentials(Credentials::token(token));
         } else if let Some((user, password)) = self.username.as_ref().zip(self.password.as_ref()) {
-            security = security.with_credentials(match self.mechanism()? {
-                Mechanism::Scram(mechanism) => Credentials::scram(mechanism, user, password),
-                _ if self.tls => Credentials::plain(user, password),
-                _ => {
-                    return Err(CliError::Usage(
-                        "PLAIN sends the password itself, so it needs TLS".into(),
-                    ))
-                }
-            });
+            security =
+                security.with_credentials(match self.mechanism()? {
+                    Mechanism::Scram(mechanism) => Credentials::scram(mechanism, user, password),
+                    _ if self.tls || self.plain_without_tls => Credentials::plain(user, password),
+                    _ => return Err(CliError::Usage(
+                        "PLAIN sends the password itself, so it needs TLS, or --plain-without-tls"
+                            .into(),
+                    )),
+                });
         }
         Ok(security)
     }
 
-    fn client_tls(&self) -> Result<ClientTls, CliError> {
-        let tls = match &self.ca_file {
-            Some(file) => ClientTls::trusting(file)?,
+    /// Trusts the profile's authorities, or else the system's, and shows the profile's certificate.
+    pub fn client_tls(&self) -> Result<ClientTls, CliError> {
+        let tls = match self.trust_store()? {
+            Some(file) => ClientTls::trusting_file(&file)?,
             None => ClientTls::trusting_system()?,
         };
+        let read = |file| read_tls_file(file, &self.key_password);
         match (&self.certificate_file, &self.key_file) {
-            (Some(certificate), Some(key)) => Ok(tls.with_certificate(certificate, key)?),
+            (Some(certificate), key) => {
+                let key = key.as_ref().unwrap_or(certificate);
+                Ok(tls.with_certificate_files(&read(certificate)?, &read(key)?)?)
+            }
             (None, None) => Ok(tls),
-            _ => Err(CliError::failed(
-                "a profile needs both certificate_file and key_file, or neither",
+            (None, Some(_)) => Err(CliError::failed(
+                "a profile with key_file needs certificate_file",
             )),
         }
     }
+
+    /// The contents of `ca_file`.
+    pub fn trust_store(&self) -> Result<Option<TlsFile>, CliError> {
+        let read = |file| read_tls_file(file, &self.ca_password);
+        self.ca_file.as_deref().map(read).transpose()
+    }
+}
+
+fn read_tls_file(path: &Path, password: &Option<String>) -> Result<TlsFile, CliError> {
+    let file = TlsFile::read(path)?;
+    Ok(match password {
+        Some(password) => file.with_password(password),
+        None => file,
+    })
 }
 
 impl fmt::Debug for Profile {
-    /// Leaves out the password and the token.
+    /// Leaves out the passwords and the token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Profile")
             .field("username", &self.username)

@@ -3,7 +3,6 @@
 mod avro_json;
 mod catalog;
 mod http;
-mod https;
 mod records;
 mod reference;
 

@@ -121,7 +121,7 @@ pub use error::{ClientError, ProduceError};
 pub use groups::GroupOffsets;
 pub use klamm_model::{Isolation, QuotaEntity, QuotaKind, ScramMechanism};
 pub use klamm_protocol::sasl::Credentials;
-pub use klamm_transport::{ClientTls, TlsError};
+pub use klamm_transport::{ClientTls, TlsError, TlsFile};
 pub use metadata::{BrokerAddress, PartitionMetadata, TopicMetadata};
 pub use partitioner::{murmur2, partition_of_key};
 pub use producer::{

@@ -25,6 +25,7 @@ use klamm_transport::ClientTls;
 pub struct Security {
     tls: Option<ClientTls>,
     credentials: Option<Credentials>,
+    pub(crate) plain_without_tls: bool,
     /// Whether a broker without TLS, or of a build without logins, is accepted too. Only for the nodes of a cluster,
     /// which get these one after the other.
     pub(crate) is_optional: bool,
@@ -46,6 +47,14 @@ impl Security {
         }
     }
 
+    /// Lets [`Credentials::plain`] log in without TLS, so that whoever can read the traffic can read the password.
+    pub fn with_plain_without_tls(self) -> Security {
+        Security {
+            plain_without_tls: true,
+            ..self
+        }
+    }
+
     /// Logs in with the token in this file, which needs TLS. The file is read again for each login, so a client goes on
     /// if the token is replaced before it expires. Fails if the file has no token now.
     pub fn with_token_file(self, file: impl AsRef<Path>) -> Result<Security, ClientError> {
@@ -56,9 +65,9 @@ impl Security {
     #[doc(hidden)]
     pub fn of_node(key: NodeKey) -> Security {
         Security {
-            tls: None,
             credentials: Some(Credentials::node(key)),
             is_optional: true,
+            ..Security::default()
         }
     }
 

@@ -48,6 +48,8 @@ section! {
         tls: TlsMode = TlsMode::Off,
         /// Who may connect. On loopback the default is `none`; elsewhere it must be set.
         authentication: Option<Authentication> = None,
+        /// Whether `plain` also accepts passwords on connections without TLS: Kafka's `SASL_PLAINTEXT`.
+        plain_without_tls: bool = false,
         /// Kafka's `max.connections`.
         connections_max: usize = 20_000,
         /// Kafka's `max.connections.per.ip`.
@@ -100,6 +102,8 @@ section! {
         tls: TlsMode = TlsMode::Off,
         /// Who may connect. On loopback the default is `none`; elsewhere it must be set.
         authentication: Option<Authentication> = None,
+        /// Whether `plain` also accepts passwords on connections without TLS.
+        plain_without_tls: bool = false,
         /// Hosts whose web pages may send changes, besides the node's own names.
         allowed_hosts: Hosts = Hosts::default(),
         /// Further connections are closed immediately.
@@ -181,6 +185,7 @@ fn validate_listener(name: &str, listener: &Listener, log: &Log) -> Result<(), C
         advertised,
         tls,
         authentication,
+        plain_without_tls: _,
         connections_max,
         connections_per_address_max,
         frame_bytes_max,

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::checks::{at_least, at_most, require};
-use super::{Config, ConfigError};
+use super::{Config, ConfigError, Secret};
 use klamm_model::Principal;
 
 pub use klamm_model::{Authentication, Authorization};
@@ -20,15 +20,23 @@ const SESSION_LIFETIME_MS_MIN: u64 = 2_000;
 const SESSION_LIFETIME_MS_MAX: u64 = 365 * 24 * 60 * 60 * 1000;
 
 section! {
-    /// `[tls]`: this node's certificate. The files are in PEM, and are read again when they change. Relative
-    /// paths begin in the directory of the config file.
+    /// `[tls]`: this node's certificate. The files are PEM, DER or PKCS#12, and are read again when they change.
+    /// Relative paths begin in the directory of the config file.
     Tls {
         /// The certificate, followed by those of intermediate authorities.
         certificate_file: Option<PathBuf> = None,
-        /// The certificate's private key, without a password.
+        /// The certificate's private key, if it isn't in `certificate_file`.
         key_file: Option<PathBuf> = None,
-        /// The authorities whose client certificates are accepted.
+        /// Kafka's `ssl.keystore.password` and `ssl.key.password`: the password of these two files.
+        key_password: Option<Secret> = None,
+        /// A file that contains only that password.
+        key_password_file: Option<PathBuf> = None,
+        /// The authorities whose client certificates are accepted, and client certificates that are accepted themselves.
         ca_file: Option<PathBuf> = None,
+        /// Kafka's `ssl.truststore.password`: the password of `ca_file`.
+        ca_password: Option<Secret> = None,
+        /// A file that contains only that password.
+        ca_password_file: Option<PathBuf> = None,
     }
 }
 
@@ -56,11 +64,28 @@ impl Tls {
         let files = [
             &mut self.certificate_file,
             &mut self.key_file,
+            &mut self.key_password_file,
             &mut self.ca_file,
+            &mut self.ca_password_file,
         ];
         for file in files.into_iter().flatten() {
             *file = dir.join(&*file);
         }
+    }
+
+    fn validate(&self) -> Result<(), ConfigError> {
+        for (key, password, file) in [
+            (
+                "tls.key_password",
+                &self.key_password,
+                &self.key_password_file,
+            ),
+            ("tls.ca_password", &self.ca_password, &self.ca_password_file),
+        ] {
+            let reason = format!("and {key}_file can't both be set");
+            require(password.is_none() || file.is_none(), key, reason)?;
+        }
+        Ok(())
     }
 }
 
@@ -104,6 +129,7 @@ struct ListenerKeys {
     bind: SocketAddr,
     tls: TlsMode,
     authentication: Option<Authentication>,
+    plain_without_tls: bool,
 }
 
 impl Config {
@@ -138,6 +164,15 @@ impl Config {
         self.listener_keys().any(|it| it.tls != TlsMode::Off)
     }
 
+    /// The names of the listeners that accept passwords in plaintext.
+    pub fn plaintext_password_listeners(&self) -> impl Iterator<Item = &'static str> + '_ {
+        let accepts = |it: &ListenerKeys| {
+            let has_plain = it.authentication.is_some_and(|it| it.plain);
+            has_plain && it.plain_without_tls && it.tls != TlsMode::Required
+        };
+        self.listener_keys().filter(accepts).map(|it| it.name)
+    }
+
     /// Whether a listener accepts tokens.
     pub fn has_token_listener(&self) -> bool {
         let mut all = self.listener_keys();
@@ -148,20 +183,25 @@ impl Config {
         let all = &self.listeners;
         let clients = [("native", &all.native), ("kafka", &all.kafka)].into_iter();
         let clients = clients.filter(|(_, it)| it.enabled);
-        let clients = clients.map(|(name, it)| (name, it.bind, it.tls, it.authentication));
-        let http = all
-            .http()
-            .map(|it| ("http", it.bind, it.tls, it.authentication));
-        (clients.chain(http)).map(|(name, bind, tls, authentication)| ListenerKeys {
+        let clients = clients.map(|(name, it)| ListenerKeys {
             name,
-            bind,
-            tls,
-            authentication,
-        })
+            bind: it.bind,
+            tls: it.tls,
+            authentication: it.authentication,
+            plain_without_tls: it.plain_without_tls,
+        });
+        clients.chain(all.http().map(|it| ListenerKeys {
+            name: "http",
+            bind: it.bind,
+            tls: it.tls,
+            authentication: it.authentication,
+            plain_without_tls: it.plain_without_tls,
+        }))
     }
 }
 
 pub(super) fn validate(config: &Config) -> Result<(), ConfigError> {
+    config.tls.validate()?;
     for listener in config.listener_keys() {
         validate_listener(&listener, &config.tls)?;
     }
@@ -177,17 +217,22 @@ pub(super) fn validate(config: &Config) -> Result<(), ConfigError> {
 fn validate_listener(listener: &ListenerKeys, tls: &Tls) -> Result<(), ConfigError> {
     let name = listener.name;
     let has_tls = listener.tls != TlsMode::Off;
-    for (key, file) in [
-        ("tls.certificate_file", &tls.certificate_file),
-        ("tls.key_file", &tls.key_file),
-    ] {
-        let reason = format!("must be set, since listeners.{name}.tls isn't \"off\"");
-        require(!has_tls || file.is_some(), key, reason)?;
-    }
+    require(
+        !has_tls || tls.certificate_file.is_some(),
+        "tls.certificate_file",
+        format!("must be set, since listeners.{name}.tls isn't \"off\""),
+    )?;
     let allowed = listener.authentication.unwrap_or(Authentication::NONE);
     let key = format!("listeners.{name}.authentication");
+    require(
+        has_tls || !allowed.plain || listener.plain_without_tls,
+        &key,
+        format!(
+            "has \"plain\", which needs TLS, but listeners.{name}.tls is \"off\". If passwords may cross the \
+             network unencrypted, set listeners.{name}.plain_without_tls = true"
+        ),
+    )?;
     for (method, is_allowed) in [
-        ("plain", allowed.plain),
         ("token", allowed.token),
         ("certificate", allowed.certificate),
     ] {

@@ -1,6 +1,7 @@
 //! Keeps the listeners' certificate up to date with its files, and warns before it expires.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -9,8 +10,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::NodeError;
-use klamm_config::{Config, TlsMode};
-use klamm_transport::{ServerFiles, ServerTls};
+use klamm_config::{Config, Secret, TlsMode};
+use klamm_transport::{Password, ServerFiles, ServerPasswords, ServerTls};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -20,16 +21,19 @@ const WARNING_DAYS: [u32; 3] = [1, 7, 30];
 /// Loads the certificate, if a listener uses it, and starts a task that follows its files.
 pub fn start(config: &Config) -> Result<Option<Arc<ServerTls>>, NodeError> {
     let tls = config.tls.clone();
-    let pair = tls.certificate_file.zip(tls.key_file);
-    let Some((certificate, key)) = pair.filter(|_| config.has_tls_listener()) else {
+    let Some(certificate) = tls.certificate_file.filter(|_| config.has_tls_listener()) else {
         return Ok(None);
     };
     let files = ServerFiles {
+        key: tls.key_file.unwrap_or_else(|| certificate.clone()),
         certificate,
-        key,
         client_authorities: tls.ca_file,
     };
-    let server = Arc::new(ServerTls::load(&files)?);
+    let passwords = ServerPasswords {
+        key: password(tls.key_password, tls.key_password_file),
+        client_authorities: password(tls.ca_password, tls.ca_password_file),
+    };
+    let server = Arc::new(ServerTls::load_with(&files, passwords)?);
     let watcher = Watcher {
         server: server.clone(),
         files,
@@ -39,6 +43,11 @@ pub fn start(config: &Config) -> Result<Option<Arc<ServerTls>>, NodeError> {
     };
     actix_rt::spawn(watcher.run(signal(SignalKind::hangup())?));
     Ok(Some(server))
+}
+
+fn password(text: Option<Secret>, file: Option<PathBuf>) -> Option<Password> {
+    let text = text.map(|it| String::from_utf8_lossy(it.as_bytes()).into_owned());
+    text.map(Password::Text).or(file.map(Password::File))
 }
 
 /// The hosts to which clients with TLS are told to connect.

@@ -131,6 +131,7 @@ fn settings(name: &'static str, encoding: Encoding, config: &config::Listener) -
         authentication: config
             .authentication
             .unwrap_or(config::Authentication::NONE),
+        plain_without_tls: config.plain_without_tls,
         fetch_bytes_max: config.frame_bytes_max.min(config.in_flight_bytes_max),
     }
 }

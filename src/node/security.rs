@@ -31,6 +31,12 @@ pub struct Security {
 impl Security {
     pub fn start(config: &Config) -> Result<Security, NodeError> {
         check_open_listeners(config)?;
+        for name in config.plaintext_password_listeners() {
+            log::warn!(
+                "listener {name} accepts passwords without TLS (listeners.{name}.plain_without_tls): whoever can read \
+                 its traffic can read them"
+            );
+        }
         let security = &config.security;
         let mapping_rules = security.principal_mapping_rules.parse();
         let mapping_rules = mapping_rules.map_err(|reason| ConfigError::Value {

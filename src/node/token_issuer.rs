@@ -6,12 +6,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use ureq::http::{StatusCode, Uri};
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::{Agent, Proxy};
 
 use klamm_api::authentication::{IssuerSettings, KeySet, KeySource};
 use klamm_config::{ConfigError, OAuth};
-use klamm_transport::{crypto_provider, PemFile, LOOKUP_TIMEOUT};
+use klamm_transport::{http_agent, ClientTls, LOOKUP_TIMEOUT};
 
 /// For each step of a request except DNS, which has its own limit.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -57,17 +56,14 @@ fn http_source(url: &str, config: &OAuth) -> Result<KeySource, ConfigError> {
     let url: Uri = url
         .parse()
         .map_err(|_| unusable("jwks_url", "it is no URL"))?;
-    let authorities = match &config.jwks_ca_file {
-        Some(file) => (PemFile::read(file).and_then(|it| it.certificates()))
-            .map_err(|error| unusable("jwks_ca_file", &error.to_string()))?,
-        None => rustls_native_certs::load_native_certs().certs,
+    let tls = match &config.jwks_ca_file {
+        Some(file) => Some(
+            ClientTls::trusting(file)
+                .map_err(|error| unusable("jwks_ca_file", &error.to_string()))?,
+        ),
+        None => ClientTls::trusting_system().ok(),
     };
-    let authorities = (authorities.iter()).map(|it| Certificate::from_der(it).to_owned());
-    let tls = TlsConfig::builder()
-        .unversioned_rustls_crypto_provider(crypto_provider())
-        .root_certs(RootCerts::from(authorities));
-    let agent = Agent::config_builder()
-        .tls_config(tls.build())
+    let settings = Agent::config_builder()
         .proxy(Proxy::try_from_env().filter(|_| !config.is_on_loopback()))
         .timeout_resolve(Some(LOOKUP_TIMEOUT))
         .timeout_connect(Some(STEP_TIMEOUT))
@@ -76,9 +72,8 @@ fn http_source(url: &str, config: &OAuth) -> Result<KeySource, ConfigError> {
         .timeout_recv_body(Some(STEP_TIMEOUT))
         .max_redirects(0)
         .max_idle_connections(0)
-        .http_status_as_error(false)
-        .build()
-        .new_agent();
+        .http_status_as_error(false);
+    let agent = http_agent(settings.build(), tls);
     let load = move || {
         let response = agent.get(&url).call().map_err(|error| error.to_string())?;
         match response.status() {

@@ -1,14 +1,18 @@
-//! Checks a server's own certificate as its clients will.
+//! Reads a certificate's time and names, and checks a server's own as its clients will.
 
 use std::net::IpAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustls::client::verify_server_name;
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
+use rustls::CertificateError;
+use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 use x509_parser::time::ASN1Time;
+
+use super::version_1::Version1;
 
 /// The time in which a certificate is valid.
 pub struct Validity {
@@ -19,13 +23,30 @@ pub struct Validity {
 impl Validity {
     pub fn of(certificate: &CertificateDer<'_>) -> Option<Validity> {
         let (_, parsed) = parse_x509_certificate(certificate).ok()?;
+        Some(Validity::of_parsed(&parsed))
+    }
+
+    pub fn of_parsed(parsed: &X509Certificate<'_>) -> Validity {
         let time = |time: ASN1Time| {
             UNIX_EPOCH + Duration::from_secs(time.timestamp().try_into().unwrap_or(0))
         };
-        Some(Validity {
+        Validity {
             begin: time(parsed.validity().not_before),
             end: time(parsed.validity().not_after),
-        })
+        }
+    }
+
+    pub fn check(&self, time: UnixTime) -> Result<(), CertificateError> {
+        let [not_before, not_after] = [self.begin, self.end].map(|it| {
+            UnixTime::since_unix_epoch(it.duration_since(UNIX_EPOCH).unwrap_or_default())
+        });
+        if time < not_before {
+            return Err(CertificateError::NotValidYetContext { time, not_before });
+        }
+        if time > not_after {
+            return Err(CertificateError::ExpiredContext { time, not_after });
+        }
+        Ok(())
     }
 }
 
@@ -47,6 +68,10 @@ pub fn names(certificate: &CertificateDer<'_>) -> Option<Vec<String>> {
 
 /// Why clients that connect to these hosts would refuse the certificate now.
 pub fn flaw(certificate: &CertificateDer<'_>, hosts: &[String]) -> Option<String> {
+    if Version1::parse(certificate).is_some() {
+        let flaw = "the certificate is X.509 version 1, so it has no subject alternative name, which many clients need";
+        return Some(flaw.into());
+    }
     let parsed = ParsedCertificate::try_from(certificate).ok();
     let Some((parsed, validity)) = parsed.zip(Validity::of(certificate)) else {
         return Some("the certificate can't be parsed".into());

@@ -16,18 +16,28 @@ use rustls::{
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use super::pem::PemFile;
 use super::stream::limited;
-use super::{crypto_provider, Stream, TlsError};
+use super::trust::TrustedServers;
+use super::{crypto_provider, Stream, TlsError, TlsFile};
 
 /// The authorities that a client trusts, and its own certificate if it has one. Clones are cheap.
 #[derive(Clone)]
 pub struct ClientTls(Arc<ClientConfig>);
 
 impl ClientTls {
-    /// Trusts the authorities in this PEM file, and no others.
+    /// Trusts the authorities in this file, and no others. A server's own certificate may be in it instead.
     pub fn trusting(ca_file: impl AsRef<Path>) -> Result<ClientTls, TlsError> {
-        ClientTls::with_roots(PemFile::read(ca_file.as_ref())?.roots()?)
+        ClientTls::trusting_file(&TlsFile::read(ca_file)?)
+    }
+
+    /// The same for a file that may have a password.
+    pub fn trusting_file(ca_file: &TlsFile) -> Result<ClientTls, TlsError> {
+        let config = ClientConfig::builder_with_provider(crypto_provider())
+            .with_safe_default_protocol_versions()?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(TrustedServers::new(ca_file)?))
+            .with_no_client_auth();
+        Ok(ClientTls(Arc::new(config)))
     }
 
     /// Trusts the operating system's authorities.
@@ -65,14 +75,29 @@ impl ClientTls {
         ClientTls(Arc::new(config))
     }
 
-    /// Shows this certificate to servers that ask for one. Both files are PEM.
+    /// Shows this certificate to servers that ask for one. The two files may be the same.
     pub fn with_certificate(
         self,
         certificate_file: impl AsRef<Path>,
         key_file: impl AsRef<Path>,
     ) -> Result<ClientTls, TlsError> {
-        let key = PemFile::read(key_file.as_ref())?;
-        let pair = PemFile::read(certificate_file.as_ref())?.with_key(&key)?;
+        self.with_certificate_files(&TlsFile::read(certificate_file)?, &TlsFile::read(key_file)?)
+    }
+
+    /// The same for files that may have a password.
+    ///
+    /// ```no_run
+    /// # use klamm_transport::{ClientTls, TlsError, TlsFile};
+    /// let store = TlsFile::read("client.p12")?.with_password("secret");
+    /// let tls = ClientTls::trusting("ca.crt")?.with_certificate_files(&store, &store)?;
+    /// # Ok::<(), TlsError>(())
+    /// ```
+    pub fn with_certificate_files(
+        self,
+        certificate: &TlsFile,
+        key: &TlsFile,
+    ) -> Result<ClientTls, TlsError> {
+        let pair = certificate.with_key(key)?;
         let mut config = Arc::unwrap_or_clone(self.0);
         config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(pair));
         config.resumption = Resumption::disabled();

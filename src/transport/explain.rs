@@ -1,8 +1,11 @@
 //! Says in plain words why a certificate isn't accepted, and what helps.
 
 use std::io;
+use std::sync::Arc;
 
-use rustls::{AlertDescription, CertificateError, Error};
+use rustls::{AlertDescription, CertificateError, Error, OtherError};
+
+use super::TlsError;
 
 /// The message of an error of a TLS connection.
 pub fn explain(error: &io::Error) -> String {
@@ -16,18 +19,36 @@ pub fn explain(error: &io::Error) -> String {
     }
 }
 
+/// The error for a certificate that is refused for a reason that rustls doesn't know.
+pub(crate) fn refused(reason: &str) -> Error {
+    CertificateError::Other(OtherError(Arc::new(TlsError(reason.into())))).into()
+}
+
 pub(crate) fn of_certificate(error: &CertificateError) -> String {
-    // rustls has no variants for the last two.
+    // rustls has no variants for these.
     let is = |name: &str| matches!(error, CertificateError::Other(other) if format!("{other:?}").contains(name));
     match error {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            "no trusted authority has signed it; check the CA file, and that the port is the right one".into()
+            "no trusted authority has signed it; check the CA file, and that the port is the right one. An authority \
+             needs basicConstraints=CA:TRUE, and a self-signed certificate must be in that file itself"
+                .into()
         }
+        CertificateError::UnsupportedSignatureAlgorithmContext { .. } => {
+            "its signature uses an unsupported algorithm, such as SHA-1 or MD5; sign it again with SHA-256".into()
+        }
+        CertificateError::InvalidPurpose => {
+            "its extendedKeyUsage doesn't allow this use; a client needs clientAuth, and a server serverAuth".into()
+        }
+        CertificateError::Other(OtherError(reason)) if reason.is::<TlsError>() => reason.to_string(),
         _ if is("CaUsedAsEndEntity") => {
-            "it is an authority's; a self-signed one needs the extension basicConstraints=CA:FALSE".into()
+            "it is an authority's, or self-signed with basicConstraints=CA:TRUE, and isn't in the CA file; add it \
+             there, or make it again with CA:FALSE"
+                .into()
         }
         _ if is("UnsupportedCertVersion") => {
-            "it is X.509 version 1; sign it again with an extension, such as extendedKeyUsage".into()
+            "it isn't X.509 version 3; sign it again with an extension: subjectAltName for a server, or \
+             basicConstraints=CA:TRUE for an intermediate authority"
+                .into()
         }
         error => error.to_string(),
     }

@@ -12,8 +12,7 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::sign::CertifiedKey;
 use time::OffsetDateTime;
 
-use super::pem::PemFile;
-use super::{crypto_provider, TlsError};
+use super::{crypto_provider, TlsError, TlsFile};
 
 const AUTHORITY_NAME: &str = "Klamm certificate authority";
 /// A certificate is valid from this long ago, for machines whose clock is behind.
@@ -46,7 +45,7 @@ impl Authority {
 
     /// The authority in these PEM files.
     pub fn load(certificate_file: &Path, key_file: &Path) -> Result<Authority, TlsError> {
-        let (certificate, key) = (PemFile::read(certificate_file)?, PemFile::read(key_file)?);
+        let (certificate, key) = (TlsFile::read(certificate_file)?, TlsFile::read(key_file)?);
         let pair = certificate.with_key(&key)?;
         let signing_key = KeyPair::try_from(&key.key()?).map_err(|error| key.error(error))?;
         let issuer = Issuer::from_ca_cert_der(pair.end_entity_cert()?, signing_key);

@@ -1,18 +1,25 @@
 //! How brokers and clients reach each other: the look-up of host names, and TLS by rustls. That has streams, certificates
-//! that are read again when their files change, and with the feature `issue` a certificate authority.
+//! that are read again when their files change, with the feature `issue` a certificate authority, and with the feature
+//! `http` an HTTP client.
 
 mod certificate;
 mod client;
+mod der;
 mod dns;
 mod error;
 mod explain;
+mod file;
 mod flush;
+#[cfg(feature = "http")]
+mod http;
 #[cfg(feature = "issue")]
 mod issue;
-mod pem;
+mod password;
 mod server;
 mod stream;
 mod subject;
+mod trust;
+mod version_1;
 
 #[cfg(test)]
 mod tests;
@@ -26,10 +33,13 @@ pub use client::ClientTls;
 pub use dns::{LookupError, Resolved, Resolver, LOOKUP_TIMEOUT};
 pub use error::TlsError;
 pub use explain::explain;
+pub use file::{PemFile, TlsFile};
 pub use flush::flush_records;
+#[cfg(feature = "http")]
+pub use http::http_agent;
 #[cfg(feature = "issue")]
 pub use issue::{Authority, Issued};
-pub use pem::PemFile;
+pub use password::{Password, ServerPasswords};
 pub use rustls;
 pub use server::{ServerFiles, ServerTls};
 pub use stream::{begins_with_tls, Stream};

@@ -15,27 +15,31 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
 use super::certificate::{flaw, names, Validity};
-use super::pem::PemFile;
+use super::password::read_with;
 use super::stream::limited;
-use super::{crypto_provider, Stream, TlsError};
+use super::trust::TrustedClients;
+use super::{crypto_provider, ServerPasswords, Stream, TlsError, TlsFile};
 
 /// The most that a client may send in its handshake and a record that follows at once, which bounds the memory of a
 /// stranger. A record has up to 16 KiB, and three certificates with 4,096-bit keys about 5 KiB.
 const HANDSHAKE_BYTES_MAX: u64 = 24 * 1024;
 
-/// The PEM files of a server.
+/// The files of a server.
 #[derive(Clone, Debug)]
 pub struct ServerFiles {
     /// Its certificate, followed by those of intermediate authorities.
     pub certificate: PathBuf,
-    /// The certificate's key.
+    /// The certificate's key. It may be the same file.
     pub key: PathBuf,
-    /// The authorities of client certificates. Without any, clients aren't asked for one.
+    /// The authorities of client certificates, or the certificates themselves. Without any, clients aren't asked for one.
     pub client_authorities: Option<PathBuf>,
 }
 
 /// Accepts TLS 1.2 and 1.3. Sessions aren't resumed, so each connection is checked against the present files.
-pub struct ServerTls(ArcSwap<Loaded>);
+pub struct ServerTls {
+    loaded: ArcSwap<Loaded>,
+    passwords: ServerPasswords,
+}
 
 struct Loaded {
     config: Arc<ServerConfig>,
@@ -48,17 +52,19 @@ struct Loaded {
 
 #[derive(PartialEq)]
 struct Contents {
-    certificate: PemFile,
-    key: PemFile,
-    client_authorities: Option<PemFile>,
+    certificate: TlsFile,
+    key: TlsFile,
+    client_authorities: Option<TlsFile>,
 }
 
 impl Contents {
-    fn read(files: &ServerFiles) -> Result<Contents, TlsError> {
-        let client_authorities = files.client_authorities.as_deref().map(PemFile::read);
+    fn read(files: &ServerFiles, passwords: &ServerPasswords) -> Result<Contents, TlsError> {
+        let client_authorities = files.client_authorities.as_deref();
+        let client_authorities =
+            client_authorities.map(|it| read_with(it, &passwords.client_authorities));
         Ok(Contents {
-            certificate: PemFile::read(&files.certificate)?,
-            key: PemFile::read(&files.key)?,
+            certificate: read_with(&files.certificate, &passwords.key)?,
+            key: read_with(&files.key, &passwords.key)?,
             client_authorities: client_authorities.transpose()?,
         })
     }
@@ -74,15 +80,10 @@ impl Contents {
 }
 
 impl Loaded {
-    fn new(pair: CertifiedKey, client_authorities: Option<&PemFile>) -> Result<Loaded, TlsError> {
+    fn new(pair: CertifiedKey, client_authorities: Option<&TlsFile>) -> Result<Loaded, TlsError> {
         let verifier = match client_authorities {
             None => WebPkiClientVerifier::no_client_auth(),
-            Some(file) => {
-                WebPkiClientVerifier::builder_with_provider(file.roots()?.into(), crypto_provider())
-                    .allow_unauthenticated()
-                    .build()
-                    .map_err(|error| file.error(error))?
-            }
+            Some(file) => Arc::new(TrustedClients::new(file)?),
         };
         let certificate = pair.end_entity_cert()?.clone().into_owned();
         let pair = Arc::new(SingleCertAndKey::from(pair));
@@ -108,47 +109,57 @@ impl Loaded {
 impl ServerTls {
     /// Reads the files.
     pub fn load(files: &ServerFiles) -> Result<ServerTls, TlsError> {
-        Ok(ServerTls(ArcSwap::from_pointee(
-            Contents::read(files)?.load()?,
-        )))
+        ServerTls::load_with(files, ServerPasswords::default())
+    }
+
+    /// The same for files with passwords.
+    pub fn load_with(
+        files: &ServerFiles,
+        passwords: ServerPasswords,
+    ) -> Result<ServerTls, TlsError> {
+        let loaded = ArcSwap::from_pointee(Contents::read(files, &passwords)?.load()?);
+        Ok(ServerTls { loaded, passwords })
     }
 
     /// A server with a new certificate that nobody can verify, for clients that recognise it in another way.
     #[cfg(feature = "issue")]
     pub fn self_signed() -> Result<ServerTls, TlsError> {
         let loaded = Loaded::new(super::issue::self_signed()?, None)?;
-        Ok(ServerTls(ArcSwap::from_pointee(loaded)))
+        Ok(ServerTls {
+            loaded: ArcSwap::from_pointee(loaded),
+            passwords: ServerPasswords::default(),
+        })
     }
 
     /// Reads the files again, and returns whether they have changed. Only new connections use them. After an error the
     /// previous ones stay in use. That includes a certificate with a [`flaw`](Self::flaw), unless the previous one has
     /// one too.
     pub fn reload(&self, files: &ServerFiles, hosts: &[String]) -> Result<bool, TlsError> {
-        let contents = Contents::read(files)?;
-        if self.0.load().contents.as_ref() == Some(&contents) {
+        let contents = Contents::read(files, &self.passwords)?;
+        if self.loaded.load().contents.as_ref() == Some(&contents) {
             return Ok(false);
         }
         let loaded = contents.load()?;
         if let (Some(flaw), None) = (flaw(&loaded.certificate, hosts), self.flaw(hosts)) {
             return Err(TlsError::in_file(&files.certificate, flaw));
         }
-        self.0.store(Arc::new(loaded));
+        self.loaded.store(Arc::new(loaded));
         Ok(true)
     }
 
     /// Why clients that connect to these hosts would refuse the certificate: its time, or its names.
     pub fn flaw(&self, hosts: &[String]) -> Option<String> {
-        flaw(&self.0.load().certificate, hosts)
+        flaw(&self.loaded.load().certificate, hosts)
     }
 
     /// The host names and IP addresses in the certificate.
     pub fn names(&self) -> Vec<String> {
-        names(&self.0.load().certificate).unwrap_or_default()
+        names(&self.loaded.load().certificate).unwrap_or_default()
     }
 
     /// When the certificate expires.
     pub fn expiry(&self) -> Option<SystemTime> {
-        Validity::of(&self.0.load().certificate).map(|validity| validity.end)
+        Validity::of(&self.loaded.load().certificate).map(|validity| validity.end)
     }
 
     /// Does the handshake. The caller limits its time.
@@ -163,8 +174,8 @@ impl ServerTls {
         for_certificate: bool,
     ) -> io::Result<Stream> {
         let acceptor = TlsAcceptor::from(match for_certificate {
-            true => self.0.load().asking.clone(),
-            false => self.0.load().config.clone(),
+            true => self.loaded.load().asking.clone(),
+            false => self.loaded.load().config.clone(),
         });
         let handshake = acceptor.accept(limited(socket, HANDSHAKE_BYTES_MAX));
         // rustls takes the limit for the end of the stream, also if it has read on into the first data.

@@ -45,6 +45,7 @@ pub struct Remote {
 pub struct Logins {
     services: Arc<Services>,
     methods: Authentication,
+    plain_without_tls: bool,
     warned: Mutex<Option<Instant>>,
 }
 
@@ -53,6 +54,7 @@ impl Logins {
         Logins {
             services,
             methods: config.authentication.unwrap_or(Authentication::NONE),
+            plain_without_tls: config.plain_without_tls,
             warned: Mutex::default(),
         }
     }
@@ -99,6 +101,12 @@ impl Logins {
     /// For a request without credentials of a kind that the listener accepts.
     fn advice(&self, has_header: bool) -> &'static str {
         match (self.methods.plain, self.methods.token, has_header) {
+            (true, true, _) if self.plain_without_tls => {
+                "send a password by Basic authentication, or a token by Bearer authentication over HTTPS"
+            }
+            (true, false, _) if self.plain_without_tls => {
+                "send a user and a password, by Basic authentication"
+            }
             (true, true, _) => {
                 "send a password or a token, by Basic or Bearer authentication over HTTPS"
             }
@@ -109,13 +117,17 @@ impl Logins {
         }
     }
 
+    fn accepts_password(&self, remote: &Remote) -> bool {
+        self.methods.plain && (remote.is_tls || self.plain_without_tls)
+    }
+
     async fn by_password(
         &self,
         context: &ApiContext,
         remote: &Remote,
         header: &HeaderValue,
     ) -> Result<Identity, ApiError> {
-        if !remote.is_tls {
+        if !self.accepts_password(remote) {
             return Err(unauthorized("passwords are accepted over HTTPS only"));
         }
         let (user, password) = basic_credentials(header.as_bytes())
@@ -165,11 +177,12 @@ impl Logins {
     fn refuse(&self, remote: &Remote, error: &ApiError) -> Response {
         let mut response = refusal(error);
         if error.code == UNAUTHORIZED {
-            let challenges: &[_] = match (remote.is_tls, self.methods.plain, self.methods.token) {
-                (true, true, true) => &[BASIC_CHALLENGE, BEARER_CHALLENGE],
-                (true, true, false) => &[BASIC_CHALLENGE],
-                (true, false, true) => &[BEARER_CHALLENGE],
-                _ => &[TLS_CHALLENGE],
+            let accepts_token = self.methods.token && remote.is_tls;
+            let challenges: &[_] = match (self.accepts_password(remote), accepts_token) {
+                (true, true) => &[BASIC_CHALLENGE, BEARER_CHALLENGE],
+                (true, false) => &[BASIC_CHALLENGE],
+                (false, true) => &[BEARER_CHALLENGE],
+                (false, false) => &[TLS_CHALLENGE],
             };
             for challenge in challenges {
                 let challenge = HeaderValue::from_static(challenge);

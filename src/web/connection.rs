@@ -24,6 +24,7 @@ use crate::authentication::Remote;
 use crate::encryption::Encryption;
 use crate::registry::refusal;
 use klamm_actors::status::{ActorStatus, Kind, NoGauges, Registration, Registry};
+use klamm_transport::explain;
 
 /// More than a browser sends.
 const HEADERS_BYTES_MAX: usize = 32 * 1024;
@@ -74,7 +75,7 @@ impl HttpConnection {
             let served = wrap_future::<_, HttpConnection>(served);
             context.spawn(served.map(move |served, _, context: &mut Context<_>| {
                 if let Err(error) = served {
-                    log::debug!("{peer}: {error}");
+                    log::debug!("{peer}: {}", explain(&error));
                 }
                 context.stop();
             }));

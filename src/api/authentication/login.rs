@@ -200,10 +200,15 @@ impl Login {
             }
             (None, _) => {
                 let (name, key) = (cut_message(&request.mechanism), self.listener.name);
-                let reason = format!(
+                let mut reason = format!(
                     "the client asks for the mechanism {name:?}, which listeners.{key}.authentication doesn't allow on \
                      this connection"
                 );
+                if request.mechanism == Mechanism::Plain.name()
+                    && self.listener.authentication.plain
+                {
+                    reason += &format!(": it needs TLS, or listeners.{key}.plain_without_tls");
+                }
                 (
                     ErrorCode::UnsupportedSaslMechanism,
                     Progress::Failed(reason),
@@ -343,11 +348,12 @@ impl Login {
     /// The mechanisms that the listener accepts with or without TLS.
     fn accepted(&self, is_tls: bool) -> impl Iterator<Item = Mechanism> {
         let (allowed, encoding) = (self.listener.authentication, self.listener.encoding);
+        let may_send_password = is_tls || self.listener.plain_without_tls;
         let others = [Mechanism::OAuthBearer, Mechanism::Node];
         let all = Mechanism::WITH_PASSWORD.into_iter().chain(others);
         all.filter(move |mechanism| match mechanism {
             Mechanism::Scram(_) => allowed.scram,
-            Mechanism::Plain => allowed.plain && is_tls,
+            Mechanism::Plain => allowed.plain && may_send_password,
             Mechanism::OAuthBearer => allowed.token && is_tls,
             Mechanism::Node => encoding == Encoding::MessagePack,
         })

@@ -13,9 +13,9 @@ use ureq::http::header::{AUTHORIZATION, CONTENT_TYPE};
 use ureq::http::{Method, Request, StatusCode};
 use ureq::Agent;
 
-use super::https;
 use crate::error::CliError;
 use crate::profile::Profile;
+use klamm_transport::http_agent;
 
 const DEFAULT_ADDRESS: &str = "127.0.0.1:8081";
 /// The error code for a missing right.
@@ -129,7 +129,9 @@ impl Registry {
         let uri = url(&address, path, query);
         let mut request = Request::builder().method(method).uri(uri);
         let credentials = self.credentials()?;
-        if let Some(credentials) = credentials.as_ref().filter(|_| is_https(&address)) {
+        let may_send =
+            is_https(&address) || (self.profile.plain_without_tls && !self.profile.has_token());
+        if let Some(credentials) = credentials.as_ref().filter(|_| may_send) {
             request = request.header(AUTHORIZATION, credentials);
         }
         let invalid = |error| self.failed(error);
@@ -152,7 +154,7 @@ impl Registry {
         Ok(Answer {
             text: body.read_to_string().map_err(|error| self.failed(error))?,
             status: answer.status(),
-            has_withheld_credentials: credentials.is_some() && !is_https(&address),
+            has_withheld_credentials: credentials.is_some() && !may_send,
         })
     }
 
@@ -170,16 +172,12 @@ impl Registry {
 
     /// Answers with an error status have a body that says why.
     fn agent(&self, address: &str) -> Result<Agent, CliError> {
-        let tls = match is_https(address) {
-            true => https::of_profile(&self.profile)?,
-            false => https::trusting_nobody(),
-        };
+        let tls = is_https(address).then(|| self.profile.client_tls());
         let config = Agent::config_builder()
-            .tls_config(tls)
             .redirect_auth_headers(RedirectAuthHeaders::Never)
             .http_status_as_error(false)
             .timeout_global(Some(TIMEOUT));
-        Ok(config.build().into())
+        Ok(http_agent(config.build(), tls.transpose()?))
     }
 
     /// The value of the header `Authorization`.

@@ -34,6 +34,7 @@ impl Connection {
         else {
             return Ok(());
         };
+        self.check_encryption(credentials.mechanism(), security)?;
         if let Some(lifetime) = self.authenticate(credentials).await? {
             let task = tokio::spawn(renew(Arc::downgrade(self), credentials.clone(), lifetime));
             self.renewal.get_or_init(|| Renewal(task.abort_handle()));
@@ -74,15 +75,25 @@ impl Connection {
         }
     }
 
-    async fn choose(self: &Arc<Self>, mechanism: Mechanism) -> Result<(), ClientError> {
+    /// Fails if the login would reveal its secret to whoever can read the traffic.
+    fn check_encryption(
+        &self,
+        mechanism: Mechanism,
+        security: &Security,
+    ) -> Result<(), ClientError> {
         let needs_tls = match mechanism {
-            Mechanism::Plain => Some("PLAIN sends the password itself, so it needs TLS"),
+            Mechanism::Plain if security.plain_without_tls => None,
+            Mechanism::Plain => Some("PLAIN sends the password itself, so it needs TLS, or Security::with_plain_without_tls"),
             Mechanism::OAuthBearer => Some("a token is enough to log in, so it needs TLS"),
             Mechanism::Scram(_) | Mechanism::Node => None,
         };
-        if let Some(reason) = needs_tls.filter(|_| self.binding.is_none()) {
-            return Err(ClientError::Invalid(reason.into()));
+        match needs_tls.filter(|_| self.binding.is_none()) {
+            Some(reason) => Err(ClientError::Invalid(reason.into())),
+            None => Ok(()),
         }
+    }
+
+    async fn choose(self: &Arc<Self>, mechanism: Mechanism) -> Result<(), ClientError> {
         let request = sasl_handshake::Request {
             mechanism: mechanism.name().into(),
         };

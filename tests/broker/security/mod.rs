@@ -2,6 +2,7 @@
 
 mod acls;
 mod audit;
+mod credentials;
 mod http;
 mod logins;
 mod open_listeners;

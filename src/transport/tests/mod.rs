@@ -1,4 +1,7 @@
-//! Handshakes between both sides, and files as people have them.
+//! Handshakes between both sides.
+
+mod files;
+mod trust;
 
 use std::fs;
 use std::io;
@@ -199,33 +202,6 @@ async fn new_files_are_used_only_if_clients_would_accept_them() {
     pki.save("server", &renewed);
     assert_eq!(server.reload(&files, &hosts), Ok(true));
     assert!(server.expiry().unwrap() > SystemTime::now() + 2 * DAY);
-}
-
-#[test]
-fn files_from_other_systems_work_or_get_their_cause_named() {
-    let pki = Pki::new();
-    let files = pki.files();
-    let key = fs::read_to_string(&files.key).unwrap();
-    let load = |bytes: &[u8]| {
-        fs::write(&files.key, bytes).unwrap();
-        ServerTls::load(&files).map_err(|error| error.to_string())
-    };
-    let from_windows = format!("\u{feff}{}\r\n\r\n", key.replace('\n', "\r\n"));
-    assert!(load(from_windows.as_bytes()).is_ok());
-    assert!(load(format!("Bag Attributes\n  friendlyName: x\n{key}").as_bytes()).is_ok());
-    let encrypted = key.replace("PRIVATE", "ENCRYPTED PRIVATE");
-    for (bytes, cause) in [
-        (&b"\xff\xfe-\0-\0"[..], "UTF-16"),
-        (b"\x30\x82\x01", "no private key in PEM"),
-        (b"", "no private key in PEM"),
-        (encrypted.as_bytes(), "has a password"),
-    ] {
-        let error = load(bytes).unwrap_err();
-        assert!(
-            error.contains("server.key") && error.contains(cause),
-            "{error}"
-        );
-    }
 }
 
 #[test]

@@ -1,0 +1,218 @@
+//! Decides whether the other side's certificate is trusted: an authority in the trust file has signed it, or it is in
+//! that file itself, as self-signed certificates are.
+
+use std::sync::Arc;
+
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_name, WebPkiServerVerifier};
+use rustls::crypto::{
+    verify_tls12_signature, verify_tls13_signature, verify_tls13_signature_with_raw_key,
+    WebPkiSupportedAlgorithms,
+};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::{
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
+    SignatureScheme,
+};
+use x509_parser::extensions::ExtendedKeyUsage;
+use x509_parser::parse_x509_certificate;
+use x509_parser::x509::X509Version;
+
+use super::certificate::Validity;
+use super::version_1::Version1;
+use super::{crypto_provider, TlsError, TlsFile};
+
+/// A server's check of client certificates. A client needn't show one.
+#[derive(Debug)]
+pub struct TrustedClients {
+    listed: Vec<CertificateDer<'static>>,
+    authorities: Arc<RootCertStore>,
+    /// `None` without authorities.
+    chains: Option<Arc<dyn ClientCertVerifier>>,
+    /// Clients choose their certificate by them.
+    issuers: Vec<DistinguishedName>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl TrustedClients {
+    /// A certificate that isn't an authority's admits only itself. Otherwise its owner could sign any user's name.
+    pub fn new(file: &TlsFile) -> Result<TrustedClients, TlsError> {
+        let listed = file.trusted()?;
+        let (authorities, clients): (Vec<_>, Vec<_>) = listed.iter().cloned().partition(may_sign);
+        let authorities = Arc::new(file.as_roots(authorities)?);
+        let chains = (!authorities.is_empty()).then(|| {
+            WebPkiClientVerifier::builder_with_provider(authorities.clone(), crypto_provider())
+                .build()
+        });
+        let mut issuers = authorities.subjects();
+        issuers.extend(clients.iter().filter_map(issuer));
+        Ok(TrustedClients {
+            listed,
+            authorities,
+            chains: chains.transpose().map_err(|error| file.error(error))?,
+            issuers,
+            algorithms: crypto_provider().signature_verification_algorithms,
+        })
+    }
+}
+
+impl ClientCertVerifier for TrustedClients {
+    fn client_auth_mandatory(&self) -> bool {
+        false
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &self.issuers
+    }
+
+    fn verify_client_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        if !self.listed.contains(certificate) {
+            match (Version1::parse(certificate), &self.chains) {
+                (Some(it), _) => it.verify_issuer(&self.authorities.roots, &self.algorithms)?,
+                (None, Some(chains)) => {
+                    return chains.verify_client_cert(certificate, intermediates, now)
+                }
+                (None, None) => return Err(CertificateError::UnknownIssuer.into()),
+            }
+        }
+        check_time_and_purpose(certificate, now, |it| it.client_auth)?;
+        Ok(ClientCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        match Version1::parse(certificate) {
+            Some(it) => it.verify_tls12_signature(message, signature, &self.algorithms),
+            None => verify_tls12_signature(message, certificate, signature, &self.algorithms),
+        }
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        match Version1::parse(certificate).map(|it| it.public_key()) {
+            Some(key) => {
+                verify_tls13_signature_with_raw_key(message, &key, signature, &self.algorithms)
+            }
+            None => verify_tls13_signature(message, certificate, signature, &self.algorithms),
+        }
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
+
+/// A client's check of the server's certificate.
+#[derive(Debug)]
+pub struct TrustedServers {
+    listed: Vec<CertificateDer<'static>>,
+    chains: Arc<WebPkiServerVerifier>,
+}
+
+impl TrustedServers {
+    pub fn new(file: &TlsFile) -> Result<TrustedServers, TlsError> {
+        let listed = file.trusted()?;
+        let authorities = Arc::new(file.as_roots(listed.iter().cloned())?);
+        let chains =
+            WebPkiServerVerifier::builder_with_provider(authorities, crypto_provider()).build();
+        let chains = chains.map_err(|error| file.error(error))?;
+        Ok(TrustedServers { listed, chains })
+    }
+}
+
+impl ServerCertVerifier for TrustedServers {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        if !self.listed.contains(certificate) {
+            return (self.chains).verify_server_cert(
+                certificate,
+                intermediates,
+                name,
+                ocsp_response,
+                now,
+            );
+        }
+        check_time_and_purpose(certificate, now, |it| it.server_auth)?;
+        verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        (self.chains).verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        (self.chains).verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.chains.supported_verify_schemes()
+    }
+}
+
+/// A certificate that names no purposes is for all.
+fn check_time_and_purpose(
+    certificate: &CertificateDer<'_>,
+    now: UnixTime,
+    has_purpose: fn(&ExtendedKeyUsage<'_>) -> bool,
+) -> Result<(), CertificateError> {
+    let (_, parsed) =
+        parse_x509_certificate(certificate).map_err(|_| CertificateError::BadEncoding)?;
+    Validity::of_parsed(&parsed).check(now)?;
+    match parsed.extended_key_usage() {
+        Ok(purposes) if purposes.as_ref().is_none_or(|it| has_purpose(it.value)) => Ok(()),
+        _ => Err(CertificateError::InvalidPurpose),
+    }
+}
+
+/// OpenSSL's rule for authorities: the basic constraints say so, or else the key usage, or it is a root of version 1.
+fn may_sign(certificate: &CertificateDer<'_>) -> bool {
+    // rustls judges one that can't be parsed here.
+    let Ok((_, parsed)) = parse_x509_certificate(certificate) else {
+        return true;
+    };
+    match (parsed.basic_constraints(), parsed.key_usage()) {
+        (Ok(Some(constraints)), _) => constraints.value.ca,
+        (_, Ok(Some(usage))) => usage.value.key_cert_sign(),
+        _ => {
+            parsed.version() == X509Version::V1
+                && parsed.subject().as_raw() == parsed.issuer().as_raw()
+        }
+    }
+}
+
+fn issuer(certificate: &CertificateDer<'_>) -> Option<DistinguishedName> {
+    let (_, parsed) = parse_x509_certificate(certificate).ok()?;
+    Some(parsed.issuer().as_raw().to_vec().into())
+}
