@@ -6,6 +6,8 @@ use std::io;
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
+use klamm_platform::platform;
+
 const SOCKET_VARIABLE: &str = "NOTIFY_SOCKET";
 const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -33,6 +35,6 @@ fn notify(state: &str) {
 fn send(state: &str, to: &OsStr) -> io::Result<()> {
     let socket = UnixDatagram::unbound()?;
     socket.set_write_timeout(Some(SEND_TIMEOUT))?;
-    socket.send_to(state.as_bytes(), to)?;
+    socket.send_to_addr(state.as_bytes(), &platform().unix_address(to)?)?;
     Ok(())
 }

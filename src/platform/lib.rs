@@ -12,9 +12,11 @@ mod portable;
 #[cfg(test)]
 mod tests;
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::os::fd::BorrowedFd;
+use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
 /// The calls that differ between systems.
@@ -46,6 +48,9 @@ pub trait Platform: Sync {
 
     /// Makes a TCP socket send without pacing.
     fn disable_pacing(&self, socket: BorrowedFd<'_>) -> io::Result<()>;
+
+    /// The address of a Unix socket: a path, or `@` and an abstract name where the system has those.
+    fn unix_address(&self, name: &OsStr) -> io::Result<SocketAddr>;
 
     /// Raises this process's limit of open files as far as allowed.
     fn raise_open_files_limit(&self) -> io::Result<()>;

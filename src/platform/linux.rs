@@ -1,8 +1,12 @@
 //! Linux's own calls, and its files in `/proc` and `/sys`.
 
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, IoSliceMut};
 use std::os::fd::BorrowedFd;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
 use rustix::fs::{
@@ -81,6 +85,13 @@ impl Platform for Linux {
 
     fn disable_pacing(&self, socket: BorrowedFd<'_>) -> io::Result<()> {
         Ok(set_tcp_congestion(socket, UNPACED)?)
+    }
+
+    fn unix_address(&self, name: &OsStr) -> io::Result<SocketAddr> {
+        match name.as_bytes().strip_prefix(b"@") {
+            Some(name) => SocketAddr::from_abstract_name(name),
+            None => Portable.unix_address(name),
+        }
     }
 
     fn raise_open_files_limit(&self) -> io::Result<()> {

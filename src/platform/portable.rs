@@ -1,9 +1,11 @@
 //! The fallbacks, which use only POSIX.
 
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::BorrowedFd;
 use std::os::unix::fs::FileExt;
+use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
 use rustix::io::Errno;
@@ -78,6 +80,10 @@ impl Platform for Portable {
             wanted /= 2;
         }
         Ok(raised?)
+    }
+
+    fn unix_address(&self, name: &OsStr) -> io::Result<SocketAddr> {
+        SocketAddr::from_pathname(name)
     }
 
     fn process_name(&self, _: u32) -> Option<String> {

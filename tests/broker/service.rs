@@ -50,3 +50,15 @@ fn systemd_is_told_when_clients_are_served_and_when_the_broker_stops() {
     let path = dir.path().join("notify");
     expect_ready_and_stopping(&UnixDatagram::bind(&path).unwrap(), path.to_str().unwrap());
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_socket_of_systemd_may_have_an_abstract_name() {
+    use std::os::linux::net::SocketAddrExt;
+    use std::os::unix::net::SocketAddr;
+
+    let name = format!("klamm-test-{}", uuid::Uuid::new_v4());
+    let address = SocketAddr::from_abstract_name(&name).unwrap();
+    let manager = UnixDatagram::bind_addr(&address).unwrap();
+    expect_ready_and_stopping(&manager, &format!("@{name}"));
+}
