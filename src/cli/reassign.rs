@@ -11,11 +11,12 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::choices::BrokerList;
+use super::cluster::cordon::cordoned;
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
 use super::output::{inform, joined, partitions, print, table, warn, Column, Output};
 use super::placement::{balance, changed, Brokers, Placement};
-use klamm_client::{Admin, PartitionOutcome, PartitionTarget, Reassigning};
+use klamm_client::{Admin, Client, PartitionOutcome, PartitionTarget, Reassigning};
 use klamm_model::BrokerId;
 use plan_file::{read_plan, to_json};
 
@@ -44,7 +45,7 @@ pub struct Plan {
     /// Only these topics [default: all]
     #[arg(value_name = "TOPIC")]
     topics: Vec<String>,
-    /// The brokers to distribute the partitions over [default: all active ones]
+    /// The brokers to distribute the partitions over [default: all active ones that aren't cordoned]
     #[arg(long, value_name = "ID,…")]
     brokers: Option<BrokerList>,
     #[command(flatten)]
@@ -122,17 +123,25 @@ pub fn run(command: Command) -> Result<(), CliError> {
 }
 
 async fn plan(args: Plan) -> Result<(), CliError> {
-    let admin = args.bootstrap.connect().await?.admin();
-    let planned = plan_moves(&admin, &args.topics, args.brokers.as_ref()).await?;
+    let client = args.bootstrap.connect().await?;
+    let planned = plan_moves(
+        &args.bootstrap,
+        &client,
+        &args.topics,
+        args.brokers.as_ref(),
+    )
+    .await?;
     print(&to_json(planned)?)
 }
 
 /// The changes that distribute the topics evenly over the brokers, and over no others.
 async fn plan_moves(
-    admin: &Admin,
+    bootstrap: &Bootstrap,
+    client: &Client,
     topics: &[String],
     brokers: Option<&BrokerList>,
 ) -> Result<Vec<Placement>, CliError> {
+    let admin = &client.admin();
     let mut active = active_brokers(admin).await?;
     if let Some(BrokerList(wanted)) = brokers {
         if let Some(missing) = wanted.iter().find(|id| !active.contains_key(id)) {
@@ -140,6 +149,8 @@ async fn plan_moves(
             return Err(CliError::failed(message));
         }
         active.retain(|id, _| wanted.contains(id));
+    } else {
+        active = without_cordoned(bootstrap, client, active).await;
     }
     let mut current = current_placement(admin).await?;
     let exists = |topic: &str| current.iter().any(|partition| partition.topic == topic);
@@ -158,6 +169,21 @@ pub async fn active_brokers(admin: &Admin) -> Result<Brokers, CliError> {
     Ok(active
         .map(|broker| (broker.broker_id, broker.rack))
         .collect())
+}
+
+/// Leaves out the cordoned brokers, and says so.
+pub async fn without_cordoned(
+    bootstrap: &Bootstrap,
+    client: &Client,
+    mut brokers: Brokers,
+) -> Brokers {
+    for broker in cordoned(bootstrap, client, brokers.keys().copied()).await {
+        warn(&format!(
+            "broker {broker} is cordoned, and gets no replicas"
+        ));
+        brokers.remove(&broker);
+    }
+    brokers
 }
 
 /// The placement of all partitions, as it will be when the present moves are done.
@@ -183,10 +209,19 @@ pub async fn current_placement(admin: &Admin) -> Result<Vec<Placement>, CliError
 }
 
 async fn execute(args: Execute) -> Result<(), CliError> {
-    let admin = args.bootstrap.connect().await?.admin();
+    let client = args.bootstrap.connect().await?;
+    let admin = client.admin();
     let planned = match &args.file {
         Some(file) => read_plan(file)?,
-        None => plan_moves(&admin, &args.topics, args.brokers.as_ref()).await?,
+        None => {
+            plan_moves(
+                &args.bootstrap,
+                &client,
+                &args.topics,
+                args.brokers.as_ref(),
+            )
+            .await?
+        }
     };
     if let Some(rate) = args.throttle {
         throttle::set(&admin, &planned, rate).await?;

@@ -238,7 +238,9 @@ async fn the_command_line_plans_moves_verifies_cancels_and_drains() {
         let shows = |line: &str| line.split_whitespace().any(|word| word == process);
         assert_eq!(text.lines().any(shows), runs, "{id} is {process}: {text}");
     }
-    let text = succeeds(&cluster, &["cluster", "unregister", "2"]);
+    let text = fails(&cluster, &["cluster", "unregister", "2"]);
+    assert!(text.contains("broker 2 is a voter"), "{text}");
+    let text = succeeds(&cluster, &["cluster", "unregister", "2", "--force"]);
     assert!(text.contains("unregistered broker 2"), "{text}");
     let text = fails(&cluster, &["cluster", "drain", "3"]);
     assert!(text.contains("too few brokers"), "{text}");

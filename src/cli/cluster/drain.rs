@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, Instant};
 
+use super::cordon;
 use crate::connect::Bootstrap;
 use crate::error::CliError;
-use crate::output::{inform, joined, partitions, print};
-use crate::placement::{changed, evacuate};
-use crate::reassign::{active_brokers, current_placement, start_moves, POLL_INTERVAL};
-use klamm_client::{Admin, PartitionMetadata, Reassigning, TopicMetadata};
+use crate::output::{inform, joined, partitions, print, warn};
+use crate::placement::{changed, evacuate, Brokers, Placement};
+use crate::reassign::{
+    active_brokers, current_placement, start_moves, without_cordoned, POLL_INTERVAL,
+};
+use klamm_client::{Admin, ClientError, PartitionMetadata, Reassigning, TopicMetadata};
 use klamm_model::BrokerId;
 
 /// Fails when no remaining partition could be copied for this long. A node restarts in less time.
@@ -30,15 +33,14 @@ pub struct Drain {
     bootstrap: Bootstrap,
 }
 
-/// Moves the broker's replicas. Partitions without a replica there aren't touched.
+/// Cordons the broker, and moves its replicas. Partitions without a replica there aren't touched.
 pub async fn drain(args: Drain) -> Result<(), CliError> {
-    let admin = args.bootstrap.connect().await?.admin();
-    let broker = BrokerId(args.broker);
+    let client = args.bootstrap.connect().await?;
+    let (admin, broker) = (client.admin(), BrokerId(args.broker));
     let mut others = active_brokers(&admin).await?;
     others.remove(&broker);
-    let now = current_placement(&admin).await?;
-    let planned = evacuate(&now, broker, &others).map_err(CliError::failed)?;
-    let planned = changed(&now, planned);
+    let others = without_cordoned(&args.bootstrap, &client, others).await;
+    let planned = plan(&admin, broker, &others).await?;
     if planned.is_empty() {
         check_registered(&admin, broker).await?;
     }
@@ -49,11 +51,32 @@ pub async fn drain(args: Drain) -> Result<(), CliError> {
         }
         return Ok(());
     }
-    start_moves(&admin, &planned).await?;
+    match cordon::set(&admin, broker).await {
+        Ok(()) => cordon::print_cordoned(broker)?,
+        // The controller may be of an earlier build, or this user may only move partitions.
+        Err(error @ ClientError::Refused { .. }) if !error.is_retriable() => {
+            warn(&format!(
+                "broker {broker} can't be cordoned, so it may get new partitions: {error}"
+            ));
+        }
+        Err(error) => return Err(error.into()),
+    }
+    // Until the cordon, partitions may have been added to the broker.
+    start_moves(&admin, &plan(&admin, broker, &others).await?).await?;
     match args.no_wait {
         true => Ok(()),
         false => wait_until_empty(&admin, broker).await,
     }
+}
+
+async fn plan(
+    admin: &Admin,
+    broker: BrokerId,
+    others: &Brokers,
+) -> Result<Vec<Placement>, CliError> {
+    let now = current_placement(admin).await?;
+    let planned = evacuate(&now, broker, others).map_err(CliError::failed)?;
+    Ok(changed(&now, planned))
 }
 
 /// A wrong id would otherwise look like a broker that may be removed.

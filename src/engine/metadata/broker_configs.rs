@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::alter_configs::{altered, difference, replaced, ConfigChange, Configs};
+use super::config_catalogue::CORDONED_LOG_DIRS;
 use super::topic_config::check_one;
 use super::{
     ConfigEntry, ConfigKey, ConfigKind, ConfigOrigin, ConfigSynonym, MetadataCommand,
@@ -50,10 +51,9 @@ pub fn alter_broker_configs(
     limits: &MetadataLimits,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
     let now = find(image, *broker)?;
-    // No broker config is a list, so the current value is never needed.
-    let configs = altered(&now, changes, ConfigKey::find_of_broker, |_, _| {
-        String::new()
-    })?;
+    let current =
+        |configs: &Configs, key: &ConfigKey| configs.get(key.name).cloned().unwrap_or_default();
+    let configs = altered(&now, changes, ConfigKey::find_of_broker, current)?;
     set_configs(*broker, &now, &configs, limits)
 }
 
@@ -89,6 +89,10 @@ fn set_configs(
     let Some((set, removed)) = difference(now, configs) else {
         return Ok(Vec::new());
     };
+    if broker.is_none() && set.contains_key(CORDONED_LOG_DIRS) {
+        let message = format!("{CORDONED_LOG_DIRS} can only be set for a single broker.");
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    }
     for (name, value) in &set {
         check_one(name, value, ConfigKey::find_of_broker, limits)?;
     }
@@ -105,6 +109,12 @@ impl MetadataImage {
     pub fn broker_config(&self, broker: BrokerId, name: &str) -> Option<&str> {
         let mut set = self.broker_configs_set(Some(broker), name);
         set.next().map(|(value, _)| value)
+    }
+
+    /// Whether the broker is to get no new partitions.
+    pub fn is_cordoned(&self, broker: BrokerId) -> bool {
+        let directories = self.broker_config(broker, CORDONED_LOG_DIRS);
+        directories.is_some_and(|it| it.contains('*'))
     }
 
     /// The values of a config, the effective one first.

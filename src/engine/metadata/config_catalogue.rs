@@ -29,6 +29,8 @@ pub(super) const LEADER_THROTTLED_REPLICAS: &str = "leader.replication.throttled
 /// The broker configs that set the throttle rates.
 pub(super) const FOLLOWER_THROTTLED_RATE: &str = "follower.replication.throttled.rate";
 pub(super) const LEADER_THROTTLED_RATE: &str = "leader.replication.throttled.rate";
+/// The broker config that keeps new partitions off a broker (KIP-1066).
+pub(super) const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 
 /// The largest record batch that a topic accepts.
 pub(super) const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
@@ -339,6 +341,14 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
 
 /// All dynamic broker configs, by name.
 pub static BROKER_CONFIG_KEYS: &[ConfigKey] = &[
+    ConfigKey {
+        name: CORDONED_LOG_DIRS,
+        kind: ConfigKind::List,
+        default: "",
+        broker_synonym: "",
+        doc: "'*' cordons the broker: the controller doesn't choose it for new partitions.",
+        valid: Valid::Words(&["*"]),
+    },
     ConfigKey {
         name: FOLLOWER_THROTTLED_RATE,
         kind: ConfigKind::Long,

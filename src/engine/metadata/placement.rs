@@ -8,6 +8,7 @@
 //! As in Kafka, all registered brokers are candidates, including those that are fenced or shutting down. So a topic can
 //! be created while a node is down; the node fills its replicas when it is back. But a partition needs a leader
 //! immediately, so its first replica is on an active broker. Among equal racks, active brokers are preferred.
+//! Cordoned brokers are never chosen (KIP-1066).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,18 +29,23 @@ pub(super) struct Placement<'a> {
     loads: BTreeMap<BrokerId, Load>,
     /// The brokers that can currently be leaders and be in sync.
     active: BTreeSet<BrokerId>,
+    /// These brokers are in none of the other fields.
+    cordoned: Vec<BrokerId>,
 }
 
 impl<'a> Placement<'a> {
     /// Prepares the placement of new partitions of `topic`, or of a new topic if it is `None`.
     pub fn new(image: &'a MetadataImage, topic: Option<&Topic>) -> Placement<'a> {
-        let racks = image.brokers().map(|b| (b.id, b.rack.as_deref()));
-        let loads = image.brokers().map(|b| (b.id, Load::default()));
-        let ids = image.brokers().map(|b| b.id);
+        let (cordoned, candidates): (Vec<_>, Vec<_>) =
+            image.brokers().partition(|b| image.is_cordoned(b.id));
+        let racks = candidates.iter().map(|b| (b.id, b.rack.as_deref()));
+        let loads = candidates.iter().map(|b| (b.id, Load::default()));
+        let ids = candidates.iter().map(|b| b.id);
         let mut placement = Placement {
             racks: racks.collect(),
             loads: loads.collect(),
             active: ids.filter(|id| image.is_active(*id)).collect(),
+            cordoned: cordoned.iter().map(|b| b.id).collect(),
         };
         for partition in image.topics().flat_map(|t| &t.partitions) {
             placement.count(&partition.replicas, |load, leads| {
@@ -69,6 +75,12 @@ impl<'a> Placement<'a> {
                 format!("Unable to replicate the partition {replication_factor} time(s): {why}");
             Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message))
         };
+        if !self.cordoned.is_empty() && (replication_factor > brokers || self.active.is_empty()) {
+            let cordoned = Vec::from_iter(self.cordoned.iter().map(BrokerId::to_string)).join(", ");
+            return refuse(format!(
+                "too few brokers are available, because broker(s) {cordoned} are cordoned; see `klamm cluster uncordon`."
+            ));
+        }
         if replication_factor > brokers {
             return refuse(format!("only {brokers} broker(s) are registered."));
         }

@@ -1,5 +1,6 @@
 //! UnregisterBroker: removes the registration of a broker that is permanently gone (KIP-631).
 
+use super::config_catalogue::CORDONED_LOG_DIRS;
 use super::fence_broker::{take_away, HasKept, Loss};
 use super::sweep::is_full;
 use super::{BrokerDefaults, MetadataCommand, MetadataImage, Refusal};
@@ -7,7 +8,7 @@ use klamm_model::{BrokerId, ErrorCode};
 
 /// Unregisters the broker. It stops being an eligible leader. It stays the last known leader of the partitions that it
 /// led, unless it comes back with a different disk. Its replicas stay assigned to it, as in Kafka; a reassignment can
-/// move them to other brokers.
+/// move them to other brokers. Its cordon ends, so that it doesn't apply to a later node with the same id.
 ///
 /// | refused with | because |
 /// |---|---|
@@ -29,6 +30,13 @@ pub fn unregister_broker(
     let loss = Loss::of_broker(broker, HasKept::Something);
     let mut commands = take_away(image, &loss, defaults);
     if !is_full(&commands) {
+        if image.is_cordoned(broker) {
+            commands.push(MetadataCommand::SetBrokerConfigs {
+                broker: Some(broker),
+                set: [].into(),
+                removed: [CORDONED_LOG_DIRS.to_owned()].into(),
+            });
+        }
         commands.push(MetadataCommand::UnregisterBroker {
             id: broker,
             epoch: known.epoch,

@@ -98,6 +98,32 @@ fn invalid_broker_configs_are_refused() {
 }
 
 #[test]
+fn a_cordoned_broker_is_not_chosen_for_new_partitions() {
+    let mut image = cluster(3);
+    let place = |image: &MetadataImage, factor| {
+        let placed = placement::Placement::new(image, None).place(6, factor);
+        placed
+            .map(|all| BTreeSet::from_iter(all.concat()))
+            .map_err(|refusal| refusal.code)
+    };
+    let cordon = |change| [("cordoned.log.dirs", change)];
+    assert_eq!(
+        alter(&mut image, None, &cordon(put("*"))),
+        Err(E::InvalidRequest)
+    );
+    assert_eq!(
+        alter(&mut image, Some(2), &cordon(put("/x"))),
+        Err(E::InvalidConfig)
+    );
+    assert_eq!(alter(&mut image, Some(2), &cordon(put("*"))), Ok(1));
+    assert_eq!(place(&image, 2), Ok([1, 3].map(BrokerId).into()));
+    assert_eq!(place(&image, 3), Err(E::InvalidReplicationFactor));
+    let subtract = cordon(ConfigChange::Subtract("*".into()));
+    assert_eq!(alter(&mut image, Some(2), &subtract), Ok(1));
+    assert_eq!(place(&image, 3), Ok([1, 2, 3].map(BrokerId).into()));
+}
+
+#[test]
 fn replicas_are_listed_one_by_one_or_all_together() {
     let parse = ThrottledReplicas::parse;
     let these = |all: &[(i32, i32)]| {

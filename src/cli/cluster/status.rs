@@ -1,0 +1,223 @@
+//! `klamm cluster status`: shows the state of brokers, partitions and metadata voters.
+
+use std::collections::HashMap;
+
+use serde::Serialize;
+
+use super::quorum::{self, NoQuorum, ShownQuorum};
+use super::{certificates, cordon, BROKER_TIMEOUT};
+use crate::connect::Bootstrap;
+use crate::error::CliError;
+use crate::output::{age, or_dash, partitions, table, Column, Output, Text};
+use klamm_client::PartitionMetadata;
+
+const ACTIVE: &str = "active";
+
+#[derive(Debug, clap::Args)]
+pub struct Status {
+    /// Exit with 1 unless all is well: the metadata quorum has a majority, all brokers are active and
+    /// answer, and all partitions that this user may describe have a leader and all replicas in sync
+    #[arg(long)]
+    check: bool,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    #[command(flatten)]
+    output: Output,
+}
+
+#[derive(Debug, Serialize)]
+struct Shown {
+    cluster_id: String,
+    /// Why the rest is only what a broker last knew; null if it is current.
+    stale: Option<String>,
+    controller: i32,
+    brokers: Vec<ShownBroker>,
+    topics: usize,
+    partitions: usize,
+    /// Partitions without a leader.
+    leaderless_partitions: usize,
+    /// Partitions with a replica that isn't in sync.
+    under_replicated_partitions: usize,
+    /// The nodes that replicate the metadata; null while the quorum has no leader.
+    quorum: Option<ShownQuorum>,
+}
+
+#[derive(Debug, Serialize)]
+struct ShownBroker {
+    id: i32,
+    host: String,
+    port: i32,
+    rack: Option<String>,
+    /// Registered, but unreachable for the controller.
+    fenced: bool,
+    /// Gets no new partitions. False if the broker doesn't tell.
+    cordoned: bool,
+    /// Number of partitions with a replica here; of these, how many are in sync and led here.
+    replicas: usize,
+    in_sync: usize,
+    leads: usize,
+    /// Null if the broker doesn't answer, as are the two fields below.
+    process_id: Option<u32>,
+    uptime_ms: Option<i64>,
+    version: Option<String>,
+    /// Time until its certificate expires. Null without TLS.
+    certificate_expires_in_ms: Option<i64>,
+}
+
+impl ShownBroker {
+    /// The metadata alone can't be trusted: without a quorum nobody fences a dead broker.
+    fn state(&self) -> &'static str {
+        match (self.fenced, self.process_id) {
+            (true, _) => "fenced",
+            (false, None) => "unreachable",
+            (false, Some(_)) => ACTIVE,
+        }
+    }
+}
+
+impl Shown {
+    /// What `--check` fails for.
+    fn problems(&self) -> Vec<String> {
+        let mut problems = Vec::from_iter(self.stale.clone());
+        for broker in self.brokers.iter().filter(|it| it.state() != ACTIVE) {
+            problems.push(format!("broker {} is {}", broker.id, broker.state()));
+        }
+        for voter in self.quorum.iter().flat_map(ShownQuorum::voters) {
+            if self.brokers.iter().all(|broker| broker.id != voter) {
+                problems.push(format!("voter {voter} isn't registered"));
+            }
+        }
+        for (count, fault) in [
+            (self.leaderless_partitions, "without a leader"),
+            (self.under_replicated_partitions, "under-replicated"),
+        ] {
+            problems.extend((count > 0).then(|| format!("{} {fault}", partitions(count))));
+        }
+        problems
+    }
+}
+
+pub async fn status(args: Status) -> Result<(), CliError> {
+    let shown = gather(&args.bootstrap).await?;
+    args.output.print(&shown, text)?;
+    let problems = shown.problems();
+    match args.check && !problems.is_empty() {
+        true => Err(CliError::failed(problems.join("; "))),
+        false => Ok(()),
+    }
+}
+
+async fn gather(bootstrap: &Bootstrap) -> Result<Shown, CliError> {
+    let client = bootstrap.connect().await?;
+    let admin = client.admin();
+    let quorum = quorum::confirmed(&admin).await;
+    let cluster = admin.describe_brokers(BROKER_TIMEOUT).await?;
+    let topics = match quorum {
+        Ok(_) => admin.newest_topics().await?,
+        Err(_) => admin.list_topics().await?,
+    };
+    let answering = cluster.brokers.iter().filter(|it| it.process_id != 0);
+    let cordoned = cordon::cordoned(bootstrap, &client, answering.map(|it| it.broker_id)).await;
+    let partitions: Vec<_> = topics.iter().flat_map(|topic| &topic.partitions).collect();
+    let times_left = match bootstrap.security.client()?.tls() {
+        Some(tls) => certificates::times_left(tls, &cluster.brokers).await,
+        None => HashMap::new(),
+    };
+    Ok(Shown {
+        cluster_id: cluster.cluster_id,
+        stale: quorum.as_ref().err().map(NoQuorum::to_string),
+        controller: cluster.controller_id.0,
+        brokers: cluster
+            .brokers
+            .into_iter()
+            .map(|broker| {
+                let id = broker.broker_id;
+                let answers = broker.process_id != 0;
+                let count = |is: &dyn Fn(&PartitionMetadata) -> bool| {
+                    partitions.iter().filter(|partition| is(partition)).count()
+                };
+                ShownBroker {
+                    id: id.0,
+                    host: broker.host,
+                    port: broker.port,
+                    rack: broker.rack,
+                    fenced: broker.is_fenced,
+                    cordoned: cordoned.contains(&id),
+                    replicas: count(&|partition| partition.replicas.contains(&id)),
+                    in_sync: count(&|partition| partition.in_sync.contains(&id)),
+                    leads: count(&|partition| partition.leader == Some(id)),
+                    process_id: answers.then_some(broker.process_id),
+                    uptime_ms: answers.then_some(broker.uptime_ms),
+                    version: answers.then_some(broker.software_version),
+                    certificate_expires_in_ms: times_left.get(&id).copied(),
+                }
+            })
+            .collect(),
+        topics: topics.len(),
+        partitions: partitions.len(),
+        leaderless_partitions: partitions.iter().filter(|p| p.leader.is_none()).count(),
+        under_replicated_partitions: partitions
+            .iter()
+            .filter(|partition| partition.in_sync.len() < partition.replicas.len())
+            .count(),
+        quorum: match quorum {
+            Ok(quorum) | Err(NoQuorum::NoMajority(quorum)) => Some(quorum),
+            Err(_) => None,
+        },
+    })
+}
+
+fn text(shown: &Shown) -> Text {
+    let brokers = table(
+        &[
+            Column::Right("BROKER"),
+            Column::Left("ADDRESS"),
+            Column::Left("RACK"),
+            Column::Left("STATE"),
+            Column::Right("REPLICAS"),
+            Column::Right("IN SYNC"),
+            Column::Right("LEADS"),
+            Column::Right("PROCESS"),
+            Column::Right("UP FOR"),
+            Column::Left("VERSION"),
+            Column::Left("ROLE"),
+        ],
+        shown.brokers.iter().map(|broker| {
+            let is_controller = broker.id == shown.controller;
+            vec![
+                broker.id.to_string(),
+                format!("{}:{}", broker.host, broker.port),
+                or_dash(broker.rack.as_ref()),
+                broker.state().to_owned() + if broker.cordoned { ", cordoned" } else { "" },
+                broker.replicas.to_string(),
+                broker.in_sync.to_string(),
+                broker.leads.to_string(),
+                or_dash(broker.process_id),
+                or_dash(broker.uptime_ms.map(age)),
+                or_dash(broker.version.as_ref()),
+                if is_controller { "controller" } else { "" }.to_owned(),
+            ]
+        }),
+    );
+    let warning = |it: &ShownBroker| certificates::warning(it.id, it.certificate_expires_in_ms?);
+    let mut text = Text::from(format!("cluster {}", shown.cluster_id));
+    if let Some(reason) = &shown.stale {
+        text.push_paragraph(format!("THIS VIEW MAY BE STALE: {reason}"));
+    }
+    text.push_paragraph(brokers);
+    text.push(Text::from_iter(shown.brokers.iter().filter_map(warning)));
+    text.push_paragraph(shown.quorum.as_ref().map(quorum::text).unwrap_or_default());
+    text.push_paragraph(format!(
+        "{}{} topics, {} partitions: {} without a leader, {} under-replicated",
+        if shown.stale.is_some() {
+            "last known, may be stale: "
+        } else {
+            ""
+        },
+        shown.topics,
+        shown.partitions,
+        shown.leaderless_partitions,
+        shown.under_replicated_partitions
+    ));
+    text
+}
