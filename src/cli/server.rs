@@ -49,6 +49,12 @@ impl Args {
 pub fn run(args: Args) -> Result<(), CliError> {
     start_logging();
     let config = Config::load(args.config.as_deref())?;
+    let data_dir = config.node.data_dir.to_string_lossy();
+    if data_dir.contains(",/") {
+        log::warn!(
+            "node.data_dir looks like a list, but all data is in the one directory \"{data_dir}\""
+        );
+    }
     node::run(config, args.versions())?;
     Ok(())
 }

@@ -59,6 +59,10 @@ pub fn read_token(path: impl AsRef<Path>) -> Result<String, ClientError> {
     if bytes.len() > FILE_BYTES_MAX {
         return Err(invalid("the file is too large for a token".into()));
     }
+    // A token is ASCII, of which every second byte in UTF-16 is zero.
+    if bytes.len() > 2 && bytes[2..].chunks(2).all(|unit| unit.contains(&0)) {
+        return Err(invalid("it is UTF-16: save it as UTF-8".into()));
+    }
     let text = String::from_utf8_lossy(&bytes);
     let token = parse_token(&text).map_err(|error| invalid(error.to_string()))?;
     Ok(token.to_owned())

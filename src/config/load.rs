@@ -81,6 +81,7 @@ impl Config {
             },
             (error, _) => error,
         })?;
+        check_new_data_dir(&config.node.data_dir)?;
         config.cluster.read_secret_file()?;
         if let Some(dir) = file.and_then(Path::parent) {
             config.tls.resolve_from(dir);
@@ -117,6 +118,28 @@ impl Config {
         config.validate()?;
         Ok(config)
     }
+}
+
+/// Refuses to create a directory whose name was meant as a list, like Kafka's `log.dirs`, or for a shell. One that
+/// exists is accepted, since it may hold data.
+fn check_new_data_dir(data_dir: &Path) -> Result<(), ConfigError> {
+    let missing = data_dir.ancestors().take_while(|dir| !dir.exists());
+    for name in missing.filter_map(Path::file_name) {
+        let name = name.to_string_lossy();
+        let cause = if name.contains([',', ';']) || name.ends_with(':') {
+            "looks like a list, but a node has only one directory: combine the disks with RAID or LVM, or run a node for each"
+        } else if name.starts_with(['~', '$']) {
+            "has a ~ or a variable, which only a shell expands: write the full path"
+        } else {
+            continue;
+        };
+        let path = data_dir.display();
+        let reason = format!(
+            "is \"{path}\", which {cause}. To use this very name, create the directory first"
+        );
+        return Err(ConfigError::value("node.data_dir", reason));
+    }
+    Ok(())
 }
 
 fn read(path: &Path) -> Result<String, ConfigError> {

@@ -1,16 +1,28 @@
 //! Reads text files, and explains the wrong encodings that some editors and shells on Windows use.
 
-use std::fs;
+use std::fs::File;
+use std::io::Read;
 use std::path::Path;
 
 /// Some editors write it at the start of UTF-8 files.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 const UTF_16_MARKS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
+/// The largest of these files is a plan that moves all partitions of a cluster.
+const FILE_MIB_MAX: u64 = 256;
 
 /// The text of a file, or why it can't be read.
 pub fn read(path: &Path) -> Result<String, String> {
-    let bytes = fs::read(path).map_err(|error| error.to_string())?;
-    decode(bytes)
+    read_from(File::open(path).map_err(|error| error.to_string())?)
+}
+
+/// The same for another source, such as stdin.
+pub fn read_from(source: impl Read) -> Result<String, String> {
+    let (mut bytes, bytes_max) = (Vec::new(), FILE_MIB_MAX << 20);
+    let read = source.take(bytes_max + 1).read_to_end(&mut bytes);
+    match read.map_err(|error| error.to_string())? as u64 > bytes_max {
+        true => Err(format!("it has more than {FILE_MIB_MAX} MiB")),
+        false => decode(bytes),
+    }
 }
 
 fn decode(bytes: Vec<u8>) -> Result<String, String> {
@@ -47,6 +59,12 @@ mod tests {
         for text in [TEXT.to_owned(), format!("\u{feff}{TEXT}")] {
             assert_eq!(decode(text.into_bytes()).as_deref(), Ok(TEXT));
         }
+    }
+
+    #[test]
+    fn an_endless_source_is_refused() {
+        let error = read_from(std::io::repeat(b' ')).unwrap_err();
+        assert_eq!(error, "it has more than 256 MiB");
     }
 
     #[test]

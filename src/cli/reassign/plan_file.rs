@@ -1,19 +1,17 @@
 //! Reads and writes reassignment plans as JSON.
 
 use std::collections::BTreeSet;
-use std::io::Read;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
 use crate::error::CliError;
 use crate::placement::Placement;
+use klamm_config::text_file;
 use klamm_model::BrokerId;
 
 /// Version of the format.
 const PLAN_VERSION: i32 = 1;
-/// Largest plan that is read.
-const PLAN_BYTES_MAX: u64 = 256 << 20;
 
 /// A plan in the format of Kafka's tool.
 #[derive(Debug, Serialize, Deserialize)]
@@ -50,17 +48,12 @@ pub fn to_json(planned: Vec<Placement>) -> Result<String, CliError> {
 }
 
 pub fn read_plan(file: &Path) -> Result<Vec<Placement>, CliError> {
-    let failed = |error| CliError::io(file.display().to_string(), error);
-    let mut text = String::new();
-    if file == Path::new("-") {
-        let stdin = std::io::stdin().lock();
-        stdin.take(PLAN_BYTES_MAX).read_to_string(&mut text)
-    } else {
-        let file = std::fs::File::open(file).map_err(failed)?;
-        file.take(PLAN_BYTES_MAX).read_to_string(&mut text)
-    }
-    .map_err(failed)?;
-    parse_plan(&text).map_err(|reason| CliError::failed(format!("{}: {reason}", file.display())))
+    let (name, text) = match file == Path::new("-") {
+        true => ("stdin".into(), text_file::read_from(std::io::stdin())),
+        false => (file.to_string_lossy(), text_file::read(file)),
+    };
+    let plan = text.and_then(|text| parse_plan(&text));
+    plan.map_err(|reason| CliError::failed(format!("{name}: {reason}")))
 }
 
 /// An error if a partition occurs twice.
