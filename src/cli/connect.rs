@@ -1,5 +1,7 @@
 //! Connects commands to a broker.
 
+mod wrong_port;
+
 use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -20,8 +22,8 @@ const TOKEN_VARIABLE: &str = "KLAMM_TOKEN";
 /// `--bootstrap` and the options of the connection, for every command that talks to a broker.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Bootstrap {
-    /// Address of any broker of the cluster; several are tried in turn [default: the profile's, or 127.0.0.1:7070]
-    #[arg(long, env = "KLAMM_BOOTSTRAP", value_name = "HOST:PORT[,…]")]
+    /// Native listener of any broker of the cluster, by default on port 7070; several are tried in turn [default: the profile's, or 127.0.0.1:7070]
+    #[arg(long, env = "KLAMM_BOOTSTRAP", value_name = "HOST[:PORT][,…]")]
     bootstrap: Option<String>,
     #[command(flatten)]
     pub security: SecurityArgs,
@@ -29,7 +31,11 @@ pub struct Bootstrap {
 
 impl Bootstrap {
     pub async fn connect(&self) -> Result<Client, CliError> {
-        Ok(Client::connect_with(self.addresses()?, self.security.client()?.clone()).await?)
+        let security = self.security.client()?;
+        match Client::connect_with(self.addresses()?, security.clone()).await {
+            Ok(client) => Ok(client),
+            Err(error) => Err(wrong_port::explain(error, security).await),
+        }
     }
 
     pub fn addresses(&self) -> Result<&str, CliError> {

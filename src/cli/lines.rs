@@ -128,14 +128,6 @@ pub fn is_utf_16(start: &[u8]) -> bool {
         && (line.starts_with(mark) || (!line.is_empty() && line.chunks(2).all(is_ascii)))
 }
 
-/// Splits a line at the first separator into key and value. A line without it has no key.
-pub fn key_and_value(line: Bytes, separator: &[u8]) -> (Option<Bytes>, Bytes) {
-    match memchr::memmem::find(&line, separator) {
-        Some(at) => (Some(line.slice(..at)), line.slice(at + separator.len()..)),
-        None => (None, line),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -220,13 +212,5 @@ mod tests {
         for bytes in others {
             assert!(!is_utf_16(bytes), "{bytes:?}");
         }
-    }
-
-    #[test]
-    fn a_key_ends_at_the_first_separator() {
-        let split = |line: &'static str| key_and_value(Bytes::from(line), b"::");
-        assert_eq!(split("k::v::w"), (Some("k".into()), "v::w".into()));
-        assert_eq!(split("::v"), (Some("".into()), "v".into()));
-        assert_eq!(split("no:key"), (None, "no:key".into()));
     }
 }

@@ -2,22 +2,24 @@
 
 mod at_offset;
 mod encoding;
+mod input;
+mod separator;
+mod stall;
 mod transaction;
 
+use std::cell::Cell;
 use std::fmt;
-use std::fs::File;
-use std::io::{self, BufRead, BufReader, IsTerminal, Read};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Once};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 use tokio::sync::mpsc;
 
-use klamm_client::{BatchOutcome, Client, ProducerConfig, ProducerRecord, Resource};
+use klamm_client::{BatchOutcome, Client, Producer, ProducerConfig, ProducerRecord, Resource};
 use klamm_model::{Operation, Timestamp};
 use klamm_record::{BatchBuilder, BatchHeader, ProducerStamp};
 
@@ -25,36 +27,38 @@ use super::acl::is_denied;
 use super::choices::{duration, Acks, Compression};
 use super::connect::{block_on, Bootstrap};
 use super::error::CliError;
-use super::lines::{is_utf_16, Lines};
 use super::output::{inform, per_second, thousands, warn};
 use super::schema::RegistryAddress;
 use encoding::Encoding;
+use input::{open, read_lines};
+use stall::watched;
 
 /// The longest line. The topic's max.message.bytes is usually smaller.
 const LINE_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Space of a record beyond its line.
 const RECORD_OVERHEAD_BYTES_MAX: usize = 1024;
-/// The reading thread sends chunks of lines, and may be this many chunks ahead.
-const CHUNK_LINES_MAX: usize = 4096;
-const CHUNKS_AHEAD: usize = 4;
-/// Size of the input's beginning in which UTF-16 is detected.
-const ENCODING_SAMPLE_BYTES: usize = 16 * 1024;
 /// Larger than the client's default: a file is read faster than it is sent, so batches fill up.
 const BATCH_BYTES: usize = 256 * 1024;
 
-/// Writes each line as a record. The newline isn't part of the record; a carriage return is, and so
-/// is any other byte. `klamm consume` adds a newline after each value, so a file that ends with a
-/// newline comes back unchanged from a topic with one partition. UTF-16 input is refused, since its
-/// newlines have two bytes.
+/// Writes each line as a record. The newline isn't part of the record; any other byte is. `klamm
+/// consume` adds a newline after each value, so a file that ends with a newline comes back unchanged
+/// from a topic with one partition. A byte order mark or a carriage return at the end of a line causes
+/// a warning; see --text. UTF-16 input is refused, since its newlines have two bytes.
 ///
-/// The command retries while the broker is unreachable. At the end it prints the number of
-/// acknowledged records and the maximum latency. It fails if any record wasn't acknowledged.
+/// The command retries a record for two minutes, and says why while nothing is acknowledged. At the end
+/// it prints the number of acknowledged records and the maximum latency. It fails if any record wasn't
+/// acknowledged, and with --acks 0 if a broker closed the connection, which is how it refuses records.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     topic: String,
     /// File to read; '-' is stdin [default: stdin]
     file: Option<PathBuf>,
-    /// Separates key and value in each line; a line without it becomes a record without a key
+    /// Remove byte order marks, and the carriage returns of Windows' line ends. A mark before a key, and
+    /// both in lines of JSON, are always removed
+    #[arg(long)]
+    text: bool,
+    /// Separates key and value in each line, such as ':', '\t' or '\x1f'; a line without it becomes a
+    /// record without a key
     #[arg(long, value_name = "STRING")]
     key_separator: Option<String>,
     /// The values are JSON, and are encoded with this schema of the subject TOPIC-value: latest, a
@@ -144,6 +148,14 @@ async fn produce(
     progress: ProgressBar,
 ) -> Result<(), CliError> {
     let client = args.bootstrap.connect().await?;
+    let topic = klamm_model::Resource::topic(&args.topic);
+    if args.acks == Acks::None && is_denied(&args.bootstrap, &client, Operation::Write, topic).await
+    {
+        return Err(CliError::failed(format!(
+            "this user may not write to topic {}",
+            args.topic
+        )));
+    }
     let limit = BatchLimit::of_topic(args, &client).await;
     let max_latency = Arc::new(MaxLatency::default());
     let (latency, failure) = (max_latency.clone(), FirstFailure(Once::new()));
@@ -155,19 +167,31 @@ async fn produce(
         ..args.producer_config(&limit)
     });
     let start = Instant::now();
-    let mut chunks = read_lines(source)?;
-    let send = async |record: ProducerRecord<'_>| match producer.send(record).await {
-        Ok(_) => Ok(()),
-        Err(error) => Err(CliError::failed(error.to_string())),
+    let mut chunks = read_lines(args, source)?;
+    let queued = Cell::new(0);
+    let send = async |record: ProducerRecord<'_>| {
+        queued.set(queued.get() + 1);
+        let sent = producer.send(record).await;
+        sent.map(drop)
+            .map_err(|error| CliError::failed(error.to_string()))
     };
-    let sent = tokio::select! {
-        sent = send_all((args, encoding), send, &limit, &mut chunks, &progress) => sent,
-        _ = tokio::signal::ctrl_c() => Err(CliError::Interrupted),
-    };
-    let flushed = tokio::select! {
-        () = producer.flush() => Ok(()),
-        _ = tokio::signal::ctrl_c() => Err(CliError::Interrupted),
-    };
+    let (sent, flushed) = watched(
+        args,
+        &client,
+        || answered_of(&producer, queued.get()),
+        async {
+            let sent = tokio::select! {
+                sent = send_all((args, encoding), send, &limit, &mut chunks, &progress) => sent,
+                _ = tokio::signal::ctrl_c() => Err(CliError::Interrupted),
+            };
+            let flushed = tokio::select! {
+                () = producer.flush() => Ok(()),
+                _ = tokio::signal::ctrl_c() => Err(CliError::Interrupted),
+            };
+            (sent, flushed)
+        },
+    )
+    .await;
     progress.finish_and_clear();
     let stats = producer.stats();
     let seconds = start.elapsed().as_secs_f64();
@@ -182,10 +206,21 @@ async fn produce(
         thousands(per_second(stats.acknowledged, seconds)),
     ));
     sent.and(flushed)?;
-    match producer.first_error() {
-        Some(error) => Err(CliError::failed(error.to_string())),
+    if let Some(error) = producer.first_error() {
+        return Err(CliError::failed(error.to_string()));
+    }
+    match client.unacknowledged_loss().await {
+        Some(error) => Err(CliError::failed(format!(
+            "records may be lost: {error}. That is how a broker refuses records with --acks 0; --acks 1 shows its reason"
+        ))),
         None => Ok(()),
     }
+}
+
+/// How many of the queued records have their outcome; `None` if all have.
+fn answered_of(producer: &Producer, queued: u64) -> Option<u64> {
+    let stats = producer.stats();
+    Some(stats.acknowledged + stats.failed).filter(|answered| *answered < queued)
 }
 
 /// The longest time from reading a record to its acknowledgement, in microseconds.
@@ -313,78 +348,6 @@ async fn send_all(
 
 fn refused(args: &Args, line: u64, reason: &str) -> CliError {
     CliError::failed(format!("{}: line {line}: {reason}", source_name(args)))
-}
-
-/// Reads on a separate thread, since reading a pipe or a terminal blocks.
-fn read_lines(
-    source: Box<dyn Read + Send>,
-) -> Result<mpsc::Receiver<io::Result<Vec<Bytes>>>, CliError> {
-    let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
-    thread::Builder::new()
-        .name("lines".into())
-        .spawn(move || {
-            let mut source = BufReader::with_capacity(ENCODING_SAMPLE_BYTES, source);
-            let encoding = match source.fill_buf() {
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => Ok(()),
-                start => start.and_then(check_encoding),
-            };
-            let mut lines = Lines::new(source, LINE_BYTES_MAX);
-            let mut chunk = encoding.and_then(|()| read_chunk(&mut lines));
-            loop {
-                let is_last = matches!(&chunk, Ok(lines) if lines.is_empty()) || chunk.is_err();
-                if sender.blocking_send(chunk).is_err() || is_last {
-                    return;
-                }
-                chunk = read_chunk(&mut lines);
-            }
-        })
-        .map_err(|error| CliError::io("can't start a thread", error))?;
-    Ok(receiver)
-}
-
-fn check_encoding(start: &[u8]) -> io::Result<()> {
-    match is_utf_16(start) {
-        true => Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            "UTF-16 isn't supported: save the text as UTF-8, or convert it with iconv -f UTF-16 -t UTF-8",
-        )),
-        false => Ok(()),
-    }
-}
-
-/// The next line, and the lines after it that are already in memory. Empty at the end.
-fn read_chunk(lines: &mut Lines<impl Read>) -> io::Result<Vec<Bytes>> {
-    let mut chunk = Vec::new();
-    while let Some(line) = lines.next_line()? {
-        chunk.push(line);
-        if chunk.len() >= CHUNK_LINES_MAX || !lines.has_next() {
-            break;
-        }
-    }
-    Ok(chunk)
-}
-
-/// Opens the input, with a progress bar that is visible only on a terminal.
-fn open(file: Option<&Path>) -> Result<(Box<dyn Read + Send>, ProgressBar), CliError> {
-    let Some(path) = file else {
-        let progress = match io::stdin().is_terminal() {
-            true => ProgressBar::hidden(),
-            false => ProgressBar::no_length(),
-        };
-        return Ok((Box::new(io::stdin()), progress));
-    };
-    let failed = |error| CliError::io(path.display().to_string(), error);
-    let file = File::open(path).map_err(failed)?;
-    let metadata = file.metadata().map_err(failed)?;
-    if metadata.is_dir() {
-        return Err(failed(io::ErrorKind::IsADirectory.into()));
-    }
-    let progress = ProgressBar::new(metadata.len());
-    let style = "{bar:40} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left";
-    if let Ok(style) = ProgressStyle::with_template(style) {
-        progress.set_style(style);
-    }
-    Ok((Box::new(file), progress))
 }
 
 fn source_name(args: &Args) -> String {

@@ -1,11 +1,12 @@
 //! The client: its connections to the brokers, and the choice of a broker for each request.
 
+mod bootstrap;
 mod config;
 mod topics;
 
 use std::collections::HashMap;
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use tokio::time::{sleep_until, timeout, Instant};
@@ -59,6 +60,8 @@ struct Inner {
     refresh_lock: tokio::sync::Mutex<()>,
     /// The number of cross-checks so far, by which they alternate between the brokers.
     cross_checks: AtomicUsize,
+    /// See [`Client::unacknowledged_loss`].
+    unacknowledged_loss: OnceLock<ClientError>,
 }
 
 /// How a client reaches brokers.
@@ -111,18 +114,12 @@ impl Client {
         security: Security,
     ) -> Result<Client, ClientError> {
         let config = config.into().bounded();
-        let addresses = config.bootstrap.split(',').map(str::trim);
-        let bootstrap: Vec<String> = addresses
-            .filter(|address| !address.is_empty())
-            .map(str::to_string)
-            .collect();
-        if bootstrap.is_empty() {
-            return Err(ClientError::Invalid(
-                "the config has no bootstrap address".into(),
-            ));
-        }
+        let bootstrap = config.bootstrap_addresses()?;
         let client = Client::new(config, bootstrap, Access::Listeners(security));
-        client.refresh_cluster().await?;
+        client
+            .refresh_cluster()
+            .await
+            .map_err(bootstrap::with_hint)?;
         Ok(client)
     }
 
@@ -150,6 +147,7 @@ impl Client {
                 last_responsive: Mutex::default(),
                 refresh_lock: tokio::sync::Mutex::default(),
                 cross_checks: AtomicUsize::new(0),
+                unacknowledged_loss: OnceLock::new(),
             }),
         }
     }
@@ -177,6 +175,24 @@ impl Client {
     /// The cluster's id, from the first broker that answered.
     pub fn cluster_id(&self) -> String {
         lock(&self.inner.cluster_id).clone().unwrap_or_default()
+    }
+
+    /// The error of a connection that ended soon after it had sent records with [`Acks::None`](crate::Acks::None), which
+    /// may be lost. A broker that refuses such records can only say so by closing the connection.
+    pub async fn unacknowledged_loss(&self) -> Option<ClientError> {
+        let slots = Vec::from_iter(lock(&self.inner.slots).values().cloned());
+        for slot in slots {
+            if let Some(connection) = &slot.state.lock().await.connection {
+                self.note_loss(connection);
+            }
+        }
+        self.inner.unacknowledged_loss.get().cloned()
+    }
+
+    fn note_loss(&self, connection: &Connection) {
+        if let Some(error) = connection.one_way_loss() {
+            self.inner.unacknowledged_loss.get_or_init(|| error);
+        }
     }
 
     pub(super) fn config(&self) -> &ClientConfig {
@@ -274,6 +290,7 @@ impl Client {
             if !connection.is_lost() {
                 return Ok(connection.clone());
             }
+            self.note_loss(connection);
         }
         slot.connection = None;
         match &slot.last_failure {

@@ -88,6 +88,10 @@ struct Pending {
     last_correlation_id: i32,
     /// Why the connection was lost.
     lost: Option<String>,
+    /// Until when the end of the connection may be the broker's reaction to a request without a response.
+    one_way_deadline: Option<Instant>,
+    /// Whether the connection was lost before that deadline.
+    is_one_way_in_doubt: bool,
     /// The end of the last pause plus the request timeout. No call is overdue before.
     throttled_deadline: Option<Instant>,
 }
@@ -227,6 +231,12 @@ impl Connection {
         self.pending().lost.is_some()
     }
 
+    /// Why the connection was lost, if that was soon after a request without a response.
+    pub(super) fn one_way_loss(&self) -> Option<ClientError> {
+        let is_in_doubt = self.pending().is_one_way_in_doubt;
+        is_in_doubt.then(|| self.lost())
+    }
+
     /// Sends a request and returns its call. Waits only while too many requests are in flight. `extra` is how long
     /// the request itself lets the broker wait.
     pub(super) async fn begin<A: Api>(
@@ -254,6 +264,7 @@ impl Connection {
     ) -> Result<(), ClientError> {
         let _in_flight = self.permit().await?;
         let (written, mut is_written) = oneshot::channel();
+        self.pending().one_way_deadline = Some(Instant::now() + self.request_timeout);
         self.enqueue::<A>(request, None, Some(written))?;
         loop {
             let writes = self.shared.writes.load(Relaxed);
@@ -430,6 +441,7 @@ impl Shared {
         let mut pending = self.pending();
         if pending.lost.is_none() {
             pending.lost = Some(reason.to_string());
+            pending.is_one_way_in_doubt = pending.one_way_deadline > Some(Instant::now());
         }
         let calls = std::mem::take(&mut pending.calls);
         drop(pending);

@@ -242,3 +242,18 @@ fn without_authorization_no_user_is_created_with_rights() {
     assert_eq!(broker.json(&words("user list --output json")), json!([]));
     assert!(text(&broker, "acl explain --user a alter cluster").starts_with("allowed"));
 }
+
+#[test]
+fn a_producer_without_acks_fails_if_it_is_denied() {
+    let (data, work) = (data_dir(), data_dir());
+    let broker = secured(data.path(), "acls");
+    text(&broker, "topic create orders");
+    let profile = work.path().join("reader");
+    let profile = profile.to_str().unwrap();
+    text(
+        &broker,
+        &format!("user create reader --consume orders --out {profile}"),
+    );
+    let output = broker.produce("orders", b"x\n", &["--acks", "0", "--profile", profile]);
+    assert!(failure(&output).contains("may not write to topic orders"));
+}

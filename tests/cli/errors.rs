@@ -1,5 +1,11 @@
 //! Commands that fail or are misused.
 
+use std::fs;
+
+use klamm_harness::binary::klamm;
+use klamm_harness::http::http_address;
+use klamm_harness::Setup;
+
 use super::{data_dir, failure, setup, stderr, Broker};
 
 #[test]
@@ -67,4 +73,93 @@ fn a_second_broker_on_the_same_data_directory_is_refused() {
         message.contains(&dir.path().display().to_string()),
         "{message}"
     );
+}
+
+#[test]
+fn a_wrong_port_is_named_and_so_is_the_right_one() {
+    let broker = Setup::new().start();
+    let http = http_address(&broker).to_string();
+    let kafka = broker.kafka.to_string();
+    for (address, reason) in [
+        (&kafka, "is the port for Kafka's clients"),
+        (
+            &format!("{kafka},{http}"),
+            "is the port for Kafka's clients",
+        ),
+        (&http, "is an HTTP port"),
+        (&format!("PLAINTEXT://{kafka}"), "is a URL"),
+    ] {
+        for command in [["topic", "list"], ["perf", "latency"]] {
+            let output = klamm()
+                .args(command)
+                .args(["--bootstrap", address])
+                .output();
+            let message = failure(&output.unwrap());
+            assert!(
+                message.contains(reason) && message.contains("7070"),
+                "{message}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_data_directory_that_is_a_list_or_for_a_shell_is_refused_unless_it_exists() {
+    let dir = data_dir();
+    let list = format!("{0}/a,{0}/b", dir.path().display());
+    for (path, reason) in [
+        (&*list, "looks like a list"),
+        ("a, b", "looks like a list"),
+        ("~/data", "only a shell expands"),
+        ("$HOME/data", "only a shell expands"),
+    ] {
+        let refused = setup(path.as_ref(), "127.0.0.1:0").try_start().map(drop);
+        let log = refused.expect_err(path);
+        assert!(log.contains(reason), "{log}");
+    }
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+    fs::create_dir_all(&list).unwrap();
+    let broker = Broker::start(list.as_ref());
+    assert!(broker
+        .process
+        .log()
+        .contains("all data is in the one directory"));
+}
+
+#[test]
+fn files_may_have_a_byte_order_mark_and_utf_16_is_named() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    broker.stdout(&["topic", "create", "t"]);
+    let file = dir.path().join("file");
+    let name = file.to_str().unwrap();
+    let plan = "\u{feff}{\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"replicas\":[1]}]}\r\n";
+    let verify = ["topic", "reassign", "verify", "--file", name];
+    fs::write(&file, plan).unwrap();
+    broker.stdout(&verify);
+
+    let utf_16 = plan.encode_utf16().flat_map(u16::to_le_bytes);
+    fs::write(&file, Vec::from_iter(utf_16)).unwrap();
+    let pem = dir.path().join("secure");
+    broker.stdout(&["security", "init", "--out", pem.to_str().unwrap()]);
+    let ca = pem.join("ca.crt");
+    for args in [
+        &verify[..],
+        &["topic", "list", "--profile", name],
+        &["topic", "list", "--tls-ca", name],
+        &["topic", "list", "--username", "a", "--password-file", name],
+        &[
+            "topic",
+            "list",
+            "--tls-ca",
+            ca.to_str().unwrap(),
+            "--token-file",
+            name,
+        ],
+        &["schema", "register", "s", name],
+        &["server", "--config", name],
+    ] {
+        let message = broker.failure(args);
+        assert!(message.contains("it is UTF-16"), "{args:?}: {message}");
+    }
 }

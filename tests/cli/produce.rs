@@ -6,6 +6,7 @@ use std::process::Stdio;
 use std::thread;
 
 use klamm_harness::eventually;
+use serde_json::{json, Value};
 
 use super::{data_dir, stderr, Broker};
 
@@ -23,17 +24,17 @@ fn a_file_comes_back_byte_for_byte() {
     broker.stdout(&["topic", "create", "bytes"]);
     let output = broker.run(&["produce", "bytes", file.to_str().unwrap()]);
     assert!(output.status.success(), "{}", stderr(&output));
-    let message = stderr(&output);
+    let printed = stderr(&output);
+    // No progress bar into a pipe.
+    let [warning, message] = Vec::from_iter(printed.lines())[..] else {
+        panic!("{printed}");
+    };
+    assert!(warning.contains("carriage return"), "{warning}");
     let lines = bytes.iter().filter(|byte| **byte == b'\n').count();
     let digits: String = message.chars().take_while(|c| !c.is_whitespace()).collect();
     assert_eq!(digits.replace(',', ""), lines.to_string(), "{message}");
     assert!(message.contains("acknowledged, 0 failed"), "{message}");
     assert!(message.contains(", max latency "), "{message}");
-    assert_eq!(
-        message.lines().count(),
-        1,
-        "no progress bar into a pipe: {message}"
-    );
     assert!(
         broker.stdout(&["consume", "bytes"]) == bytes,
         "other bytes came back"
@@ -138,4 +139,87 @@ fn nothing_is_lost_doubled_or_changed_when_the_broker_is_killed_meanwhile() {
         broker.stdout(&["consume", "killed"]) == lines.as_bytes(),
         "other lines came back"
     );
+}
+
+/// The keys and values of a topic.
+fn records(broker: &Broker, topic: &str) -> Value {
+    let lines = broker.stdout(&["consume", topic, "--output", "json"]);
+    let records = serde_json::Deserializer::from_slice(&lines).into_iter::<Value>();
+    let records = records.map(Result::unwrap);
+    records.map(|it| json!([it["key"], it["value"]])).collect()
+}
+
+#[test]
+fn a_tab_can_be_written_as_an_escape_and_a_line_without_the_separator_causes_a_warning() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    broker.stdout(&["topic", "create", "t"]);
+    let output = broker.produce("t", b"k\tv\nw\nx\n", &["--key-separator", r"\t"]);
+    let expected = json!([["k", "v"], [null, "w"], [null, "x"]]);
+    assert_eq!(records(&broker, "t"), expected);
+    let message = stderr(&output);
+    assert_eq!(
+        message.matches("lacks the key separator").count(),
+        1,
+        "{message}"
+    );
+}
+
+#[test]
+fn a_file_from_windows_is_kept_with_warnings_or_cleaned_with_text() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    let produce = |topic: &str, text: &str, args: &[&str]| {
+        broker.stdout(&["topic", "create", topic]);
+        let output = broker.produce(topic, text.as_bytes(), args);
+        assert!(output.status.success(), "{}", stderr(&output));
+        stderr(&output)
+    };
+    let file = "\u{feff}a:1\r\nb:2\r\n";
+    let message = produce("raw", file, &[]);
+    assert_eq!(broker.stdout(&["consume", "raw"]), file.as_bytes());
+    assert!(
+        message.contains("line 1 starts with a byte order mark"),
+        "{message}"
+    );
+    assert_eq!(
+        message.matches("ends with a carriage return").count(),
+        1,
+        "{message}"
+    );
+
+    produce("keys", file, &["--key-separator", ":"]);
+    assert_eq!(
+        records(&broker, "keys"),
+        json!([["a", "1\r"], ["b", "2\r"]])
+    );
+
+    let message = produce("text", &file.repeat(2), &["--text"]);
+    assert_eq!(broker.stdout(&["consume", "text"]), b"a:1\nb:2\na:1\nb:2\n");
+    assert!(!message.contains("klamm: "), "{message}");
+
+    let message = produce("mac", "a\rb\r", &[]);
+    assert!(
+        message.contains("only a newline ends a record"),
+        "{message}"
+    );
+}
+
+#[test]
+fn without_acks_a_refusal_still_fails_the_command() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    broker.stdout(&["topic", "create", "t", "--config", "cleanup.policy=compact"]);
+    let args = ["--acks", "0", "--key-separator", ":"];
+    let accepted = broker.produce("t", b"k:v\n", &args);
+    assert!(accepted.status.success(), "{}", stderr(&accepted));
+    let validated = "confluent.value.schema.validation=true";
+    broker.stdout(&["topic", "create", "validated", "--config", validated]);
+    // The refusal of a schema comes late, and other answers could overtake it.
+    for topic in ["t"].into_iter().chain(["validated"; 20]) {
+        let refused = broker.produce(topic, b"no key and no schema\n", &args);
+        let message = stderr(&refused);
+        assert_eq!(refused.status.code(), Some(1), "{message}");
+        assert!(message.contains("--acks 1 shows its reason"), "{message}");
+    }
 }

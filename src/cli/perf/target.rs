@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::super::connect::Bootstrap;
+use super::super::connect::{block_on, Bootstrap};
 use super::super::error::CliError;
 use super::wire::Wire;
-use klamm_client::Security;
+use klamm_client::{ClientConfig, Security};
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::{create_topics, metadata};
 
@@ -39,10 +39,10 @@ pub struct Topic {
 
 impl Target {
     pub fn connect(&self) -> Result<Wire, CliError> {
-        Wire::connect(
-            self.bootstrap.addresses()?,
-            self.bootstrap.security.client()?,
-        )
+        let addresses = ClientConfig::from(self.bootstrap.addresses()?).bootstrap_addresses()?;
+        let wire = Wire::connect(&addresses.join(","), self.bootstrap.security.client()?);
+        // The ordinary connection explains its failures better, such as a wrong port.
+        wire.map_err(|error| block_on(self.bootstrap.connect()).err().unwrap_or(error))
     }
 
     /// Creates the topic unless it exists, and waits until its partitions have leaders.

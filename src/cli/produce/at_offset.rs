@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use super::{read_lines, refused, source_name, Args, Encoding};
+use super::{read_lines, refused, source_name, watched, Args, Encoding};
 use crate::error::CliError;
 use crate::output::inform;
 use klamm_client::ProducerRecord;
@@ -16,7 +16,7 @@ pub async fn append(
 ) -> Result<(), CliError> {
     let mut pairs = Vec::new();
     let mut number = 0;
-    let mut chunks = read_lines(source)?;
+    let mut chunks = read_lines(args, source)?;
     while let Some(chunk) = chunks.recv().await {
         for line in chunk.map_err(|error| CliError::io(source_name(args), error))? {
             number += 1;
@@ -36,7 +36,8 @@ pub async fn append(
 
     let client = args.bootstrap.connect().await?;
     let mut appender = client.appender(&args.topic, args.partition.unwrap_or(0));
-    match appender.append(Offset(expected), &records).await {
+    let appended = appender.append(Offset(expected), &records);
+    match watched(args, &client, || Some(0), appended).await {
         Ok(next) => {
             inform(&format!(
                 "{} records appended, the next offset is {next}",

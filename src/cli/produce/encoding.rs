@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 
+use super::separator::KeySeparator;
 use super::Args;
 use crate::error::CliError;
-use crate::lines::key_and_value;
 use crate::schema::RecordWriter;
 
 /// How the lines of an input become records.
 pub struct Encoding {
-    key_separator: Option<String>,
+    key_separator: Option<KeySeparator>,
     key: Option<RecordWriter>,
     value: Option<RecordWriter>,
 }
@@ -28,7 +28,7 @@ impl Encoding {
             writer.transpose()
         };
         Ok(Encoding {
-            key_separator: args.key_separator.clone(),
+            key_separator: args.key_separator.as_deref().map(KeySeparator::new),
             key: writer(&args.key_schema, &args.key_subject, "key")?,
             value: writer(&args.value_schema, &args.value_subject, "value")?,
         })
@@ -40,7 +40,7 @@ impl Encoding {
             return Ok(None);
         }
         let (key, value) = match &self.key_separator {
-            Some(separator) => key_and_value(line, separator.as_bytes()),
+            Some(separator) => separator.split(line),
             None => (None, line),
         };
         let key = key.map(|key| encoded(&self.key, key)).transpose();

@@ -1,11 +1,12 @@
 //! `klamm produce --transaction`: all lines, or none.
 
+use std::cell::Cell;
 use std::io::Read;
 use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 
-use super::{read_lines, send_all, Args, BatchLimit, Encoding};
+use super::{answered_of, read_lines, send_all, watched, Args, BatchLimit, Encoding};
 use crate::acl::{is_denied, TEMPORARY_ID_PREFIX};
 use crate::error::CliError;
 use crate::output::{inform, per_second, thousands, warn};
@@ -29,7 +30,7 @@ pub async fn produce(
         timeout: args.transaction_timeout,
     };
     let producer = client.transactional_producer(args.producer_config(&limit), config);
-    let transaction = match producer.begin().await {
+    let transaction = match watched(args, &client, || Some(0), producer.begin()).await {
         Ok(transaction) => transaction,
         Err(error) => {
             return Err(missing_right(args, &client)
@@ -38,9 +39,12 @@ pub async fn produce(
         }
     };
     let start = Instant::now();
-    let mut chunks = read_lines(source)?;
-    let send =
-        async |record: ProducerRecord<'_>| transaction.send(record).await.map(drop).map_err(failed);
+    let mut chunks = read_lines(args, source)?;
+    let queued = Cell::new(0);
+    let send = async |record: ProducerRecord<'_>| {
+        queued.set(queued.get() + 1);
+        transaction.send(record).await.map(drop).map_err(failed)
+    };
     let sent = async {
         send_all((args, encoding), send, &limit, &mut chunks, &progress).await?;
         tokio::time::sleep(SIGNAL_DELAY).await;
@@ -49,7 +53,7 @@ pub async fn produce(
     let sent = tokio::select! {
         biased;
         _ = tokio::signal::ctrl_c() => Err(CliError::Interrupted),
-        sent = sent => sent,
+        sent = watched(args, &client, || answered_of(&producer, queued.get()), sent) => sent,
     };
     progress.finish_and_clear();
     if let Err(error) = sent {
@@ -65,8 +69,9 @@ pub async fn produce(
         "`klamm txn describe {}` will tell",
         transaction.transactional_id()
     );
+    let acknowledged = || Some(producer.stats().acknowledged);
     tokio::select! {
-        committed = transaction.commit() => committed.map_err(|error| match error {
+        committed = watched(args, &client, acknowledged, transaction.commit()) => committed.map_err(|error| match error {
             TransactionError::OutcomeUnknown(_) => CliError::failed(format!("{error}; {hint}")),
             error => failed(error),
         })?,

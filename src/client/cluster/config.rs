@@ -4,7 +4,8 @@ use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher;
 use std::time::Duration;
 
-use super::FOREVER;
+use super::{bootstrap, FOREVER};
+use crate::ClientError;
 
 /// The first retries of a transaction's request have short pauses: this many, of this length. They cover a fail-over.
 const QUICK_RETRIES: u32 = 50;
@@ -13,7 +14,7 @@ const QUICK_PAUSE: Duration = Duration::from_millis(20);
 /// How a client reaches its cluster. Can be made from a bootstrap string, with defaults for the rest.
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
-    /// `host:port` of one or more brokers, separated by commas. One that answers is enough.
+    /// `host:port` of one or more brokers, separated by commas. One that answers is enough. The default port is 7070.
     pub bootstrap: String,
     /// The client's name in the broker's logs, at most 255 bytes.
     pub client_id: String,
@@ -57,6 +58,11 @@ impl From<&str> for ClientConfig {
 }
 
 impl ClientConfig {
+    /// The `host:port` of each bootstrap address. Fails if there is none, or if one is a URL.
+    pub fn bootstrap_addresses(&self) -> Result<Vec<String>, ClientError> {
+        bootstrap::parse(&self.bootstrap)
+    }
+
     /// Limits all durations, so that adding them to an `Instant` doesn't overflow.
     pub(super) fn bounded(self) -> ClientConfig {
         ClientConfig {

@@ -19,7 +19,7 @@ mod throttled;
 mod topic;
 mod transaction;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
@@ -36,8 +36,8 @@ use super::connection::Purpose;
 use super::{Client, ClientError, ProduceError, TopicMetadata};
 use buffer::{BatchState, Partition};
 use identity::Identity;
-use klamm_model::ErrorCode;
-use klamm_protocol::metadata;
+use klamm_model::{ErrorCode, LeaderEpoch};
+use klamm_protocol::list_offsets::{self, ListOffsetsPartition, ListOffsetsTopic};
 use klamm_record::BatchBuilder;
 use sender::Sender;
 use throttled::ThrottledLeaders;
@@ -341,24 +341,32 @@ impl Drop for Inner {
 }
 
 impl Shared {
-    /// Waits until the leaders of these partitions have received everything that was sent without acks. A broker
-    /// reads a connection in order, so any response proves that.
+    /// Waits until the leaders of these partitions have handled everything that was sent without acks. A broker passes
+    /// the requests of a connection to a partition in order, so an answer from each partition proves that. If a
+    /// partition has refused a batch, the connection is closed first.
     async fn await_arrival(&self, partitions: impl Iterator<Item = &Arc<Partition>>) {
-        let mut leaders = HashSet::new();
+        let mut by_leader: HashMap<_, Vec<_>> = HashMap::new();
         for partition in partitions {
-            // Errors are ignored: without acks, losses are never reported.
-            let leader = self.client.leader(&partition.topic, partition.index).await;
-            leaders.extend(leader);
+            // Errors are ignored: without acks, only `Client::unacknowledged_loss` reports losses.
+            if let Ok(leader) = self.client.leader(&partition.topic, partition.index).await {
+                by_leader.entry(leader).or_default().push(ListOffsetsTopic {
+                    name: partition.topic.to_string(),
+                    partitions: vec![ListOffsetsPartition {
+                        partition_index: partition.index,
+                        current_leader_epoch: LeaderEpoch::NONE,
+                        timestamp: list_offsets::EARLIEST_TIMESTAMP,
+                    }],
+                });
+            }
         }
-        for leader in leaders {
+        for (leader, topics) in by_leader {
             if let Ok(connection) = self.client.broker(leader, Purpose::Produce).await {
-                let nothing = metadata::Request {
-                    topics: Some(Vec::new()),
-                    allow_auto_topic_creation: false,
+                let request = list_offsets::Request {
+                    topics,
                     ..Default::default()
                 };
                 let _ = connection
-                    .call::<metadata::Api>(&nothing, Duration::ZERO)
+                    .call::<list_offsets::Api>(&request, Duration::ZERO)
                     .await;
             }
         }
