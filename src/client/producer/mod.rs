@@ -341,9 +341,11 @@ impl Drop for Inner {
 }
 
 impl Shared {
-    /// Waits until the leaders of these partitions have handled everything that was sent without acks. A broker passes
-    /// the requests of a connection to a partition in order, so an answer from each partition proves that. If a
-    /// partition has refused a batch, the connection is closed first.
+    /// Waits until the leaders of these partitions have handled everything that was sent without acks. A broker that
+    /// has refused a batch has closed the connection by then.
+    ///
+    /// That takes two requests. The first may overtake batches that the broker has read together with it, but is
+    /// answered only when those are passed on. The second then queues behind them at each partition.
     async fn await_arrival(&self, partitions: impl Iterator<Item = &Arc<Partition>>) {
         let mut by_leader: HashMap<_, Vec<_>> = HashMap::new();
         for partition in partitions {
@@ -365,9 +367,11 @@ impl Shared {
                     topics,
                     ..Default::default()
                 };
-                let _ = connection
-                    .call::<list_offsets::Api>(&request, Duration::ZERO)
-                    .await;
+                for _ in 0..2 {
+                    let _ = connection
+                        .call::<list_offsets::Api>(&request, Duration::ZERO)
+                        .await;
+                }
             }
         }
     }
