@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::error::CliError;
 use klamm_client::{ClientError, Security};
+use klamm_transport::Resolver;
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const CORRELATION_ID: &[u8] = b"port";
@@ -22,7 +22,7 @@ pub async fn explain(error: ClientError, security: &Security) -> CliError {
         _ => return error.into(),
     };
     for address in addresses.split(", ") {
-        if let Ok(Some(other)) = timeout(PROBE_TIMEOUT, probe(address, security)).await {
+        if let Some(other) = probe(address, security).await {
             return CliError::failed(format!(
                 "{address} is {other}; --bootstrap needs Klamm's native listener (listeners.native, port 7070 by default)"
             ));
@@ -33,12 +33,16 @@ pub async fn explain(error: ClientError, security: &Security) -> CliError {
 
 /// What the listener is, unless it may be a native one.
 async fn probe(address: &str, security: &Security) -> Option<&'static str> {
-    let socket = TcpStream::connect(address).await.ok()?;
+    let resolved = Resolver::system().resolve(address).await.ok()?;
+    let socket = resolved.connect(PROBE_TIMEOUT).await.ok()?;
     let (host, _) = address.rsplit_once(':')?;
-    let answer = match security.tls() {
-        Some(tls) => ask(tls.connect(host, socket).await.ok()?).await?,
-        None => ask(socket).await?,
-    };
+    let answer = timeout(PROBE_TIMEOUT, async {
+        match security.tls() {
+            Some(tls) => ask(tls.connect(host, socket).await.ok()?).await,
+            None => ask(socket).await,
+        }
+    });
+    let answer = answer.await.ok()??;
     match answer.split_at(4) {
         (b"HTTP", _) => Some("an HTTP port, such as that of the schema registry and the metrics"),
         (_, CORRELATION_ID) => Some("the port for Kafka's clients"),
