@@ -3,9 +3,10 @@
 use std::process::Stdio;
 
 use klamm_harness::binary::klamm;
+use klamm_harness::process::Process;
 use serde_json::Value;
 
-use super::{data_dir, stderr, Broker};
+use super::{data_dir, setup, stderr, Broker};
 
 const NAME: &str = "a\x1b[31m\nb\u{202e}c\u{9b}d";
 const ESCAPED: &str = r"a\u{1b}[31m\nb\u{202e}c\u{9b}d";
@@ -73,4 +74,15 @@ fn records_are_escaped_on_a_terminal_and_unchanged_in_a_pipe() {
     assert_eq!(shown, "\\u{1b}[2Jü\t\\u{202e}\n\\xff\\u{7}\n");
     let json = on_terminal(&broker, "consume t --max 1 --output json");
     assert!(json.contains(r#""value":"\u001b[2Jü\t\u202e""#), "{json:?}");
+}
+
+#[test]
+fn the_brokers_log_is_escaped() {
+    let dir = data_dir();
+    // The log names the data directory, for which the environment needs no quoting.
+    let setup = setup(dir.path(), "127.0.0.1:0");
+    let mut command = setup.command();
+    command.env("KLAMM__NODE__DATA_DIR", dir.path().join(NAME));
+    let line = Process::start(command, false).wait_for_log(" listens on ");
+    assert!(line.contains(ESCAPED), "{line:?}");
 }
