@@ -48,11 +48,50 @@ pub struct EmptyBatch {
     pub stamp: ProducerStamp,
 }
 
+/// What an [`EmptyBatch`] takes the place of. A *deletion* is a tombstone or a transaction's marker: a record that
+/// changes the meaning of earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Removed {
+    /// Only records that were superseded or aborted.
+    Records,
+    /// Perhaps deletions too.
+    Deletions,
+}
+
+impl Removed {
+    /// What is removed with this batch. A deletion gets a delete horizon before it is removed.
+    pub fn with(batch: &BatchHeader) -> Removed {
+        match batch.attributes.has_delete_horizon() || batch.may_lack_deletions() {
+            true => Removed::Deletions,
+            false => Removed::Records,
+        }
+    }
+}
+
+impl BatchHeader {
+    /// Whether compaction may have removed a tombstone or a marker from this batch's offsets.
+    pub fn may_lack_deletions(&self) -> bool {
+        match self.record_count {
+            0 => self.base_timestamp == Timestamp::NONE,
+            count => self.attributes.has_delete_horizon() && count <= self.last_offset_delta,
+        }
+    }
+}
+
 impl EmptyBatch {
-    /// The bytes of the batch, with its checksum.
+    /// The bytes of the batch, with its checksum, in place of any records.
     pub fn encode(&self) -> Bytes {
+        self.encode_in_place_of(Removed::Deletions)
+    }
+
+    /// The bytes of the batch, with its checksum. Its base timestamp, which no record needs, says what was removed.
+    pub fn encode_in_place_of(&self, removed: Removed) -> Bytes {
+        let mut header = self.header();
+        if removed == Removed::Records {
+            header.base_timestamp = Timestamp(0);
+        }
         let mut bytes = BytesMut::zeroed(BatchHeader::LEN);
-        self.header().encode(&mut bytes);
+        header.encode(&mut bytes);
         bytes.freeze()
     }
 

@@ -25,7 +25,7 @@ mod tests;
 pub use batch::{Attributes, Batch, BatchHeader, Codec, RecordError, TimestampType};
 pub use builder::{restamp, sequence_after, BatchBuilder, Header, ProducerStamp};
 pub use compression::Compression;
-pub use filter::{filter, EmptyBatch, Filtered, Retention};
+pub use filter::{filter, EmptyBatch, Filtered, Removed, Retention};
 pub use iter::{BatchRecords, Headers, RecordIter, RecordView};
 pub use refused::{RecordFault, RefusedRecord, RefusedRecords};
 pub use rewrite::compress_as;

@@ -9,6 +9,16 @@ pub struct Record {
     pub epoch: LeaderEpoch,
     pub value: u64,
     pub batch: i64,
+    /// For a tombstone or a marker, the offset of the record that it refers to.
+    pub deletes: Option<i64>,
+    /// By compaction. The simulator still knows what it was.
+    pub is_removed: bool,
+}
+
+impl Record {
+    fn is_removed_deletion(&self) -> bool {
+        self.is_removed && self.deletes.is_some()
+    }
 }
 
 /// Invariant: `first <= start <= end`, and batches are whole.
@@ -19,6 +29,7 @@ pub struct Log {
     start: i64,
     records: Vec<Record>,
     synced: i64,
+    compacted_to: i64,
     latest: Option<LeaderEpoch>,
     /// How often it was cut, or begun anew: a sync that began before covers nothing.
     cuts: u64,
@@ -92,6 +103,7 @@ impl Log {
         self.records.truncate((to - self.first) as usize);
         self.synced = self.synced.min(to);
         self.start = self.start.min(to);
+        self.compacted_to = self.compacted_to.min(to);
         self.latest = self.records.last().map(|last| last.epoch);
         self.cuts += 1;
     }
@@ -112,6 +124,29 @@ impl Log {
         let first = self.get(self.start).map_or(self.start, |held| held.batch);
         self.records.drain(..(first - self.first) as usize);
         self.first = first;
+    }
+
+    /// Removes the records that are deleted below `to`, and the deletions that an earlier compaction has passed and that
+    /// lie below `replicated_to`.
+    pub fn compact(&mut self, to: i64, replicated_to: i64) {
+        let deletions = self.records().take_while(|(at, _)| *at < to);
+        let deletions = deletions.filter(|(_, record)| !record.is_removed);
+        let mut removed = Vec::new();
+        for (at, deleted) in deletions.filter_map(|(at, record)| Some((at, record.deletes?))) {
+            removed.push(deleted);
+            removed.extend((at < self.compacted_to.min(replicated_to)).then_some(at));
+        }
+        for at in removed.into_iter().filter(|at| *at >= self.first) {
+            self.records[(at - self.first) as usize].is_removed = true;
+        }
+        self.compacted_to = self.compacted_to.max(to);
+    }
+
+    /// A record that is still readable, although the tombstone or marker that deletes it is gone.
+    pub fn undeleted(&self) -> Option<i64> {
+        let gone = self.records().filter(|(_, it)| it.is_removed_deletion());
+        let mut deleted = gone.filter_map(|(_, deletion)| deletion.deletes);
+        deleted.find(|at| *at >= self.start && self.get(*at).is_some_and(|it| !it.is_removed))
     }
 
     pub fn begin_sync(&self) -> Option<Sync> {
@@ -149,11 +184,15 @@ pub fn headers(base: i64, records: &[Record]) -> Vec<PushedBatch> {
     let mut headers: Vec<PushedBatch> = Vec::new();
     for (at, record) in (base..).zip(records) {
         match headers.last_mut() {
-            Some(last) if last.base_offset.0 == record.batch => last.next_offset = Offset(at + 1),
+            Some(last) if last.base_offset.0 == record.batch => {
+                last.next_offset = Offset(at + 1);
+                last.may_lack_deletions |= record.is_removed_deletion();
+            }
             _ => headers.push(PushedBatch {
                 base_offset: Offset(record.batch),
                 next_offset: Offset(at + 1),
                 leader_epoch: record.epoch,
+                may_lack_deletions: record.is_removed_deletion(),
             }),
         }
     }

@@ -4,7 +4,8 @@
 //!
 //! Faults: messages are late, lost, repeated or reordered. Nodes are killed, and lose what isn't synced, the log or the
 //! whole disk. Actors fail, time leaps, disks are slow. The controller takes a running broker for dead. Metadata
-//! arrive late, and requests for an ISR or their answers are lost. Records are deleted.
+//! arrive late, and requests for an ISR or their answers are lost. Records are deleted, or in a third of all runs
+//! compacted, by each replica at its own times.
 //!
 //! Checked after each step:
 //!
@@ -13,6 +14,7 @@
 //! - Nothing is acknowledged that fewer replicas have than `min.insync.replicas`.
 //! - Each running replica in sync has all committed records.
 //! - No log starts behind records that nobody has deleted.
+//! - No log has a record without the tombstone or marker that deletes it.
 //!
 //! At the end, after all faults, the replicas are in sync, and their logs are equal and have every acknowledged record.
 //!
@@ -37,6 +39,7 @@
 //! | 9 a proposal for the ISR has the broker epoch of each member (KIP-903) | `ProposalOfAnyLife`, `RetryInAnotherLife` |
 //! | 10 only synced records are acknowledged | `AckBeforeSync` |
 //! | 14 a missing log is not replaced by an empty one without a proof | `LostLogBeginsEmpty` |
+//! | 15 no replica misses a tombstone or a marker | `AnyLogContinues`, `DeletionsGoEarly` |
 //!
 //! `KLAMM_SEEDS` sets the number of seeds, and `KLAMM_SEED` the first one.
 //!

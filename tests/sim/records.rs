@@ -26,10 +26,16 @@ impl World {
         let mut records = Vec::new();
         for _ in 0..1 + self.random.below(3) {
             self.next_value += 1;
+            let earlier = self
+                .is_compacted
+                .then(|| base - 1 - self.random.below(12) as i64);
+            let is_value = |at: &i64| node.log.get(*at).is_some_and(|it| it.deletes.is_none());
             records.push(Record {
                 epoch,
                 value: self.next_value,
                 batch: base,
+                deletes: earlier.filter(is_value),
+                is_removed: false,
             });
         }
         node.log.append(&records);
@@ -42,6 +48,20 @@ impl World {
             }
         }
         self.verify(n, answered)
+    }
+
+    /// Each replica compacts at its own times. A follower doesn't know what the others have.
+    pub(crate) fn compact(&mut self, n: usize) {
+        let node = &mut self.nodes[n];
+        let replicated_to = match &node.work {
+            Work::None => return,
+            Work::Leader(leader) if self.broken != Broken::DeletionsGoEarly => {
+                leader.replicated_to().0
+            }
+            _ => node.high_watermark,
+        };
+        let to = node.high_watermark.min(node.log.synced().0);
+        node.log.compact(to, replicated_to);
     }
 
     pub(crate) fn sync(&mut self, n: usize) -> Checked {
@@ -138,7 +158,10 @@ impl World {
         }
         let pushed_epoch = push.leader_epoch;
         let push = mistaken(push, self.broken, follower, &node.log);
-        let batches = headers(push.offset.0, records);
+        let mut batches = headers(push.offset.0, records);
+        for batch in &mut batches {
+            batch.may_lack_deletions &= self.broken != Broken::AnyLogContinues;
+        }
         let answer = match follower.replica.take(&push, &batches, &node.log) {
             PushOutcome::Append {
                 restart_at,
@@ -168,6 +191,9 @@ impl World {
                     _ => follower.replica.high_watermark().0,
                 };
                 node.log.delete_below(log_start.0);
+                if let Some(at) = node.log.undeleted() {
+                    return Err(format!("{to} has the record at {at}, and not its deletion"));
+                }
                 let mut ends = node.log.ends();
                 if self.broken == Broken::AckBeforeSync {
                     ends.synced = ends.end;

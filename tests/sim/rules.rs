@@ -40,10 +40,14 @@ pub enum Broken {
     AckBeforeSync,
     /// 14: a broker that has lost its log doesn't say so, and begins an empty one.
     LostLogBeginsEmpty,
+    /// 15: a follower continues its log where the leader has removed a tombstone or a marker.
+    AnyLogContinues,
+    /// 15: a leader removes tombstones and markers that a follower lacks.
+    DeletionsGoEarly,
 }
 
 impl Broken {
-    pub const ALL: [Broken; 18] = [
+    pub const ALL: [Broken; 20] = [
         Broken::TruncateByHighWatermark,
         Broken::OneLookUp,
         Broken::StalePushTaken,
@@ -62,5 +66,7 @@ impl Broken {
         Broken::RetryInAnotherLife,
         Broken::AckBeforeSync,
         Broken::LostLogBeginsEmpty,
+        Broken::AnyLogContinues,
+        Broken::DeletionsGoEarly,
     ];
 }

@@ -29,6 +29,8 @@ pub struct World {
     pub(crate) random: Rng,
     pub(crate) broken: Broken,
     pub(crate) rule: CommitRule,
+    /// Whether old records are removed by compaction, and not by retention.
+    pub(crate) is_compacted: bool,
     pub(crate) lag_max_ms: i64,
     /// Of so many faults one happens.
     pub(crate) weather: usize,
@@ -60,6 +62,7 @@ impl World {
             random,
             broken,
             rule,
+            is_compacted: seed.is_multiple_of(3),
             weather: FAIR_WEATHER,
             now: 0,
             nodes: (0..NODES).map(node).collect(),
@@ -115,6 +118,7 @@ impl World {
             4 if self.random.one_in(4 * self.weather) => self.suspect(n),
             5 | 6 => return self.look_after_brokers(),
             7 if self.random.one_in(self.weather) => return self.disturb(n, m),
+            8 if self.is_compacted => self.compact(n),
             8 if self.random.one_in(4) => return self.delete(n),
             9 if self.random.one_in(8 * self.weather) => return self.die(n),
             10..=14 => return self.propose_isr(n),

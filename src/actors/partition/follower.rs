@@ -61,8 +61,7 @@ struct Appending {
 }
 
 impl PartitionFollower {
-    pub fn new(mut keeper: LogKeeper, assignment: &Assignment, replica: ReplicaContext) -> Self {
-        keeper.assign(assignment);
+    pub fn new(keeper: LogKeeper, assignment: &Assignment, replica: ReplicaContext) -> Self {
         let high_watermark = keeper.log.high_watermark();
         let follower = PartitionFollower {
             id: replica.id,
@@ -130,7 +129,7 @@ impl PartitionFollower {
     /// Replaces the log by an empty one, on another thread. Nothing else is handled until that is done.
     fn begin_anew(&mut self, offset: Offset, then: Appending, context: &mut Context<Self>) {
         log::warn!(
-            "partition {}: the leader's log begins after the end of this one: starting again, empty, at offset {offset}",
+            "partition {}: the leader has deleted or compacted records that this log lacks: starting again, empty, at offset {offset}",
             self.status.name()
         );
         let job = match self.keeper.log.begin_reset(offset, Timestamp::now()) {
@@ -271,6 +270,7 @@ fn header(batch: &Batch) -> replica::PushedBatch {
         base_offset: batch.header().base_offset,
         next_offset: batch.header().next_offset(),
         leader_epoch: batch.header().leader_epoch,
+        may_lack_deletions: batch.header().may_lack_deletions(),
     }
 }
 
@@ -304,6 +304,14 @@ impl Actor for PartitionFollower {
 impl LogActor for PartitionFollower {
     fn keeper(&mut self) -> &mut LogKeeper {
         &mut self.keeper
+    }
+
+    fn replicated_to(&self) -> Offset {
+        let partition = &self.assignment.partition;
+        match partition.isr.len() < partition.replicas.len() {
+            true => Offset::ZERO,
+            false => self.replica.high_watermark(),
+        }
     }
 
     fn log_start_moved(&mut self) {
@@ -390,7 +398,6 @@ impl Handler<Update> for PartitionFollower {
             self.readers.take_all().into_iter().for_each(Reader::wake);
             self.stable_readers.wake();
         }
-        self.keeper.assign(&assignment);
         self.replica.assign(assignment.epoch());
         self.assignment = assignment;
         self.keeper.log.set_config(log);

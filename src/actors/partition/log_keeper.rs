@@ -19,7 +19,6 @@ use super::messages::Closing;
 use crate::log_limiter::LogLimiter;
 use crate::status::ActorStatus;
 use klamm_engine::replica::CommitRule;
-use klamm_engine::supervision::Assignment;
 use klamm_model::{ErrorCode, Now, Offset, Refusal, SettledClock, Timestamp};
 use klamm_storage::cleaner::{Cleaner, LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, Log, LogError, RemovalJob, Replacement, SyncPoint};
@@ -62,8 +61,6 @@ pub struct LogKeeper {
     sync_retry: SyncRetry,
     checkpoint: Checkpoint,
     compaction: CompactionState,
-    /// Whether a replica isn't in sync, and may still need old markers.
-    has_lagging_replica: bool,
     status: Arc<ActorStatus>,
 }
 
@@ -131,6 +128,9 @@ pub struct Synced {
 pub trait LogActor: Actor<Context = Context<Self>> + Handler<Synced> + Handler<Cleaning> {
     fn keeper(&mut self) -> &mut LogKeeper;
 
+    /// The offset below which all replicas are known to have everything.
+    fn replicated_to(&self) -> Offset;
+
     /// Retention has moved the log's start.
     fn log_start_moved(&mut self);
 
@@ -196,15 +196,8 @@ impl LogKeeper {
             sync_retry: SyncRetry::Off,
             checkpoint: Checkpoint::UpToDate,
             compaction: CompactionState::Idle,
-            has_lagging_replica: true,
             status,
         }
-    }
-
-    /// To be called with the first assignment, and with each change.
-    pub fn assign(&mut self, assignment: &Assignment) {
-        let partition = &assignment.partition;
-        self.has_lagging_replica = partition.isr.len() < partition.replicas.len();
     }
 
     /// Syncs what isn't on disk yet, and schedules retention and compaction. To be called when the actor has started.
@@ -216,12 +209,13 @@ impl LogKeeper {
             }
         });
         context.run_interval(self.settings.compaction_interval, |actor, context| {
-            actor.keeper().compact(context);
+            let replicated_to = actor.replicated_to();
+            actor.keeper().compact(replicated_to, context);
         });
     }
 
     /// Starts a compaction if enough of the log is dirty.
-    fn compact<A: LogActor>(&mut self, context: &mut Context<A>) {
+    fn compact<A: LogActor>(&mut self, replicated_to: Offset, context: &mut Context<A>) {
         if self.compaction == CompactionState::Running {
             return;
         }
@@ -229,9 +223,7 @@ impl LogKeeper {
         match self.log.plan_compaction(Timestamp::now(), map_bytes) {
             Ok(None) => {}
             Ok(Some(mut compaction)) => {
-                if self.has_lagging_replica {
-                    compaction.keep_markers();
-                }
+                compaction.keep_deletions_from(replicated_to);
                 self.compaction = CompactionState::Running;
                 let owner = Owner {
                     actor: context.address(),

@@ -14,6 +14,8 @@ pub struct PushedBatch {
     pub next_offset: Offset,
     /// The epoch in which it was appended. It is older than the push's while the follower catches up.
     pub leader_epoch: LeaderEpoch,
+    /// Whether compaction may have removed a tombstone or a marker from it.
+    pub may_lack_deletions: bool,
 }
 
 /// How to handle a push.
@@ -41,12 +43,24 @@ pub enum PushOutcome {
     Malformed,
 }
 
+/// Where the records of a follower's log come from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Origin {
+    /// All of them from this epoch's leader, which keeps the tombstones and markers that they need.
+    ThisLeader,
+    /// Some from an earlier leader or an earlier run.
+    Earlier,
+    /// Likewise, and this leader has removed tombstones or markers beyond them. The log has to be copied again.
+    Outdated,
+}
+
 /// The state of a partition's follower.
 #[derive(Debug)]
 pub struct FollowerReplica {
     epoch: LeaderEpoch,
     /// Up to where the log is known to agree with this epoch's leader.
     agreed: Option<Offset>,
+    origin: Origin,
     high_watermark: Offset,
     last_ack: Option<Ack>,
 }
@@ -57,6 +71,7 @@ impl FollowerReplica {
         FollowerReplica {
             epoch,
             agreed: None,
+            origin: Origin::Earlier,
             high_watermark,
             last_ack: None,
         }
@@ -95,6 +110,7 @@ impl FollowerReplica {
         if epoch > self.epoch {
             self.epoch = epoch;
             self.agreed = None;
+            self.origin = Origin::Earlier;
             self.last_ack = None;
         }
     }
@@ -119,13 +135,7 @@ impl FollowerReplica {
             }
             next = batch.next_offset;
         }
-        // A prefix that matched once in this epoch still matches: acknowledged records are never given up.
-        let is_agreed = self.agreed.is_some_and(|agreed| push.offset <= agreed);
-        let place = match is_agreed {
-            true => Place::Here,
-            false => place(push, epochs),
-        };
-        let (restart_at, truncate_at, first_new) = match place {
+        let (restart_at, truncate_at, first_new) = match self.place(push, batches, epochs) {
             Place::Unknown(found) => return PushOutcome::Mismatched(found),
             Place::Nowhere => (Some(push.offset), None, 0),
             Place::Here => match divergence(batches, epochs) {
@@ -134,6 +144,9 @@ impl FollowerReplica {
                 (cut, from) => (None, cut.or_else(|| stray_tail(push, epochs)), from),
             },
         };
+        if restart_at.is_some() || epochs.end_offset() == Offset::ZERO {
+            self.origin = Origin::ThisLeader;
+        }
         let known = self.agreed.filter(|_| restart_at.is_none()).unwrap_or(next);
         let agreed = known.max(next);
         self.agreed = Some(agreed);
@@ -147,6 +160,24 @@ impl FollowerReplica {
             truncate_at,
             first_new,
             log_start: push.log_start.min(self.high_watermark),
+        }
+    }
+
+    fn place(&mut self, push: &Push, batches: &[PushedBatch], epochs: &impl Epochs) -> Place {
+        // A prefix that matched once in this epoch still matches: acknowledged records are never given up.
+        let is_agreed = self.agreed.is_some_and(|agreed| push.offset <= agreed);
+        let place = match is_agreed {
+            true => Place::Here,
+            false => place_by_epochs(push, epochs),
+        };
+        let continues_earlier = matches!(place, Place::Here) && self.origin == Origin::Earlier;
+        if continues_earlier && misses_deletions(batches, epochs) {
+            self.origin = Origin::Outdated;
+            self.agreed = None;
+        }
+        match self.origin {
+            Origin::Outdated => nothing_in_common(push),
+            _ => place,
         }
     }
 
@@ -185,7 +216,7 @@ enum Place {
     Nowhere,
 }
 
-fn place(push: &Push, epochs: &impl Epochs) -> Place {
+fn place_by_epochs(push: &Push, epochs: &impl Epochs) -> Place {
     let (start, end) = (epochs.start_offset(), epochs.end_offset());
     let is_in_log = push.offset > start && push.offset <= end;
     let is_common = is_in_log && epoch_before(epochs, push.offset) == Some(push.previous_epoch);
@@ -194,19 +225,31 @@ fn place(push: &Push, epochs: &impl Epochs) -> Place {
     if is_common || is_below {
         return Place::Here;
     }
+    match push.offset <= push.log_start || push.log_end < start {
+        true => nothing_in_common(push),
+        false => Place::Unknown(mismatch(push, epochs)),
+    }
+}
+
+/// The leader has to push from the start of its log.
+fn nothing_in_common(push: &Push) -> Place {
     if push.offset <= push.log_start {
         return Place::Nowhere;
     }
-    Place::Unknown(match push.log_end < start {
-        true => Mismatch {
-            leader_epoch: push.leader_epoch,
-            offset: push.offset,
-            end: Offset::ZERO,
-            epoch: LeaderEpoch::NONE,
-            epoch_end: Offset::ZERO,
-        },
-        false => mismatch(push, epochs),
+    Place::Unknown(Mismatch {
+        leader_epoch: push.leader_epoch,
+        offset: push.offset,
+        end: Offset::ZERO,
+        epoch: LeaderEpoch::NONE,
+        epoch_end: Offset::ZERO,
     })
+}
+
+/// Whether the log may have records whose tombstones or markers it will never get.
+fn misses_deletions(batches: &[PushedBatch], epochs: &impl Epochs) -> bool {
+    let (_, first_new) = divergence(batches, epochs);
+    let mut new = batches[first_new..].iter();
+    epochs.end_offset() > Offset::ZERO && new.any(|batch| batch.may_lack_deletions)
 }
 
 /// Where the log and the batches diverge: the offset to truncate at, and the index of the first batch that isn't in the

@@ -298,6 +298,13 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
         followers.all(|follower| follower.has_deleted_below(log_start))
     }
 
+    /// The offset below which every replica has everything, whether it is in sync or not.
+    pub fn replicated_to(&self) -> Offset {
+        let position = |follower: &Progress| follower.position(self.rule).unwrap_or(Offset::ZERO);
+        let positions = self.followers.iter().map(position);
+        positions.fold(self.high_watermark, Offset::min)
+    }
+
     /// Lets a producer wait until everything below `until` is committed, or until `deadline`.
     pub fn wait_for_commit(&mut self, until: Offset, deadline: Uptime, ticket: P) -> Commit<P> {
         if until <= self.high_watermark {

@@ -19,6 +19,10 @@
 //! nothing below to agree on, and the batch that contains the start may begin before it. Followers delete what their
 //! leader has deleted.
 //!
+//! Each replica compacts its log at its own times. So the leader may have removed a tombstone or a marker that the
+//! follower lacks, while the follower still has the records that it refers to, from an earlier leader. The follower
+//! recognises such a place by its batch, and restarts its log too.
+//!
 //! | rule | where |
 //! |---|---|
 //! | the high watermark is the smallest log end of the replicas that are in the ISR or proposed for it | [`LeaderReplica`] |
@@ -26,7 +30,8 @@
 //! | only what a follower has acknowledged in this epoch counts | `progress` |
 //! | a follower joins the ISR when it has reached the high watermark and the epoch's start, and the metadata confirm it | `progress` |
 //! | a follower that catches up has few pushes in flight, and so have all such followers of a node together | `progress`, [`CatchUpTurns`] |
-//! | a log is restarted only where the leader's begins, and only if no part of it is known to agree | [`FollowerReplica`] |
+//! | a log is restarted only where the leader's begins, and only if no part of it is known to agree, or if it would miss a tombstone or a marker | [`FollowerReplica`] |
+//! | a leader removes only tombstones and markers that all replicas have | [`LeaderReplica::replicated_to`] |
 //! | a push of an older epoch is refused, and one of an epoch that isn't in this node's metadata yet waits | [`FollowerReplica`] |
 
 mod beyond_end;

@@ -4,7 +4,7 @@ use super::append::{StagedBatches, STAMP_END};
 use super::producer_state::Undo;
 use super::{Log, LogError};
 use klamm_model::{Offset, Timestamp};
-use klamm_record::{Batch, EmptyBatch, ProducerStamp};
+use klamm_record::{Batch, EmptyBatch, ProducerStamp, Removed};
 
 impl Log {
     /// Appends batches unchanged, and returns the log's new end.
@@ -39,7 +39,7 @@ impl Log {
             leader_epoch: epoch,
             stamp: ProducerStamp::NONE,
         };
-        Batch::parse(rest.encode()).ok()
+        Batch::parse(rest.encode_in_place_of(Removed::with(header))).ok()
     }
 
     fn replicate(

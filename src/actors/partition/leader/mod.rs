@@ -36,7 +36,7 @@ use klamm_engine::replica::{
     ReplicaSelector, Verifications,
 };
 use klamm_engine::supervision::Assignment;
-use klamm_model::{BrokerId, ErrorCode, Isolation, Refusal, Uptime};
+use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, Refusal, Uptime};
 use klamm_storage::log::LogError;
 
 use append::{Expiry, Waiting};
@@ -107,7 +107,6 @@ impl PartitionLeader {
             corruption: context.corruption,
             appends_fail_since: None,
         };
-        leader.keeper.assign(assignment);
         leader.update_high_watermark();
         leader
     }
@@ -234,6 +233,10 @@ impl LogActor for PartitionLeader {
         &mut self.keeper
     }
 
+    fn replicated_to(&self) -> Offset {
+        self.replica.replicated_to()
+    }
+
     fn log_start_moved(&mut self) {
         self.update_high_watermark();
     }
@@ -309,7 +312,6 @@ impl Handler<Update> for PartitionLeader {
     fn handle(&mut self, update: Update, context: &mut Self::Context) {
         let Update { assignment, log } = update;
         self.keeper.log.set_config(log);
-        self.keeper.assign(&assignment);
         self.pushing.configure(&assignment.config);
         if assignment.epoch() > self.replica.epoch() {
             self.begin_epoch(&assignment);

@@ -63,6 +63,7 @@ fn batch(offsets: std::ops::Range<i64>, epoch: i32) -> PushedBatch {
         base_offset: Offset(offsets.start),
         next_offset: Offset(offsets.end),
         leader_epoch: LeaderEpoch(epoch),
+        may_lack_deletions: false,
     }
 }
 
@@ -251,4 +252,32 @@ fn pushes_of_another_epoch_are_not_taken() {
     };
     assert_eq!(take(&log, 0, of(8), &[]), PushOutcome::StaleEpoch);
     assert_eq!(take(&log, 0, of(10), &[]), PushOutcome::UnknownEpoch);
+}
+
+fn without_its_deletions(offsets: std::ops::Range<i64>) -> PushedBatch {
+    PushedBatch {
+        may_lack_deletions: true,
+        ..batch(offsets, 1)
+    }
+}
+
+#[test]
+fn a_log_that_would_miss_a_deletion_is_copied_again_once() {
+    let mut follower = FollowerReplica::new(EPOCH, Offset(3));
+    let (log, rest) = (Log::new(0, &[1, 1, 1]), [without_its_deletions(3..8)]);
+    for batches in [&rest[..], &[]] {
+        let taken = follower.take(&push(3, 1, 0..9), batches, &log);
+        assert!(matches!(taken, PushOutcome::Mismatched(found) if found.end == Offset::ZERO));
+    }
+    let taken = follower.take(&push(0, -1, 0..9), &[batch(0..3, 1)], &log);
+    assert_eq!(taken, appends(Some(0), None, 0, 0));
+    let taken = follower.take(&push(3, 1, 0..9), &rest, &log);
+    assert_eq!(taken, appends(None, None, 0, 0));
+}
+
+#[test]
+fn a_log_is_kept_if_it_has_the_offsets_of_the_removed_deletions() {
+    let batches = [without_its_deletions(0..2), batch(2..8, 1)];
+    let taken = take(&Log::new(0, &[1, 1]), 2, push(0, -1, 0..8), &batches);
+    assert_eq!(taken, appends(None, None, 1, 0));
 }

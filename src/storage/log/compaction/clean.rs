@@ -18,7 +18,7 @@ use crate::lease::Lease;
 use klamm_model::{Offset, Timestamp};
 use klamm_record::{
     filter, Batch, BatchHeader, BatchRecords, EmptyBatch, Filtered, ProducerStamp, RecordView,
-    Retention,
+    Removed, Retention,
 };
 
 /// How long a cleaner runs without a pause, unless a single batch takes longer.
@@ -27,9 +27,10 @@ const SLICE: Duration = Duration::from_micros(500);
 const PAUSE: Duration = Duration::from_micros(200);
 
 impl Compaction {
-    /// Leaves all markers of transactions in the log, for a replica that may not have them yet.
-    pub fn keep_markers(&mut self) {
-        self.transactions.markers_go_below = Offset::ZERO;
+    /// Leaves the tombstones and markers from this offset on as they are, for a replica that may
+    /// not have them yet.
+    pub fn keep_deletions_from(&mut self, offset: Offset) {
+        self.deletions.replicated_to = offset;
     }
 
     /// Runs the compaction and waits for the disk. `replace` must have the log's owner call
@@ -231,7 +232,7 @@ impl Compaction {
     fn filtered_marker(&self, known: &mut LastRecords, batch: &Batch) -> Option<Filtered> {
         batch.marker().ok()??;
         let batches = known.transactions.finish(batch.header());
-        let retention = (self.transactions).retention_of(batch.header(), batches, self.now);
+        let retention = (self.transactions).retention_of(batch.header(), batches, &self.deletions);
         let records = batch.records(RECORDS_BYTES_MAX).ok()?;
         filter(batch, &records, self.delete_horizon, |_| retention).ok()
     }
@@ -239,9 +240,6 @@ impl Compaction {
     /// Removes superseded records from a batch. One that can't be read or rewritten stays.
     fn without_superseded(&self, known: &mut LastRecords, batch: &Batch) -> Filtered {
         let header = batch.header();
-        let horizon_passed =
-            header.attributes.has_delete_horizon() && header.base_timestamp < self.now;
-        let tombstones_go = horizon_passed && known.older == OlderRecords::Read;
         let retention_of = |record: &RecordView<'_>| {
             let superseded = match record.key {
                 // The map may lack later keys. Without this check, a tombstone could be removed
@@ -253,8 +251,8 @@ impl Compaction {
             match record.value {
                 _ if superseded => Retention::Remove,
                 Some(_) => Retention::Keep,
-                None if tombstones_go => Retention::Remove,
-                None => Retention::KeepUntilHorizon,
+                None if known.older == OlderRecords::Unread => Retention::Keep,
+                None => self.deletions.retention_of(header, record.offset),
             }
         };
         let filtered = readable(batch)
@@ -279,7 +277,7 @@ impl Compaction {
                 base_sequence: header.base_sequence,
             },
         };
-        (*last == header.base_offset).then(|| empty.encode())
+        (*last == header.base_offset).then(|| empty.encode_in_place_of(Removed::with(header)))
     }
 
     /// Calls `each` with every batch of a segment, after checking it.

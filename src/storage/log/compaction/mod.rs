@@ -6,7 +6,8 @@
 //! maps each key of the dirty part to its last offset, as far as its memory allows. It then
 //! rewrites all segments up to there without the superseded records, and merges small segments.
 //! Offsets never change. The active segment, unsynced data and everything from the last stable
-//! offset on aren't touched. `transactions` has the rules for aborted batches and for markers.
+//! offset on aren't touched. `transactions` has the rules for aborted batches, and `deletions`
+//! those for tombstones and markers.
 //!
 //! # No gaps
 //!
@@ -30,6 +31,7 @@
 //!    aborted transactions below it. If no checkpoint has that offset, the segments are cleaned again.
 
 mod clean;
+mod deletions;
 mod offset_map;
 mod output;
 mod transactions;
@@ -45,6 +47,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use clean::CompactionOutcome;
 
+use self::deletions::Deletions;
 use self::output::{remove_temporary, temporary_path, CleanedSegment, SUFFIXES};
 use self::transactions::PlannedTransactions;
 use super::index::{Entry, OffsetEntry, TimeEntry};
@@ -144,7 +147,7 @@ pub struct Compaction {
     map_bytes: usize,
     segment_bytes: u64,
     index_interval_bytes: u64,
-    now: Timestamp,
+    deletions: Deletions,
     delete_horizon: Timestamp,
     /// The base offset of the last batch of each remembered producer.
     last_of_producers: HashMap<i64, Offset>,
@@ -280,7 +283,7 @@ impl Log {
             map_bytes,
             segment_bytes: self.config.segment_bytes,
             index_interval_bytes: self.config.index_interval_bytes,
-            now,
+            deletions: Deletions::of(self, now),
             delete_horizon: Timestamp(now.0.saturating_add(config.delete_retention_ms)),
             last_of_producers: self.producers.last_batches(),
             transactions: PlannedTransactions::of(self),

@@ -11,7 +11,7 @@ use super::super::segment::{segment_path, LargestTimestamp, LOG_SUFFIX};
 use super::super::LogError;
 use crate::fs::{File, FileSystem, TEMPORARY_SUFFIX};
 use klamm_model::{Offset, Timestamp};
-use klamm_record::{BatchHeader, EmptyBatch, ProducerStamp};
+use klamm_record::{BatchHeader, EmptyBatch, ProducerStamp, Removed};
 
 /// How much is written and synced at once. More would delay the syncs of active logs.
 const WRITE_BYTES: usize = 64 << 10;
@@ -41,6 +41,8 @@ pub(super) struct SegmentWriter {
     buffer: Vec<u8>,
     /// The offsets that were removed since the last kept batch.
     gone: Option<EmptyBatch>,
+    /// The last of them that may have been a deletion.
+    last_deletion: Option<Offset>,
 }
 
 /// A cleaned segment on disk, still under its temporary names.
@@ -74,6 +76,7 @@ impl SegmentWriter {
             written: 0,
             buffer: Vec::with_capacity(WRITE_BYTES),
             gone: None,
+            last_deletion: None,
         })
     }
 
@@ -91,27 +94,42 @@ impl SegmentWriter {
     /// Removes a batch. Only its offsets stay.
     pub fn drop_batch(&mut self, header: &BatchHeader) -> Result<(), LogError> {
         let last_offset = header.last_offset();
-        if let Some(gone) = &mut self.gone {
+        let continues = |gone: &EmptyBatch| {
             let fits = last_offset - gone.base_offset <= i64::from(i32::MAX);
-            if gone.leader_epoch == header.leader_epoch && fits {
-                gone.last_offset = last_offset;
-                return Ok(());
-            }
+            gone.leader_epoch == header.leader_epoch && fits
+        };
+        if !self.gone.as_ref().is_some_and(continues) {
+            self.fill_gap()?;
         }
-        self.fill_gap()?;
         self.gone = Some(EmptyBatch {
-            base_offset: header.base_offset,
+            base_offset: (self.gone).map_or(header.base_offset, |gone| gone.base_offset),
             last_offset,
             leader_epoch: header.leader_epoch,
             stamp: ProducerStamp::NONE,
         });
+        if Removed::with(header) == Removed::Deletions {
+            self.last_deletion = Some(last_offset);
+        }
         Ok(())
     }
 
+    /// The offsets after the last deletion get an empty batch of their own, so that a follower
+    /// which lacks only those can keep its log.
     fn fill_gap(&mut self) -> Result<(), LogError> {
-        match self.gone.take() {
-            Some(gone) => self.push(&gone.encode()),
-            None => Ok(()),
+        let Some(mut gone) = self.gone.take() else {
+            return Ok(());
+        };
+        if let Some(last_offset) = self.last_deletion.take() {
+            let first = EmptyBatch {
+                last_offset,
+                ..gone
+            };
+            self.push(&first.encode_in_place_of(Removed::Deletions))?;
+            gone.base_offset = last_offset + 1;
+        }
+        match gone.base_offset <= gone.last_offset {
+            true => self.push(&gone.encode_in_place_of(Removed::Records)),
+            false => Ok(()),
         }
     }
 

@@ -1,21 +1,17 @@
 //! What a compaction does with transactions.
 //!
 //! It cleans only below the last stable offset, so each batch is either committed or aborted.
-//! Aborted batches supersede nothing, and are removed. A marker is removed when all of this holds:
-//!
-//! - No batch of its transaction is left. From then on the marker has a delete horizon, like a
-//!   tombstone, and that has passed.
-//! - An earlier compaction has passed it, and the checkpoint on disk says so. So no recovery brings
-//!   its transaction back from a snapshot, as an open or as an aborted one.
-//! - It isn't the last marker of a remembered producer, whose epochs a replay must find.
-//! - No replica is behind. One that has the transaction's batches would never learn their outcome.
+//! Aborted batches supersede nothing, and are removed. A marker is removed like a tombstone
+//! (`deletions`) once no batch of its transaction is left, unless it is the last marker of a
+//! remembered producer, whose epochs a replay must find.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::super::producer_state::is_in_transaction;
 use super::super::transactions::AbortedTransactions;
 use super::super::Log;
-use klamm_model::{Offset, Timestamp};
+use super::deletions::Deletions;
+use klamm_model::Offset;
 use klamm_record::{BatchHeader, Retention};
 
 /// The log's transactions when the compaction was planned.
@@ -24,8 +20,6 @@ pub(super) struct PlannedTransactions {
     aborted: AbortedTransactions,
     /// The offset of each remembered producer's last marker.
     last_markers: HashSet<Offset>,
-    /// Only markers below this offset may be removed.
-    pub markers_go_below: Offset,
 }
 
 impl PlannedTransactions {
@@ -34,7 +28,6 @@ impl PlannedTransactions {
         PlannedTransactions {
             aborted: transactions.aborted().clone(),
             last_markers: transactions.last_markers().collect(),
-            markers_go_below: log.clean_to.min(log.checkpoint_order.clean_to()),
         }
     }
 
@@ -53,17 +46,14 @@ impl PlannedTransactions {
         &self,
         marker: &BatchHeader,
         batches: Option<Batches>,
-        now: Timestamp,
+        deletions: &Deletions,
     ) -> Retention {
-        let may_go = marker.attributes.has_delete_horizon()
-            && marker.base_timestamp < now
-            && marker.base_offset < self.markers_go_below
-            && !self.last_markers.contains(&marker.base_offset);
-        match batches {
-            Some(Batches::Kept) => Retention::Keep,
-            // Not with batches that are only just removed: a reader may have got them.
-            None if may_go => Retention::Remove,
-            _ => Retention::KeepUntilHorizon,
+        let is_last = self.last_markers.contains(&marker.base_offset);
+        match (batches, deletions.retention_of(marker, marker.base_offset)) {
+            (Some(Batches::Kept), _) => Retention::Keep,
+            // A reader may have got batches that are only just removed.
+            (_, Retention::Remove) if batches.is_some() || is_last => Retention::KeepUntilHorizon,
+            (_, retention) => retention,
         }
     }
 }

@@ -103,6 +103,7 @@ fn a_follower_truncates_its_log_where_compaction_has_merged_batches_across_its_e
             base_offset: batch.header().base_offset,
             next_offset: batch.header().next_offset(),
             leader_epoch: batch.header().leader_epoch,
+            may_lack_deletions: batch.header().may_lack_deletions(),
         })
         .collect();
     let mut replica = FollowerReplica::new(LeaderEpoch(1), Offset(0));

@@ -137,3 +137,40 @@ fn deleted_values_do_not_come_back_with_any_kind_of_batch() {
         assert_eq!(is_left, !all_goes);
     }
 }
+
+/// A value, its tombstone, and a value that the next one supersedes.
+#[test]
+fn a_tombstone_waits_for_all_replicas_and_its_place_stays_recognisable() {
+    let mut world = Written::new(17);
+    let mut log = open(&world.fs, config()).unwrap();
+    let append = |log: &mut Log, key, value| {
+        let batch = batch_of(&[Record { key, value }], ProducerStamp::NONE, Codec::None);
+        log.append(&[batch], EPOCH, NOW).unwrap();
+    };
+    append(&mut log, 1, Some(vec![1]));
+    append(&mut log, 1, None);
+    append(&mut log, 2, Some(vec![2]));
+    let mut now = NOW;
+    let mut compact = |replicated_to| {
+        append(&mut log, 2, Some(vec![2]));
+        log.roll(NOW).unwrap();
+        world.sync(&mut log).unwrap();
+        now = Timestamp(now.0 + RETENTION_MS + 1);
+        let mut compaction = log.plan_compaction(now, MAP_BYTES).unwrap().unwrap();
+        compaction.keep_deletions_from(Offset(replicated_to));
+        let compacted = compaction.run(|replacement| log.replace(replacement));
+        log.complete_compaction(&compacted.unwrap());
+        log.checkpoint().run().unwrap();
+        let batches = batches_of(read_all_from(&log, Offset::ZERO).unwrap().into());
+        let describe = |it: &BatchHeader| (it.record_count, it.may_lack_deletions());
+        Vec::from_iter(batches.iter().map(|it| describe(it.header())))
+    };
+    let with_tombstone = [(0, false), (1, false), (0, false), (1, false)];
+    // Only the fourth compaction gives it a horizon.
+    for replicated_to in [1, 1, 1, 2, 1] {
+        assert_eq!(compact(replicated_to), with_tombstone);
+    }
+    for _ in 0..2 {
+        assert_eq!(compact(2), [(0, true), (0, false), (1, false)]);
+    }
+}

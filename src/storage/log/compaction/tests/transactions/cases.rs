@@ -98,7 +98,8 @@ fn markers_stay_for_a_replica_that_is_behind_and_without_a_checkpoint() {
     assert_eq!(compact(&mut leader, NOW, |_| ()), 41);
     assert_eq!(compact(&mut leader, later, |_| ()), 41);
     leader.replica.log.checkpoint().run().unwrap();
-    assert_eq!(compact(&mut leader, later, Compaction::keep_markers), 41);
+    let for_an_empty_replica = |it: &mut Compaction| it.keep_deletions_from(Offset::ZERO);
+    assert_eq!(compact(&mut leader, later, for_an_empty_replica), 41);
     assert_eq!(compact(&mut leader, later, |_| ()), 3);
 }
 

@@ -47,7 +47,7 @@ impl History {
             return;
         };
         if is_behind {
-            compaction.keep_markers();
+            compaction.keep_deletions_from(Offset::ZERO);
         }
         if let Some(operation) = fails_at {
             (replica.fs).lose_power_at(replica.fs.operations() + operation);
