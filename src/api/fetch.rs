@@ -4,34 +4,28 @@
 //! records, until there are enough, or until the timeout. Only then the records are read: from memory at once, and from
 //! disk on another thread. The caller's rights are checked before each plan, and again before the read.
 
+mod empty_batches;
+mod planning;
 mod requested;
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use futures_util::future::join_all;
-use tokio::sync::Notify;
-use tokio::time::{sleep_until, Instant};
-
 use super::current_leaders::CurrentLeaders;
-use super::{wait_time, ApiContext, Session};
-use klamm_actors::partition::{
-    FirstBatch, PlannedRead, Rack, Read, ReadFrom, ReadReply, ReadableBytes, Reader,
-};
+use super::{ApiContext, Session};
+use klamm_actors::partition::{FirstBatch, PlannedRead, ReadFrom, ReadReply};
 use klamm_engine::fetch_session::{
     FetchKey, PartitionFetch, PartitionResult, SessionRequest, NO_SESSION,
 };
-use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, Operation, Refusal, TopicId, TopicName};
+use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, TopicId, TopicName};
 use klamm_protocol::fetch::{
     AbortedTransaction, FetchPartition, FetchableTopicResponse, PartitionData, Request, Response,
 };
 use klamm_protocol::Records;
-use klamm_record::BatchHeader;
 
-use requested::{resolve, RequestedPartition, Rights};
-
-/// The plan for a partition, or the reason why it can't be read.
-type PlanResult = Result<ReadReply, Refusal>;
+use empty_batches::without_empty_batches;
+use planning::{first_batch_bytes, plans, wait};
+use requested::{resolve, RequestedPartition};
 
 pub async fn answer(
     context: &ApiContext,
@@ -118,39 +112,6 @@ fn refuse_all(mut topics: Topics, requested: &SessionRequest, error_code: ErrorC
     Response {
         error_code,
         ..topics.into_response(NO_SESSION)
-    }
-}
-
-/// Waits until there is enough to read, or until the timeout.
-async fn wait(
-    context: &ApiContext,
-    session: &Session,
-    request: &Request,
-    wanted: &[RequestedPartition],
-    bytes_max: usize,
-) -> Vec<PlanResult> {
-    let deadline = Instant::now() + wait_time(request.max_wait_ms);
-    let bytes_min = usize::try_from(request.min_bytes).unwrap_or(0);
-    let bytes_min = bytes_min.min(bytes_max);
-    let rack = Some(&*request.rack_id).filter(|rack| !rack.is_empty());
-    let rack = rack.map(|name| Rack {
-        name: name.into(),
-        listener: session.listener.name,
-    });
-    let isolation = isolation_of(request.isolation_level);
-    loop {
-        let more = Arc::new(Notify::new());
-        let rights = Rights::now(context);
-        let found = plan_all(context, session, wanted, isolation, &rack, &more).await;
-        if is_enough(&found, bytes_min).await {
-            return found;
-        }
-        tokio::select! {
-            () = more.notified() => {}
-            () = rights.changed() => {}
-            () = sleep_until(deadline) => return found,
-            () = context.stopping.cancelled() => return found,
-        }
     }
 }
 
@@ -298,77 +259,6 @@ impl RemainingLimit {
     }
 }
 
-/// Gets the plan of each partition. `more` is notified when one of them has more records.
-async fn plan_all(
-    context: &ApiContext,
-    session: &Session,
-    wanted: &[RequestedPartition],
-    isolation: Isolation,
-    rack: &Option<Rack>,
-    more: &Arc<Notify>,
-) -> Vec<PlanResult> {
-    join_all(wanted.iter().map(|wanted| async {
-        let name = wanted.readable(context, session)?;
-        let replica = context.replica(name, wanted.key.partition)?;
-        context.audit_access(session, Operation::Read, name);
-        let bytes_max = usize::try_from(wanted.ask.partition_max_bytes).unwrap_or(0);
-        let read = Read {
-            current_leader_epoch: wanted.ask.current_leader_epoch,
-            offset: wanted.ask.fetch_offset,
-            bytes_max: bytes_max.min(session.listener.fetch_bytes_max),
-            first: FirstBatch::Always,
-            isolation,
-            rack: rack.clone(),
-            reader: Some(Reader::new(more)),
-        };
-        replica.read(read).await
-    }))
-    .await
-}
-
-/// Whether the response can be sent. Errors are reported at once, and so are records of a closed segment. A request
-/// without partitions never waits: Java clients end their session with one.
-async fn is_enough(found: &[PlanResult], bytes_min: usize) -> bool {
-    let plans = found.iter().map(|found| plan(found.as_ref().ok()?));
-    let Some(plans) = plans.collect::<Option<Vec<&PlannedRead>>>() else {
-        return true;
-    };
-    if plans.is_empty() || !plans.iter().all(|plan| plan.reaches_end()) {
-        return true;
-    }
-    let at_most = plans.iter().map(|plan| plan.bytes_max()).sum::<usize>();
-    if at_most < bytes_min || bytes_min <= BatchHeader::LEN {
-        // If there are any bytes, they are at least a batch.
-        return at_most >= bytes_min;
-    }
-    let mut bytes = 0;
-    for plan in plans {
-        let ReadableBytes { total, .. } = plan.measure().await;
-        bytes += total.min(plan.bytes_max());
-    }
-    bytes >= bytes_min
-}
-
-/// The plan, unless the consumer should read from another replica, or there is an error.
-fn plan(reply: &ReadReply) -> Option<&PlannedRead> {
-    match &reply.found {
-        Ok(ReadFrom::Here(plan)) => Some(plan),
-        _ => None,
-    }
-}
-
-fn plans(found: &[PlanResult]) -> impl Iterator<Item = &PlannedRead> {
-    found.iter().flatten().filter_map(plan)
-}
-
-/// The size of the first batch, which is returned whole even if it exceeds the requested size.
-async fn first_batch_bytes(found: &[PlanResult]) -> usize {
-    match plans(found).find(|plan| !plan.is_empty()) {
-        Some(plan) if plan.is_limited() => plan.measure().await.first_batch,
-        _ => 0,
-    }
-}
-
 async fn read(
     wanted: &RequestedPartition,
     reply: ReadReply,
@@ -392,7 +282,13 @@ async fn read(
         Err(refusal) => Err(refusal),
     };
     match read {
-        Ok(bytes) => data.records = Records(bytes),
+        Ok(bytes) => {
+            let end = match isolation {
+                Isolation::ReadUncommitted => data.high_watermark,
+                Isolation::ReadCommitted => data.last_stable_offset,
+            };
+            data.records = Records(without_empty_batches(bytes, end));
+        }
         Err(refusal) => data.error_code = refusal.code,
     }
     if let Some(aborted) = reply.aborted {

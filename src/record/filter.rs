@@ -69,6 +69,16 @@ impl Removed {
 }
 
 impl BatchHeader {
+    /// Whether the batch consists of this header alone, and has the right checksum.
+    pub fn is_valid_empty_batch(&self) -> bool {
+        if self.record_count != 0 || self.size() != BatchHeader::LEN {
+            return false;
+        }
+        let mut bytes = [0; BatchHeader::LEN];
+        self.encode(&mut bytes);
+        self.check_crc(&bytes).is_ok()
+    }
+
     /// Whether compaction may have removed a tombstone or a marker from this batch's offsets.
     pub fn may_lack_deletions(&self) -> bool {
         match self.record_count {

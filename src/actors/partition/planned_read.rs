@@ -64,6 +64,7 @@ impl PlannedRead {
         measured.unwrap_or(ReadableBytes {
             total: self.bytes_max(),
             first_batch: self.bytes_max(),
+            skip_to: None,
         })
     }
 

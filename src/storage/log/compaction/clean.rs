@@ -220,6 +220,11 @@ impl Compaction {
             true => Filtered::Nothing,
             false => self.without_superseded(known, batch),
         };
+        // Some clients can't get past an empty batch that nothing follows.
+        let filtered = match filtered {
+            Filtered::Nothing if header.next_offset() == self.cleanable_to => Filtered::All,
+            filtered => filtered,
+        };
         let became = match filtered {
             Filtered::Nothing => Batches::Removed,
             _ => Batches::Kept,

@@ -21,13 +21,16 @@ pub struct Extent {
     segment_end: u64,
 }
 
-/// Sizes in bytes.
+/// What a range contains. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReadableBytes {
     /// The size of all batches in the range.
     pub total: usize,
     /// The size of the first batch, which is 0 if there is none.
     pub first_batch: usize,
+    /// If the range starts with empty batches: the offset after them, or that of the last one if
+    /// the reader may read nothing after it.
+    pub skip_to: Option<Offset>,
 }
 
 impl ReadPlan {
@@ -74,29 +77,49 @@ impl Extent {
     }
 
     fn measure_by(&self, read: &ReadAt<'_>) -> io::Result<Option<ReadableBytes>> {
-        let Some((begin, first_batch)) = self.batch_with(self.from, self.from_near, read)? else {
+        let Some((begin, first)) = self.batch_with(self.from, self.from_near.position, read)?
+        else {
             return Ok(None);
         };
         let end = match self.upper_near {
-            Some(near) => match self.batch_with(self.upper, near, read)? {
+            Some(near) => match self.batch_with(self.upper, near.position, read)? {
                 Some((end, _)) => end,
                 None => return Ok(None),
             },
             None => self.segment_end,
         };
-        let total = usize::try_from(end.saturating_sub(begin)).unwrap_or(usize::MAX);
-        Ok(Some(ReadableBytes { total, first_batch }))
+        let mut skip_to = None;
+        let mut next = (begin, first);
+        while let (position, Some(header)) = next {
+            // Only a batch with a valid checksum at the expected offset proves that nothing is skipped.
+            let is_in_place = skip_to.map_or(header.base_offset <= self.from, |to| {
+                header.base_offset == to
+            });
+            if !is_in_place || !header.is_valid_empty_batch() || header.next_offset() >= self.upper
+            {
+                break;
+            }
+            skip_to = Some(header.next_offset());
+            match self.batch_with(header.next_offset(), position + header.size() as u64, read)? {
+                Some(found) => next = found,
+                None => return Ok(None),
+            }
+        }
+        Ok(Some(ReadableBytes {
+            total: usize::try_from(end.saturating_sub(begin)).unwrap_or(usize::MAX),
+            first_batch: first.map_or(0, |header| header.size()),
+            skip_to,
+        }))
     }
 
-    /// The position and size of the batch that contains `offset`, searched from `near` on. Damage
-    /// ends the search without an error, since the following read reports it.
+    /// The position and header of the batch that contains `offset`, searched from `position` on.
+    /// Damage ends the search without an error, since the following read reports it.
     fn batch_with(
         &self,
         offset: Offset,
-        near: OffsetPosition,
+        mut position: u64,
         read: &ReadAt<'_>,
-    ) -> io::Result<Option<(u64, usize)>> {
-        let mut position = near.position;
+    ) -> io::Result<Option<(u64, Option<BatchHeader>)>> {
         let mut header = [0; BatchHeader::LEN];
         while position < self.segment_end {
             match read(&mut header, position)? {
@@ -108,11 +131,11 @@ impl Extent {
                 break;
             };
             if header.next_offset() > offset {
-                return Ok(Some((position, header.size())));
+                return Ok(Some((position, Some(header))));
             }
             position += header.size() as u64;
         }
-        Ok(Some((position, 0)))
+        Ok(Some((position, None)))
     }
 }
 
@@ -136,7 +159,9 @@ mod tests {
                 let plan = log.plan_read(from, upper, 1 << 20, FirstBatch::Always);
                 let plan = plan.unwrap();
                 let read = plan.read().unwrap();
-                let ReadableBytes { total, first_batch } = plan.extent().measure().unwrap();
+                let ReadableBytes {
+                    total, first_batch, ..
+                } = plan.extent().measure().unwrap();
                 assert_eq!(total, read.len(), "{from} to {upper}");
                 if let Ok(header) = BatchHeader::decode(&read) {
                     assert_eq!(first_batch, header.size(), "{from} to {upper}");

@@ -1,0 +1,160 @@
+//! Plans the reads of a Fetch request, and waits until there is enough to read.
+
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use tokio::sync::Notify;
+use tokio::time::{sleep_until, Instant};
+
+use super::isolation_of;
+use super::requested::{RequestedPartition, Rights};
+use crate::{wait_time, ApiContext, Session};
+use klamm_actors::partition::{
+    FirstBatch, PartitionHandle, PlannedRead, Rack, Read, ReadFrom, ReadReply, ReadableBytes,
+    Reader,
+};
+use klamm_model::{Isolation, Offset, Operation, Refusal};
+use klamm_protocol::fetch::Request;
+use klamm_record::BatchHeader;
+
+/// The plan for a partition, or the reason why it can't be read.
+type PlanResult = Result<ReadReply, Refusal>;
+
+/// Waits until there is enough to read, or until the timeout. `bytes_max` is the limit for the whole response.
+pub(super) async fn wait(
+    context: &ApiContext,
+    session: &Session,
+    request: &Request,
+    wanted: &[RequestedPartition],
+    bytes_max: usize,
+) -> Vec<PlanResult> {
+    let deadline = Instant::now() + wait_time(request.max_wait_ms);
+    let bytes_min = usize::try_from(request.min_bytes).unwrap_or(0);
+    let bytes_min = bytes_min.min(bytes_max);
+    let rack = Some(&*request.rack_id).filter(|rack| !rack.is_empty());
+    let mut round = Round {
+        context,
+        session,
+        isolation: isolation_of(request.isolation_level),
+        rack: rack.map(|name| Rack {
+            name: name.into(),
+            listener: session.listener.name,
+        }),
+        bytes_max,
+        more: Arc::default(),
+    };
+    loop {
+        let rights = Rights::now(context);
+        let found = join_all(wanted.iter().map(|wanted| round.plan(wanted))).await;
+        if is_enough(&found, bytes_min).await {
+            return found;
+        }
+        tokio::select! {
+            () = round.more.notified() => {}
+            () = rights.changed() => {}
+            () = sleep_until(deadline) => return found,
+            () = context.stopping.cancelled() => return found,
+        }
+        round.more = Arc::default();
+    }
+}
+
+/// One round of planning all partitions.
+struct Round<'a> {
+    context: &'a ApiContext,
+    session: &'a Session,
+    isolation: Isolation,
+    rack: Option<Rack>,
+    bytes_max: usize,
+    /// Notified when a partition has more records.
+    more: Arc<Notify>,
+}
+
+impl Round<'_> {
+    async fn plan(&self, wanted: &RequestedPartition) -> PlanResult {
+        let Round {
+            context, session, ..
+        } = self;
+        let name = wanted.readable(context, session)?;
+        let replica = context.replica(name, wanted.key.partition)?;
+        context.audit_access(session, Operation::Read, name);
+        self.plan_records(&replica, wanted).await
+    }
+
+    /// Plans a read that finds records, if there are any: it doesn't end after empty batches, because of a limit or
+    /// with its segment.
+    async fn plan_records(
+        &self,
+        replica: &PartitionHandle,
+        wanted: &RequestedPartition,
+    ) -> PlanResult {
+        let mut offset = wanted.ask.fetch_offset;
+        loop {
+            let reply = replica.read(self.read(wanted, offset)).await?;
+            let partial = plan(&reply).filter(|plan| plan.is_limited() || !plan.reaches_end());
+            let Some(partial) = partial else {
+                return Ok(reply);
+            };
+            match partial.measure().await.skip_to {
+                Some(next) => offset = next,
+                None => return Ok(reply),
+            }
+        }
+    }
+
+    fn read(&self, wanted: &RequestedPartition, offset: Offset) -> Read {
+        let bytes_max = usize::try_from(wanted.ask.partition_max_bytes).unwrap_or(0);
+        Read {
+            current_leader_epoch: wanted.ask.current_leader_epoch,
+            offset,
+            bytes_max: bytes_max.min(self.bytes_max),
+            first: FirstBatch::Always,
+            isolation: self.isolation,
+            rack: self.rack.clone(),
+            reader: Some(Reader::new(&self.more)),
+        }
+    }
+}
+
+/// Whether the response can be sent. Errors are reported at once, and so are records of a closed segment. A request
+/// without partitions never waits: Java clients end their session with one.
+async fn is_enough(found: &[PlanResult], bytes_min: usize) -> bool {
+    let plans = found.iter().map(|found| plan(found.as_ref().ok()?));
+    let Some(plans) = plans.collect::<Option<Vec<&PlannedRead>>>() else {
+        return true;
+    };
+    if plans.is_empty() || !plans.iter().all(|plan| plan.reaches_end()) {
+        return true;
+    }
+    let at_most = plans.iter().map(|plan| plan.bytes_max()).sum::<usize>();
+    if at_most < bytes_min || bytes_min <= BatchHeader::LEN {
+        // If there are any bytes, they are at least a batch.
+        return at_most >= bytes_min;
+    }
+    let mut bytes = 0;
+    for plan in plans {
+        let ReadableBytes { total, .. } = plan.measure().await;
+        bytes += total.min(plan.bytes_max());
+    }
+    bytes >= bytes_min
+}
+
+/// The plan, unless the consumer should read from another replica, or there is an error.
+fn plan(reply: &ReadReply) -> Option<&PlannedRead> {
+    match &reply.found {
+        Ok(ReadFrom::Here(plan)) => Some(plan),
+        _ => None,
+    }
+}
+
+pub(super) fn plans(found: &[PlanResult]) -> impl Iterator<Item = &PlannedRead> {
+    found.iter().flatten().filter_map(plan)
+}
+
+/// The size of the first batch, which is returned whole even if it exceeds the requested size.
+pub(super) async fn first_batch_bytes(found: &[PlanResult]) -> usize {
+    match plans(found).find(|plan| !plan.is_empty()) {
+        Some(plan) if plan.is_limited() => plan.measure().await.first_batch,
+        _ => 0,
+    }
+}
