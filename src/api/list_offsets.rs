@@ -1,17 +1,20 @@
 //! ListOffsets: the first and last offset of a partition, or the offset for a timestamp.
 
+use futures_util::future::join_all;
+
 use super::fetch::isolation_of;
 use super::{ApiContext, SeenPartitions, Session};
-use klamm_actors::partition::{FindOffset, TimestampedOffset};
+use klamm_actors::partition::{FindOffset, PartitionHandle, TimestampedOffset};
 use klamm_model::{
     ErrorCode, Isolation, LeaderEpoch, Offset, Operation, Refusal, Resource, Timestamp,
 };
 use klamm_protocol::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsTopic, ListOffsetsTopicResponse,
-    Request, Response,
+    Request, Response, EARLIEST_TIMESTAMP,
 };
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
+    await_acknowledged(context, session, &request.topics).await;
     let mut topics = Vec::with_capacity(request.topics.len());
     let isolation = isolation_of(request.isolation_level);
     let mut repeated = repeated(&request.topics);
@@ -38,6 +41,21 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         topics,
         ..Default::default()
     }
+}
+
+/// Waits for the syncs of all partitions at the same time, so that the offsets include what was written with acks=1.
+async fn await_acknowledged(context: &ApiContext, session: &Session, topics: &[ListOffsetsTopic]) {
+    let may_describe = |topic: &&ListOffsetsTopic| {
+        context.allows(session, Operation::Describe, Resource::topic(&topic.name))
+    };
+    let replicas = topics.iter().filter(may_describe).flat_map(|topic| {
+        let partitions = topic.partitions.iter();
+        let partitions = partitions.filter(|it| it.timestamp != EARLIEST_TIMESTAMP);
+        partitions.filter_map(|it| context.replica(&topic.name, it.partition_index).ok())
+    });
+    let is_behind = |replica: &PartitionHandle| replica.gauges().has_acknowledged_unsynced();
+    let behind: Vec<_> = replicas.filter(is_behind).collect();
+    join_all(behind.iter().map(PartitionHandle::await_acknowledged)).await;
 }
 
 /// The repeated partitions. As in Kafka they get an error each time, since a client stores only one response for each

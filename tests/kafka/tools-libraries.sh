@@ -47,7 +47,6 @@ library_writes() {
         "$klamm" topic create "$topic"
         timeout "$check_seconds_max" "$@" produce "$klamm_kafka" "$topic" "$codec" <"$work/lines"
         batches_are "$codec" "$topic"
-        await_end "$topic" "$lines"
         "$klamm" consume "$topic" >"$work/read"
         cmp "$work/lines" "$work/read"
     done

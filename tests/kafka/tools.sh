@@ -92,17 +92,6 @@ end_offset() {
     "$klamm" topic describe "$1" --output json | awk '/"end_offset":/ { sum += $2 } END { print sum }'
 }
 
-# await_end TOPIC OFFSET: with acks=1, the default of some libraries, records can be read a moment after their
-# acknowledgement.
-await_end() {
-    local tries=200
-    until [ "$(end_offset "$1")" -ge "$2" ]; do
-        tries=$((tries - 1))
-        [ $tries -gt 0 ] || return 1
-        sleep 0.05
-    done
-}
-
 # all_batches_are CODEC TOPIC: in the files of the log. A client that misses an API in ApiVersions
 # sends uncompressed, and says nothing.
 all_batches_are() {

@@ -1,13 +1,16 @@
 //! [`PartitionHandle`]: how the rest of the node reaches its replica of a partition, in whichever role.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use actix::prelude::*;
-use tokio::sync::OwnedMutexGuard;
+use tokio::sync::{oneshot, OwnedMutexGuard};
+use tokio::time::timeout;
 
 use super::follower::{PartitionFollower, Pushed};
-use super::leader::{AppendMarker, DeleteRecords, Deleted, FollowerReplied, PartitionLeader};
+use super::leader::{
+    AppendMarker, AwaitAcknowledged, DeleteRecords, Deleted, FollowerReplied, PartitionLeader,
+};
 use super::log_leases::{LogLease, LogLeases};
 use super::messages::{
     Append, AppendItem, AppendTicket, Close, Closing, EpochEnd, FindEpochEnd, FindOffset,
@@ -28,6 +31,8 @@ use klamm_storage::log::{ActiveProducer, TimestampedOffset};
 /// THROTTLING_QUOTA_EXCEEDED, which they don't expect here, librdkafka would fail the record and Java's consumer throw.
 const RETRY_APPEND: ErrorCode = ErrorCode::NotEnoughReplicas;
 const RETRY_READ: ErrorCode = ErrorCode::OffsetNotAvailable;
+/// How long a reader waits for the sync of acknowledged records. With a disk that hangs, it then reads what is synced.
+const SYNC_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Stays valid when the replica is restarted or changes its role. At most one replica runs at a time.
 #[derive(Clone)]
@@ -102,6 +107,17 @@ impl PartitionHandle {
         }
     }
 
+    /// Waits until the records that were acknowledged with acks=1 are readable, if they lack only the leader's sync.
+    pub async fn await_acknowledged(&self) {
+        if !self.gauges.has_acknowledged_unsynced() {
+            return;
+        }
+        let (done, is_done) = oneshot::channel();
+        if self.leader.post(AwaitAcknowledged(done)).is_ok() {
+            let _ = timeout(SYNC_WAIT_MAX, is_done).await;
+        }
+    }
+
     /// Plans a read. A follower serves it only if the reader names its rack; others look for the leader, and have to
     /// learn that it isn't here.
     pub async fn read(&self, read: Read) -> Result<ReadReply, Refusal> {
@@ -135,6 +151,7 @@ impl PartitionHandle {
 
     /// Returns when the leader has deleted them. [`Deleted`] waits for the other replicas.
     pub async fn delete_records(&self, ask: DeleteRecords) -> Result<Deleted, Refusal> {
+        self.await_acknowledged().await;
         let deleted = self.leader.ask(ask).await;
         deleted.unwrap_or_else(|why| Err(self.refusal(why, ErrorCode::ThrottlingQuotaExceeded)))
     }

@@ -318,6 +318,11 @@ impl LogKeeper {
         Ok(self.log.synced_offset())
     }
 
+    /// Whether the last sync has succeeded.
+    pub fn can_sync(&self) -> bool {
+        self.sync_retry == SyncRetry::Off
+    }
+
     fn schedule_sync_retry<A: LogActor>(&mut self, context: &mut Context<A>) {
         if self.sync_retry == SyncRetry::Scheduled {
             return;

@@ -1,6 +1,6 @@
 //! The context that every replica starts with, as leader or follower.
 
-use std::sync::atomic::{AtomicI32, AtomicI64, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 use super::traffic::{Appended, NodeTraffic, Traffic, TrafficCounts};
@@ -48,6 +48,7 @@ pub struct PartitionGauges {
     high_watermark: AtomicI64,
     last_stable: AtomicI64,
     size_bytes: AtomicU64,
+    acknowledged_unsynced: AtomicBool,
     /// Of the topic, and of all replicas of the node.
     traffic: [Arc<Traffic>; 2],
     refusals_logged: Mutex<LogLimiter>,
@@ -114,6 +115,15 @@ impl PartitionGauges {
         self.high_watermark.store(high_watermark.0, Relaxed);
         self.last_stable.store(log.last_stable_offset().0, Relaxed);
         self.size_bytes.store(log.size_bytes(), Relaxed);
+    }
+
+    pub(crate) fn set_acknowledged_unsynced(&self, is_so: bool) {
+        self.acknowledged_unsynced.store(is_so, Relaxed);
+    }
+
+    /// Whether only the leader's sync keeps acknowledged records from readers.
+    pub fn has_acknowledged_unsynced(&self) -> bool {
+        self.acknowledged_unsynced.load(Relaxed)
     }
 
     /// The first record that can be read.

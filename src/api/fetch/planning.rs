@@ -41,6 +41,7 @@ pub(super) async fn wait(
             listener: session.listener.name,
         }),
         bytes_max,
+        is_first: true,
         more: Arc::default(),
     };
     loop {
@@ -55,6 +56,7 @@ pub(super) async fn wait(
             () = sleep_until(deadline) => return found,
             () = context.stopping.cancelled() => return found,
         }
+        round.is_first = false;
         round.more = Arc::default();
     }
 }
@@ -66,6 +68,7 @@ struct Round<'a> {
     isolation: Isolation,
     rack: Option<Rack>,
     bytes_max: usize,
+    is_first: bool,
     /// Notified when a partition has more records.
     more: Arc<Notify>,
 }
@@ -78,7 +81,19 @@ impl Round<'_> {
         let name = wanted.readable(context, session)?;
         let replica = context.replica(name, wanted.key.partition)?;
         context.audit_access(session, Operation::Read, name);
-        self.plan_records(&replica, wanted).await
+        let is_behind = self.is_first && replica.gauges().has_acknowledged_unsynced();
+        let reply = self.plan_records(&replica, wanted).await?;
+        // A consumer that gets to the end expects what was acknowledged before it asked.
+        match plan(&reply).filter(|_| is_behind) {
+            Some(plan) if reads_everything(plan).await => {
+                Box::pin(async {
+                    replica.await_acknowledged().await;
+                    self.plan_records(&replica, wanted).await
+                })
+                .await
+            }
+            _ => Ok(reply),
+        }
     }
 
     /// Plans a read that finds records, if there are any: it doesn't end after empty batches, because of a limit or
@@ -114,6 +129,11 @@ impl Round<'_> {
             reader: Some(Reader::new(&self.more)),
         }
     }
+}
+
+async fn reads_everything(plan: &PlannedRead) -> bool {
+    let readable = plan.measure().await;
+    plan.reaches_end() && readable.total <= plan.bytes_max().max(readable.first_batch)
 }
 
 /// Whether the response can be sent. Errors are reported at once, and so are records of a closed segment. A request

@@ -121,6 +121,8 @@ pub struct LeaderReplica<P, F> {
     /// Where the log ended when the epoch began.
     epoch_start: Offset,
     high_watermark: Offset,
+    /// The end of the last batch that was acknowledged without waiting for its commit.
+    acknowledged_early: Offset,
     producers: VecDeque<Producer<P>>,
     readers: Readers<F>,
 }
@@ -142,6 +144,7 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
             synced: start.synced,
             epoch_start: start.log_end,
             high_watermark: start.high_watermark,
+            acknowledged_early: Offset::ZERO,
             producers: VecDeque::new(),
             readers: Readers::default(),
         };
@@ -320,6 +323,19 @@ impl<P, F: Waiter> LeaderReplica<P, F> {
             },
         );
         Commit::Waits
+    }
+
+    /// A producer is answered at once for its records below `until`, as with acks=1.
+    pub fn acknowledged_early(&mut self, until: Offset) {
+        self.acknowledged_early = self.acknowledged_early.max(until);
+    }
+
+    /// The end of the acknowledged records, if only this node's sync keeps them from readers. Kafka doesn't sync, so
+    /// there they would be readable already.
+    pub fn acknowledged_unsynced(&self) -> Option<Offset> {
+        let is_alone = || self.membership.in_sync.len() == 1 && self.committable().is_some();
+        let is_unsynced = self.acknowledged_early > self.synced.max(self.high_watermark);
+        (is_unsynced && is_alone()).then_some(self.acknowledged_early)
     }
 
     /// Lets a reader that has seen this high watermark wait for the next one.

@@ -109,6 +109,8 @@ impl PartitionLeader {
             }
         }
         self.gauges.appended(appended);
+        // Before the answers, after which a producer may ask for the log's end at once.
+        self.release_sync_waiters();
         AppendTicket::answer_all(answers);
         self.release(released);
         self.commit_appended(context);
@@ -152,6 +154,7 @@ impl PartitionLeader {
             log_start_offset: self.keeper.log.start_offset(),
         };
         if acks != Acks::All {
+            self.replica.acknowledged_early(appended.next_offset);
             return Some((ticket, Ok(receipt)));
         }
         let waiting = Waiting {

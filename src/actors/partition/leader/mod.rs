@@ -6,6 +6,7 @@
 //! When the actor panics, its in-memory state of the log isn't used again: the supervisor opens the log from disk, and
 //! starts another leader in the next leader epoch.
 
+mod acknowledged;
 mod append;
 mod append_errors;
 mod beyond_end;
@@ -39,10 +40,12 @@ use klamm_engine::supervision::Assignment;
 use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, Refusal, Uptime};
 use klamm_storage::log::LogError;
 
+use acknowledged::SyncWaiter;
 use append::{Expiry, Waiting};
 use delete_records::Deletion;
 use replicate::Pushing;
 
+pub use acknowledged::AwaitAcknowledged;
 pub use delete_records::{DeleteRecords, Deleted};
 pub use isr::IsrProposer;
 pub use replicate::FollowerReplied;
@@ -59,6 +62,7 @@ pub struct PartitionLeader {
     stable_readers: StableReaders,
     beyond_end: ReadsBeyondEnd,
     deletions: Vec<Deletion>,
+    sync_waiters: Vec<SyncWaiter>,
     verifications: Verifications<AppendItem>,
     expiry: Expiry,
     gauges: Arc<PartitionGauges>,
@@ -99,6 +103,7 @@ impl PartitionLeader {
             stable_readers: StableReaders::default(),
             beyond_end: ReadsBeyondEnd::default(),
             deletions: Vec::new(),
+            sync_waiters: Vec::new(),
             verifications: Verifications::default(),
             expiry: Expiry::Off,
             gauges: context.gauges,
@@ -144,6 +149,7 @@ impl PartitionLeader {
         self.keeper.log.set_high_watermark(high_watermark);
         self.stable_readers.wake_if_moved(&self.keeper.log);
         self.update_gauges();
+        self.release_sync_waiters();
     }
 
     fn find_read(&mut self, read: &Read, context: &mut Context<Self>) -> Result<ReadFrom, Refusal> {
@@ -259,6 +265,7 @@ impl Handler<Synced> for PartitionLeader {
                 self.push_all(context);
             }
             Err(refusal) => {
+                self.sync_waiters.clear();
                 let refused = self.replica.sync_refused().into_iter();
                 AppendTicket::answer_all(refused.map(|w| (w.ticket, Err(refusal.clone().into()))));
             }
