@@ -17,6 +17,7 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
     };
     if error_code.is_ok() {
         log::debug!("a client has connected: {name} {version}");
+        session.set_client_software(name);
     }
     let response = match session.listener.encoding {
         Encoding::MessagePack => {

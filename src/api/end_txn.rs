@@ -9,6 +9,8 @@ use klamm_protocol::Encoding;
 
 /// First version that returns a new epoch (KIP-890).
 const NEW_EPOCH_VERSION: i16 = 5;
+/// How the names of the clients begin (KIP-511) that repeat an EndTxn after CONCURRENT_TRANSACTIONS.
+const CLIENTS_THAT_RETRY: [&str; 4] = ["apache-kafka-java", "confluent-kafka", "kgo", "librdkafka"];
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let is_kafkas = session.listener.encoding == Encoding::Kafka;
@@ -52,10 +54,15 @@ async fn end(
             false => None,
         },
         connection: session.connection,
+        client_retries: retries(&session.client_software()),
     };
     let request = transaction::Request::End(request.transactional_id.into(), end);
     match context.transactions.ask(request).await? {
         Answer::Producer(next) => Ok(next),
         _ => Err(ErrorCode::UnknownServerError.into()),
     }
+}
+
+fn retries(software: &str) -> bool {
+    (CLIENTS_THAT_RETRY.iter()).any(|name| software.starts_with(name))
 }

@@ -64,10 +64,12 @@ pub struct Session {
     version: i16,
 }
 
-/// The part of a session that depends on the client ID.
+/// What the client says about itself, and what depends on that.
 struct Client {
     /// From the last request.
     id: RefCell<Arc<str>>,
+    /// The name of its library, from ApiVersions. Empty if it hasn't sent one.
+    software: RefCell<Arc<str>>,
     throttle: Rc<Throttle>,
 }
 
@@ -90,6 +92,7 @@ impl Session {
             connection: ConnectionId(CONNECTIONS.fetch_add(1, Relaxed)),
             client: Rc::new(Client {
                 id: RefCell::default(),
+                software: RefCell::default(),
                 throttle: Rc::new(Throttle::new(context)),
             }),
             caller: Rc::new(caller),
@@ -145,6 +148,14 @@ impl Session {
             true => TransactionVersion::V1,
             false => TransactionVersion::V2,
         }
+    }
+
+    pub(crate) fn client_software(&self) -> Arc<str> {
+        self.client.software.borrow().clone()
+    }
+
+    pub(crate) fn set_client_software(&self, name: &str) {
+        self.client.software.replace(name.into());
     }
 
     /// Stores the `client_id` of a request. It rarely changes.

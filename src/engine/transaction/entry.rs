@@ -292,7 +292,7 @@ impl<T> Entry<T> {
                 let decision = decide::end(known, end)?;
                 let may_be_late = end.version == TransactionVersion::V1
                     && self.state() == Some(TransactionState::Ongoing);
-                match may_be_late && !self.connections.admit_end(end.connection) {
+                match may_be_late && !self.connections.admit_end(end) {
                     true => Err(ErrorCode::ConcurrentTransactions.into()),
                     false => Ok(decision),
                 }

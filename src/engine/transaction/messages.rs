@@ -75,6 +75,8 @@ pub struct End {
     pub unused_producer_id: Option<i64>,
     /// The producer's connection.
     pub connection: ConnectionId,
+    /// Whether the client is known to send the request again after CONCURRENT_TRANSACTIONS.
+    pub client_retries: bool,
 }
 
 /// The answer to a [`Request`].

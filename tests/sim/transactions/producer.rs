@@ -205,6 +205,7 @@ impl Producer {
                     version,
                     unused_producer_id: (producer.epoch == EPOCH_MAX).then_some(unused_producer_id),
                     connection,
+                    client_retries: true,
                 };
                 Request::End(id, end)
             }

@@ -223,6 +223,7 @@ fn end_over(connection: u64, epoch: i16, outcome: Outcome, version: TransactionV
         version,
         unused_producer_id: Some(UNUSED_ID),
         connection: ConnectionId(connection),
+        client_retries: true,
     };
     Request::End("t".into(), end)
 }

@@ -143,6 +143,17 @@ fn a_new_coordinator_takes_an_end_of_version_1_only_when_it_is_repeated() {
 }
 
 #[test]
+fn a_new_coordinator_takes_the_first_end_of_a_client_that_may_not_repeat_it() {
+    let mut runtime = Runtime::open_in_epoch(0);
+    runtime.fail_over();
+    let mut request = end(0, Commit, V1);
+    if let Request::End(_, end) = &mut request {
+        end.client_retries = false;
+    }
+    assert_eq!(runtime.ask(request), goes_on_in(0));
+}
+
+#[test]
 fn nothing_can_be_aborted_but_not_committed() {
     let mut runtime = Runtime::in_epoch(0);
     assert_eq!(
