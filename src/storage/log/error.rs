@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
+use super::producer_state::PRODUCERS_ADMITTED_MAX;
 use super::segment::OffsetPosition;
 use super::transactions::OPEN_TRANSACTIONS_MAX;
 use crate::fs::is_failed_sync;
@@ -191,6 +192,9 @@ pub enum AppendError {
     /// The batch would open one transaction too many.
     #[error("the partition has {OPEN_TRANSACTIONS_MAX} open transactions, which is the limit")]
     TooManyTransactions,
+    /// The batch is from one producer too many.
+    #[error("{PRODUCERS_ADMITTED_MAX} idempotent producers have recently written to the partition, which is the limit")]
+    TooManyProducers,
     /// A newer leader has already written to the log.
     #[error("leader epoch {got} has ended: the log has records of epoch {current}")]
     FencedLeaderEpoch {
@@ -241,7 +245,9 @@ impl AppendError {
             AppendError::FencedCoordinator { .. } => ErrorCode::TransactionCoordinatorFenced,
             AppendError::TransactionOpen { .. } => ErrorCode::InvalidTxnState,
             // With this code all clients send the batch again.
-            AppendError::TooManyTransactions => ErrorCode::NotEnoughReplicas,
+            AppendError::TooManyTransactions | AppendError::TooManyProducers => {
+                ErrorCode::NotEnoughReplicas
+            }
             AppendError::FencedLeaderEpoch { .. } => ErrorCode::FencedLeaderEpoch,
             AppendError::TooLarge { .. } => ErrorCode::MessageTooLarge,
             AppendError::UnexpectedOffset { .. } => ErrorCode::UnexpectedOffset,

@@ -29,11 +29,16 @@ use klamm_record::{sequence_after, BatchHeader, TimestampType};
 /// (KIP-98).
 const BATCHES_KEPT_MAX: usize = 5;
 
-/// How many producers a log remembers. Above that, the tenth of them that has been idle for longest
-/// is forgotten. A batch that a forgotten producer sends again is stored twice. So there is space
-/// for all that write within a client's delivery timeout: 150 new producers a second for two
-/// minutes.
-pub(super) const PRODUCERS_MAX: usize = 20_000;
+/// While a log remembers more producers than this, it forgets them after [`CROWDED_EXPIRATION_MS`].
+const PRODUCERS_CROWDED: usize = 20_000;
+/// Three times the longest delivery timeout among the defaults of Java's client and librdkafka.
+const CROWDED_EXPIRATION_MS: i64 = 15 * 60 * 1000;
+/// A leader that remembers so many producers refuses new ones. It can't forget others earlier,
+/// since a batch that they send again would be stored twice.
+pub(super) const PRODUCERS_ADMITTED_MAX: usize = 100_000;
+/// A replay or a follower can refuse nothing. At this number it forgets the tenth of the producers
+/// that has been idle for longest, which leaves more than its leader had.
+pub(super) const PRODUCERS_MAX: usize = 120_000;
 
 /// A remembered batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -211,7 +216,10 @@ impl ProducerState {
 
     fn check_sequence(&self, header: &BatchHeader) -> Result<Option<Duplicate>, AppendError> {
         let Some(producer) = self.producers.get(&header.producer_id) else {
-            return Ok(None);
+            return match self.producers.len() < PRODUCERS_ADMITTED_MAX {
+                true => Ok(None),
+                false => Err(AppendError::TooManyProducers),
+            };
         };
         if header.producer_epoch < producer.epoch {
             return Err(AppendError::stale_epoch(header.producer(), producer.epoch));
@@ -322,7 +330,7 @@ impl ProducerState {
         if !is_idempotent(header) || header.base_sequence != 0 {
             return;
         }
-        if self.producers.len() < PRODUCERS_MAX {
+        if self.producers.len() < PRODUCERS_ADMITTED_MAX {
             let producer = self.producers.entry(header.producer_id);
             producer.or_insert_with(|| Producer {
                 epoch: header.producer_epoch,
@@ -359,8 +367,11 @@ impl ProducerState {
         }
     }
 
-    /// Forgets producers that have been idle for `expiration_ms`.
-    pub fn expire(&mut self, now: Timestamp, expiration_ms: i64) {
+    /// Forgets producers that have been idle for `expiration_ms`, or earlier if there are many.
+    pub fn expire(&mut self, now: Timestamp, mut expiration_ms: i64) {
+        if self.producers.len() > PRODUCERS_CROWDED {
+            expiration_ms = expiration_ms.min(CROWDED_EXPIRATION_MS);
+        }
         let transactions = &mut self.transactions;
         self.producers.retain(|id, p| {
             let stays = now - p.last_seen < expiration_ms || transactions.open_from(*id).is_some();

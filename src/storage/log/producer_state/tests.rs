@@ -142,6 +142,22 @@ fn producers_are_bounded_by_age_and_by_number() {
 }
 
 #[test]
+fn a_crowded_leader_refuses_new_producers_instead_of_forgetting_one_that_may_retry() {
+    let mut state = ProducerState::default();
+    let all = PRODUCERS_ADMITTED_MAX as i64;
+    for id in 0..all {
+        state.record(&batch(id, 0, 0, 1), Offset(id), Timestamp(id));
+    }
+    let (first, new) = (batch(0, 0, 0, 1), batch(all, 0, 0, 1));
+    let day_ms = 86_400_000;
+    state.expire(Timestamp(CROWDED_EXPIRATION_MS - 1), day_ms);
+    assert!(state.check(&first).unwrap().is_some(), "it is a duplicate");
+    assert_eq!(state.check(&new), Err(AppendError::TooManyProducers));
+    state.expire(Timestamp(CROWDED_EXPIRATION_MS), day_ms);
+    assert_eq!(state.check(&new), Ok(None));
+}
+
+#[test]
 fn the_tenth_that_wrote_longest_ago_is_forgotten_also_where_all_are_as_old() {
     let all = PRODUCERS_MAX as i64;
     let forgotten = all / 10;
