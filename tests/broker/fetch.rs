@@ -427,3 +427,20 @@ fn retention_by_bytes_drops_the_oldest_segments_and_keeps_offsets() {
         );
     }
 }
+
+/// Each request follows its write at once, so that the sync is mostly still under way.
+#[test]
+fn a_record_that_is_acknowledged_with_acks_1_is_there_for_the_next_request() {
+    let broker = Setup::new().start();
+    let (mut writer, mut reader) = (broker.connect_kafka(), broker.connect_kafka());
+    writer.create_topic("orders", 1, &[]);
+    for offset in 0..300 {
+        writer.produce("orders", 0, 1, batch(&["one"]));
+        let end = match offset % 3 {
+            0 => reader.offset_at("orders", LATEST_TIMESTAMP).offset,
+            1 => reader.fetch("orders", 0, offset - 1).high_watermark,
+            _ => delete_before(&mut reader, "orders", -1).1,
+        };
+        assert_eq!(end, Offset(offset + 1));
+    }
+}
