@@ -8,7 +8,7 @@
 //! - Above it, recovery can't tell a torn write from synced data that was damaged later, and cuts
 //!   both. A bit flip *together with* a crash can therefore go unnoticed on this replica if it hits
 //!   records newer than the last checkpoint. The other replicas still have them.
-//! - The log start offset of a DeleteRecords request is durable with the next checkpoint.
+//! - A new log start offset is durable with a checkpoint, which DeleteRecords waits for.
 //!
 //! The file is a few lines of text with a checksum at the end, and is replaced as a whole. The line
 //! `segments stale` says that the log is being reset to its start offset, and that the segments in

@@ -15,6 +15,7 @@
 //! | [`wire`], [`requests`], [`batches`] | a client that sees every byte |
 //! | [`raw_cluster`], [`raw_producer`] | that client for several nodes, and for transactions |
 //! | [`transaction_log`] | a partition with transactions, as its markers and its leader describe it |
+//! | [`shapes`] | logs that are compacted, trimmed or have transactions, for consumers to read |
 //! | [`paced_writer`], `mixed_writers` | clients that write while something else happens |
 //! | [`acknowledgements`] | when writes were acknowledged |
 //! | [`history`] | compares what was written with what is read |
@@ -41,6 +42,7 @@ pub mod raw_producer;
 pub mod requests;
 pub mod rng;
 pub mod security;
+pub mod shapes;
 pub mod small_disks;
 pub mod transaction_log;
 pub mod wait;

@@ -15,5 +15,6 @@ mod limits;
 mod log_files;
 mod positions;
 mod report;
+mod shapes;
 mod topics;
 mod transactions;

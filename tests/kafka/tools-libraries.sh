@@ -72,3 +72,65 @@ library_reads() {
     cmp "$work/lines" "$work/read"
     "$klamm" group describe "$name" | says "$topic +0 +$lines +$lines +0 "
 }
+
+# Each client reads each shape of log (tests/harness/shapes.rs), with the isolation that it has by default.
+check_shapes() {
+    local shapes library
+    shapes=$("$target/debug/write-shapes" "$klamm_native" "$work")
+    if [ -z "$java_reason" ]; then
+        check_reader ConsoleConsumer "$kafka_version" committed java_reads
+    fi
+    if ! lacks kcat >/dev/null; then
+        check_reader kcat "$(kcat -V | sed -n 's/^Version \([^ ]*\) .*/\1/p')" committed kcat_reads
+    fi
+    if ! node_lacks >/dev/null; then
+        check_library_reader kafkajs committed node "$libraries/kafkajs.js"
+    fi
+    if ! python_lacks >/dev/null; then
+        check_library_reader aiokafka uncommitted "$python" "$libraries/aiokafka_client.py"
+        check_library_reader kafka-python uncommitted "$python" "$libraries/kafka_python_client.py"
+        check_library_reader confluent-kafka committed "$python" "$libraries/confluent_client.py"
+    fi
+    if ! go_lacks >/dev/null; then
+        for library in franz-go kafka-go sarama; do
+            check_library_reader $library uncommitted "$go_libraries" $library
+        done
+        check_library_reader confluent-kafka-go committed "$go_libraries" confluent-kafka-go
+    fi
+}
+
+# check_library_reader NAME ISOLATION COMMAND…
+check_library_reader() {
+    check_reader "$1" "$(library_version "$1")" "$2" timeout "$check_seconds_max" "${@:3}"
+}
+
+# check_reader NAME VERSION ISOLATION COMMAND…: the command gets `consume BOOTSTRAP TOPIC GROUP COUNT`.
+check_reader() {
+    check "$1" "$2" "reads every shape of log, with read_$3" reads_shapes "$1" "${@:3}"
+}
+
+# Side by side, since some libraries take seconds to join and to leave a group.
+reads_shapes() {
+    local name=$1 isolation=$2 shape readers=() failed=0
+    shift 2
+    for shape in $shapes; do
+        "$@" consume "$klamm_kafka" "$shape" "$name-$shape" "$(wc -l <"$work/$shape.$isolation")" >"$work/$shape.read" &
+        readers+=($!)
+    done
+    for shape in $shapes; do
+        wait "${readers[0]}" && cmp "$work/$shape.$isolation" "$work/$shape.read" || {
+            echo "$name doesn't read $shape"
+            failed=1
+        }
+        readers=("${readers[@]:1}")
+    done
+    return $failed
+}
+
+java_reads() {
+    consume "$3" 0 earliest "$5" --isolation-level read_committed
+}
+
+kcat_reads() {
+    timeout "$check_seconds_max" kcat -b "$2" -C -t "$3" -e -q
+}

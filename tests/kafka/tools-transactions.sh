@@ -31,7 +31,31 @@ check_transactions() {
     fi
     if ! reason=$(node_lacks); then
         check_library_transactions kafkajs classic node "$libraries/kafkajs.js"
+        check kafkajs "$(library_version kafkajs)" 'commits a transaction that was open while the broker restarted' \
+            kafkajs_commits_after_a_restart
     fi
+}
+
+# With a broker of its own.
+kafkajs_commits_after_a_restart() {
+    local home=$work/restarted producer
+    start_klamm "$klamm" "$home"
+    trap 'stop $klamm_pid' EXIT
+    "$klamm" topic create restarted --bootstrap "$klamm_native"
+    wait_until "$check_seconds_max" $$ /dev/null test -e "$home/has-restarted" |
+        timeout "$check_seconds_max" node "$libraries/kafkajs.js" commit-later "$klamm_kafka" restarted >"$home/said" &
+    producer=$!
+    wait_until "$check_seconds_max" $producer "$home/said" grep -qx open "$home/said"
+    stop "$klamm_pid"
+    rm "$home/server.log"
+    kafka_bind=$klamm_kafka start_klamm "$klamm" "$home"
+    touch "$home/has-restarted"
+    wait $producer
+    wait_until "$check_seconds_max" "$klamm_pid" "$home/server.log" is_committed_later
+}
+
+is_committed_later() {
+    [ "$("$klamm" consume restarted --bootstrap "$klamm_native")" = 'committed later' ]
 }
 
 # transaction_claim PROTOCOL

@@ -7,7 +7,7 @@
 #   KLAMM_UPDATE_DOCS=1 tests/kafka/tools.sh     … and writes their table in docs/CLIENTS.md
 #   KLAMM_BINARY=FILE tests/kafka/tools.sh       … of this binary, instead of a new build
 #
-# Five groups of checks run side by side, since many of them wait. It fails if a check fails, or if the table is of
+# Six groups of checks run side by side, since many of them wait. It fails if a check fails, or if the table is of
 # other checks than these. What a machine can't run (no Java, no Maven, no kcat, no Go) is skipped, and said.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -179,16 +179,19 @@ metrics=$!
 transactions=$!
 (beside security check_security) &
 security=$!
+(KLAMM__LOG__CLEANER_BACKOFF_MS=100 KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS=0 beside shapes check_shapes) &
+shapes=$!
 ended=0
 wait $tools || ended=1
 wait $others || ended=1
 wait $metrics || ended=1
 wait $transactions || ended=1
 wait $security || ended=1
+wait $shapes || ended=1
 
 # collect FILE: from all of them.
 collect() {
-    cat "$work/$1" "$work"/{tools,others,transactions,security,metrics}/"$1" 2>/dev/null || true
+    cat "$work/$1" "$work"/{tools,others,transactions,security,metrics,shapes}/"$1" 2>/dev/null || true
 }
 collect rows >"$work/all-rows"
 passed=$(grep -c ' works |$' "$work/all-rows" || true)

@@ -7,6 +7,7 @@ use klamm::client::NewTopic;
 use klamm::model::Outcome::{Abort, Commit};
 use klamm::model::{BrokerId, PartitionId, TransactionVersion};
 use klamm_harness::eventually;
+use klamm_harness::raw_cluster::Role;
 use klamm_harness::raw_producer::RawProducer;
 
 use super::Testbed;
@@ -117,7 +118,8 @@ async fn a_replica_with_aborted_records_whose_marker_is_gone_copies_the_log_agai
     testbed.cluster.restart(&[behind]);
     testbed.cluster.await_in_sync(TOPIC).await;
     testbed.cluster.node(leader).stop();
-    testbed.cluster.await_leader(TOPIC, behind).await;
-    let read = testbed.raw.without(leader).read_stable(TOPIC, 0);
+    let raw = testbed.raw.without(leader);
+    assert_eq!(raw.find(Role::Leader(TOPIC, 0)), behind);
+    let read = raw.read_stable(TOPIC, 0);
     assert_eq!(read.values().first(), Some(&"key"));
 }

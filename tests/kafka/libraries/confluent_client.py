@@ -1,6 +1,6 @@
 """Lines of stdin to a topic, or records of a topic to stdout, by confluent-kafka, which is librdkafka.
 
-Both go on for as long as there are lines, or until they are ended, with nothing set but the addresses.
+`send` and `follow` go on for as long as there are lines, or until they are ended, with nothing set but the addresses.
 `transact` runs the transactions that tools-transactions.sh describes.
 """
 
@@ -36,6 +36,16 @@ def follow(bootstrap, topic, group):
             print(message.error(), file=sys.stderr, flush=True)
         else:
             print(message.value().decode(), flush=True)
+
+
+def consume(bootstrap, topic, group, count):
+    consumer = Consumer(
+        {"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest"}
+    )
+    consumer.subscribe([topic])
+    for _ in range(int(count)):
+        print(consumer.poll().value().decode())
+    consumer.close()
 
 
 def transact(bootstrap, name):
@@ -85,4 +95,5 @@ def transact(bootstrap, name):
     consumer.close()
 
 
-{"send": send, "follow": follow, "transact": transact}[sys.argv[1]](*sys.argv[2:])
+commands = {"send": send, "follow": follow, "consume": consume, "transact": transact}
+commands[sys.argv[1]](*sys.argv[2:])

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"time"
 
+	"github.com/confluentinc/confluent-kafka-go/v2/kafka"
 	"github.com/confluentinc/confluent-kafka-go/v2/schemaregistry"
 	"github.com/confluentinc/confluent-kafka-go/v2/schemaregistry/serde"
 	"github.com/confluentinc/confluent-kafka-go/v2/schemaregistry/serde/avrov2"
@@ -60,4 +63,24 @@ func (c confluentCodec) decode(value []byte) (*Order, error) {
 	}
 	err = c.reader.DeserializeInto(c.topic, value, message)
 	return fromMessage(message), err
+}
+
+// confluentConsume reads values as they are, by the consumer that comes with the serialisers.
+func confluentConsume(_ context.Context, bootstrap, topic, group string, count int, each func([]byte)) error {
+	config := kafka.ConfigMap{"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest"}
+	consumer, err := kafka.NewConsumer(&config)
+	if err != nil {
+		return err
+	}
+	if err := consumer.Subscribe(topic, nil); err != nil {
+		return err
+	}
+	for ; count > 0; count-- {
+		message, err := consumer.ReadMessage(time.Minute)
+		if err != nil {
+			return err
+		}
+		each(message.Value)
+	}
+	return consumer.Close()
 }

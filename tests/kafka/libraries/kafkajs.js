@@ -78,7 +78,20 @@ async function transact(name) {
   await Promise.all([producer, successor, consumer].map((client) => client.disconnect()));
 }
 
+// Opens a transaction, says so, and commits it at the end of stdin.
+async function commitLater() {
+  const producer = kafka.producer({ transactionalId: topic, idempotent: true, maxInFlightRequests: 1 });
+  await producer.connect();
+  const transaction = await producer.transaction();
+  await transaction.send({ topic, messages: [{ value: 'committed later' }] });
+  console.log('open');
+  await new Promise((resolve) => process.stdin.on('end', resolve).resume());
+  await transaction.commit();
+  await producer.disconnect();
+}
+
 const commands = {
+  'commit-later': commitLater,
   produce: () => produce(rest[0]),
   consume: () => consume(rest[0], Number(rest[1])),
   transact: () => transact(topic),

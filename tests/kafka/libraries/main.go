@@ -45,6 +45,8 @@ var libraries = map[string]library{
 	"franz-go": {franzProduce, franzConsume, franzSend, franzFollow, franzTransact},
 	"kafka-go": {produce: segmentProduce, consume: segmentConsume},
 	"sarama":   {saramaProduce, saramaConsume, saramaSend, saramaFollow, saramaTransact},
+
+	"confluent-kafka-go": {consume: confluentConsume},
 }
 
 // sent says what became of a line.

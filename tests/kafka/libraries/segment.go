@@ -41,13 +41,17 @@ func segmentConsume(ctx context.Context, bootstrap, topic, group string, count i
 		GroupID:     group,
 		StartOffset: kafka.FirstOffset,
 	})
-	for ; count > 0; count-- {
+	for count > 0 {
 		message, err := reader.FetchMessage(ctx)
 		if err != nil {
 			return err
 		}
+		// It delivers the markers of transactions too, from any broker.
+		if len(message.Key) == 4 && message.Key[0] == 0 {
+			continue
+		}
 		each(message.Value)
-		if count == 1 {
+		if count--; count == 0 {
 			if err := reader.CommitMessages(ctx, message); err != nil {
 				return err
 			}
