@@ -18,6 +18,10 @@ use klamm_model::{ErrorCode, LeaderEpoch, Now, Refusal, Uptime};
 
 /// How often the gauges are updated.
 const GAUGES_INTERVAL: Duration = Duration::from_secs(1);
+/// For so long after its start, a coordinator holds requests until it has loaded. Most loads take milliseconds, and
+/// kafkajs gives up its transaction at COORDINATOR_LOAD_IN_PROGRESS.
+const HOLD_TIME: Duration = Duration::from_secs(2);
+const HELD_REQUESTS_MAX: usize = 1_024;
 
 /// Where a coordinator keeps its records.
 pub(super) struct CoordinatedPartition {
@@ -53,6 +57,8 @@ pub struct Coordinator<C: HostedCore> {
     pub(super) phase: Phase<C>,
     /// The core before the records are replayed.
     empty_core: Option<C>,
+    /// The requests that wait for the load. `None` once none may wait.
+    held: Option<Vec<Ask<C>>>,
     pub(super) writes: HashMap<u64, Write<C>>,
     pub(super) next_write: u64,
     /// The next [`tick`](klamm_engine::coordinator::Core::tick) of the core.
@@ -78,6 +84,7 @@ impl<C: HostedCore> Coordinator<C> {
             partition,
             phase: Phase::Loading,
             empty_core: Some(empty_core),
+            held: Some(Vec::new()),
             writes: HashMap::new(),
             next_write: 0,
             timer: None,
@@ -219,11 +226,13 @@ impl<C: HostedCore> Actor for Coordinator<C> {
                 });
                 coordinator.phase = Phase::Active(core);
                 coordinator.decide(context, C::loaded);
+                coordinator.release_held(context);
                 coordinator.update_gauges();
                 coordinator.loaded.send_replace(());
             }
             Err(refusal) => coordinator.stop(&refusal, context),
         }));
+        context.run_later(HOLD_TIME, Self::release_held);
         context.run_interval(GAUGES_INTERVAL, |coordinator, _| {
             coordinator.update_gauges();
         });
@@ -241,8 +250,23 @@ pub(super) struct Ask<C: HostedCore> {
 impl<C: HostedCore> Handler<Ask<C>> for Coordinator<C> {
     type Result = ();
 
-    fn handle(&mut self, Ask { request, to }: Ask<C>, context: &mut Self::Context) {
+    fn handle(&mut self, ask: Ask<C>, context: &mut Self::Context) {
         self.status.message_handled();
+        match &mut self.held {
+            Some(held) if held.len() < HELD_REQUESTS_MAX => held.push(ask),
+            _ => self.answer(ask, context),
+        }
+    }
+}
+
+impl<C: HostedCore> Coordinator<C> {
+    fn release_held(&mut self, context: &mut Context<Self>) {
+        for ask in self.held.take().unwrap_or_default() {
+            self.answer(ask, context);
+        }
+    }
+
+    fn answer(&mut self, Ask { request, to }: Ask<C>, context: &mut Context<Self>) {
         match &self.phase {
             Phase::Active(_) => self.decide(context, |core, now| core.handle(now, request, to)),
             // An error means that nobody waits for the answer any more.

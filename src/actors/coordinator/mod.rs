@@ -56,9 +56,11 @@ pub trait Participants: Send + Sync {
 
 /// A core that can run here: its tickets are [`Ticket`]s.
 pub trait HostedCore:
-    Core<Ticket = Ticket<<Self as Core>::Answer>> + Send + Unpin + 'static
+    Core<Ticket = Ticket<<Self as Core>::Answer>, Request: Unpin> + Send + Unpin + 'static
 {
 }
 
-impl<C> HostedCore for C where C: Core<Ticket = Ticket<<C as Core>::Answer>> + Send + Unpin + 'static
-{}
+impl<C> HostedCore for C where
+    C: Core<Ticket = Ticket<<C as Core>::Answer>, Request: Unpin> + Send + Unpin + 'static
+{
+}
