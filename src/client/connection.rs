@@ -271,7 +271,11 @@ impl Connection {
             match timeout(self.request_timeout, &mut is_written).await {
                 Ok(written) => return written.map_err(|_| self.lost()),
                 Err(_) if self.shared.writes.load(Relaxed) != writes => {}
-                Err(_) => return Err(self.timed_out(A::KEY.name(), self.request_timeout)),
+                Err(_) => {
+                    // The task may still write the request before it ends. Then it must not be sent again.
+                    let error = self.timed_out(A::KEY.name(), self.request_timeout);
+                    return is_written.await.map_err(|_| error);
+                }
             }
         }
     }
