@@ -47,7 +47,7 @@ scaled() {
 
 # row LABEL VALUE: one round's value for the system that runs; it is a number, or empty.
 row() {
-    printf '%s\t%s\t%s\n' "$1" "$system" "$2" >>"$work/results"
+    printf '%s\t%s\t%s\n' "$1" "$system" "$2" >>"${results:-$work/results}"
     printf '  %s: %s\n' "$1" "${2:--}" >&2
 }
 
@@ -191,9 +191,9 @@ reversed() {
     echo "$all"
 }
 
-# Runs all systems in each round. Sets begin, and writes what the machine gives to $work/machine.
+# run_rounds [ROUNDS]: runs all systems in each round. Sets begin, and writes what the machine gives to $work/machine.
 run_rounds() {
-    local order
+    local order rounds=${1:-$rounds}
     begin=$(now_ms)
     load_average=$(cut -d ' ' -f 1 /proc/loadavg)
     machine before >"$work/machine"
