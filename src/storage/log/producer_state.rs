@@ -29,10 +29,13 @@ use klamm_record::{sequence_after, BatchHeader, TimestampType};
 /// (KIP-98).
 const BATCHES_KEPT_MAX: usize = 5;
 
-/// While a log remembers more producers than this, it forgets them after [`CROWDED_EXPIRATION_MS`].
-const PRODUCERS_CROWDED: usize = 20_000;
+/// A log that remembers so many producers doesn't wait for their expiration. It forgets the tenth
+/// that has been idle for longest, as far as they have been idle for [`IDLE_MS_MIN`].
+const PRODUCERS_CROWDED: usize = 90_000;
 /// Three times the longest delivery timeout among the defaults of Java's client and librdkafka.
-const CROWDED_EXPIRATION_MS: i64 = 15 * 60 * 1000;
+const IDLE_MS_MIN: i64 = 15 * 60 * 1000;
+/// A crowded log looks for idle producers after so many new ones.
+const CROWDED_CHECK_INTERVAL: usize = 1_000;
 /// A leader that remembers so many producers refuses new ones. It can't forget others earlier,
 /// since a batch that they send again would be stored twice.
 pub(super) const PRODUCERS_ADMITTED_MAX: usize = 100_000;
@@ -122,6 +125,21 @@ pub(super) fn written_at(header: &BatchHeader, file_written: Timestamp) -> Times
     match header.attributes.timestamp_type() {
         TimestampType::LogAppendTime if header.max_timestamp.0 >= 0 => header.max_timestamp,
         _ => file_written,
+    }
+}
+
+fn idle_since(now: Timestamp) -> Timestamp {
+    Timestamp(now.0.saturating_sub(IDLE_MS_MIN))
+}
+
+/// When a batch that a follower gets counts as written. An old one counts as idle, or a copy of a
+/// long log would be full of recent producers. It counts as no older than that, since its timestamp
+/// is the producer's.
+pub(super) fn copied_at(header: &BatchHeader, now: Timestamp) -> Timestamp {
+    let idle_since = idle_since(now);
+    match (Timestamp(0)..idle_since).contains(&header.max_timestamp) {
+        true => idle_since,
+        false => now,
     }
 }
 
@@ -297,9 +315,13 @@ impl ProducerState {
     /// Records that a producer writes in this epoch. Makes space for it if it is new.
     fn touch(&mut self, identity: ProducerIdentity, now: Timestamp) -> (&mut Producer, Undo) {
         let before = self.producers.get(&identity.id).cloned();
-        let forgotten = match before.is_none() && self.producers.len() >= PRODUCERS_MAX {
-            true => self.forget_oldest(),
-            false => Vec::new(),
+        let forgotten = match self.producers.len() {
+            _ if before.is_some() => Vec::new(),
+            PRODUCERS_MAX.. => self.forget_oldest(Timestamp(i64::MAX)),
+            len @ PRODUCERS_CROWDED.. if len.is_multiple_of(CROWDED_CHECK_INTERVAL) => {
+                self.forget_oldest(idle_since(now))
+            }
+            _ => Vec::new(),
         };
         let producer = self.producers.entry(identity.id);
         let producer = producer.or_insert_with(|| Producer {
@@ -368,10 +390,7 @@ impl ProducerState {
     }
 
     /// Forgets producers that have been idle for `expiration_ms`, or earlier if there are many.
-    pub fn expire(&mut self, now: Timestamp, mut expiration_ms: i64) {
-        if self.producers.len() > PRODUCERS_CROWDED {
-            expiration_ms = expiration_ms.min(CROWDED_EXPIRATION_MS);
-        }
+    pub fn expire(&mut self, now: Timestamp, expiration_ms: i64) {
         let transactions = &mut self.transactions;
         self.producers.retain(|id, p| {
             let stays = now - p.last_seen < expiration_ms || transactions.open_from(*id).is_some();
@@ -380,23 +399,29 @@ impl ProducerState {
             }
             stays
         });
+        if self.producers.len() >= PRODUCERS_CROWDED {
+            self.forget_oldest(idle_since(now));
+        }
     }
 
-    /// Forgets the tenth of the producers that has been idle for longest. Among equal times, which
-    /// a replay causes, the lowest last offset decides.
-    fn forget_oldest(&mut self) -> Vec<(i64, Producer, Option<TransactionalProducer>)> {
+    /// Forgets the tenth of the producers that has been idle for longest, but none that has written
+    /// after `latest`. Among equal times, which a replay causes, the lowest last offset decides.
+    fn forget_oldest(
+        &mut self,
+        latest: Timestamp,
+    ) -> Vec<(i64, Producer, Option<TransactionalProducer>)> {
         let mut by_age: Vec<(Timestamp, Offset, i64)> = self
             .producers
             .iter()
-            .filter(|(id, _)| self.transactions.open_from(**id).is_none())
+            .filter(|(id, p)| p.last_seen <= latest && self.transactions.open_from(**id).is_none())
             .map(|(id, p)| (p.last_seen, p.last_offset(), *id))
             .collect();
         by_age.sort_unstable();
-        by_age.truncate(by_age.len().div_ceil(10));
+        by_age.truncate(self.producers.len() / 10);
         if let Some((last_seen, ..)) = by_age.last() {
             log::warn!(
                 "a log has forgotten {} idempotent producers, idle since {last_seen} or before: it \
-                 remembers at most {PRODUCERS_MAX}",
+                 has more than {PRODUCERS_CROWDED}",
                 by_age.len()
             );
         }

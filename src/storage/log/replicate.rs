@@ -1,7 +1,7 @@
 //! Appending as a follower: its log is a byte-for-byte copy of the leader's.
 
 use super::append::{StagedBatches, STAMP_END};
-use super::producer_state::Undo;
+use super::producer_state::{copied_at, Undo};
 use super::{Log, LogError};
 use klamm_model::{Offset, Timestamp};
 use klamm_record::{Batch, EmptyBatch, ProducerStamp, Removed};
@@ -65,9 +65,10 @@ impl Log {
                 self.write(&mut staged)?;
                 self.roll(now)?;
             }
+            let written = copied_at(&header, now);
             undo.extend(match batch.marker() {
-                Ok(Some(marker)) => Some(self.producers.record_marker(&marker, next, now)),
-                _ => self.producers.record(&header, next, now),
+                Ok(Some(marker)) => Some(self.producers.record_marker(&marker, next, written)),
+                _ => self.producers.record(&header, next, written),
             });
             staged.push(header, &batch.bytes()[..STAMP_END], batch.bytes());
             next = header.next_offset();

@@ -150,11 +150,25 @@ fn a_crowded_leader_refuses_new_producers_instead_of_forgetting_one_that_may_ret
     }
     let (first, new) = (batch(0, 0, 0, 1), batch(all, 0, 0, 1));
     let day_ms = 86_400_000;
-    state.expire(Timestamp(CROWDED_EXPIRATION_MS - 1), day_ms);
+    state.expire(Timestamp(IDLE_MS_MIN - 1), day_ms);
     assert!(state.check(&first).unwrap().is_some(), "it is a duplicate");
     assert_eq!(state.check(&new), Err(AppendError::TooManyProducers));
-    state.expire(Timestamp(CROWDED_EXPIRATION_MS), day_ms);
+    state.expire(Timestamp(IDLE_MS_MIN), day_ms);
     assert_eq!(state.check(&new), Ok(None));
+}
+
+#[test]
+fn a_copy_of_a_log_with_many_old_producers_has_room_for_new_ones() {
+    let mut state = ProducerState::default();
+    let (all, now) = (PRODUCERS_ADMITTED_MAX as i64, Timestamp(2 * IDLE_MS_MIN));
+    for id in 0..all {
+        let header = BatchHeader {
+            max_timestamp: Timestamp(1),
+            ..batch(id, 0, 0, 1)
+        };
+        state.record(&header, Offset(id), copied_at(&header, now));
+    }
+    assert_eq!(state.check(&batch(all, 0, 0, 1)), Ok(None));
 }
 
 #[test]
