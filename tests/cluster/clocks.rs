@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use klamm::client::{Client, GroupOffsets};
+use klamm::client::{Client, GroupOffsets, NewTopic};
 use klamm::model::{Offset, Outcome, TransactionVersion};
 use klamm_harness::raw_cluster::RawCluster;
 use klamm_harness::raw_producer::{RawProducer, STATE_PARTITIONS};
@@ -21,6 +21,7 @@ async fn start() -> (Cluster, Client) {
     let settings = [
         (STATE_PARTITIONS, "1"),
         ("KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS", "100"),
+        ("KLAMM__LOG__CLEANER_BACKOFF_MS", "100"),
         ("KLAMM__GROUPS__OFFSETS_RETENTION_CHECK_INTERVAL_MS", "100"),
     ];
     let cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), &settings);
@@ -118,6 +119,23 @@ async fn a_short_step_forward_aborts_no_transaction_and_deletes_neither_records_
     let mut open = producer(&cluster, "open", NO_TIMEOUT);
     open.write(&[TOPIC], "before");
     commit(&client, 1).await;
+    let configs = [
+        ("cleanup.policy", "compact"),
+        ("min.cleanable.dirty.ratio", "0"),
+        ("min.compaction.lag.ms", "86400000"),
+        ("segment.ms", "1"),
+    ];
+    let compacted = NewTopic {
+        name: "compacted".into(),
+        configs: Vec::from(configs.map(|(key, value)| (key.into(), value.into()))),
+        ..NewTopic::default()
+    };
+    client.admin().create_topic(&compacted).await.unwrap();
+    let mut updates = producer(&cluster, "updates", NO_TIMEOUT);
+    for _ in 0..5 {
+        updates.write(&["compacted"], "key");
+        updates.end(Outcome::Commit);
+    }
 
     set_clocks(&client, EIGHT_DAYS_MS).await;
     // Meanwhile the nodes look for what has expired. The marker comes too late to keep the segment.
@@ -128,4 +146,6 @@ async fn a_short_step_forward_aborts_no_transaction_and_deletes_neither_records_
     open.end(Outcome::Commit);
     let log = RawCluster::of(&cluster).read_stable(TOPIC, 0);
     assert_eq!(log.values(), ["before"]);
+    let log = RawCluster::of(&cluster).read_stable("compacted", 0);
+    assert_eq!(log.values(), ["key"; 5]);
 }

@@ -19,7 +19,7 @@ use super::messages::Closing;
 use crate::log_limiter::LogLimiter;
 use crate::status::ActorStatus;
 use klamm_engine::replica::CommitRule;
-use klamm_model::{ErrorCode, Now, Offset, Refusal, SettledClock, Timestamp};
+use klamm_model::{ErrorCode, Now, Offset, Refusal, SettledClock};
 use klamm_storage::cleaner::{Cleaner, LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, Log, LogError, RemovalJob, Replacement, SyncPoint};
 use klamm_storage::syncer::{abort_if_failed_sync, abort_if_fatal, Syncer};
@@ -220,7 +220,8 @@ impl LogKeeper {
             return;
         }
         let map_bytes = self.workers.cleaner.map_bytes();
-        match self.log.plan_compaction(Timestamp::now(), map_bytes) {
+        let now = self.retention_clock.time(Now::read());
+        match self.log.plan_compaction(now, map_bytes) {
             Ok(None) => {}
             Ok(Some(mut compaction)) => {
                 compaction.keep_deletions_from(replicated_to);
