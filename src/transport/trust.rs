@@ -1,7 +1,7 @@
 //! Decides whether the other side's certificate is trusted: an authority in the trust file has signed it, or it is in
 //! that file itself, as self-signed certificates are.
 
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_name, WebPkiServerVerifier};
@@ -18,7 +18,6 @@ use rustls::{
 };
 use x509_parser::extensions::ExtendedKeyUsage;
 use x509_parser::parse_x509_certificate;
-use x509_parser::x509::X509Version;
 
 use super::certificate::Validity;
 use super::version_1::Version1;
@@ -34,6 +33,7 @@ pub struct TrustedClients {
     /// Clients choose their certificate by them.
     issuers: Vec<DistinguishedName>,
     algorithms: WebPkiSupportedAlgorithms,
+    warned: Once,
 }
 
 impl TrustedClients {
@@ -54,6 +54,7 @@ impl TrustedClients {
             chains: chains.transpose().map_err(|error| file.error(error))?,
             issuers,
             algorithms: crypto_provider().signature_verification_algorithms,
+            warned: Once::new(),
         })
     }
 }
@@ -81,6 +82,13 @@ impl ClientCertVerifier for TrustedClients {
                 }
                 (None, None) => return Err(CertificateError::UnknownIssuer.into()),
             }
+        } else if may_sign(certificate) {
+            self.warned.call_once(|| {
+                log::warn!(
+                    "a client shows a certificate that is an authority in tls.ca_file, so its owner can sign any user's \
+                     name: make it again with basicConstraints=CA:FALSE"
+                );
+            });
         }
         check_time_and_purpose(certificate, now, |it| it.client_auth)?;
         Ok(ClientCertVerified::assertion())
@@ -196,7 +204,8 @@ fn check_time_and_purpose(
     }
 }
 
-/// OpenSSL's rule for authorities: the basic constraints say so, or else the key usage, or it is a root of version 1.
+/// The basic constraints say so, or else the key usage. A self-signed certificate that has neither is a root too: one of
+/// version 1, or as `keytool` makes it.
 fn may_sign(certificate: &CertificateDer<'_>) -> bool {
     // rustls judges one that can't be parsed here.
     let Ok((_, parsed)) = parse_x509_certificate(certificate) else {
@@ -205,10 +214,7 @@ fn may_sign(certificate: &CertificateDer<'_>) -> bool {
     match (parsed.basic_constraints(), parsed.key_usage()) {
         (Ok(Some(constraints)), _) => constraints.value.ca,
         (_, Ok(Some(usage))) => usage.value.key_cert_sign(),
-        _ => {
-            parsed.version() == X509Version::V1
-                && parsed.subject().as_raw() == parsed.issuer().as_raw()
-        }
+        _ => parsed.subject().as_raw() == parsed.issuer().as_raw(),
     }
 }
 

@@ -46,8 +46,11 @@ fn has_port(address: &str) -> bool {
 /// A listener of another protocol closes the first connection without an explanation.
 pub(super) fn with_hint(mut error: ClientError) -> ClientError {
     if let ClientError::ConnectionLost { reason, .. } = &mut error {
-        *reason +=
-            &format!("; this client needs the native listener (port {DEFAULT_PORT} by default)");
+        if !reason.contains("certificate") {
+            *reason += &format!(
+                "; this client needs the native listener (port {DEFAULT_PORT} by default)"
+            );
+        }
     }
     error
 }

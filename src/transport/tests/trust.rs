@@ -207,12 +207,18 @@ async fn a_self_signed_client_certificate_is_accepted_if_it_is_in_the_trust_file
 #[tokio::test]
 async fn a_trusted_certificate_that_is_no_authority_signs_for_nobody() {
     let admin = Party::new("admin", IsCa::NoCa);
-    for is_ca in [IsCa::NoCa, IsCa::ExplicitNoCa] {
-        let alice = Party::new("alice", is_ca);
-        for client in [admin.signed_by(&alice), admin.version_1_signed_by(&alice)] {
-            expect_refusal(&[&alice.self_signed()], &client, "the CA file").await;
-        }
+    let alice = Party::new("alice", IsCa::ExplicitNoCa);
+    for client in [admin.signed_by(&alice), admin.version_1_signed_by(&alice)] {
+        expect_refusal(&[&alice.self_signed()], &client, "the CA file").await;
     }
+}
+
+/// `keytool -genkeypair` makes such an authority.
+#[tokio::test]
+async fn a_root_without_basic_constraints_is_an_authority() {
+    let [root, alice] = ["ca", "alice"].map(|name| Party::new(name, IsCa::NoCa));
+    let (trusted, issued) = (root.self_signed(), alice.signed_by(&root));
+    assert_eq!(caller(&[&trusted], &issued).await.unwrap(), "CN=alice");
 }
 
 #[tokio::test]
