@@ -1,6 +1,6 @@
 //! Gets schemas from a registry, with all that they refer to.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
 use serde::Deserialize;
@@ -72,7 +72,7 @@ impl Catalog {
         let Some(stored) = stored else {
             return Ok(None);
         };
-        let references = self.resolve(&stored.references, &mut HashSet::new(), 0)?;
+        let references = self.resolve(&stored.references, &mut HashMap::new(), 0)?;
         let report = |error: &CliError| {
             warn(&format!(
                 "records with the schema {schema} are shown as bytes: {error}"
@@ -97,15 +97,15 @@ impl Catalog {
     }
 
     fn parse(&mut self, stored: &Stored) -> Result<Schema, CliError> {
-        stored.parse(&self.resolve(&stored.references, &mut HashSet::new(), 0)?)
+        stored.parse(&self.resolve(&stored.references, &mut HashMap::new(), 0)?)
     }
 
-    /// The references of the versions in `resolved` are in the result already. Formats look them up by name, so once is
-    /// enough.
+    /// `resolved` has the versions whose references are in the result already, each with its depth. Formats take the
+    /// least deep reference of a name, so a version is resolved again only nearer to the top.
     fn resolve(
         &mut self,
         references: &[NamedVersion],
-        resolved: &mut HashSet<VersionKey>,
+        resolved: &mut HashMap<VersionKey, usize>,
         depth: usize,
     ) -> Result<Vec<Reference>, CliError> {
         if depth == DEPTH_MAX && !references.is_empty() {
@@ -116,9 +116,12 @@ impl Catalog {
         let found = references.iter().map(|reference| {
             let key = (reference.subject.clone(), reference.version);
             let stored = self.referenced(&key)?;
+            let least_depth = resolved.entry(key).or_insert(usize::MAX);
+            let is_nearest = depth < *least_depth;
+            *least_depth = depth.min(*least_depth);
             Ok(Reference {
                 name: reference.name.clone(),
-                references: match resolved.insert(key) {
+                references: match is_nearest {
                     true => self.resolve(&stored.references, resolved, depth + 1)?,
                     false => Vec::new(),
                 },
