@@ -10,6 +10,7 @@ use prost_reflect::{DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMess
 use serde::Serialize;
 use serde_path_to_error::{Path, Segment, Track};
 
+use super::numbers;
 use super::validate::validate;
 use crate::SchemaError;
 
@@ -56,6 +57,8 @@ pub fn encode(descriptor: &MessageDescriptor, json: &str) -> Result<Vec<u8>, Sch
     let message = DynamicMessage::deserialize(descriptor.clone(), tracked);
     let message = message.and_then(|message| reader.end().map(|()| message));
     let message = message.map_err(|error| located(&error, &track.path()))?;
+    let tree = serde_json::from_str(json).map_err(|error| located(&error, &Track::new().path()))?;
+    numbers::check(descriptor, &tree, "")?;
     let data = message.encode_to_vec();
     // The library doesn't check that required fields are there.
     validate(descriptor, &data)?;

@@ -22,6 +22,7 @@ mod map_entry;
 mod message_path;
 mod names;
 mod normalize;
+mod numbers;
 mod parser;
 mod printer;
 mod reexport;

@@ -116,3 +116,21 @@ fn a_value_that_does_not_fit_is_refused_with_its_field() {
         assert_eq!(error.place, place, "{error}");
     }
 }
+
+#[test]
+fn a_number_that_would_be_rounded_or_clamped_is_refused() {
+    let schema = super::parse(&super::proto3(
+        "message M { uint64 u = 1; repeated int64 i = 2; map<string, float> f = 3; M m = 4; }",
+    ));
+    let encode = |json| super::super::json::encode(&schema.message(&[0]).unwrap(), json);
+    for (json, place) in [
+        (r#"{"u": 18446744073709551616}"#, "/u"),
+        (r#"{"i": [1, -9223372036854775809]}"#, "/i/1"),
+        (r#"{"m": {"i": [9007199254740993.0]}}"#, "/m/i/0"),
+        (r#"{"f": {"k": "1e40"}}"#, "/f/k"),
+    ] {
+        let error = encode(json).unwrap_err().to_string();
+        assert!(error.contains(&format!("(at {place})")), "{json}: {error}");
+    }
+    encode(r#"{"u": 18446744073709551615, "i": [1e3], "f": {"k": "Infinity"}}"#).unwrap();
+}

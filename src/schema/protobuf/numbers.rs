@@ -1,0 +1,74 @@
+//! Finds numbers in a record's JSON that the library would round or clamp without an error.
+
+use prost_reflect::{Kind, MessageDescriptor};
+use serde_json::Value;
+
+use crate::SchemaError;
+
+/// From here on, a floating-point number can't tell neighbouring integers apart.
+const EXACT_INTEGERS_END: f64 = (1_u64 << 53) as f64;
+
+/// `json` is a message that the library has accepted, and `path` leads to it.
+pub fn check(message: &MessageDescriptor, json: &Value, path: &str) -> Result<(), SchemaError> {
+    let Value::Object(members) = json else {
+        // A wrapper, such as Int64Value, is written as its only field.
+        let wrapped = message.get_field_by_name("value");
+        return wrapped.map_or(Ok(()), |field| check_value(&field.kind(), json, path));
+    };
+    let packed = members.get("@type").and_then(Value::as_str);
+    let packed = packed.and_then(|url| {
+        message
+            .parent_pool()
+            .get_message_by_name(url.rsplit('/').next()?)
+    });
+    let message = packed.as_ref().unwrap_or(message);
+    for (name, value) in members {
+        let field = message.get_field_by_json_name(name);
+        let Some(field) = field.or_else(|| message.get_field_by_name(name)) else {
+            continue;
+        };
+        let path = format!("{path}/{name}");
+        match (field.kind(), value) {
+            (Kind::Message(entry), Value::Object(entries)) if field.is_map() => {
+                for (key, value) in entries {
+                    check_value(
+                        &entry.map_entry_value_field().kind(),
+                        value,
+                        &format!("{path}/{key}"),
+                    )?;
+                }
+            }
+            (kind, Value::Array(items)) if field.is_list() => {
+                for (index, item) in items.iter().enumerate() {
+                    check_value(&kind, item, &format!("{path}/{index}"))?;
+                }
+            }
+            (kind, value) => check_value(&kind, value, &path)?,
+        }
+    }
+    Ok(())
+}
+
+fn check_value(kind: &Kind, json: &Value, path: &str) -> Result<(), SchemaError> {
+    let is_inexact = json.is_f64()
+        && json
+            .as_f64()
+            .is_some_and(|it| it.abs() >= EXACT_INTEGERS_END);
+    let digits = json
+        .as_str()
+        .filter(|text| text.contains(|c: char| c.is_ascii_digit()));
+    let problem = match kind {
+        Kind::Message(message) => return check(message, json, path),
+        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 | Kind::Uint64 | Kind::Fixed64 if is_inexact => {
+            "the number is out of range, or too large to be exact with a decimal point or an exponent"
+        }
+        Kind::Float if digits.is_some_and(|it| it.parse().is_ok_and(f32::is_infinite)) => {
+            "the number is too large for a float"
+        }
+        Kind::Double if digits.is_some_and(|it| it.parse().is_ok_and(f64::is_infinite)) => {
+            "the number is too large for a double"
+        }
+        _ => return Ok(()),
+    };
+    Err(SchemaError::new(problem, path))
+}
