@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::change::Decided;
 use super::placement::Placement;
-use super::protection::check_new_topic;
+use super::protection::{check_new_topic, ProtectedTopic};
 use super::topic_config::check_settings;
 use super::{MetadataCommand, MetadataImage, MetadataLimits, Refusal};
 use klamm_model::{BrokerId, ErrorCode, TopicId, TopicName};
@@ -195,7 +195,13 @@ fn place(
         let message = "Replication factor must be larger than 0, or -1 to use the default value.";
         Refusal::new(ErrorCode::InvalidReplicationFactor, message)
     })?;
-    Placement::new(image, None).place(partitions, factor)
+    match Placement::new(image, None).place(partitions, factor) {
+        // Groups, transactions and schemas can't wait for the end of a cordon.
+        Err(_) if ProtectedTopic::of(&topic.name, topic.id).is_some() => {
+            Placement::on_all_brokers(image).place(partitions, factor)
+        }
+        placed => placed,
+    }
 }
 
 /// Validates the client's own assignment. The partitions must be numbered from 0 without gaps and all have the same

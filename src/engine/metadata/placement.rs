@@ -36,8 +36,21 @@ pub(super) struct Placement<'a> {
 impl<'a> Placement<'a> {
     /// Prepares the placement of new partitions of `topic`, or of a new topic if it is `None`.
     pub fn new(image: &'a MetadataImage, topic: Option<&Topic>) -> Placement<'a> {
+        Placement::without(image, topic, |id| image.is_cordoned(id))
+    }
+
+    /// The same for a new topic that may use cordoned brokers too.
+    pub fn on_all_brokers(image: &'a MetadataImage) -> Placement<'a> {
+        Placement::without(image, None, |_| false)
+    }
+
+    fn without(
+        image: &'a MetadataImage,
+        topic: Option<&Topic>,
+        is_cordoned: impl Fn(BrokerId) -> bool,
+    ) -> Placement<'a> {
         let (cordoned, candidates): (Vec<_>, Vec<_>) =
-            image.brokers().partition(|b| image.is_cordoned(b.id));
+            image.brokers().partition(|b| is_cordoned(b.id));
         let racks = candidates.iter().map(|b| (b.id, b.rack.as_deref()));
         let loads = candidates.iter().map(|b| (b.id, Load::default()));
         let ids = candidates.iter().map(|b| b.id);

@@ -118,6 +118,18 @@ fn a_cordoned_broker_is_not_chosen_for_new_partitions() {
     assert_eq!(alter(&mut image, Some(2), &cordon(put("*"))), Ok(1));
     assert_eq!(place(&image, 2), Ok([1, 3].map(BrokerId).into()));
     assert_eq!(place(&image, 3), Err(E::InvalidReplicationFactor));
+    let offsets = create_topics::NewTopic {
+        name: "__consumer_offsets".into(),
+        id: topic_id(1),
+        partitions: 1,
+        replication_factor: 3,
+        assignments: Vec::new(),
+        configs: vec![("cleanup.policy".into(), Some("compact".into()))],
+    };
+    assert!(
+        topics::decide(&image, offsets).is_ok(),
+        "internal topics don't wait"
+    );
     let subtract = cordon(ConfigChange::Subtract("*".into()));
     assert_eq!(alter(&mut image, Some(2), &subtract), Ok(1));
     assert_eq!(place(&image, 3), Ok([1, 2, 3].map(BrokerId).into()));

@@ -26,7 +26,7 @@ fn new_topic(name: &str) -> NewTopic {
     }
 }
 
-fn decide(image: &MetadataImage, topic: NewTopic) -> Result<MetadataImage, Refusal> {
+pub(super) fn decide(image: &MetadataImage, topic: NewTopic) -> Result<MetadataImage, Refusal> {
     let limits = MetadataLimits::default();
     let mut decided = create_topics(image, &[topic], DEFAULTS, &limits);
     let commands = decided.remove(0)?;
