@@ -159,7 +159,8 @@ async fn delete(args: Delete) -> Result<(), CliError> {
             }) if args.force => {
                 let id = admin.describe_topic(&name).await?.id;
                 admin.delete_internal_topic(&name, id).await?;
-                warn(&loss);
+                // Its last sentence names this command.
+                warn(loss.split(" That takes ").next().unwrap_or(&loss));
             }
             deleted => deleted?,
         }

@@ -1,6 +1,6 @@
 //! Reads and writes records whose schemas are in a registry.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
 use serde_json::value::RawValue;
@@ -31,6 +31,8 @@ pub struct RecordReader {
     /// Without those that the registry doesn't have.
     known: HashMap<SchemaIdentifier, Option<Schema>>,
     unknown_ids: usize,
+    /// The schemas about whose records there has been a warning.
+    misfits: HashSet<SchemaIdentifier>,
 }
 
 impl RecordReader {
@@ -41,6 +43,7 @@ impl RecordReader {
             subjects: HashMap::new(),
             known: HashMap::new(),
             unknown_ids: 0,
+            misfits: HashSet::new(),
         }
     }
 
@@ -74,7 +77,17 @@ impl RecordReader {
             self.known.insert(id, schema);
         }
         let schema = self.known.get(&id)?.as_ref()?;
-        let json = schema.decode(&data, self.form).ok()?;
+        let json = match schema.decode(&data, self.form) {
+            Ok(json) => json,
+            Err(error) => {
+                if has_topic_subject && self.misfits.insert(id) {
+                    warn(&format!(
+                        "a {part} doesn't fit its schema {id}, so it is shown as bytes: {error}"
+                    ));
+                }
+                return None;
+            }
+        };
         if !has_topic_subject {
             let name = schema.record_name(&data)?.into_owned();
             if !self.has_subject(format!("{topic}-{name}")).await && !self.has_subject(name).await {
