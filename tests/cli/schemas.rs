@@ -384,6 +384,50 @@ fn references_are_named_when_registering_and_each_is_fetched_once() {
     assert_eq!(paths.len(), FILES, "{paths:#?}");
 }
 
+/// The second version of x is reached through c, which the first reference, b, has too.
+#[test]
+fn of_two_versions_of_a_file_the_nearest_reference_counts() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    let registry = Registry::of(&broker);
+    broker.stdout(&["topic", "create", "a"]);
+    for (subject, references, message) in [
+        ("x", &[][..], "X { int32 old = 1; }"),
+        ("x", &[], "X { int32 old = 1; int32 new = 2; }"),
+        ("c", &["x:2"], "C { X x = 1; }"),
+        ("b", &["c:1"], "B { C c = 1; }"),
+        ("d", &["x:1"], "D { X x = 1; }"),
+        ("a-value", &["b:1", "c:1", "d:1"], "A { C c = 1; }"),
+    ] {
+        let imports = String::from_iter(
+            references
+                .iter()
+                .map(|it| format!("import \"{}\";", &it[..1])),
+        );
+        let text = format!("syntax = \"proto3\"; {imports} message {message}");
+        let file = schema_file(dir.path(), "m.proto", &text);
+        let named = Vec::from_iter(
+            references
+                .iter()
+                .map(|it| format!("--reference={}={it}", &it[..1])),
+        );
+        let mut args = vec![
+            "schema",
+            "register",
+            subject,
+            &file,
+            "--registry",
+            &registry.url,
+        ];
+        args.extend(named.iter().map(String::as_str));
+        broker.stdout(&args);
+    }
+    let value = json!({"c": {"x": {"old": 1, "new": 2}}});
+    let produced = registry.produce("a", &value.to_string(), &["--value-schema", "latest"]);
+    assert!(produced.status.success(), "{}", stderr(&produced));
+    assert_eq!(registry.consume("a").0[0][1], value);
+}
+
 #[test]
 fn an_invalid_schema_does_not_hide_the_records_of_others() {
     let dir = data_dir();
