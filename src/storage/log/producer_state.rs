@@ -399,8 +399,15 @@ impl ProducerState {
             }
             stays
         });
-        if self.producers.len() >= PRODUCERS_CROWDED {
-            self.forget_oldest(idle_since(now));
+        self.make_room(now);
+    }
+
+    /// Forgets idle producers until the log isn't crowded.
+    pub fn make_room(&mut self, now: Timestamp) {
+        while self.producers.len() >= PRODUCERS_CROWDED {
+            if self.forget_oldest(idle_since(now)).is_empty() {
+                return;
+            }
         }
     }
 

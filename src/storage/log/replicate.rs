@@ -16,7 +16,14 @@ impl Log {
         batches: &[Batch],
         now: Timestamp,
     ) -> Result<Offset, LogError> {
-        self.all_or_nothing(|log, undo| log.replicate(batches, now, undo))
+        let end = self.all_or_nothing(|log, undo| log.replicate(batches, now, undo))?;
+        if batches
+            .iter()
+            .any(|batch| copied_at(batch.header(), now) < now)
+        {
+            self.producers.make_room(now);
+        }
+        Ok(end)
     }
 
     /// The rest of the leader's empty batch, if this log has the first of its offsets from the same

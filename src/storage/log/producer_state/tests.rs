@@ -168,6 +168,7 @@ fn a_copy_of_a_log_with_many_old_producers_has_room_for_new_ones() {
         };
         state.record(&header, Offset(id), copied_at(&header, now));
     }
+    state.make_room(now);
     assert_eq!(state.check(&batch(all, 0, 0, 1)), Ok(None));
 }
 
