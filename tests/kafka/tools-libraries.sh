@@ -77,6 +77,9 @@ library_reads() {
 check_shapes() {
     local shapes library
     shapes=$("$target/debug/write-shapes" "$klamm_native" "$work")
+    # kafkajs reports a crash if its coordinator isn't there yet. The first group starts all coordinators.
+    "$klamm" consume trimmed --group first >/dev/null
+    wait_until "$check_seconds_max" "$klamm_pid" "$work/server.log" "$klamm" group list >/dev/null
     if [ -z "$java_reason" ]; then
         check_reader ConsoleConsumer "$kafka_version" committed java_reads
     fi
