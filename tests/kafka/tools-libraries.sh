@@ -78,13 +78,13 @@ check_shapes() {
     local shapes library
     shapes=$("$target/debug/write-shapes" "$klamm_native" "$work")
     # kafkajs reports a crash if its coordinator isn't there yet. The first group starts all coordinators.
-    "$klamm" consume trimmed --group first >/dev/null
+    "$klamm" consume trimmed --group first --from beginning --max 1 >/dev/null
     wait_until "$check_seconds_max" "$klamm_pid" "$work/server.log" "$klamm" group list >/dev/null
     if [ -z "$java_reason" ]; then
         check_reader ConsoleConsumer "$kafka_version" committed java_reads
     fi
     if ! lacks kcat >/dev/null; then
-        check_reader kcat "$(kcat -V | sed -n 's/^Version \([^ ]*\) .*/\1/p')" committed kcat_reads
+        check_reader kcat "$(kcat -V | sed -n 's/^Version \([^ ]*\) .*/\1/p')" committed kcat_reads_to_the_end
     fi
     if ! node_lacks >/dev/null; then
         check_library_reader kafkajs committed node "$libraries/kafkajs.js"
@@ -134,6 +134,6 @@ java_reads() {
     consume "$3" 0 earliest "$5" --isolation-level read_committed
 }
 
-kcat_reads() {
+kcat_reads_to_the_end() {
     timeout "$check_seconds_max" kcat -b "$2" -C -t "$3" -e -q
 }
