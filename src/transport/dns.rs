@@ -197,6 +197,12 @@ impl Name {
 }
 
 impl Resolved {
+    /// Keeps the addresses that the predicate accepts. `None` if there are none.
+    pub fn filter(mut self, accepts: impl Fn(SocketAddr) -> bool) -> Option<Resolved> {
+        self.addresses.retain(|address| accepts(*address));
+        (!self.addresses.is_empty()).then_some(self)
+    }
+
     /// Connects to the first address that accepts. The caller enforces `limit`: this only shares it between the
     /// addresses, so that one that never answers leaves time for the others.
     pub async fn connect(&self, limit: Duration) -> io::Result<TcpStream> {

@@ -48,16 +48,21 @@ enum DecryptError {
 impl TlsFile {
     /// Reads the file. Refuses one that is too large, in UTF-16, or in Java's own format.
     pub fn read(path: impl AsRef<Path>) -> Result<TlsFile, TlsError> {
-        let path = path.as_ref().to_owned();
-        let bytes = read_bytes(&path)?;
+        let path = path.as_ref();
+        TlsFile::read_from(path, open(path)?)
+    }
+
+    /// Like [`TlsFile::read`], for a file that is open already. `path` names it in errors.
+    pub fn read_from(path: &Path, file: File) -> Result<TlsFile, TlsError> {
+        let bytes = read_contents(path, file)?;
         if JAVA_MARKS.iter().any(|mark| bytes.starts_with(mark)) {
             let remedy = "keytool -importkeystore -srckeystore FILE -destkeystore NEW.p12 -deststoretype PKCS12";
             let reason =
                 format!("it is a Java keystore (JKS or JCEKS): convert it with \"{remedy}\"");
-            return Err(TlsError::in_file(&path, reason));
+            return Err(TlsError::in_file(path, reason));
         }
         Ok(TlsFile {
-            path,
+            path: path.to_owned(),
             bytes,
             password: None,
         })
@@ -214,9 +219,16 @@ impl TlsFile {
 
 /// Without a byte order mark.
 pub(crate) fn read_bytes(path: &Path) -> Result<Vec<u8>, TlsError> {
+    read_contents(path, open(path)?)
+}
+
+fn open(path: &Path) -> Result<File, TlsError> {
+    File::open(path).map_err(|error| TlsError::in_file(path, error))
+}
+
+fn read_contents(path: &Path, file: File) -> Result<Vec<u8>, TlsError> {
     let mut bytes = Vec::new();
-    File::open(path)
-        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
+    (file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
         .map_err(|error| TlsError::in_file(path, error))?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(TlsError::in_file(path, "it is larger than 4 MiB"));

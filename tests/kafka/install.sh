@@ -33,29 +33,6 @@ build_rust() {
         cp "$cache/cargo/debug/converter" "$1"
 }
 
-# unpack_debian PACKAGE DIRECTORY: unpacks the package and the dependencies that the machine lacks, except those of
-# web pages. Nothing is installed, so no service starts. The scripts in commands/ run its programs.
-unpack_debian() (
-    cd "$2" && mkdir commands || exit
-    apt-get --simulate --no-install-recommends install "$1" |
-        awk '$1 == "Inst" && $2 !~ /^(libjs|node|fonts)-/ { print $2 }' | xargs apt-get download || exit
-    for file in *.deb; do
-        dpkg -x "$file" . && rm "$file" || exit
-    done
-    library_path=$(printf ':%s' "$PWD"/{,usr/}lib/*-linux-*)
-    for program in "$PWD"/usr/bin/*; do
-        printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "${library_path#:}" "$program" \
-            >"commands/${program##*/}"
-    done
-    chmod +x commands/*
-)
-
-# debian_lacks PACKAGE: says why apt can't download it, and succeeds if it can't.
-debian_lacks() {
-    lacks apt-get dpkg && return
-    ! apt-get download --print-uris "$1" >/dev/null 2>&1 && echo "apt doesn't offer it"
-}
-
 failed=0
 
 # unless 'LACKS…' WHAT COMMAND…: runs the command, unless the machine lacks something for it.

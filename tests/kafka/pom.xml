@@ -29,6 +29,12 @@
       <artifactId>connect-mirror</artifactId>
       <version>${kafka.version}</version>
     </dependency>
+    <!-- Kafka Connect's file connectors. -->
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>connect-file</artifactId>
+      <version>${kafka.version}</version>
+    </dependency>
     <!-- So that the clients' warnings are seen, on stderr. -->
     <dependency>
       <groupId>org.slf4j</groupId>

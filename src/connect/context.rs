@@ -1,0 +1,76 @@
+//! [`TaskContext`]: what the runtime offers a task.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+
+use crate::{Error, Record, Result, Sandbox};
+
+/// Says which task this is, and is its only way to files, the network and the runtime. Clones are cheap.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct TaskContext {
+    /// The connector's name, which may be any text.
+    pub connector: Arc<str>,
+    /// The task's number, from 0.
+    pub task: usize,
+    /// How many tasks the connector has.
+    pub tasks: usize,
+    /// The files and addresses that the node allows.
+    pub sandbox: Sandbox,
+    reporter: Arc<dyn Reporter>,
+}
+
+impl TaskContext {
+    /// The context of a connector's only task. Without [`TaskContext::with_reporter`] it tolerates no errors.
+    pub fn new(connector: &str, sandbox: Sandbox) -> TaskContext {
+        TaskContext {
+            connector: connector.into(),
+            task: 0,
+            tasks: 1,
+            sandbox,
+            reporter: Arc::new(Intolerant),
+        }
+    }
+
+    /// Sets who receives the task's rejected records, gauges and warnings.
+    pub fn with_reporter(self, reporter: Arc<dyn Reporter>) -> TaskContext {
+        TaskContext { reporter, ..self }
+    }
+
+    /// Reports a record that can't be handled. Returns the error unless `errors.tolerance` is `all`. Otherwise the record
+    /// is logged or in the dead letter topic when this returns, and the task skips it. A sink can only reject records of
+    /// its current call of [`put`](crate::Sink::put).
+    pub async fn reject(&self, record: &Record, error: Error) -> Result<()> {
+        self.reporter.reject(record, error).await
+    }
+
+    /// Sets a number that `klamm actors` and the metrics show, such as `lag_bytes`.
+    pub fn gauge(&self, name: &'static str, value: i64) {
+        self.reporter.gauge(name, value);
+    }
+
+    /// Logs something that the connector's user should know, although the task continues.
+    pub fn warn(&self, message: &str) {
+        self.reporter.warn(message);
+    }
+}
+
+/// The runtime's side of a [`TaskContext`], whose methods of the same names describe it.
+#[async_trait]
+#[expect(missing_docs, reason = "TaskContext has them")]
+pub trait Reporter: Send + Sync {
+    async fn reject(&self, _record: &Record, error: Error) -> Result<()> {
+        Err(error)
+    }
+
+    fn gauge(&self, _name: &'static str, _value: i64) {}
+
+    fn warn(&self, message: &str) {
+        log::warn!("{message}");
+    }
+}
+
+struct Intolerant;
+
+impl Reporter for Intolerant {}

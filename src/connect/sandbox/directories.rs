@@ -1,0 +1,136 @@
+//! The directories in which connectors may read and write.
+//!
+//! A path is resolved first, to find its directory. It is then opened relative to that directory's handle, which refuses
+//! to leave it, so a symbolic link that is swapped in meanwhile doesn't lead out either.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
+
+use cap_std::fs::{Dir, OpenOptions, OpenOptionsExt};
+use rustix::fs::OFlags;
+
+use crate::{Error, Result};
+
+/// What a connector may do in a directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Access {
+    /// Only read.
+    Read,
+    /// Read, create, change and remove.
+    Write,
+}
+
+/// The allowed directories.
+#[derive(Clone, Debug)]
+pub struct Directories {
+    home: PathBuf,
+    others: Vec<(PathBuf, Access)>,
+}
+
+impl Directories {
+    /// Allows one directory, in which relative paths begin. It is created at its first use.
+    pub fn new(home: impl Into<PathBuf>) -> Directories {
+        Directories {
+            home: home.into(),
+            others: Vec::new(),
+        }
+    }
+
+    /// Allows another directory, with everything below it.
+    pub fn with(mut self, directory: impl Into<PathBuf>, access: Access) -> Directories {
+        self.others.push((directory.into(), access));
+        self
+    }
+
+    pub(super) fn locate(&self, path: &Path, access: Access) -> Result<Place> {
+        let failed = |directory: &Path, error| {
+            Error::retriable(format!("can't open {}: {error}", directory.display()))
+        };
+        std::fs::create_dir_all(&self.home).map_err(|error| failed(&self.home, error))?;
+        let resolved = resolve(&self.home.join(path));
+        let others = self.others.iter().filter(|(_, allowed)| *allowed >= access);
+        for root in [&self.home].into_iter().chain(others.map(|(root, _)| root)) {
+            let Ok(root) = root.canonicalize() else {
+                continue;
+            };
+            let Ok(relative) = resolved.strip_prefix(&root) else {
+                continue;
+            };
+            let handle = Dir::open_ambient_dir(&root, cap_std::ambient_authority());
+            return Ok(Place {
+                root: handle.map_err(|error| failed(&root, error))?,
+                relative: Path::new(".").join(relative),
+                path: resolved,
+            });
+        }
+        let (verb, setting) = match access {
+            Access::Read => ("read", "connect.read_directories"),
+            Access::Write => ("write to", "connect.write_directories"),
+        };
+        Err(Error::fatal(format!("{} is outside the directories that connectors may {verb}; see {setting} in the node's config", path.display())))
+    }
+}
+
+/// Resolves the links and `..` in as much of the path as exists.
+fn resolve(path: &Path) -> PathBuf {
+    let mut ancestors = path.ancestors();
+    let resolved = ancestors.find_map(|ancestor| {
+        let mut resolved = ancestor.canonicalize().ok()?;
+        resolved.extend(path.strip_prefix(ancestor).ok()?);
+        Some(resolved)
+    });
+    resolved.unwrap_or_else(|| path.to_owned())
+}
+
+/// A file or directory within an allowed directory, which may not exist yet. It displays as its path.
+#[derive(Debug)]
+pub struct Place {
+    root: Dir,
+    relative: PathBuf,
+    path: PathBuf,
+}
+
+impl Place {
+    /// The absolute path, for messages. Opening it directly would bypass the sandbox.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Opens a regular file for reading.
+    pub fn open(&self) -> io::Result<File> {
+        self.open_with(OpenOptions::new().read(true))
+    }
+
+    /// Opens a regular file for reading and appending, and creates it and its directories if they are missing.
+    pub fn append(&self) -> io::Result<File> {
+        if let Some(parent) = self.relative.parent() {
+            self.root.create_dir_all(parent)?;
+        }
+        self.open_with(OpenOptions::new().read(true).append(true).create(true))
+    }
+
+    /// Opens a directory. Nothing that is opened through it can lie outside of it.
+    pub fn open_directory(&self) -> io::Result<Dir> {
+        self.root.open_dir(&self.relative)
+    }
+
+    /// Without blocking, since opening a pipe would wait for its other end.
+    fn open_with(&self, options: &mut OpenOptions) -> io::Result<File> {
+        options.custom_flags(OFlags::NONBLOCK.bits() as i32);
+        let file = self.root.open_with(&self.relative, options)?.into_std();
+        match file.metadata()?.is_file() {
+            true => Ok(file),
+            false => Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "it isn't a regular file",
+            )),
+        }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.path.display().fmt(f)
+    }
+}

@@ -1,0 +1,146 @@
+//! [`Sandbox`]: the files and addresses that a node allows its connectors.
+//!
+//! A connector runs in the broker's process, on behalf of a user who may have no account on the machine. So it never
+//! uses `std::fs` or opens a socket itself.
+
+mod addresses;
+mod directories;
+mod http;
+#[cfg(test)]
+mod tests;
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::time::timeout;
+
+use crate::{Error, Result};
+use klamm_transport::{Resolver, TlsFile};
+
+pub use self::http::{HttpClient, RESPONSE_BYTES_MAX};
+pub use addresses::{AddressRule, AddressRules};
+pub use directories::{Access, Directories, Place};
+
+/// How long a host may take to accept a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Opens what the node's config allows. A refusal is a fatal error that names the node's setting. Clones are cheap.
+#[derive(Clone, Debug)]
+pub struct Sandbox {
+    directories: Arc<Directories>,
+    listen: Arc<AddressRules>,
+    dial: Arc<AddressRules>,
+}
+
+impl Sandbox {
+    /// Allows these directories, listening on loopback, and connecting to any address that isn't link-local.
+    pub fn new(directories: Directories) -> Sandbox {
+        Sandbox {
+            directories: Arc::new(directories),
+            listen: Arc::new(AddressRules::loopback()),
+            dial: Arc::new(AddressRules::any()),
+        }
+    }
+
+    /// Sets the addresses that connectors may listen on.
+    pub fn listening_on(self, rules: AddressRules) -> Sandbox {
+        Sandbox {
+            listen: Arc::new(rules),
+            ..self
+        }
+    }
+
+    /// Sets the hosts that connectors may connect to.
+    pub fn dialing(self, rules: AddressRules) -> Sandbox {
+        Sandbox {
+            dial: Arc::new(rules),
+            ..self
+        }
+    }
+
+    /// Finds a file or directory, which needn't exist, in the allowed directories.
+    pub fn locate(&self, path: impl AsRef<Path>, access: Access) -> Result<Place> {
+        self.directories.locate(path.as_ref(), access)
+    }
+
+    /// Reads a certificate, a key or a key store from the allowed directories.
+    pub fn tls_file(&self, path: impl AsRef<Path>) -> Result<TlsFile> {
+        let place = self.locate(path, Access::Read)?;
+        let file = place
+            .open()
+            .map_err(|error| Error::fatal(format!("can't open {place}: {error}")))?;
+        TlsFile::read_from(place.path(), file).map_err(Error::fatal)
+    }
+
+    /// Connects to a host, by name or address. The addresses that are checked are the ones that are dialled, so a name
+    /// can't be made to resolve differently in between. An unreachable host is a retriable error.
+    pub async fn connect(&self, host: &str, port: u16) -> Result<TcpStream> {
+        let host = host.trim_matches(['[', ']']);
+        let address = match host.contains(':') {
+            true => format!("[{host}]:{port}"),
+            false => format!("{host}:{port}"),
+        };
+        let refusal = || {
+            Error::fatal(format!(
+                "connecting to {address} isn't allowed; see connect.hosts in the node's config"
+            ))
+        };
+        let unreachable = |cause: &dyn std::fmt::Display| {
+            Error::retriable(format!("can't connect to {address}: {cause}"))
+        };
+        if !self.dial.may_allow(host, port) {
+            return Err(refusal());
+        }
+        let resolved = Resolver::system()
+            .resolve(&address)
+            .await
+            .map_err(|error| unreachable(&error))?;
+        let allowed = resolved
+            .filter(|address| self.dial.allow(Some(host), address))
+            .ok_or_else(refusal)?;
+        let connected = timeout(CONNECT_TIMEOUT, allowed.connect(CONNECT_TIMEOUT)).await;
+        let socket = connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        socket
+            .and_then(|socket| socket.set_nodelay(true).map(|()| socket))
+            .map_err(|error| unreachable(&error))
+    }
+
+    /// Fails unless connectors may listen on this address.
+    pub fn check_listen(&self, address: SocketAddr) -> Result<()> {
+        match self.listen.allow(None, address) {
+            true => Ok(()),
+            false => Err(Error::fatal(format!(
+                "listening on {address} isn't allowed; see connect.listen in the node's config"
+            ))),
+        }
+    }
+
+    /// Listens for TCP connections.
+    pub async fn listen_tcp(&self, address: SocketAddr) -> Result<TcpListener> {
+        self.check_listen(address)?;
+        TcpListener::bind(address)
+            .await
+            .map_err(|error| bind_error(address, error))
+    }
+
+    /// Listens for UDP datagrams.
+    pub async fn listen_udp(&self, address: SocketAddr) -> Result<UdpSocket> {
+        self.check_listen(address)?;
+        UdpSocket::bind(address)
+            .await
+            .map_err(|error| bind_error(address, error))
+    }
+}
+
+/// An address in use is retriable, since the task's predecessor may still be stopping.
+fn bind_error(address: SocketAddr, error: io::Error) -> Error {
+    let message = format!("can't listen on {address}: {error}");
+    match error.kind() {
+        io::ErrorKind::AddrInUse => Error::retriable(message),
+        _ => Error::fatal(message),
+    }
+}

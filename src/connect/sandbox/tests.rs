@@ -1,0 +1,131 @@
+//! The sandbox on real files, and on loopback.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::*;
+use crate::ErrorKind;
+
+/// `files` is its home, `logs` may be read, and `secret` lies beside them.
+fn sandbox() -> (TempDir, Sandbox) {
+    let top = tempfile::tempdir().unwrap();
+    for file in ["files/a", "logs/b", "secret"] {
+        fs::create_dir_all(top.path().join(file).parent().unwrap()).unwrap();
+        fs::write(top.path().join(file), file).unwrap();
+    }
+    let directories =
+        Directories::new(top.path().join("files")).with(top.path().join("logs"), Access::Read);
+    (top, Sandbox::new(directories))
+}
+
+fn read(sandbox: &Sandbox, path: impl AsRef<Path>) -> Option<String> {
+    io::read_to_string(sandbox.locate(path, Access::Read).ok()?.open().ok()?).ok()
+}
+
+#[test]
+fn paths_and_links_within_the_directories_work() {
+    let (top, sandbox) = sandbox();
+    symlink(top.path().join("logs/b"), top.path().join("files/link")).unwrap();
+    assert_eq!(read(&sandbox, "a").unwrap(), "files/a");
+    assert_eq!(read(&sandbox, top.path().join("logs/b")).unwrap(), "logs/b");
+    assert_eq!(read(&sandbox, "link").unwrap(), "logs/b");
+    for path in ["new", "deep/below/new"] {
+        sandbox
+            .locate(path, Access::Write)
+            .unwrap()
+            .append()
+            .unwrap();
+        assert!(top.path().join("files").join(path).exists());
+    }
+}
+
+#[test]
+fn nothing_leads_out() {
+    let (top, sandbox) = sandbox();
+    symlink("../secret", top.path().join("files/link")).unwrap();
+    symlink("..", top.path().join("files/up")).unwrap();
+    symlink("../created", top.path().join("files/dangling")).unwrap();
+    for path in ["../secret", "link", "up/secret", "missing/../../secret"] {
+        assert_eq!(read(&sandbox, path), None, "{path}");
+    }
+    for path in [
+        "dangling",
+        "up/created",
+        "missing/../../created",
+        "../logs/created",
+    ] {
+        let file = sandbox
+            .locate(path, Access::Write)
+            .ok()
+            .and_then(|place| place.append().ok());
+        assert!(file.is_none(), "{path}");
+    }
+    assert!(!top.path().join("created").exists());
+}
+
+#[test]
+fn a_link_that_appears_after_the_check_is_not_followed() {
+    let (top, sandbox) = sandbox();
+    let place = sandbox.locate("later", Access::Read).unwrap();
+    symlink("../secret", top.path().join("files/later")).unwrap();
+    assert!(place.open().is_err());
+}
+
+#[tokio::test]
+async fn only_allowed_hosts_are_dialled() {
+    let (_top, sandbox) = sandbox();
+    let listener = sandbox
+        .listen_tcp(([127, 0, 0, 1], 0).into())
+        .await
+        .unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let allowing = |rule: &str| {
+        sandbox
+            .clone()
+            .dialing([rule.parse().unwrap()].into_iter().collect())
+    };
+    assert!(allowing("127.0.0.1")
+        .connect("localhost", port)
+        .await
+        .is_ok());
+    let refusal = allowing("127.0.0.2")
+        .connect("localhost", port)
+        .await
+        .unwrap_err();
+    assert_eq!(refusal.kind(), ErrorKind::Fatal);
+    assert!(refusal.to_string().contains("connect.hosts"));
+}
+
+#[tokio::test]
+async fn http_requests_share_a_connection() {
+    let (_top, sandbox) = sandbox();
+    let listener = sandbox
+        .listen_tcp(([127, 0, 0, 1], 0).into())
+        .await
+        .unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        let (mut socket, _) = listener.accept().await.unwrap();
+        let mut request = [0; 1024];
+        while let Ok(length @ 1..) = socket.read(&mut request).await {
+            let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n");
+            socket
+                .write_all(&[head.as_bytes(), &request[..length]].concat())
+                .await
+                .unwrap();
+        }
+    });
+    let client = HttpClient::new(sandbox, Duration::from_secs(30));
+    for _ in 0..2 {
+        let request =
+            ::http::Request::get(format!("http://{address}/a?b")).body(Default::default());
+        let echo = client.send(request.unwrap()).await.unwrap().into_body();
+        assert_eq!(
+            echo,
+            format!("GET /a?b HTTP/1.1\r\nhost: {address}\r\n\r\n")
+        );
+    }
+}

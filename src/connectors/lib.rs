@@ -1,0 +1,6 @@
+//! The connectors that a broker runs, one folder each. [`klamm_connect`] describes how to write one.
+
+use klamm_connect::Connector;
+
+/// All connectors.
+pub static CONNECTORS: &[&Connector] = &[];

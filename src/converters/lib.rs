@@ -1,0 +1,1 @@
+//! Kafka Connect's converters between bytes and data with schemas.

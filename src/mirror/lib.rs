@@ -1,0 +1,1 @@
+//! Copies an Apache Kafka cluster into Klamm, at the same offsets.

@@ -1,0 +1,1 @@
+//! Runs connectors and their tasks on the nodes of a cluster, and serves Kafka Connect's REST API.
