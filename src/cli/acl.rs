@@ -12,7 +12,7 @@ use klamm_model::{
     Resource, ResourceType, CLUSTER_RESOURCE_NAME,
 };
 
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{print, Output, Table};
 use super::role::{bare_role_name, role_name};

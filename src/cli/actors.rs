@@ -6,7 +6,7 @@ use klamm_client::Admin;
 use klamm_model::BrokerId;
 use klamm_protocol::describe_actors::ActorDescription;
 
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{age, print_with, thousands, Format, Output, Table, Text};
 

@@ -10,7 +10,7 @@ use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
 use super::acl::bare_name;
 use super::choices::{duration, time};
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::consume::until_ctrl_c;
 use super::error::CliError;
 use super::output::{warn, Format, Output, Stdout};

@@ -7,7 +7,7 @@ pub mod quorum;
 mod status;
 mod unregister;
 
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::print;
 use drain::Drain;

@@ -17,7 +17,7 @@ use klamm_record::RecordView;
 use klamm_serdes::RecordPart;
 
 use super::choices::{time, Isolation};
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::json_record::JsonRecord;
 use super::schema::{AvroJsonArg, RegistryAddress};

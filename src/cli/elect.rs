@@ -1,6 +1,6 @@
 //! `klamm topic elect`: elects the preferred leaders of partitions, or with --unclean any replica.
 
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{counted, print, warn};
 use klamm_client::Election;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use klamm_model::BrokerId;
 
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::print;
 

@@ -8,7 +8,7 @@ use klamm_admin::offsets::{self, Target};
 use klamm_model::{Offset, Timestamp};
 
 use super::choices::{duration_ms, time};
-use super::connect::{Bootstrap, Listing};
+use super::connection::{Bootstrap, Listing};
 use super::error::CliError;
 use super::output::{print, Output, Table};
 

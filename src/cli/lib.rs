@@ -11,7 +11,7 @@ mod choices;
 mod client_files;
 mod cluster;
 mod completions;
-mod connect;
+mod connection;
 mod consume;
 mod elect;
 mod error;
@@ -41,7 +41,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use connect::block_on;
+use connection::block_on;
 use error::CliError;
 
 /// A distributed, partitioned, replicated log broker built as a system of actors.

@@ -24,7 +24,7 @@ use klamm_model::{Operation, Timestamp};
 use klamm_record::{BatchBuilder, BatchHeader, ProducerStamp};
 
 use super::choices::{duration, Acks, Compression};
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{counted, inform, per_second, thousands, warn};
 use super::schema::RegistryAddress;

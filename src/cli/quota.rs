@@ -13,7 +13,7 @@ use klamm_client::EntityQuotas;
 use klamm_model::{QuotaEntity, QuotaKind};
 
 use super::acl::bare_name;
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{or_dash, print, Output, Table};
 use limits::{name_of, shown, Kinds, Limits};

@@ -14,7 +14,7 @@ use klamm_model::BrokerId;
 
 use super::choices::BrokerList;
 use super::cluster::cordon::without_cordoned;
-use super::connect::{Bootstrap, Listing};
+use super::connection::{Bootstrap, Listing};
 use super::error::CliError;
 use super::output::{inform, joined, named, partitions, print, warn, Table};
 

@@ -8,7 +8,7 @@ use klamm_client::{Admin, ClientError};
 use klamm_model::{validate_role_name, Principal, RoleChange};
 
 use super::acl::bare_name;
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{print, Output, Table};
 

@@ -11,7 +11,7 @@ use klamm_serdes::{NewSchema, RegistryClient, SchemaReference, SchemaType, Serde
 
 pub use self::avro_json::AvroJsonArg;
 pub use self::registry::RegistryAddress;
-use super::connect::SecurityArgs;
+use super::connection::SecurityArgs;
 use super::error::CliError;
 use super::output::{named, print, print_document, Output, Table};
 use super::profile::read_text;

@@ -9,7 +9,7 @@ use klamm_protocol::create_token::{LIFETIME_MS_MAX, LIFETIME_MS_MIN};
 use super::acl::bare_name;
 use super::choices::{duration, duration_ms};
 use super::client_files::{self, TOKEN_FILE};
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{print, warn};
 use super::profile::{needs_tls, Profile};

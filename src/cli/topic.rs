@@ -13,7 +13,7 @@ use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 
 use super::choices::{name_and_value, BrokerList};
-use super::connect::{Bootstrap, Listing};
+use super::connection::{Bootstrap, Listing};
 use super::error::CliError;
 use super::output::{joined, or_dash, print, warn, Output, Table, Text};
 use super::{elect, reassign};

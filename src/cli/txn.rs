@@ -12,7 +12,7 @@ use klamm_client::{Admin, TransactionDescription};
 use klamm_model::Timestamp;
 
 use super::choices::duration;
-use super::connect::Bootstrap;
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{age, joined, or_dash, Output, Table, Text};
 

@@ -11,7 +11,7 @@ use klamm_client::{Admin, ClientError};
 use klamm_model::{validate_user_name, Acl, AclFilter, Permission, Principal, RoleChange};
 
 use super::acl::{disabled, is_disabled, print_each};
-use super::connect::{Bootstrap, Listing};
+use super::connection::{Bootstrap, Listing};
 use super::error::CliError;
 use super::output::{joined, print, warn, Table};
 use super::role::{self, membership, role_name, roles_of};

@@ -13,7 +13,7 @@ use klamm_protocol::explain_access::{
 
 use super::notation::{action_in_words, command, in_words};
 use super::{resource, Listed, Who};
-use crate::connect::Bootstrap;
+use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{Output, Text};
 use crate::role::role_name;

@@ -5,7 +5,7 @@ use klamm_model::{Acl, Resource};
 
 use super::notation::{action_in_words, command, in_words};
 use super::{print_each, Who};
-use crate::connect::Bootstrap;
+use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{counted, print, warn};
 

@@ -7,7 +7,7 @@ use klamm_admin::placement::Brokers;
 use klamm_client::Admin;
 use klamm_model::{BrokerId, Operation, Resource};
 
-use crate::connect::Bootstrap;
+use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{print, warn};
 

@@ -6,7 +6,7 @@ use klamm_client::ClientError;
 use klamm_model::BrokerId;
 
 use super::cordon::{print_cordoned, without_cordoned};
-use crate::connect::Bootstrap;
+use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{inform, joined, partitions, print, warn};
 use crate::reassign::start_moves;

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::quorum::{self, NoQuorum, ShownQuorum};
 use super::{certificates, cordon};
-use crate::connect::Bootstrap;
+use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{age, counted, or_dash, partitions, Output, Table, Text};
 use klamm_admin::brokers::BROKER_TIMEOUT;

@@ -3,7 +3,7 @@
 //! The API accepts any broker that isn't running, as Kafka's does. This command also checks that the cluster can do
 //! without it.
 
-use crate::connect::Bootstrap;
+use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{partitions, print};
 use klamm_client::Admin;

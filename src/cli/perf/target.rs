@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::wire::Wire;
-use crate::connect::{block_on, Bootstrap};
+use crate::connection::{block_on, Bootstrap};
 use crate::error::CliError;
 use crate::output::partitions;
 use klamm_client::{Admin, ClientConfig, NewTopic, PartitionMetadata, Security};

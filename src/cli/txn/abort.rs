@@ -1,7 +1,7 @@
 //! `klamm txn abort`: ends a transaction through its coordinator, or in one partition.
 
 use super::find;
-use crate::connect::Bootstrap;
+use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::print;
 use klamm_client::Admin;

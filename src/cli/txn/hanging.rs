@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::millis_since;
-use crate::connect::Bootstrap;
+use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{age, partitions, Output, Table, Text};
 use klamm_admin::transactions::find_hanging;

@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use klamm_protocol::sasl::random_token;
 
 use crate::client_files;
-use crate::connect::Bootstrap;
+use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::profile::{read_password, Profile};
 
