@@ -122,7 +122,7 @@ pub struct SecurityArgs {
     /// SCRAM-SHA-256 (the default), SCRAM-SHA-512 or PLAIN
     #[arg(long, value_name = "NAME", help_heading = "Security")]
     sasl_mechanism: Option<String>,
-    /// Allow sending the password in cleartext without TLS: with PLAIN, or to an http:// registry
+    /// Allow sending the password in cleartext without TLS: with PLAIN, or to an http:// address
     #[arg(long, help_heading = "Security")]
     plain_without_tls: bool,
     /// Log in with the token in this file, which is read again for each login. KLAMM_TOKEN can hold a token instead

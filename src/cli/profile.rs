@@ -10,10 +10,12 @@ use super::error::CliError;
 use klamm_client::{ClientTls, Credentials, Security};
 use klamm_config::text_file;
 use klamm_protocol::sasl::Mechanism;
+use klamm_rest::{Endpoint, Login};
 use klamm_transport::TlsFile;
 
 /// The name of the profile among a client's files.
 pub const PROFILE_FILE: &str = "profile.toml";
+const DEFAULT_HTTP_ADDRESS: &str = "127.0.0.1:8081";
 /// A longer file is probably the wrong one, and a login has a limit too.
 const PASSWORD_BYTES_MAX: usize = 1024;
 
@@ -23,6 +25,7 @@ pub struct Profile {
     pub bootstrap: Option<String>,
     /// Only for the files of Kafka's clients that `klamm user create` writes.
     pub kafka_bootstrap: Option<String>,
+    /// The HTTP listener, for schemas and connectors.
     pub registry: Option<String>,
     pub tls: bool,
     pub ca_file: Option<PathBuf>,
@@ -132,6 +135,27 @@ impl Profile {
                 });
         }
         Ok(security)
+    }
+
+    /// The HTTP listener at these addresses or the profile's, with the certificates and the password or token.
+    pub fn http_endpoint(&self, addresses: Option<&str>) -> Result<Endpoint, CliError> {
+        let addresses = addresses
+            .or(self.registry.as_deref())
+            .unwrap_or(DEFAULT_HTTP_ADDRESS);
+        let is_plain = addresses
+            .split(',')
+            .all(|it| it.trim().starts_with("http://"));
+        let password = self.username.clone().zip(self.password.clone());
+        Ok(Endpoint {
+            addresses: addresses.to_owned(),
+            tls: (self.tls && !is_plain)
+                .then(|| self.client_tls())
+                .transpose()?,
+            login: (self.token_file.clone().map(Login::TokenFile))
+                .or(self.token.clone().map(Login::Token))
+                .or(password.map(|(user, password)| Login::Password(user, password))),
+            plain_without_tls: self.plain_without_tls,
+        })
     }
 
     /// Trusts the profile's authorities, or else the system's, and shows the profile's certificate.

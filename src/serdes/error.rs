@@ -1,5 +1,6 @@
 //! The errors of registries, and of decoding.
 
+use klamm_rest::RestError;
 use klamm_schema::{SchemaError, SchemaIdentifier};
 
 /// Why a schema isn't available, or a record can't be decoded.
@@ -35,4 +36,18 @@ pub enum SerdesError {
     /// Any other failure of a [`SchemaSource`](crate::SchemaSource), such as a token file that can't be read.
     #[error(transparent)]
     Source(Box<dyn std::error::Error + Send + Sync>),
+}
+
+impl From<RestError> for SerdesError {
+    fn from(error: RestError) -> SerdesError {
+        match error {
+            RestError::Unreachable(address, reason) => SerdesError::Unreachable(address, reason),
+            RestError::Http(address, reason) => SerdesError::Http(address, reason),
+            RestError::Refused(code, message) => SerdesError::Refused(code, message),
+            RestError::LoginWithheld(error, secret) => {
+                SerdesError::LoginWithheld(Box::new((*error).into()), secret)
+            }
+            RestError::Local(error) => SerdesError::Source(error),
+        }
+    }
 }

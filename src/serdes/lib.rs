@@ -25,9 +25,8 @@ mod registry;
 
 pub use codec::{Decoder, Encoder, SchemaSource};
 pub use error::SerdesError;
+pub use klamm_rest::Login;
 pub use klamm_schema::{
     AvroJson, RecordPart, Reference, Schema, SchemaError, SchemaIdentifier, SchemaType,
 };
-pub use registry::{
-    Compatibility, Login, NewSchema, RegistryClient, SchemaReference, SubjectVersion,
-};
+pub use registry::{Compatibility, NewSchema, RegistryClient, SchemaReference, SubjectVersion};

@@ -1,17 +1,14 @@
 //! A client of a schema registry: lists, registers, checks and deletes schemas.
 
-mod http;
 mod source;
 
-use std::path::PathBuf;
-
+use klamm_rest::{Endpoint, Login, Request};
 use klamm_schema::SchemaType;
 use klamm_transport::ClientTls;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::SerdesError;
-use http::{Endpoint, Request};
 
 /// How many schemas, with their texts, are requested at once.
 const PAGE: usize = 100;
@@ -21,18 +18,6 @@ const PAGE: usize = 100;
 #[derive(Clone)]
 pub struct RegistryClient {
     endpoint: Endpoint,
-}
-
-/// How a [`RegistryClient`] authenticates, besides with a certificate. It needs TLS, unless the client allows plaintext.
-#[derive(Clone)]
-#[non_exhaustive]
-pub enum Login {
-    /// A user's name and password.
-    Password(String, String),
-    /// A bearer token.
-    Token(String),
-    /// A file with a bearer token, which is read for each request.
-    TokenFile(PathBuf),
 }
 
 /// A schema to register or check.
@@ -113,6 +98,12 @@ pub struct Compatibility {
     pub messages: Vec<String>,
 }
 
+impl From<Endpoint> for RegistryClient {
+    fn from(endpoint: Endpoint) -> RegistryClient {
+        RegistryClient { endpoint }
+    }
+}
+
 impl RegistryClient {
     /// Takes one or more URLs, separated by commas. Each request goes to the first that answers.
     pub fn new(addresses: &str) -> RegistryClient {
@@ -147,7 +138,7 @@ impl RegistryClient {
         loop {
             let query = format!("latestOnly=true&offset={}&limit={PAGE}", all.len());
             let request = Request::get(&["schemas"], &query);
-            let page: Vec<SubjectVersion> = self.send(request).await?.json()?;
+            let page: Vec<SubjectVersion> = self.endpoint.send(request).await?.json()?;
             if page.is_empty() {
                 return Ok(all);
             }
@@ -162,7 +153,7 @@ impl RegistryClient {
         version: Option<u32>,
     ) -> Result<SubjectVersion, SerdesError> {
         let request = get_version(subject, version, "");
-        self.send(request).await?.json()
+        Ok(self.endpoint.send(request).await?.json()?)
     }
 
     /// Registers the schema as the subject's next version, unless the subject has it already. Returns its id.
@@ -172,7 +163,7 @@ impl RegistryClient {
             id: u32,
         }
         let request = Request::post(&["subjects", subject, "versions"], "", schema.body());
-        Ok(self.send(request).await?.json::<Registered>()?.id)
+        Ok(self.endpoint.send(request).await?.json::<Registered>()?.id)
     }
 
     /// Compares the schema with the subject's versions. Fails if there is no such subject, which the registry itself
@@ -184,7 +175,7 @@ impl RegistryClient {
     ) -> Result<Compatibility, SerdesError> {
         let path = ["compatibility", "subjects", subject, "versions"];
         let request = Request::post(&path, "verbose=true", schema.body());
-        let verdict: Compatibility = self.send(request).await?.json()?;
+        let verdict: Compatibility = self.endpoint.send(request).await?.json()?;
         match verdict.is_compatible && !self.has_versions(subject, "").await? {
             true => Err(SerdesError::UnknownSubject(subject.to_owned())),
             false => Ok(verdict),
@@ -217,10 +208,11 @@ impl RegistryClient {
     ) -> Result<Vec<u32>, SerdesError> {
         let Some(version) = version else {
             let request = Request::delete(&["subjects", subject], query);
-            return self.send(request).await?.json();
+            return Ok(self.endpoint.send(request).await?.json()?);
         };
         let path = ["subjects", subject, "versions", &version.to_string()];
         Ok(vec![self
+            .endpoint
             .send(Request::delete(&path, query))
             .await?
             .json()?])
@@ -228,7 +220,12 @@ impl RegistryClient {
 
     async fn has_versions(&self, subject: &str, query: &str) -> Result<bool, SerdesError> {
         let request = Request::get(&["subjects", subject, "versions"], query);
-        Ok(self.send(request).await?.found::<Vec<u32>>()?.is_some())
+        Ok(self
+            .endpoint
+            .send(request)
+            .await?
+            .found::<Vec<u32>>()?
+            .is_some())
     }
 }
 

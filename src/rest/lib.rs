@@ -1,6 +1,7 @@
-//! HTTP requests to a schema registry.
+//! Requests to a schema registry or to Kafka Connect's REST API. Both speak JSON, and report errors alike.
 
 use std::fmt::Display;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use base64::prelude::{Engine, BASE64_STANDARD};
@@ -10,29 +11,65 @@ use serde::Deserialize;
 use tokio::task::spawn_blocking;
 use ureq::config::RedirectAuthHeaders;
 use ureq::http::header::{AUTHORIZATION, CONTENT_TYPE};
-use ureq::http::{self, Method, StatusCode};
+use ureq::http::{self, StatusCode};
 use ureq::Agent;
 
-use super::{Login, RegistryClient};
-use crate::SerdesError;
 use klamm_transport::{http_agent, ClientTls};
 
-/// The error code for a missing permission.
+pub use ureq::http::Method;
+
+/// The registry's error code for a missing permission.
 const DENIED: u32 = 40301;
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// More than a page of large schemas.
 const RESPONSE_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
-/// Where a registry is, and how to log in there.
+/// Why a request failed.
+#[derive(Debug, thiserror::Error)]
+pub enum RestError {
+    /// The server at this address didn't answer, for this reason.
+    #[error("{0}: {1}")]
+    Unreachable(String, String),
+    /// The exchange with this address failed otherwise, as in TLS or with an invalid response.
+    #[error("{0}: {1}")]
+    Http(String, String),
+    /// The server refused the request with this error code and this message.
+    #[error("{1} ({0})")]
+    Refused(u32, String),
+    /// The server refused a request from which the "password" or "token" was withheld for lack of TLS.
+    #[error("{0}. The {1} wasn't sent, because the address doesn't begin with https://")]
+    LoginWithheld(Box<RestError>, &'static str),
+    /// The request wasn't sent, for example because the token's file can't be read.
+    #[error(transparent)]
+    Local(Box<dyn std::error::Error + Send + Sync>),
+}
+
+/// Where a server is, and how to log in there.
 #[derive(Clone, Default)]
 pub struct Endpoint {
-    /// Separated by commas.
+    /// URLs, separated by commas. Each request goes to the first that answers.
     pub addresses: String,
+    /// Replaces the system's certificates, and makes `https://` the default scheme.
     pub tls: Option<ClientTls>,
+    /// Authenticates each request.
     pub login: Option<Login>,
+    /// Whether a password is also sent to `http://`. A token never is.
     pub plain_without_tls: bool,
 }
 
+/// How a client authenticates, besides with a certificate. It needs TLS, unless the client allows plaintext.
+#[derive(Clone)]
+#[non_exhaustive]
+pub enum Login {
+    /// A user's name and password.
+    Password(String, String),
+    /// A bearer token.
+    Token(String),
+    /// A file with a bearer token, which is read for each request.
+    TokenFile(PathBuf),
+}
+
+/// A request, without the server's address.
 pub struct Request {
     method: Method,
     /// The path and the query.
@@ -41,31 +78,43 @@ pub struct Request {
 }
 
 impl Request {
-    /// The path's segments are escaped, because subjects may have any characters.
-    pub fn get(path: &[&str], query: &str) -> Request {
+    /// The path's segments are escaped, because names may have any characters.
+    pub fn new(method: Method, path: &[&str], query: &str) -> Request {
         let escaped = |segment| format!("/{}", utf8_percent_encode(segment, NON_ALPHANUMERIC));
         let path = String::from_iter(path.iter().copied().map(escaped));
         let separator = if query.is_empty() { "" } else { "?" };
         Request {
-            method: Method::GET,
+            method,
             target: path + separator + query,
             body: None,
         }
     }
 
-    pub fn delete(path: &[&str], query: &str) -> Request {
-        let mut request = Request::get(path, query);
-        request.method = Method::DELETE;
-        request
+    /// A GET request.
+    pub fn get(path: &[&str], query: &str) -> Request {
+        Request::new(Method::GET, path, query)
     }
 
+    /// A DELETE request.
+    pub fn delete(path: &[&str], query: &str) -> Request {
+        Request::new(Method::DELETE, path, query)
+    }
+
+    /// A POST request with a JSON body.
     pub fn post(path: &[&str], query: &str, body: String) -> Request {
-        let mut request = Request::get(path, query);
-        (request.method, request.body) = (Method::POST, Some(body));
-        request
+        Request::new(Method::POST, path, query).with_body(body)
+    }
+
+    /// Adds a JSON body.
+    pub fn with_body(self, body: impl ToString) -> Request {
+        Request {
+            body: Some(body.to_string()),
+            ..self
+        }
     }
 }
 
+/// A response with any status.
 pub struct Response {
     address: String,
     status: StatusCode,
@@ -82,15 +131,22 @@ struct Refusal {
 }
 
 impl Response {
-    pub fn json<T: DeserializeOwned>(&self) -> Result<T, SerdesError> {
+    /// Fails unless the status is one of success.
+    pub fn success(&self) -> Result<(), RestError> {
         match self.status.is_success() {
-            true => serde_json::from_str(&self.text).map_err(|it| failed(&self.address, it)),
+            true => Ok(()),
             false => Err(self.error()),
         }
     }
 
-    /// `None` if the registry doesn't have it. A caller without permission can't tell whether it exists.
-    pub fn found<T: DeserializeOwned>(&self) -> Result<Option<T>, SerdesError> {
+    /// The body of a successful response.
+    pub fn json<T: DeserializeOwned>(&self) -> Result<T, RestError> {
+        self.success()?;
+        serde_json::from_str(&self.text).map_err(|it| failed(&self.address, it))
+    }
+
+    /// `None` if the server doesn't have it. A caller without permission can't tell whether it exists.
+    pub fn found<T: DeserializeOwned>(&self) -> Result<Option<T>, RestError> {
         match self.status {
             StatusCode::NOT_FOUND => Ok(None),
             StatusCode::FORBIDDEN if self.refusal().is_some_and(|it| it.error_code == DENIED) => {
@@ -104,31 +160,29 @@ impl Response {
         serde_json::from_str(&self.text).ok()
     }
 
-    fn error(&self) -> SerdesError {
+    fn error(&self) -> RestError {
         let error = match self.refusal() {
-            Some(refusal) => SerdesError::Refused(refusal.error_code, refusal.message),
+            Some(refusal) => RestError::Refused(refusal.error_code, refusal.message),
             None => failed(&self.address, format!("{}: {}", self.status, self.text)),
         };
         match (self.status, self.withheld) {
             (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN, Some(secret)) => {
-                SerdesError::LoginWithheld(Box::new(error), secret)
+                RestError::LoginWithheld(Box::new(error), secret)
             }
             _ => error,
         }
     }
 }
 
-impl RegistryClient {
-    /// Sends the request only once, since it may delete something.
-    pub(super) async fn send(&self, request: Request) -> Result<Response, SerdesError> {
-        let endpoint = self.endpoint.clone();
-        let response = spawn_blocking(move || endpoint.send(request)).await;
-        response.map_err(|error| SerdesError::Source(error.into()))?
-    }
-}
-
 impl Endpoint {
-    fn send(&self, request: Request) -> Result<Response, SerdesError> {
+    /// Connects on one of tokio's blocking threads. It sends the request only once, since that may delete something.
+    pub async fn send(&self, request: Request) -> Result<Response, RestError> {
+        let endpoint = self.clone();
+        let response = spawn_blocking(move || endpoint.send_blocking(request)).await;
+        response.map_err(|error| RestError::Local(error.into()))?
+    }
+
+    fn send_blocking(&self, request: Request) -> Result<Response, RestError> {
         let address = self.address();
         let agent = self.agent(&address)?;
         let url = address.trim_end_matches('/').to_owned() + &request.target;
@@ -155,7 +209,7 @@ impl Endpoint {
             ureq::Error::Io(error) if error.kind() == std::io::ErrorKind::InvalidData => {
                 failed(&address, klamm_transport::explain(&error))
             }
-            error => SerdesError::Unreachable(self.addresses.clone(), error.to_string()),
+            error => RestError::Unreachable(self.addresses.clone(), error.to_string()),
         })?;
         let body = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX);
         Ok(Response {
@@ -182,7 +236,7 @@ impl Endpoint {
     }
 
     /// An error status isn't an error of the agent, because the body has the reason.
-    fn agent(&self, address: &str) -> Result<Agent, SerdesError> {
+    fn agent(&self, address: &str) -> Result<Agent, RestError> {
         let tls = || self.tls.clone().map_or_else(ClientTls::trusting_system, Ok);
         let tls = is_https(address).then(tls).transpose();
         let tls = tls.map_err(|error| failed(address, error))?;
@@ -195,7 +249,7 @@ impl Endpoint {
 }
 
 /// The value of the `Authorization` header.
-fn header(login: &Login) -> Result<String, SerdesError> {
+fn header(login: &Login) -> Result<String, RestError> {
     match login {
         Login::Password(user, password) => {
             let encoded = BASE64_STANDARD.encode(format!("{user}:{password}"));
@@ -204,7 +258,7 @@ fn header(login: &Login) -> Result<String, SerdesError> {
         Login::Token(token) => Ok(format!("Bearer {token}")),
         Login::TokenFile(file) => match klamm_client::read_token(file) {
             Ok(token) => Ok(format!("Bearer {token}")),
-            Err(error) => Err(SerdesError::Source(error.into())),
+            Err(error) => Err(RestError::Local(error.into())),
         },
     }
 }
@@ -214,6 +268,6 @@ fn is_https(address: &str) -> bool {
     scheme.is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("https"))
 }
 
-fn failed(address: &str, reason: impl Display) -> SerdesError {
-    SerdesError::Http(address.to_owned(), reason.to_string())
+fn failed(address: &str, reason: impl Display) -> RestError {
+    RestError::Http(address.to_owned(), reason.to_string())
 }
