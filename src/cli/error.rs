@@ -9,6 +9,7 @@ use klamm_admin::AdminError;
 use klamm_client::{ClientError, TlsError};
 use klamm_config::ConfigError;
 use klamm_node::NodeError;
+use klamm_rest::RestError;
 use klamm_serdes::SerdesError;
 
 use crate::output::warn;
@@ -61,6 +62,19 @@ impl From<SerdesError> for CliError {
             SerdesError::Unreachable(..) => {
                 format!("{error}. Set --registry or KLAMM_REGISTRY to a running registry")
             }
+            error => error.to_string(),
+        })
+    }
+}
+
+impl From<RestError> for CliError {
+    fn from(error: RestError) -> CliError {
+        CliError::failed(match error {
+            RestError::Unreachable(address, reason) => {
+                format!("can't reach Connect's REST API at {address}: {reason}")
+            }
+            // The code is only the HTTP status.
+            RestError::Refused(_, message) => message,
             error => error.to_string(),
         })
     }

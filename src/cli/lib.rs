@@ -11,6 +11,7 @@ mod choices;
 mod client_files;
 mod cluster;
 mod completions;
+mod connect;
 mod connection;
 mod consume;
 mod elect;
@@ -76,6 +77,9 @@ enum Command {
     /// List, show, register, check and delete schemas
     #[command(subcommand)]
     Schema(schema::Command),
+    /// Create, list, pause, restart and delete connectors
+    #[command(subcommand)]
+    Connect(connect::Command),
     /// Create, list and delete users, and change their passwords
     #[command(subcommand)]
     User(user::Command),
@@ -137,6 +141,7 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Group(command) => block_on(group::run(command)),
         Command::Txn(command) => block_on(txn::run(command)),
         Command::Schema(command) => block_on(schema::run(command)),
+        Command::Connect(command) => block_on(connect::run(command)),
         Command::User(command) => block_on(user::run(command)),
         Command::Role(command) => block_on(role::run(command)),
         Command::Token(command) => block_on(token::run(command)),

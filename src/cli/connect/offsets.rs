@@ -1,0 +1,46 @@
+//! `klamm connect offsets`: shows, changes and resets where a connector continues.
+
+use std::path::PathBuf;
+
+use klamm_rest::Method;
+
+use super::client::Offsets;
+use super::definition::read_input;
+use super::Named;
+use crate::error::CliError;
+use crate::output::{Output, Table};
+
+/// Show where a connector continues, or change that for a stopped one
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(flatten)]
+    connector: Named,
+    /// Change the offsets of the partitions in this file, which has the form of --output json; - is stdin. A null offset
+    /// is removed
+    #[arg(long, value_name = "FILE")]
+    alter: Option<PathBuf>,
+    /// Remove all offsets, so that the connector starts from the beginning
+    #[arg(long, conflicts_with = "alter")]
+    reset: bool,
+    #[command(flatten)]
+    output: Output,
+}
+
+pub async fn run(args: &Args) -> Result<(), CliError> {
+    let (client, name) = (args.connector.target.client()?, &args.connector.name);
+    if let Some(file) = &args.alter {
+        let offsets: Result<Offsets, _> = serde_json::from_str(&read_input(file)?);
+        let offsets =
+            offsets.map_err(|error| CliError::failed(format!("{}: {error}", file.display())))?;
+        client.alter_offsets(name, &offsets).await?;
+    } else if args.reset {
+        client.act(Method::DELETE, name, &["offsets"], "").await?;
+    }
+    let current = client.offsets(name).await?;
+    args.output.print(&current, || {
+        Table::new(&current.offsets)
+            .left("PARTITION", |it| &it.partition)
+            .left("OFFSET", |it| &it.offset)
+            .text()
+    })
+}
