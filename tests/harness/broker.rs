@@ -27,6 +27,7 @@ pub struct Setup {
     data: PathBuf,
     address: String,
     kafka: String,
+    http: String,
     /// Lines of the config file.
     config: Vec<String>,
 }
@@ -35,17 +36,18 @@ impl Setup {
     /// An empty data directory, free ports, and two threads for actors on every machine.
     pub fn new() -> Setup {
         let any = "127.0.0.1:0";
-        Setup::listening_at(any, any).with("actors.arbiters", 2)
+        Setup::listening_at(any, any, any).with("actors.arbiters", 2)
     }
 
     /// An empty data directory, and the default config.
-    pub(crate) fn listening_at(address: &str, kafka: &str) -> Setup {
+    pub(crate) fn listening_at(address: &str, kafka: &str, http: &str) -> Setup {
         let dir = Arc::new(tempfile::tempdir().expect("a directory can be made"));
         Setup {
             data: dir.path().join("data"),
             dir,
             address: address.into(),
             kafka: kafka.into(),
+            http: http.into(),
             config: Vec::new(),
         }
     }
@@ -123,7 +125,7 @@ impl Setup {
         lines.extend(self.config.iter().cloned());
         // An earlier build may not know it.
         if program == binary::path() && !lines.iter().any(|line| line.starts_with(HTTP_BIND)) {
-            lines.push(format!("{HTTP_BIND} = \"127.0.0.1:0\""));
+            lines.push(format!("{HTTP_BIND} = {:?}", self.http));
         }
         std::fs::write(&config, lines.join("\n")).expect("a file can be written");
         let mut command = Command::new(program);

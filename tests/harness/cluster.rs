@@ -90,6 +90,10 @@ impl Cluster {
         addresses.iter().map(|it| it.parse().unwrap()).collect()
     }
 
+    pub fn nodes(&self) -> &[Node] {
+        &self.nodes
+    }
+
     pub fn node(&mut self, id: BrokerId) -> &mut Node {
         &mut self.nodes[index(id)]
     }

@@ -12,6 +12,7 @@
 //! | [`small_disks`] | disks that are full or fail |
 //! | [`security`] | certificates, users and logins |
 //! | [`http`] | a client of the HTTP listener |
+//! | [`connect`] | manages connectors, and reads and writes their topics |
 //! | [`wire`], [`requests`], [`batches`] | a client that sees every byte |
 //! | [`raw_cluster`], [`raw_producer`] | that client for several nodes, and for transactions |
 //! | [`transaction_log`] | a partition with transactions, as its markers and its leader describe it |
@@ -27,6 +28,7 @@ pub mod batches;
 pub mod binary;
 pub mod broker;
 pub mod cluster;
+pub mod connect;
 pub mod history;
 pub mod http;
 pub mod log_files;
@@ -50,6 +52,7 @@ pub mod wire;
 
 pub use broker::{Broker, Setup, ENCODINGS};
 pub use cluster::{Cluster, NODES};
+pub use connect::Connect;
 pub use node::Node;
 pub use wait::{eventually, eventually_async, WAIT_MAX};
 

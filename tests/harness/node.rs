@@ -23,6 +23,8 @@ pub struct Node {
     pub address: String,
     /// The Kafka listener's.
     pub kafka: String,
+    /// The HTTP listener's.
+    pub http: SocketAddr,
     setup: Setup,
     /// Variables of its environment.
     settings: Vec<(String, String)>,
@@ -44,8 +46,8 @@ impl Node {
 
     /// The same, but returns at once: a node of a cluster may listen only when others run too.
     pub fn launch_with(settings: &[(&str, &str)]) -> Node {
-        let (address, kafka) = (free_address(), free_address());
-        let setup = Setup::listening_at(&address, &kafka);
+        let (address, kafka, http) = (free_address(), free_address(), free_address());
+        let setup = Setup::listening_at(&address, &kafka, &http);
         let settings = [&[("RUST_LOG", "warn")], settings].concat();
         let settings = settings.iter();
         let settings = settings.map(|(key, value)| (key.to_string(), value.to_string()));
@@ -54,6 +56,7 @@ impl Node {
             process: launch(&setup, &settings),
             address,
             kafka,
+            http: http.parse().expect("it is an address"),
             setup,
             settings,
         }
