@@ -44,6 +44,7 @@ mod connector;
 mod context;
 mod data;
 mod error;
+pub mod java;
 mod record;
 mod sandbox;
 mod sink;
