@@ -1,1 +1,17 @@
 //! Kafka Connect's converters between bytes and data with schemas.
+//!
+//! A [`Converter`] is chosen by the name of Java's class, and writes the same bytes. Where Java would silently change a
+//! value, it fails instead, and names the field.
+
+mod binary;
+mod cache;
+mod converter;
+mod environment;
+mod fault;
+mod json;
+mod logical;
+mod string;
+
+pub use converter::{Converter, Part, CONVERTERS};
+pub use environment::{Environment, LocalRegistry};
+pub use json::{read_json, write_json};

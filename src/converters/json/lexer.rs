@@ -1,0 +1,323 @@
+//! The tokens of JSON text. As in Kafka Connect, numbers may have leading zeros.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+use encoding_rs::{UTF_16BE, UTF_16LE};
+
+use crate::fault::{Converted, Fault, DEPTH_MAX};
+use crate::string::Charset;
+use klamm_connect::{Error, Result, Text};
+
+/// The most characters of a number: those of the longest decimal that PostgreSQL can store.
+const NUMBER_LENGTH_MAX: usize = 150_000;
+
+/// Recognises the encoding by the first bytes, and drops a byte order mark.
+pub fn text_of(bytes: Bytes) -> Result<Text> {
+    match bytes[..] {
+        [0, 0, _, _, _, ..] => Err(Error::data(
+            "the record isn't JSON, but seems to begin with a schema's id; \
+             it needs AvroConverter, JsonSchemaConverter or ProtobufConverter",
+        )),
+        [0xef, 0xbb, 0xbf, ..] => Charset::Utf8.decode(bytes.slice(3..)),
+        [0xfe, 0xff, ..] | [0xff, 0xfe, ..] => Charset::Utf16.decode(bytes),
+        [0, _, ..] => Charset::Other(UTF_16BE).decode(bytes),
+        [_, 0, ..] => Charset::Other(UTF_16LE).decode(bytes),
+        _ => Charset::Utf8.decode(bytes),
+    }
+}
+
+/// The number of bytes before the first quote, backslash or control character. With `STOP_AT_NON_ASCII`, also before the
+/// first character beyond ASCII. It looks at eight bytes at a time.
+#[inline]
+pub fn plain_length<const STOP_AT_NON_ASCII: bool>(bytes: &[u8]) -> usize {
+    const ONES: u64 = u64::MAX / 255;
+    let (words, tail) = bytes.as_chunks();
+    for (index, word) in words.iter().enumerate() {
+        let word = u64::from_le_bytes(*word);
+        let below = |word: u64, limit: u64| word.wrapping_sub(ONES * limit) & !word;
+        let equal = |byte: u8| below(word ^ (ONES * u64::from(byte)), 1);
+        let non_ascii = if STOP_AT_NON_ASCII { word } else { 0 };
+        let found = (below(word, 0x20) | equal(b'"') | equal(b'\\') | non_ascii) & (ONES << 7);
+        if found != 0 {
+            return 8 * index + found.trailing_zeros() as usize / 8;
+        }
+    }
+    let is_special =
+        |&byte: &u8| matches!(byte, ..0x20 | b'"' | b'\\') || (STOP_AT_NON_ASCII && byte >= 0x80);
+    8 * words.len() + tail.iter().position(is_special).unwrap_or(tail.len())
+}
+
+#[derive(Clone)]
+pub struct Lexer<'a> {
+    text: &'a str,
+    position: usize,
+    depth: usize,
+}
+
+/// An array or object that is being read.
+pub struct Open {
+    is_first: bool,
+}
+
+pub struct Number<'a> {
+    pub text: &'a str,
+    /// Whether it has neither a point nor an exponent.
+    pub is_integer: bool,
+}
+
+impl<'a> Lexer<'a> {
+    pub fn new(text: &'a str) -> Lexer<'a> {
+        Lexer {
+            text,
+            position: 0,
+            depth: 0,
+        }
+    }
+
+    /// Skips white space, and returns the next byte, or 0 at the end.
+    #[inline]
+    pub fn peek(&mut self) -> u8 {
+        loop {
+            match self.current() {
+                b' ' | b'\t' | b'\r' | b'\n' => self.position += 1,
+                byte => return byte,
+            }
+        }
+    }
+
+    #[inline]
+    fn current(&self) -> u8 {
+        *self.text.as_bytes().get(self.position).unwrap_or(&0)
+    }
+
+    /// The text from the next token on.
+    pub fn rest(&mut self) -> &'a str {
+        self.peek();
+        &self.text[self.position..]
+    }
+
+    /// Consumes this text if it is next.
+    #[inline]
+    pub fn skip_word(&mut self, word: &str) -> bool {
+        self.peek();
+        let is_next = self.text.as_bytes()[self.position..].starts_with(word.as_bytes());
+        if is_next {
+            self.position += word.len();
+        }
+        is_next
+    }
+
+    #[inline]
+    fn skip(&mut self, byte: u8) -> bool {
+        let is_next = self.current() == byte;
+        self.position += usize::from(is_next);
+        is_next
+    }
+
+    pub fn end(&mut self) -> Converted<()> {
+        match self.rest() {
+            "" => Ok(()),
+            _ => Err(self.expected("the end of the record")),
+        }
+    }
+
+    #[cold]
+    pub fn expected(&self, what: &str) -> Fault {
+        Fault::new(match self.position < self.text.len() {
+            true => format!(
+                "invalid JSON: expected {what} at byte {}",
+                self.position + 1
+            ),
+            false => format!("invalid JSON: expected {what}, but the text ends"),
+        })
+    }
+
+    /// Consumes the bracket that [`Lexer::peek`] has returned.
+    pub fn open(&mut self) -> Converted<Open> {
+        if self.depth == DEPTH_MAX {
+            return Err(Fault::too_deep());
+        }
+        self.depth += 1;
+        self.position += 1;
+        Ok(Open { is_first: true })
+    }
+
+    /// Whether the array has another item. If not, it is closed.
+    pub fn next_item(&mut self, array: &mut Open) -> Converted<bool> {
+        self.next_child(array, b']', "',' or ']'")
+    }
+
+    /// The name of the object's next member, whose value follows. `None` closes the object.
+    #[inline]
+    pub fn next_member(&mut self, object: &mut Open) -> Converted<Option<Cow<'a, str>>> {
+        if !self.next_child(object, b'}', "',' or '}'")? {
+            return Ok(None);
+        }
+        let name = self.string()?;
+        self.peek();
+        match self.skip(b':') {
+            true => Ok(Some(name)),
+            false => Err(self.expected("':'")),
+        }
+    }
+
+    #[inline]
+    fn next_child(&mut self, open: &mut Open, close: u8, expected: &str) -> Converted<bool> {
+        self.peek();
+        if self.skip(close) {
+            self.depth -= 1;
+            Ok(false)
+        } else if std::mem::take(&mut open.is_first) || self.skip(b',') {
+            Ok(true)
+        } else {
+            Err(self.expected(expected))
+        }
+    }
+
+    pub fn boolean(&mut self) -> Converted<bool> {
+        let is_true = self.skip_word("true");
+        match is_true || self.skip_word("false") {
+            true => Ok(is_true),
+            false => Err(self.expected("a value")),
+        }
+    }
+
+    pub fn number(&mut self) -> Converted<Number<'a>> {
+        let start = self.position;
+        self.skip(b'-');
+        self.digits()?;
+        let end_of_whole = self.position;
+        if self.skip(b'.') {
+            self.digits()?;
+        }
+        if self.skip(b'e') || self.skip(b'E') {
+            let _ = self.skip(b'+') || self.skip(b'-');
+            self.digits()?;
+        }
+        if self.position - start > NUMBER_LENGTH_MAX {
+            return Err(Fault::new(format!(
+                "a number has more than {NUMBER_LENGTH_MAX} digits"
+            )));
+        }
+        Ok(Number {
+            text: &self.text[start..self.position],
+            is_integer: self.position == end_of_whole,
+        })
+    }
+
+    #[inline]
+    fn digits(&mut self) -> Converted<()> {
+        if !self.current().is_ascii_digit() {
+            return Err(self.expected("a digit"));
+        }
+        while self.current().is_ascii_digit() {
+            self.position += 1;
+        }
+        Ok(())
+    }
+
+    /// Borrowed unless it has escapes.
+    #[inline]
+    pub fn string(&mut self) -> Converted<Cow<'a, str>> {
+        if self.peek() != b'"' {
+            return Err(self.expected("a string"));
+        }
+        self.position += 1;
+        let plain = self.plain();
+        match self.skip(b'"') {
+            true => Ok(plain.into()),
+            false => self.escaped_string(plain.to_owned()).map(Cow::from),
+        }
+    }
+
+    #[inline]
+    fn plain(&mut self) -> &'a str {
+        let start = self.position;
+        self.position += plain_length::<false>(&self.text.as_bytes()[start..]);
+        &self.text[start..self.position]
+    }
+
+    fn escaped_string(&mut self, mut string: String) -> Converted<String> {
+        while self.skip(b'\\') {
+            string.push(self.escape()?);
+            string.push_str(self.plain());
+        }
+        match self.skip(b'"') {
+            true => Ok(string),
+            false => Err(self.expected("a closing quote, or an escape for a control character")),
+        }
+    }
+
+    fn escape(&mut self) -> Converted<char> {
+        let character = match self.current() {
+            same @ (b'"' | b'\\' | b'/') => same.into(),
+            b'b' => '\u{8}',
+            b'f' => '\u{c}',
+            b'n' => '\n',
+            b'r' => '\r',
+            b't' => '\t',
+            b'u' => return self.unicode_escape(),
+            _ => return Err(self.expected("an escape")),
+        };
+        self.position += 1;
+        Ok(character)
+    }
+
+    fn unicode_escape(&mut self) -> Converted<char> {
+        let first = self.code_unit()?;
+        let is_pair = (0xd800..0xdc00).contains(&first) && self.skip(b'\\');
+        let second = is_pair.then(|| self.code_unit()).transpose()?;
+        match char::decode_utf16([first].into_iter().chain(second)).next() {
+            Some(Ok(character)) => Ok(character),
+            _ => Err(Fault::new("a string has half of a surrogate pair")),
+        }
+    }
+
+    fn code_unit(&mut self) -> Converted<u16> {
+        let digits = self.text[self.position..].strip_prefix('u');
+        let digits = digits.and_then(|rest| rest.get(..4));
+        let digits = digits.filter(|digits| !digits.starts_with('+'));
+        let unit = digits.and_then(|digits| u16::from_str_radix(digits, 16).ok());
+        let unit = unit.ok_or_else(|| self.expected("u and four hexadecimal digits"))?;
+        self.position += 5;
+        Ok(unit)
+    }
+
+    /// Checks the next value's syntax, and returns its text.
+    pub fn skip_value(&mut self) -> Converted<&'a str> {
+        let first = self.peek();
+        let start = self.position;
+        match first {
+            b'{' => {
+                let mut object = self.open()?;
+                while self.next_member(&mut object)?.is_some() {
+                    self.skip_value()?;
+                }
+            }
+            b'[' => {
+                let mut array = self.open()?;
+                while self.next_item(&mut array)? {
+                    self.skip_value()?;
+                }
+            }
+            b'"' => drop(self.string()?),
+            b'-' | b'0'..=b'9' => return Ok(self.number()?.text),
+            _ if self.skip_word("null") => {}
+            _ => drop(self.boolean()?),
+        }
+        Ok(&self.text[start..self.position])
+    }
+
+    /// Skips the next value, and says what it was, for a message.
+    pub fn describe_value(&mut self) -> Converted<&'static str> {
+        Ok(match self.skip_value()?.as_bytes()[0] {
+            b'{' => "an object",
+            b'[' => "an array",
+            b'"' => "a string",
+            b't' | b'f' => "a boolean",
+            b'n' => "null",
+            _ => "a number",
+        })
+    }
+}

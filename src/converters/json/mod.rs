@@ -1,0 +1,191 @@
+//! JsonConverter: JSON, alone or in an envelope with its schema.
+//!
+//! Values are written straight into the caller's buffer, and read without an intermediate tree. An envelope's schema is
+//! often ten times as long as its payload, so each schema is written once and parsed once.
+
+mod lexer;
+mod read;
+mod schema;
+mod write;
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{Included, Unbounded};
+
+use bytes::Bytes;
+
+use crate::cache::{Budget, Cache};
+use crate::fault::{Converted, Fault};
+use klamm_connect::{ConfigError, Data, Error, Key, Result, Schema, Settings, Value};
+use lexer::Lexer;
+use read::Reader;
+use write::{Decimals, Nulls, Writer};
+
+const SCHEMA_CONTENT: &str = "schema.content";
+
+pub const KEYS: &[Key] = crate::converter::keys![
+    Key::boolean(
+        "schemas.enable",
+        "Whether each record is an envelope with a schema and a payload."
+    )
+    .default("true"),
+    Key::string(
+        SCHEMA_CONTENT,
+        "For sinks: the schema of all records, which then have no envelope."
+    ),
+    Decimals::KEY,
+    Nulls::KEY,
+    Key::ignored("schemas.cache.size"),
+];
+
+/// Appends JSON without an envelope. Decimals are numbers, and null isn't replaced by a default. After an error `out` is
+/// unchanged.
+pub fn write_json(data: &Data, out: &mut Vec<u8>) -> Result<()> {
+    let start = out.len();
+    let mut writer = Writer::new(out, Decimals::Numeric, Nulls::Keep);
+    let written = writer.value(data.schema.as_ref(), &data.value);
+    Ok(written.inspect_err(|_| out.truncate(start))?)
+}
+
+/// Reads JSON as a schemaless value, as JsonConverter does with `schemas.enable=false`.
+pub fn read_json(bytes: Bytes) -> Result<Value> {
+    let text = lexer::text_of(bytes)?;
+    Ok(Reader::new(&text, Nulls::Keep).whole(Reader::schemaless)?)
+}
+
+pub struct JsonConverter {
+    has_schemas: bool,
+    /// From `schema.content`.
+    schema: Option<Schema>,
+    decimals: Decimals,
+    nulls: Nulls,
+    /// Each schema's envelope, up to the payload.
+    beginnings: Cache<Schema, Vec<u8>>,
+    parsed: ParsedSchemas,
+}
+
+impl JsonConverter {
+    pub fn new(settings: &Settings) -> Result<JsonConverter, ConfigError> {
+        let nulls = Nulls::of(settings);
+        let schema = (settings.get(SCHEMA_CONTENT)).map(|text| schema::parse(text, nulls));
+        let invalid = |fault: Fault| ConfigError::new(SCHEMA_CONTENT, Error::from(fault));
+        Ok(JsonConverter {
+            has_schemas: settings.boolean("schemas.enable"),
+            schema: schema.transpose().map_err(invalid)?,
+            decimals: Decimals::of(settings),
+            nulls,
+            beginnings: Cache::default(),
+            parsed: ParsedSchemas::default(),
+        })
+    }
+
+    pub fn encode(&mut self, data: &Data, out: &mut Vec<u8>) -> Result<bool> {
+        match &data.schema {
+            None if data.value.is_null() => return Ok(false),
+            _ if !self.has_schemas => {}
+            None => out.extend_from_slice(br#"{"schema":null,"payload":"#),
+            Some(schema) => self.begin_envelope(schema, out)?,
+        }
+        Writer::new(out, self.decimals, self.nulls).value(data.schema.as_ref(), &data.value)?;
+        if self.has_schemas {
+            out.push(b'}');
+        }
+        Ok(true)
+    }
+
+    fn begin_envelope(&mut self, schema: &Schema, out: &mut Vec<u8>) -> Converted<()> {
+        if let Some(beginning) = self.beginnings.get(schema) {
+            out.extend_from_slice(beginning);
+            return Ok(());
+        }
+        let start = out.len();
+        let mut writer = Writer::new(out, self.decimals, self.nulls);
+        writer.raw(r#"{"schema":"#);
+        schema::write(schema, None, &mut writer)?;
+        writer.raw(r#","payload":"#);
+        let beginning = &out[start..];
+        (self.beginnings).insert(schema.clone(), beginning.to_vec(), beginning.len());
+        Ok(())
+    }
+
+    pub fn decode(&mut self, bytes: Option<Bytes>) -> Result<Data> {
+        let Some(bytes) = bytes else {
+            return Ok(Data::default());
+        };
+        let text = lexer::text_of(bytes)?;
+        let reader = Reader::new(&text, self.nulls);
+        Ok(match (self.has_schemas, &self.schema) {
+            (false, _) if text.trim_ascii().is_empty() => Data::default(),
+            (false, _) => Data::schemaless(reader.whole(Reader::schemaless)?),
+            (true, Some(schema)) => Data::new(schema, reader.whole(|it| it.value(schema))?),
+            (true, None) => reader.whole(|it| self.envelope(it))?,
+        })
+    }
+
+    fn envelope(&mut self, reader: &mut Reader<'_>) -> Converted<Data> {
+        let no_envelope = || {
+            Fault::new(
+                "with schemas.enable=true, a record must be an object of exactly \"schema\" and \"payload\"; \
+                 for plain JSON, set schemas.enable=false",
+            )
+        };
+        if reader.lexer.peek() != b'{' {
+            reader.lexer.skip_value()?;
+            return Err(no_envelope());
+        }
+        let (mut schema, mut value, mut early_payload) = (None, None, None);
+        let mut members = reader.lexer.open()?;
+        while let Some(name) = reader.lexer.next_member(&mut members)? {
+            let has_payload = value.is_some() || early_payload.is_some();
+            match (&*name, &schema) {
+                ("schema", None) => schema = Some(self.parsed.next(&mut reader.lexer, self.nulls)?),
+                ("payload", Some(schema)) if !has_payload => {
+                    value = Some(reader.any(schema.as_ref())?)
+                }
+                ("payload", None) if !has_payload => {
+                    early_payload = Some(reader.clone());
+                    reader.lexer.skip_value()?;
+                }
+                _ => return Err(no_envelope()),
+            }
+        }
+        let schema = schema.ok_or_else(no_envelope)?;
+        let value = match early_payload {
+            Some(mut reader) => reader.any(schema.as_ref())?,
+            None => value.ok_or_else(no_envelope)?,
+        };
+        Ok(Data { schema, value })
+    }
+}
+
+/// Schemas by their texts. No JSON object is the beginning of another, so the greatest text that doesn't sort after the
+/// rest of a record is the only one with which that rest can begin.
+#[derive(Default)]
+struct ParsedSchemas {
+    schemas: BTreeMap<Box<str>, Schema>,
+    budget: Budget,
+}
+
+impl ParsedSchemas {
+    /// Reads a schema, or `null`.
+    fn next(&mut self, lexer: &mut Lexer<'_>, nulls: Nulls) -> Converted<Option<Schema>> {
+        if lexer.skip_word("null") {
+            return Ok(None);
+        }
+        let rest = lexer.rest();
+        let mut candidates = self.schemas.range::<str, _>((Unbounded, Included(rest)));
+        if let Some((_, schema)) = candidates
+            .next_back()
+            .filter(|(text, _)| lexer.skip_word(text))
+        {
+            return Ok(Some(schema.clone()));
+        }
+        let text = lexer.skip_value()?;
+        let schema = schema::parse(text, nulls)
+            .map_err(|fault| Fault::new(format!("invalid schema: {}", Error::from(fault))))?;
+        if self.budget.overflows_with(text.len()) {
+            self.schemas.clear();
+        }
+        self.schemas.insert(text.into(), schema.clone());
+        Ok(Some(schema))
+    }
+}

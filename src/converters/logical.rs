@@ -1,0 +1,89 @@
+//! Kafka Connect's logical types, which each format stores as the numbers and bytes beneath them.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+
+use crate::fault::{Converted, Fault};
+use klamm_connect::{logical, Decimal, Schema, Struct, Type, Value};
+
+const DAY_MS: i64 = 86_400_000;
+
+/// The value of a schema with an integer type.
+#[inline]
+pub fn from_integer(schema: &Schema, number: i64) -> Converted<Value> {
+    let value = match (schema.kind(), schema.name()) {
+        (Type::Int64, Some(logical::TIMESTAMP)) => Ok(Value::Timestamp(number)),
+        (Type::Int32, Some(logical::DATE)) => number.try_into().map(Value::Date),
+        (Type::Int32, Some(logical::TIME)) if !(0..=DAY_MS).contains(&number) => {
+            return Err(Fault::new(format!("a time must be from 0 to {DAY_MS} ms")));
+        }
+        (Type::Int32, Some(logical::TIME)) => number.try_into().map(Value::Time),
+        (Type::Int8, _) => number.try_into().map(Value::Int8),
+        (Type::Int16, _) => number.try_into().map(Value::Int16),
+        (Type::Int32, _) => number.try_into().map(Value::Int32),
+        _ => Ok(Value::Int64(number)),
+    };
+    value.map_err(|_| out_of_range(schema.kind()))
+}
+
+/// The number beneath a value, if that has the schema's integer type.
+#[inline]
+pub fn to_integer(kind: &Type, value: &Value) -> Option<i64> {
+    match (kind, value) {
+        (Type::Int8, &Value::Int8(number)) => Some(number.into()),
+        (Type::Int16, &Value::Int16(number)) => Some(number.into()),
+        (Type::Int32, &(Value::Int32(it) | Value::Date(it) | Value::Time(it))) => Some(it.into()),
+        (Type::Int64, &(Value::Int64(number) | Value::Timestamp(number))) => Some(number),
+        _ => None,
+    }
+}
+
+pub fn out_of_range(kind: &Type) -> Fault {
+    Fault::new(format!("the number doesn't fit {}", kind.name()))
+}
+
+pub fn is_decimal(schema: &Schema) -> bool {
+    schema.name() == Some(logical::DECIMAL) && matches!(schema.kind(), Type::Bytes)
+}
+
+/// The value of a schema with the type bytes.
+pub fn from_bytes(schema: &Schema, bytes: Bytes) -> Converted<Value> {
+    match is_decimal(schema) {
+        true if bytes.is_empty() => Err(Fault::new("a decimal has no bytes")),
+        true => Ok(Decimal::from_bytes(&bytes, scale(schema)?)?.into()),
+        false => Ok(bytes.into()),
+    }
+}
+
+/// The bytes beneath a value of a schema with the type bytes.
+pub fn to_bytes<'a>(schema: &Schema, value: &'a Value) -> Converted<Cow<'a, [u8]>> {
+    match value {
+        Value::Bytes(bytes) => Ok(Cow::Borrowed(bytes)),
+        Value::Decimal(decimal) if is_decimal(schema) => Ok(match scale(schema)? {
+            scale if scale == decimal.scale() => decimal.to_bytes().into(),
+            scale => decimal.with_scale(scale)?.to_bytes().into(),
+        }),
+        other => Err(Fault::mismatch(schema, other)),
+    }
+}
+
+pub fn scale(schema: &Schema) -> Converted<i32> {
+    let scale = schema
+        .parameters()
+        .find(|(name, _)| *name == logical::SCALE);
+    let scale = scale.and_then(|(_, scale)| scale.parse().ok());
+    scale
+        .ok_or_else(|| Fault::new("a decimal's schema needs an integer as its parameter \"scale\""))
+}
+
+/// The value as a struct with the schema's fields. Its own schema may differ otherwise, as that of a default does.
+#[inline]
+pub fn to_struct<'a>(schema: &Schema, value: &'a Value) -> Converted<&'a Struct> {
+    match value {
+        Value::Struct(it) if it.schema() == schema || it.schema().fields() == schema.fields() => {
+            Ok(it)
+        }
+        other => Err(Fault::mismatch(schema, other)),
+    }
+}
