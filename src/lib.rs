@@ -31,9 +31,9 @@ pub use klamm_serdes as serdes;
 
 #[cfg(feature = "broker")]
 pub use {
-    klamm_actors as actors, klamm_api as api, klamm_config as config, klamm_engine as engine,
-    klamm_node as node, klamm_raft as raft, klamm_security as security, klamm_server as server,
-    klamm_storage as storage, klamm_web as web,
+    klamm_actors as actors, klamm_api as api, klamm_config as config, klamm_connect as connect,
+    klamm_engine as engine, klamm_node as node, klamm_raft as raft, klamm_security as security,
+    klamm_server as server, klamm_storage as storage, klamm_web as web,
 };
 
 #[cfg(feature = "cli")]

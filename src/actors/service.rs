@@ -24,6 +24,8 @@ use crate::handle::Handle;
 use crate::status::{locked, ActorStatus, Kind, Registration, Registry, State};
 use runner::{LastFailure, Runner};
 
+pub use runner::guarded;
+
 /// The gauge of a service that has failed: when it last did, in milliseconds since 1970.
 pub const FAILED_AT_GAUGE: &str = "failed_at_ms";
 

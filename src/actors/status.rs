@@ -15,6 +15,10 @@ use klamm_model::Uptime;
 pub enum Kind {
     /// A connection with a client.
     Connection,
+    /// Supervises the tasks that a connector has on this node.
+    Connector,
+    /// A task of a connector.
+    ConnectorTask,
     /// Changes the metadata.
     Controller,
     /// Coordinates consumer groups.
@@ -42,6 +46,8 @@ impl Kind {
     pub fn name(self) -> &'static str {
         match self {
             Kind::Connection => "connection",
+            Kind::Connector => "connector",
+            Kind::ConnectorTask => "connector_task",
             Kind::Controller => "controller",
             Kind::GroupCoordinator => "group_coordinator",
             Kind::HttpConnection => "http_connection",

@@ -9,7 +9,7 @@ use crate::topics::create_topics::await_leaders;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::create_topics::NewTopic;
 use klamm_engine::metadata::internal_topics::{
-    InternalTopic, InternalTopicSettings, Protection, INTERNAL_TOPICS,
+    InternalTopic, InternalTopicSettings, INTERNAL_TOPICS,
 };
 use klamm_model::{ErrorCode, Refusal, TopicId};
 
@@ -51,7 +51,7 @@ impl ApiContext {
                 "a user has created a topic with this name; delete it, and the brokers create theirs",
             )),
             // This node's metadata are behind, so it can't tell whose topic it is.
-            None if topic.protection == Protection::ById => Err(ErrorCode::UnknownTopicOrPartition.into()),
+            None if topic.protection.is_by_id() => Err(ErrorCode::UnknownTopicOrPartition.into()),
             _ => Ok(()),
         }
     }

@@ -13,7 +13,8 @@ use super::output::{age, print_with, thousands, Format, Output, Table, Text};
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Only actors of this kind: connection, http_connection, peer_connection, peer_link, partition_leader,
-    /// partition_follower, group_coordinator, transaction_coordinator, controller, guardian, service
+    /// partition_follower, group_coordinator, transaction_coordinator, controller, guardian, service, connector,
+    /// connector_task
     #[arg(long)]
     kind: Option<String>,
     /// The broker's ID [default: the broker that --bootstrap connects to]

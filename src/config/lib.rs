@@ -19,6 +19,7 @@ pub use audit::{Audit, AUDIT_BATCH_BYTES_MAX};
 pub use cluster::{
     Cluster, ClusterNode, ClusterNodes, ReplicaSelector, Secret, Voters, SECRET_BYTES_MIN,
 };
+pub use connect::{Connect, List};
 pub use groups::{ConsumerAssignor, ConsumerAssignors, Groups, MigrationPolicy};
 pub use hosts::{Host, Hosts};
 pub use listeners::{
@@ -49,6 +50,7 @@ mod audit;
 mod checks;
 mod choices;
 mod cluster;
+mod connect;
 mod groups;
 mod hosts;
 mod listeners;
@@ -82,6 +84,8 @@ section! {
         groups: Groups = Groups::default(),
         /// Transactions.
         transactions: Transactions = Transactions::default(),
+        /// Connectors.
+        connect: Connect = Connect::default(),
         /// The Raft quorum.
         metadata: Metadata = Metadata::default(),
         /// Threads and mailboxes.

@@ -51,7 +51,8 @@ pub enum ConfigError {
 }
 
 impl ConfigError {
-    pub(super) fn value(key: &str, reason: impl Into<String>) -> ConfigError {
+    /// See [`ConfigError::Value`].
+    pub fn value(key: &str, reason: impl Into<String>) -> ConfigError {
         ConfigError::Value {
             key: key.to_owned(),
             reason: reason.into(),

@@ -2,8 +2,8 @@
 
 use super::checks::{key, require, TIMEOUT_MS_MAX};
 use super::{
-    audit, cluster, groups, listeners, log, security, transactions, Actors, Config, ConfigError,
-    Metadata, Node, Shutdown, Topics,
+    audit, cluster, connect, groups, listeners, log, security, transactions, Actors, Config,
+    ConfigError, Metadata, Node, Shutdown, Topics,
 };
 
 /// actix's default of 16 makes messages between threads 12 times as expensive.
@@ -28,6 +28,7 @@ impl Config {
         validate_topics(&self.topics)?;
         groups::validate(&self.groups)?;
         transactions::validate(&self.transactions)?;
+        connect::validate(&self.connect)?;
         validate_metadata(&self.metadata)?;
         validate_actors(&self.actors)?;
         validate_shutdown(&self.shutdown)

@@ -9,3 +9,7 @@ pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 pub const SCHEMAS_TOPIC: &str = "_schemas";
 /// The topic to which brokers write their audit events, each as a JSON record.
 pub const AUDIT_TOPIC: &str = "__klamm_audit";
+/// The topic with the configs of connectors, and the places and states of their tasks.
+pub const CONNECT_TOPIC: &str = "_klamm_connect";
+/// The topic with the offsets of source connectors.
+pub const CONNECT_OFFSETS_TOPIC: &str = "_klamm_connect_offsets";

@@ -32,7 +32,10 @@ pub use ids::{
     BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
     TopicId, TopicName, TopicPartition,
 };
-pub use internal_topics::{AUDIT_TOPIC, OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC};
+pub use internal_topics::{
+    AUDIT_TOPIC, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, OFFSETS_TOPIC, SCHEMAS_TOPIC,
+    TRANSACTIONS_TOPIC,
+};
 pub use offset::Offset;
 pub use plural::plural;
 pub use principal::{Caller, Principal};

@@ -17,21 +17,24 @@ use super::listeners::NATIVE_LISTENER;
 use klamm_actors::peer::{ClientLaneError, Peers};
 use klamm_api::Cluster;
 use klamm_client::node::{Dialing, NodeDialer, NodeRoute};
-use klamm_client::{BrokerAddress, Client, Security};
+use klamm_client::{BrokerAddress, Security};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::BrokerId;
 use klamm_server::NodeListener;
 
-/// A client with all rights, which connects at its first use. `security` is how it logs in at a native listener.
-pub fn new(cluster: &Cluster, listener: Arc<NodeListener>, security: Security) -> Client {
-    let dialer = Dialer {
+/// Opens connections with all rights. `security` is how it logs in at a native listener.
+pub fn dialer(
+    cluster: &Cluster,
+    listener: Arc<NodeListener>,
+    security: Security,
+) -> Arc<dyn NodeDialer> {
+    Arc::new(Dialer {
         node: cluster.node,
         listener,
         peers: cluster.peers.clone(),
         images: cluster.images.clone(),
         security,
-    };
-    Client::of_node(cluster.node, Arc::new(dialer))
+    })
 }
 
 struct Dialer {

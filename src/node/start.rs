@@ -30,7 +30,6 @@ use klamm_actors::peer::Peers;
 use klamm_actors::replication::{keep_throttles, Replicator};
 use klamm_actors::service::{OnFailure, Services};
 use klamm_actors::supervisor::{NodeResources, SupervisorHandle};
-use klamm_api::produce::SchemaValidator;
 use klamm_api::{
     ApiContext, Checkers, Cluster, Coordinators, InternalTopics, ProducerIds, Replicas,
 };
@@ -43,7 +42,7 @@ use klamm_protocol::peer::Kind;
 use klamm_raft::Raft;
 use klamm_security::authentication::AuthenticationSettings;
 use klamm_server::NodeListener;
-use klamm_services::{Broker, NodeHandle, Setup};
+use klamm_services::{Broker, NodeHandle, SchemaRegistry, Setup};
 use klamm_storage::cleaner::Cleaner;
 use klamm_storage::data_dir::DataDir;
 use klamm_storage::fs::{BlockDevice, RealFs};
@@ -74,20 +73,19 @@ impl Node {
         let own_security = security.own_client(&member.config);
         let context = Arc::new(member.api_context(&resources, security.authentication)?);
         let node_listener = member.serve_nodes(&context);
-        let client = local_client::new(&context.cluster, node_listener.clone(), own_security);
+        let dialer = local_client::dialer(&context.cluster, node_listener.clone(), own_security);
         member.web.joined(JoinedBroker {
             id: node,
             security: context.security.clone(),
             images: member.raft.image(),
             controller: control.controller,
         });
-        member.handle.set_joined(Broker {
-            context: context.clone(),
-            client,
-        });
+        member
+            .handle
+            .set_joined(Broker::new(context.clone(), dialer, member.schemas));
         let node = Node {
             resources,
-            front: member.services.new_set(),
+            front: member.front,
             services: member.services,
             supervisor: control.supervisor,
             links: member.links,
@@ -111,12 +109,13 @@ struct Member {
     config: Config,
     versions: Versions,
     incarnation: Incarnation,
+    front: Services,
     services: Services,
     arbiters: Vec<Arbiter>,
     web: Web,
     /// How the services reach this node.
     handle: NodeHandle,
-    schemas: Arc<dyn SchemaValidator>,
+    schemas: Arc<SchemaRegistry>,
     links: Option<Links>,
     /// The state that the previous run has left, and the missing logs.
     previous_run: (PreviousRun, BTreeSet<PartitionId>),
@@ -143,14 +142,18 @@ impl Member {
         let incarnation = Incarnation::random();
         let arbiters = start_arbiters(config.actors.arbiters);
         let (mut routes, handle) = (Routes::default(), NodeHandle::default());
-        let schemas = klamm_services::install(&mut Setup {
+        let front = services.new_set();
+        let mut setup = Setup {
             config: &config,
             routes: &mut routes,
             services: &services,
+            front: &front,
+            metrics: Vec::new(),
             node: &handle,
             arbiters: &handles(&arbiters),
             certificate: security.tls().map(|(certificate, _)| certificate),
-        });
+        };
+        let schemas = klamm_services::install(&mut setup);
         let web = Web::start(
             &config,
             routes,
@@ -175,6 +178,7 @@ impl Member {
             config,
             versions,
             incarnation,
+            front,
             services,
             arbiters,
             web,

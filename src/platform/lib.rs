@@ -55,6 +55,9 @@ pub trait Platform: Sync {
     /// Raises this process's limit of open files as far as allowed.
     fn raise_open_files_limit(&self) -> io::Result<()>;
 
+    /// Makes the calling thread yield the CPU to the other threads of the process, where threads have priorities.
+    fn lower_thread_priority(&self) -> io::Result<()>;
+
     /// The name of a process's program. `None` if there is no such process, or the system doesn't tell.
     fn process_name(&self, process_id: u32) -> Option<String>;
 

@@ -15,6 +15,7 @@ use rustix::fs::{
 };
 use rustix::io::{preadv2, retry_on_intr, Errno, ReadWriteFlags};
 use rustix::net::sockopt::set_tcp_congestion;
+use rustix::process::nice;
 
 use super::portable::Portable;
 use super::Platform;
@@ -29,6 +30,8 @@ const COMPLETED: [usize; 4] = [0, 4, 11, 15];
 const UNPACED: &str = "reno";
 /// Unit of the CPU times in `/proc`: USER_HZ is 100 on all supported architectures.
 const TICKS_PER_SECOND: f64 = 100.0;
+/// A thread that is this much nicer than another gets a tenth of a core for which they compete.
+const BACKGROUND_NICENESS: i32 = 10;
 
 pub struct Linux;
 
@@ -98,6 +101,12 @@ impl Platform for Linux {
         Portable.raise_open_files_limit()
     }
 
+    /// Unlike in POSIX, each thread has its own nice value.
+    fn lower_thread_priority(&self) -> io::Result<()> {
+        nice(BACKGROUND_NICENESS)?;
+        Ok(())
+    }
+
     fn process_name(&self, process_id: u32) -> Option<String> {
         Some(process_file(process_id, "comm")?.trim().to_owned())
     }
@@ -139,6 +148,19 @@ mod tests {
         let stat = "42 (a) b (c)) S 1 1 1 0 -1 4 9 0 0 0 250 50 0 0 20 0 8 0 1 2 3";
         assert_eq!(cpu_seconds(stat), Some(3.0));
         assert_eq!(cpu_seconds("42 (klamm"), None);
+    }
+
+    #[test]
+    fn a_lower_priority_applies_to_one_thread() {
+        let niceness = || rustix::process::getpriority_process(None).unwrap();
+        let before = niceness();
+        let lowered =
+            std::thread::spawn(move || Linux.lower_thread_priority().map(|()| niceness()));
+        let lowered = lowered.join().unwrap().unwrap();
+        assert_eq!(
+            (niceness(), lowered),
+            (before, (before + BACKGROUND_NICENESS).min(19))
+        );
     }
 
     #[test]

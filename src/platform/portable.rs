@@ -86,6 +86,10 @@ impl Platform for Portable {
         SocketAddr::from_pathname(name)
     }
 
+    fn lower_thread_priority(&self) -> io::Result<()> {
+        Ok(())
+    }
+
     fn process_name(&self, _: u32) -> Option<String> {
         None
     }

@@ -9,18 +9,21 @@ mod blocking;
 mod metrics;
 mod node;
 mod registry;
+mod state_topic;
 
 use std::sync::Arc;
 
 use actix::ArbiterHandle;
 
 use klamm_actors::service::Services;
-use klamm_api::produce::SchemaValidator;
 use klamm_config::Config;
 use klamm_transport::ServerTls;
 use klamm_web::Routes;
 
+pub use metrics::{Labels, MetricSource, Series};
 pub use node::{Broker, NodeHandle};
+pub use registry::SchemaRegistry;
+pub use state_topic::{Position, Replica, StateTopic, StateTopicError};
 
 /// The parts of a node that exist from the start of its process.
 pub struct Setup<'a> {
@@ -30,6 +33,10 @@ pub struct Setup<'a> {
     pub routes: &'a mut Routes,
     /// Supervises the tasks. They stop after the logs are closed.
     pub services: &'a Services,
+    /// Supervises the tasks that need the cluster in order to stop. They stop first.
+    pub front: &'a Services,
+    /// What other crates add to `/metrics`, before they call [`install`].
+    pub metrics: Vec<MetricSource>,
     /// Leads to the broker once it has started.
     pub node: &'a NodeHandle,
     /// The threads for connections and partitions.
@@ -38,8 +45,8 @@ pub struct Setup<'a> {
     pub certificate: Option<Arc<ServerTls>>,
 }
 
-/// Installs all services. Returns the validator with which Produce checks records against the registry's schemas.
-pub fn install(setup: &mut Setup<'_>) -> Arc<dyn SchemaValidator> {
+/// Installs all services. Returns the schema registry, against which Produce checks records.
+pub fn install(setup: &mut Setup<'_>) -> Arc<SchemaRegistry> {
     audit::install(setup);
     metrics::install(setup);
     registry::install(setup)

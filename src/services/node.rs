@@ -2,9 +2,14 @@
 
 use std::sync::Arc;
 
+use axum::body::Bytes;
+use axum::http::{Request, Response};
+use tokio::runtime::Handle;
 use tokio::sync::SetOnce;
 
+use crate::{registry, SchemaRegistry};
 use klamm_api::ApiContext;
+use klamm_client::node::NodeDialer;
 use klamm_client::Client;
 use klamm_model::{Caller, Operation, Resource};
 use klamm_web::HttpError;
@@ -16,11 +21,44 @@ pub struct Broker {
     pub context: Arc<ApiContext>,
     /// The node's client of its own cluster. It has all rights, so a route has to check those of its caller.
     pub client: Client,
+    dialer: Arc<dyn NodeDialer>,
+    registry: Arc<SchemaRegistry>,
+    /// The runtime of the services, which lives as long as the node.
+    runtime: Handle,
 }
 
 impl Broker {
+    /// To be called on the thread of the services. `dialer` opens the connections of its clients.
+    pub fn new(
+        context: Arc<ApiContext>,
+        dialer: Arc<dyn NodeDialer>,
+        registry: Arc<SchemaRegistry>,
+    ) -> Broker {
+        Broker {
+            client: Client::of_node(context.cluster.node, dialer.clone()),
+            context,
+            dialer,
+            registry,
+            runtime: Handle::current(),
+        }
+    }
+
+    /// Another client with all rights. Connections end with the runtime that has opened them, so a thread that ends
+    /// before the node must use a client of its own.
+    pub fn new_client(&self) -> Client {
+        Client::of_node(self.context.cluster.node, self.dialer.clone())
+    }
+
+    /// Sends a request to this node's schema registry, with the rights of `caller`. It works on any runtime.
+    pub async fn call_registry(&self, caller: Caller, request: Request<Bytes>) -> Response<Bytes> {
+        let (registry, security) = (self.registry.clone(), self.context.security.clone());
+        let call = async move { registry.call(caller, security, &request).await };
+        let answered = self.runtime.spawn(call).await;
+        registry::plain_response(answered)
+    }
+
     /// For routes. Fails with 403 if the ACLs deny this to the caller. `action` names the route in the log and the audit.
-    pub(crate) fn require(
+    pub fn require(
         &self,
         caller: &Caller,
         action: &str,
@@ -55,17 +93,17 @@ impl NodeHandle {
     }
 
     /// For routes. Fails with 503 until the broker has joined its cluster.
-    pub(crate) fn broker(&self) -> Result<&Broker, HttpError> {
+    pub fn broker(&self) -> Result<&Broker, HttpError> {
         self.broker.get().ok_or_else(HttpError::starting)
     }
 
     /// Waits until the broker has joined its cluster. It may still be recovering its logs.
-    pub(crate) async fn joined(&self) -> &Broker {
+    pub async fn joined(&self) -> &Broker {
         self.broker.wait().await
     }
 
     /// Waits until the broker's logs are open and it accepts clients.
-    pub(crate) async fn serving(&self) -> &Broker {
+    pub async fn serving(&self) -> &Broker {
         self.is_serving.wait().await;
         self.joined().await
     }

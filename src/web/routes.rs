@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::Request;
-use axum::http::StatusCode;
+use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use axum::Router;
@@ -26,6 +26,8 @@ pub struct Routes {
     segments: BTreeSet<String>,
     /// By the first segment of the path.
     subtrees: BTreeMap<&'static str, Router>,
+    /// Answers `GET /`.
+    home: Option<Router>,
 }
 
 impl Default for Routes {
@@ -35,6 +37,7 @@ impl Default for Routes {
             paths: Router::new().fallback(not_found),
             segments: BTreeSet::new(),
             subtrees: BTreeMap::new(),
+            home: None,
         }
     }
 }
@@ -64,9 +67,18 @@ impl Routes {
         }
     }
 
-    fn router_for(&self, path: &str) -> &Router {
-        let subtree = self.subtrees.get(&*first_segment(path));
-        subtree.unwrap_or(&self.paths)
+    /// Takes `GET /` from the subtree `""`, since two APIs that share the listener both define it.
+    pub fn mount_home(&mut self, handler: MethodRouter) {
+        self.home = Some(Router::new().fallback_service(handler));
+    }
+
+    fn router_for(&self, method: &Method, path: &str) -> &Router {
+        let home = self
+            .home
+            .as_ref()
+            .filter(|_| path == "/" && method == Method::GET);
+        let subtree = || self.subtrees.get(&*first_segment(path));
+        home.or_else(subtree).unwrap_or(&self.paths)
     }
 }
 
@@ -91,7 +103,10 @@ impl Dispatcher {
         if let Some(response) = health::answer(&self.node, &request) {
             return response;
         }
-        let router = self.routes.router_for(request.uri().path()).clone();
+        let router = self
+            .routes
+            .router_for(request.method(), request.uri().path())
+            .clone();
         let route = |request| async {
             let Ok(response) = TowerToHyperService::new(router).call(request).await;
             response

@@ -58,9 +58,7 @@ impl Runner {
             let began = Instant::now();
             self.status.started();
             let work = service.run(self.stop.clone());
-            #[cfg(feature = "chaos")]
-            let work = crate::chaos::with_faults(work, &self.status.faults);
-            let Err(reason) = catch_panic(work).await else {
+            let Err(reason) = guarded(&self.status, work).await else {
                 break;
             };
             *locked(&self.last_failure.0) = Some((Timestamp::now(), reason.clone()));
@@ -81,6 +79,17 @@ impl Runner {
         }
         self.status.stopped();
     }
+}
+
+/// Runs the work of a service, or of another actor that is a future. A panic or an injected fault is an error.
+#[cfg_attr(not(feature = "chaos"), expect(unused_variables))]
+pub async fn guarded(
+    status: &ActorStatus,
+    work: LocalBoxFuture<'_, Result<(), String>>,
+) -> Result<(), String> {
+    #[cfg(feature = "chaos")]
+    let work = crate::chaos::with_faults(work, &status.faults);
+    catch_panic(work).await
 }
 
 async fn catch_panic(work: impl Future<Output = Result<(), String>>) -> Result<(), String> {

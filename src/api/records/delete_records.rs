@@ -6,7 +6,6 @@ use tokio::time::Instant;
 
 use crate::{wait_time, Replicas, Session};
 use klamm_actors::partition::{DeleteRecords, PartitionHandle};
-use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_engine::metadata::CleanupPolicy;
 use klamm_model::{ErrorCode, Offset, Operation, Refusal, Resource};
 use klamm_protocol::delete_records::{
@@ -91,7 +90,7 @@ fn deletable(
 ) -> Result<PartitionHandle, Refusal> {
     let (cluster, image) = (&replicas.cluster, replicas.cluster.image());
     let is_there = (image.topic_by_name(topic)).is_some_and(|it| it.partition(partition).is_some());
-    if is_there && InternalTopic::compacted(topic).is_some() {
+    if is_there && image.compacted_topic(topic).is_some() {
         let message = format!("Records of the internal topic {topic} can't be deleted.");
         return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
     }

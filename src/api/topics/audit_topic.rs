@@ -56,8 +56,8 @@ impl Cluster {
         }
     }
 
-    /// For a caller with the right to write the topic: fails if it is the audit topic and the caller is no node, and
-    /// records the access. Takes and returns the result of `Guard::require_topic`.
+    /// For a caller with the right to write the topic: fails if it is private or the audit topic and the caller is no
+    /// node, and records the access. Takes and returns the result of `Guard::require_topic`.
     #[inline]
     pub(crate) fn audit_write(
         &self,
@@ -66,6 +66,7 @@ impl Cluster {
         of_id: Option<TopicName>,
     ) -> Result<Option<TopicName>, Refusal> {
         let name = of_id.as_ref().map_or(requested, TopicName::as_str);
+        self.check_not_private(session, Operation::Write, name)?;
         if name == AUDIT_TOPIC && !session.caller().principal.is_node() {
             let checked = self.check_not_audit_topic(session, name, "write to");
             checked.inspect_err(|_| {

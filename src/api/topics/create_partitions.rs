@@ -5,7 +5,7 @@ use super::create_topics::await_leaders;
 use crate::{change_partitions, with_error, ApiContext, Session};
 use klamm_engine::metadata::change::Intent;
 use klamm_engine::metadata::create_partitions::NewPartitions;
-use klamm_engine::metadata::internal_topics::InternalTopic;
+use klamm_engine::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::create_partitions::{
     CreatePartitionsTopic, CreatePartitionsTopicResult, Request, Response,
@@ -17,9 +17,10 @@ const QUOTA_VERSION: i16 = 3;
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let intent = Intent::from_flag(request.validate_only);
     let names: Vec<String> = request.topics.iter().map(|t| t.name.clone()).collect();
+    let image = context.cluster.image();
     let topics = request.topics.into_iter().map(|topic| {
         session.require(Operation::Alter, Resource::topic(&topic.name))?;
-        more_partitions(topic)
+        more_partitions(&image, topic)
     });
     let topics: Vec<_> = topics.collect();
     let over_quota = session.over_quota(QUOTA_VERSION);
@@ -37,8 +38,11 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
     }
 }
 
-fn more_partitions(topic: CreatePartitionsTopic) -> Result<NewPartitions, Refusal> {
-    if InternalTopic::compacted(&topic.name).is_some() {
+fn more_partitions(
+    image: &MetadataImage,
+    topic: CreatePartitionsTopic,
+) -> Result<NewPartitions, Refusal> {
+    if image.compacted_topic(&topic.name).is_some() {
         let message = format!(
             "The number of partitions of the internal topic {} can't change, since the brokers wouldn't find their records.",
             topic.name

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use super::audit_topic::is_audit_topic;
 use super::create_topics::{auto_create, require_create};
+use super::private_topics::is_private_topic;
 use crate::access::authorized_operations;
 use crate::{ApiContext, Session};
 use klamm_engine::metadata::internal_topics::is_coordinator_topic;
@@ -200,7 +201,9 @@ pub fn describe(
         error_code: ErrorCode::None,
         name: Some(topic.name.to_string()),
         topic_id: TopicId(topic.id.0),
-        is_internal: is_coordinator_topic(topic.name.as_str()) || is_audit_topic(topic),
+        is_internal: is_coordinator_topic(topic.name.as_str())
+            || is_audit_topic(topic)
+            || is_private_topic(topic),
         partitions: partitions.collect(),
         ..Default::default()
     }

@@ -3,7 +3,7 @@
 
 use super::transaction_errors::{code_for_client, FENCED_VERSION};
 use crate::topics::audit_topic::is_audit_topic;
-use crate::{Coordinators, Session};
+use crate::{Cluster, Coordinators, Session};
 use klamm_engine::metadata::internal_topics::is_coordinator_topic;
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::transaction::{self, AddPartitions};
@@ -21,7 +21,8 @@ pub async fn answer(coordinators: &Coordinators, request: Request, session: &Ses
     let of_id = session.require(Operation::Write, Resource::transactional_id(id));
     let of_id = of_id.map_err(|refusal| refusal.code);
     let rights = request.topics.iter();
-    let rights = rights.map(|topic| of_id.and_then(|()| check_write(session, &topic.name)));
+    let rights = rights
+        .map(|topic| of_id.and_then(|()| check_write(&coordinators.cluster, session, &topic.name)));
     let rights: Vec<_> = rights.collect();
     let lookup = |right: Result<(), ErrorCode>, topic: &str, partition: i32| {
         right.and_then(|()| find(&image, topic, partition))
@@ -59,11 +60,13 @@ pub async fn answer(coordinators: &Coordinators, request: Request, session: &Ses
 }
 
 /// As in Kafka, no ACL allows this for an internal topic.
-fn check_write(session: &Session, topic: &str) -> Result<(), ErrorCode> {
+fn check_write(cluster: &Cluster, session: &Session, topic: &str) -> Result<(), ErrorCode> {
     if session.guard.enforces_acls() && is_coordinator_topic(topic) {
         return Err(ErrorCode::TopicAuthorizationFailed);
     }
     let allowed = session.require(Operation::Write, Resource::topic(topic));
+    let allowed =
+        allowed.and_then(|()| cluster.check_not_private(session, Operation::Write, topic));
     allowed.map_err(|refusal| refusal.code)
 }
 

@@ -93,7 +93,9 @@ fn set_configs(
     limits: &MetadataLimits,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
     check_altered(&topic.configs, &configs, limits)?;
-    protection::check_configs(topic.name.as_str(), &topic.configs, &configs, defaults)?;
+    if let Some(internal) = image.compacted_topic(topic.name.as_str()) {
+        protection::check_configs(internal, &topic.configs, &configs, defaults)?;
+    }
     let command = difference(&topic.configs, &configs).map(|(set, removed)| {
         MetadataCommand::SetTopicConfigs {
             id: topic.id,

@@ -28,6 +28,7 @@
 //! | 8 | the topic `__transaction_state`, and with it transactions in all logs |
 //! | 9 | `SetCredential`, `DeleteCredential`, `CreateAcl`, `DeleteAcls` |
 //! | 10 | `SetQuotas`, `ChangeRole`, `SetTokenKey` |
+//! | 11 | the topics `_klamm_connect` and `_klamm_connect_offsets` |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +45,7 @@ use klamm_model::{
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 10;
+pub const METADATA_VERSION: u16 = 11;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
@@ -58,6 +59,8 @@ pub const VERSION_OF_TRANSACTIONS: u16 = 8;
 pub const VERSION_OF_ACCESS: u16 = 9;
 /// The first version with quotas, roles and the key for tokens.
 pub const VERSION_OF_QUOTAS: u16 = 10;
+/// The first version with connectors. Earlier builds would let clients read and write their topics.
+pub const VERSION_OF_CONNECT: u16 = 11;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -240,11 +243,11 @@ impl MetadataCommand {
             MetadataCommand::BootstrapCluster {
                 metadata_version, ..
             } => *metadata_version,
-            MetadataCommand::CreateTopic { name, configs, .. } => {
-                InternalTopic::named(name.as_str())
-                    .and_then(|topic| topic.metadata_version)
-                    .unwrap_or_else(|| version_of_configs(configs))
-            }
+            MetadataCommand::CreateTopic {
+                name, id, configs, ..
+            } => InternalTopic::of(name.as_str(), *id)
+                .and_then(|topic| topic.metadata_version)
+                .unwrap_or_else(|| version_of_configs(configs)),
             MetadataCommand::SetTopicConfigs { set, .. } => version_of_configs(set),
             MetadataCommand::RegisterBroker { .. }
             | MetadataCommand::DeleteTopic { .. }

@@ -91,7 +91,7 @@ fn create_topic(
     } else {
         topic.assignments.len()
     };
-    check_new_topic(&topic.name, wanted, &configs)?;
+    check_new_topic(&topic.name, topic.id, wanted, &configs)?;
     check_counts(image, wanted, already_in_request, limits)?;
     if image.topic_count() >= limits.topics_max {
         let message = format!("The cluster can have at most {} topics.", limits.topics_max);

@@ -6,12 +6,28 @@
 use uuid::{Builder, Version};
 
 use super::create_topics::NewTopic;
-use super::VERSION_OF_TRANSACTIONS;
-use klamm_model::{TopicId, AUDIT_TOPIC, OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC};
+use super::{MetadataImage, VERSION_OF_CONNECT, VERSION_OF_TRANSACTIONS};
+use klamm_model::{
+    TopicId, AUDIT_TOPIC, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, OFFSETS_TOPIC, SCHEMAS_TOPIC,
+    TRANSACTIONS_TOPIC,
+};
 use ConfigValue::{Derived, Fixed};
 
 /// As in Kafka. Small segments are compacted earlier, so that coordinators load faster.
 const COORDINATOR_SEGMENT_BYTES: &str = "104857600";
+
+/// Every node reads the state, and each source task the offsets, when it starts. Small segments keep that short, and
+/// compaction soon removes replaced passwords.
+const CONNECT_CONFIGS: &[(&str, ConfigValue)] = &[
+    ("cleanup.policy", Fixed("compact")),
+    ("segment.bytes", Fixed("4194304")),
+    ("segment.ms", Fixed("86400000")),
+    (
+        "min.insync.replicas",
+        Derived(|_, replicas| (replicas - 1).clamp(1, 2).into()),
+    ),
+    ("unclean.leader.election.enable", Fixed("false")),
+];
 
 /// All internal topics.
 pub static INTERNAL_TOPICS: &[InternalTopic] = &[
@@ -72,6 +88,24 @@ pub static INTERNAL_TOPICS: &[InternalTopic] = &[
             ("unclean.leader.election.enable", Fixed("false")),
         ],
     },
+    InternalTopic {
+        name: CONNECT_TOPIC,
+        protection: Protection::Private,
+        loss: "all connectors",
+        metadata_version: Some(VERSION_OF_CONNECT),
+        partitions: Partitions::One,
+        replication_factor: |_| 3,
+        configs: CONNECT_CONFIGS,
+    },
+    InternalTopic {
+        name: CONNECT_OFFSETS_TOPIC,
+        protection: Protection::Private,
+        loss: "the offsets of all source connectors, so they skip records or write them again",
+        metadata_version: Some(VERSION_OF_CONNECT),
+        partitions: Partitions::One,
+        replication_factor: |_| 3,
+        configs: CONNECT_CONFIGS,
+    },
 ];
 
 /// The declaration of an internal topic.
@@ -100,6 +134,15 @@ pub enum Protection {
     /// Only a topic that brokers have created is internal, since users may own the name while the feature is off. Its id
     /// is a UUID of version 8, while all other topics have one of version 4.
     ById,
+    /// Like `Compacted` and `ById`, and only nodes create, read and write it, whatever the ACLs say.
+    Private,
+}
+
+impl Protection {
+    /// Whether a user's topic may have the same name, so that only the id tells them apart.
+    pub fn is_by_id(self) -> bool {
+        matches!(self, Protection::ById | Protection::Private)
+    }
 }
 
 pub(super) enum Partitions {
@@ -139,17 +182,17 @@ impl InternalTopic {
     /// The declaration of an existing topic. `None` for a user's topic.
     pub fn of(name: &str, id: TopicId) -> Option<&'static InternalTopic> {
         let is_marked = id.0.get_version() == Some(Version::Custom);
-        InternalTopic::named(name).filter(|it| it.protection != Protection::ById || is_marked)
+        InternalTopic::named(name).filter(|it| !it.protection.is_by_id() || is_marked)
     }
 
-    /// The declaration with this name, if the topic must stay compacted.
+    /// The declaration with this name, if every topic of that name must stay compacted.
     pub fn compacted(name: &str) -> Option<&'static InternalTopic> {
-        InternalTopic::named(name).filter(|it| it.protection != Protection::ById)
+        InternalTopic::named(name).filter(|it| !it.protection.is_by_id())
     }
 
     /// The topic as brokers create it. `id` is a random one.
     pub fn new_topic(&self, node: &InternalTopicSettings, mut id: TopicId) -> NewTopic {
-        if self.protection == Protection::ById {
+        if self.protection.is_by_id() {
             let marked = Builder::from_bytes(id.0.into_bytes()).with_version(Version::Custom);
             id = TopicId(marked.into_uuid());
         }
@@ -173,6 +216,35 @@ impl InternalTopic {
             configs: configs.collect(),
         }
     }
+}
+
+impl MetadataImage {
+    /// The declaration of the internal topic with this name, which may not exist yet. `None` for a user's topic.
+    pub fn internal_topic(&self, name: &str) -> Option<&'static InternalTopic> {
+        match self.topic_by_name(name) {
+            Some(topic) => InternalTopic::of(name, topic.id),
+            None => InternalTopic::named(name),
+        }
+    }
+
+    /// Like [`MetadataImage::internal_topic`], if the topic must stay compacted.
+    pub fn compacted_topic(&self, name: &str) -> Option<&'static InternalTopic> {
+        self.internal_topic(name)
+            .filter(|it| it.protection != Protection::ById)
+    }
+
+    /// Whether only nodes may read and write this topic.
+    pub fn is_private_topic(&self, name: &str) -> bool {
+        self.internal_topic(name)
+            .is_some_and(|it| it.protection == Protection::Private)
+    }
+}
+
+/// Whether a private topic has this name. It is quicker than [`MetadataImage::is_private_topic`], but also true for a
+/// user's topic from an earlier release.
+#[inline]
+pub fn is_private_name(name: &str) -> bool {
+    matches!(name, CONNECT_TOPIC | CONNECT_OFFSETS_TOPIC)
 }
 
 /// Whether only coordinators write to this topic.
@@ -233,5 +305,23 @@ mod tests {
              message.timestamp.type=LogAppendTime min.insync.replicas=1 unclean.leader.election.enable=false"
         );
         assert!(!is_audit_topic(AUDIT_TOPIC, id));
+        for name in [CONNECT_TOPIC, CONNECT_OFFSETS_TOPIC] {
+            assert_eq!(
+                describe(name),
+                "v8 1x2 cleanup.policy=compact segment.bytes=4194304 segment.ms=86400000 min.insync.replicas=1 \
+                 unclean.leader.election.enable=false"
+            );
+            assert!(InternalTopic::of(name, id).is_none());
+        }
+    }
+
+    #[test]
+    fn the_private_names_are_those_of_the_private_topics() {
+        for topic in INTERNAL_TOPICS {
+            assert_eq!(
+                is_private_name(topic.name),
+                topic.protection == Protection::Private
+            );
+        }
     }
 }

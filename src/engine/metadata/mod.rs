@@ -58,8 +58,8 @@ mod valid_value;
 mod tests;
 
 pub use command::{
-    MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_QUOTAS,
-    VERSION_OF_TRANSACTIONS,
+    MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_CONNECT,
+    VERSION_OF_QUOTAS, VERSION_OF_TRANSACTIONS,
 };
 pub use config_catalogue::{ConfigKey, BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS};
 pub use image::{

@@ -2,9 +2,9 @@
 
 use super::alter_configs::Configs;
 use super::config_catalogue::{CLEANUP_POLICY, MAX_MESSAGE_BYTES};
-use super::internal_topics::{InternalTopic, Partitions};
+use super::internal_topics::{is_private_name, InternalTopic, Partitions};
 use super::{BrokerDefaults, CleanupPolicy, Refusal, Topic, TopicConfig};
-use klamm_model::{ErrorCode, SchemaRules};
+use klamm_model::{ErrorCode, SchemaRules, TopicId};
 
 /// The least time that tombstones are kept, and that the clocks of two nodes may differ: an hour.
 const MARGIN_MS_MIN: i64 = 60 * 60 * 1000;
@@ -24,10 +24,17 @@ pub(super) fn check_deletable(topic: &Topic) -> Result<(), Refusal> {
 /// Refuses a new topic that would stand in the way of an internal one, or that is an internal one and wouldn't work.
 pub(super) fn check_new_topic(
     name: &str,
+    id: TopicId,
     partitions: usize,
     configs: &Configs,
 ) -> Result<(), Refusal> {
     let unified = name.replace('.', "_");
+    if is_private_name(&unified) && InternalTopic::of(name, id).is_none() {
+        let message = format!(
+            "The name {unified} is reserved for an internal topic, which only brokers create."
+        );
+        return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
+    }
     let Some(topic) = InternalTopic::compacted(&unified) else {
         return Ok(());
     };
@@ -40,20 +47,18 @@ pub(super) fn check_new_topic(
         return Err(Refusal::new(ErrorCode::InvalidPartitions, message));
     }
     let working = Configs::from([(CLEANUP_POLICY.to_owned(), "compact".to_owned())]);
-    check_configs(name, &working, configs, &BrokerDefaults::default())
+    check_configs(topic, &working, configs, &BrokerDefaults::default())
 }
 
 /// Refuses configs with which an internal topic would lose its records, or refuse those of the brokers. A config that is
 /// wrong already doesn't keep the others from being changed.
 pub(super) fn check_configs(
-    name: &str,
+    topic: &InternalTopic,
     now: &Configs,
     wanted: &Configs,
     defaults: &BrokerDefaults,
 ) -> Result<(), Refusal> {
-    let Some(topic) = InternalTopic::compacted(name) else {
-        return Ok(());
-    };
+    let name = topic.name;
     let refuse = |needed: String| {
         let message = format!("The internal topic {name} needs {needed}.");
         Err(Refusal::new(ErrorCode::InvalidConfig, message))

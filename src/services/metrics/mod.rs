@@ -39,6 +39,11 @@ use crate::{NodeHandle, Setup};
 use groups::Groups;
 use threads::ThreadLoad;
 
+pub use series::{Labels, Series};
+
+/// Returns further metrics as of now.
+pub type MetricSource = Box<dyn Fn() -> Vec<Series> + Send + Sync>;
+
 /// Shared by all scrapes.
 struct Metrics {
     node: NodeHandle,
@@ -47,6 +52,7 @@ struct Metrics {
     needs: Option<Operation>,
     detail: Detail,
     threads: ThreadLoad,
+    others: Vec<MetricSource>,
     /// One scrape at a time, so that scrapes can't fill the coordinators' mailboxes.
     turn: Mutex<()>,
     writer: BlockingJobs,
@@ -70,6 +76,7 @@ pub fn install(setup: &mut Setup<'_>) {
             false => Detail::Topics,
         },
         threads: ThreadLoad::new(setup.arbiters),
+        others: std::mem::take(&mut setup.metrics),
         turn: Mutex::default(),
         writer: BlockingJobs::new(1),
     });
@@ -94,6 +101,7 @@ impl Metrics {
         all.extend(audit::series(&context.security.audit));
         all.extend(node::quotas(&context.security.quotas));
         all.extend(self.certificate.as_deref().and_then(node::certificate));
+        all.extend(self.others.iter().flat_map(|source| source()));
         let mut text = String::new();
         for series in all {
             series.write_to(&mut text);

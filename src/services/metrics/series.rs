@@ -18,6 +18,7 @@ pub struct Series {
 pub struct Labels(String);
 
 impl Labels {
+    /// No labels.
     pub const NONE: Labels = Labels(String::new());
 
     /// Takes pairs of name and value, which may be any text.
@@ -40,6 +41,7 @@ impl Labels {
         Labels(text)
     }
 
+    /// The labels `partition` and `topic`.
     pub fn of_partition(topic: &str, partition: i32) -> Labels {
         Labels::new(&[("partition", &partition.to_string()), ("topic", topic)])
     }
@@ -72,6 +74,7 @@ impl Series {
         }
     }
 
+    /// Adds a value.
     pub fn add(&mut self, labels: &Labels, number: impl Display) {
         self.lines.extend([&*self.name, &*labels.0]);
         // Writing to a string never fails.

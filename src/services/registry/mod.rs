@@ -10,9 +10,7 @@
 //! | `validator` | checks the records of producers |
 //! | `writer` | appends this node's changes to `_schemas` |
 //!
-//! There is no leader among the registries. Each node decides on its own state and appends the result at the offset that
-//! follows that state. If somebody else has written in between, the broker refuses the append, and the node catches up and
-//! decides again.
+//! There is no leader among the registries: see [`StateTopic`](crate::StateTopic).
 
 mod audit;
 mod query;
@@ -36,6 +34,8 @@ use query::Query;
 use state::SharedState;
 use store::Store;
 use writer::WriterHandle;
+
+pub(crate) use routes::plain_response;
 
 /// How long a request waits for the latest changes before it is tried on the schemas that this node knows.
 const FRESHNESS_WAIT: Duration = Duration::from_secs(3);

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
+use actix_rt::task::JoinError;
+use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::header::{ACCEPT, ALLOW, CONTENT_TYPE};
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
+use axum::http::{self, HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use axum::Extension;
@@ -15,6 +16,7 @@ use crate::blocking::BlockingJobs;
 use crate::{NodeHandle, Setup};
 use klamm_model::Caller;
 use klamm_registry::{Answer, ApiError, Request};
+use klamm_security::Security;
 use klamm_web::{BodyBudget, SMALL_BODY_BYTES};
 
 /// The media types that Confluent's registry offers, in the order in which it prefers them.
@@ -95,6 +97,37 @@ async fn answer(
     }
 }
 
+impl SchemaRegistry {
+    /// Answers a request that comes from within the process.
+    pub(crate) async fn call(
+        &self,
+        caller: Caller,
+        security: Arc<Security>,
+        request: &http::Request<Bytes>,
+    ) -> Result<Answer, ApiError> {
+        let (method, uri) = (request.method().as_str(), request.uri());
+        let request = Request::from_http(
+            method,
+            uri.path(),
+            uri.query().unwrap_or(""),
+            request.body(),
+        )?;
+        self.answer(Query::new(request, caller, security)).await
+    }
+}
+
+/// The outcome of [`SchemaRegistry::call`] as a status and a body.
+pub(crate) fn plain_response(
+    answered: Result<Result<Answer, ApiError>, JoinError>,
+) -> http::Response<Bytes> {
+    let answered = answered.unwrap_or_else(|panic| Err(panicked(panic)));
+    let answer = answered.unwrap_or_else(|error| Answer::from(&error));
+    let status = status(&answer);
+    let mut response = http::Response::new(answer.body.into());
+    *response.status_mut() = status;
+    response
+}
+
 /// The best of the offered types that the request names.
 fn accepted_type(headers: &HeaderMap) -> Option<&'static str> {
     let is_named = |offered: &&str| {
@@ -106,6 +139,14 @@ fn accepted_type(headers: &HeaderMap) -> Option<&'static str> {
 }
 
 fn response(answer: Answer) -> Response {
-    let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    (status, [(CONTENT_TYPE, MEDIA_TYPES[0])], answer.body).into_response()
+    (
+        status(&answer),
+        [(CONTENT_TYPE, MEDIA_TYPES[0])],
+        answer.body,
+    )
+        .into_response()
+}
+
+fn status(answer: &Answer) -> StatusCode {
+    StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }

@@ -6,32 +6,17 @@
 
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
-use actix_rt::task::spawn_blocking;
-use klamm_model::{Offset, TopicId};
+use actix_rt::task::{spawn_blocking, JoinError};
+use klamm_model::Offset;
 use klamm_registry::{Answer, ApiError, Decision, Registry, Request};
 use tokio::sync::watch;
 
 use super::{panicked, Query};
 use crate::blocking::BlockingJobs;
+use crate::Position;
 
 /// One slow decision doesn't hold up the others.
 const DECISION_THREADS: usize = 2;
-
-/// How far the state is replayed.
-#[derive(Clone, Copy)]
-pub struct Position {
-    /// The topic that the records came from. `_schemas` may have been deleted and created again since.
-    pub topic: Option<TopicId>,
-    /// The offset of the first record that isn't replayed yet.
-    pub next: Offset,
-}
-
-impl Position {
-    pub const NO_TOPIC: Position = Position {
-        topic: None,
-        next: Offset(0),
-    };
-}
 
 pub struct SharedState {
     turns: Arc<tokio::sync::RwLock<()>>,
@@ -97,7 +82,7 @@ impl SharedState {
         self: &Arc<Self>,
         position: Position,
         change: impl FnOnce(&mut Registry) + Send + 'static,
-    ) -> Result<(), ApiError> {
+    ) -> Result<(), JoinError> {
         let (state, turn) = (self.clone(), self.turns.clone().write_owned().await);
         let updated = spawn_blocking(move || {
             let _turn = turn;
@@ -110,7 +95,7 @@ impl SharedState {
             state.registry.clear_poison();
             state.replayed.send_replace(Some(position));
         });
-        updated.await.map_err(panicked)
+        updated.await
     }
 
     pub fn position(&self) -> watch::Receiver<Option<Position>> {

@@ -1,41 +1,26 @@
 //! [`Store`]: replays the topic `_schemas` into this node's state.
 
-use std::convert::Infallible;
-use std::fmt::Display;
 use std::panic::resume_unwind;
-use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::sync::Arc;
 
-use actix_rt::task::spawn_blocking;
-use klamm_api::{is_topic_created, ApiContext};
-use klamm_client::{Batches, Client, Consumer, ConsumerConfig, StartAt};
+use actix_rt::task::JoinError;
+use klamm_client::{Batches, Client};
 use klamm_engine::metadata::{BrokerDefaults, CleanupPolicy, MetadataImage, TopicConfig};
-use klamm_model::{BrokerId, Isolation, Offset, TopicId};
-use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
+use klamm_model::Offset;
 use klamm_record::RecordView;
 use klamm_registry::{ApiError, Decision, ParsedRecord, Registry, Settings};
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout, Instant};
 
-use super::state::Position;
-use super::{panicked, Query, SharedState, TOPIC};
-use crate::Broker;
+use super::{Query, SharedState, TOPIC};
+use crate::{Broker, Position, Replica, StateTopic, StateTopicError};
 
-/// How long a request waits for the state to be up to date.
-const CATCH_UP_MAX: Duration = Duration::from_secs(10);
-/// Between two warnings that the topic can't be read, and before the first, since a new topic has no leader yet.
-const WARNING_INTERVAL: Duration = Duration::from_secs(30);
-/// How long one poll waits for records.
-const POLL: Duration = Duration::from_secs(30);
-const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Fewer records aren't worth a second thread.
 const PARALLEL_RECORDS_MIN: usize = 100;
 
 pub struct Store {
     pub state: Arc<SharedState>,
+    topic: StateTopic,
     client: Client,
-    /// The broker holds the registry, to validate records.
-    broker: Weak<ApiContext>,
     images: watch::Receiver<Arc<MetadataImage>>,
     settings: Settings,
     /// The configs of topics that don't set them.
@@ -44,18 +29,18 @@ pub struct Store {
 
 impl Store {
     pub fn new(broker: &Broker, state: Arc<SharedState>) -> Store {
-        let (client, broker) = (broker.client.clone(), &broker.context);
+        let context = &broker.context;
         Store {
+            topic: StateTopic::new(TOPIC, broker, state.position()),
             state,
-            client,
-            broker: Arc::downgrade(broker),
-            images: broker.cluster.images.clone(),
+            client: broker.client.clone(),
+            images: context.cluster.images.clone(),
             settings: Settings {
-                cluster_id: broker.cluster.id.0.clone(),
-                record_bytes_max: broker.replicas.settings.message_max_bytes,
+                cluster_id: context.cluster.id.0.clone(),
+                record_bytes_max: context.replicas.settings.message_max_bytes,
                 ..Settings::default()
             },
-            defaults: broker.replicas.settings.defaults.clone(),
+            defaults: context.replicas.settings.defaults.clone(),
         }
     }
 
@@ -63,28 +48,14 @@ impl Store {
         &self.client
     }
 
-    /// Returns when everything that is committed now is replayed.
+    /// See [`StateTopic::catch_up`].
     pub async fn catch_up(&self) -> Result<(), ApiError> {
-        let end = match self.topic_exists().await? {
-            true => self.end().await?,
-            false => Offset(0),
-        };
-        self.replayed_to(end).await
+        self.topic.catch_up().await.map_err(api_error)
     }
 
-    /// Returns when all records before this offset are replayed. Those of a deleted topic don't count.
+    /// See [`StateTopic::replayed_to`].
     pub async fn replayed_to(&self, offset: Offset) -> Result<(), ApiError> {
-        let is_reached =
-            |it: Position| it.topic == topic_id(&self.images.borrow()) && it.next >= offset;
-        let mut position = self.state.position();
-        let reached = position.wait_for(|position| position.is_some_and(is_reached));
-        let is_reached = matches!(timeout(CATCH_UP_MAX, reached).await, Ok(Ok(_)));
-        is_reached.then_some(()).ok_or_else(|| {
-            let seconds = CATCH_UP_MAX.as_secs();
-            ApiError::timeout(format!(
-                "timed out after {seconds} s reading {TOPIC} up to offset {offset}"
-            ))
-        })
+        self.topic.replayed_to(offset).await.map_err(api_error)
     }
 
     /// Decides on the current state, once the topic is loaded. Also returns the offset that follows that state.
@@ -95,37 +66,7 @@ impl Store {
 
     /// Creates the topic unless it exists.
     pub async fn create_topic(&self) -> Result<(), ApiError> {
-        let stopped = || ApiError::store("the broker is stopping");
-        let broker = self.broker.upgrade().ok_or_else(stopped)?;
-        let created = broker.ensure_internal_topic(TOPIC).await;
-        created.map_err(|refusal| ApiError::store(format!("can't create {TOPIC}: {refusal}")))
-    }
-
-    /// Another node may have created it a moment ago.
-    async fn topic_exists(&self) -> Result<bool, ApiError> {
-        let is_known = topic_id(&self.images.borrow()).is_some();
-        match self.broker.upgrade() {
-            Some(broker) if !is_known => is_topic_created(&broker, TOPIC).await.map_err(unreadable),
-            _ => Ok(is_known),
-        }
-    }
-
-    async fn end(&self) -> Result<Offset, ApiError> {
-        let image = self.images.borrow().clone();
-        let partition = image.topic_by_name(TOPIC).and_then(|it| it.partition(0));
-        if partition.is_some_and(|partition| partition.leader == BrokerId::NONE) {
-            return Err(ApiError::no_leader(format!(
-                "can't read {TOPIC}: it has no leader"
-            )));
-        }
-        // The consumer gets no further than the last stable offset.
-        let admin = self.client.admin().with_isolation(Isolation::ReadCommitted);
-        let end = admin.list_offset(TOPIC, 0, LATEST_TIMESTAMP).await;
-        end.map_err(unreadable)
-    }
-
-    fn empty(&self) -> Registry {
-        Registry::new(self.settings.clone())
+        self.topic.create().await.map_err(api_error)
     }
 
     /// Whether the topic exists, as far as this node knows. Fails if its records would expire.
@@ -142,100 +83,38 @@ impl Store {
         }
     }
 
-    /// Keeps the state up to date until the broker stops, even if the topic is deleted and created again.
-    ///
-    /// Each call reads the topic from its beginning. Meanwhile the state stays as an earlier call left it, which is
-    /// correct up to its position.
+    /// See [`StateTopic::replay`].
     pub async fn replay(&self) {
-        let mut images = self.images.clone();
-        loop {
-            let topic = topic_id(&images.borrow());
-            let other_topic = async {
-                images
-                    .wait_for(|image| topic_id(image) != topic)
-                    .await
-                    .is_ok()
-            };
-            let has_changed = tokio::select! {
-                has_changed = other_topic => has_changed,
-                never = self.follow_with_retries(topic) => match never {},
-            };
-            if !has_changed {
-                return;
-            }
-        }
-    }
-
-    async fn follow_with_retries(&self, topic: Option<TopicId>) -> Infallible {
-        let mut warned = Instant::now();
-        loop {
-            let Err(error) = self.follow(topic).await;
-            if warned.elapsed() > WARNING_INTERVAL {
-                log::warn!("{}. Retrying", error.message);
-                warned = Instant::now();
-            }
-            sleep(RETRY_DELAY).await;
-        }
-    }
-
-    /// Reads the topic from its beginning, and follows it until that fails.
-    async fn follow(&self, topic: Option<TopicId>) -> Result<Infallible, ApiError> {
-        let position = *self.state.position().borrow();
-        if topic.is_none() || position.is_some_and(|it| it.topic != topic) {
-            // The schemas of a deleted topic must not stay in use while another one loads.
-            self.replace(self.empty(), Position::NO_TOPIC).await?;
-        }
-        if topic.is_none() {
-            return std::future::pending().await;
-        }
-        let (loaded, mut consumer) = self.load().await?;
-        let position = |consumer: &Consumer| Position {
-            topic,
-            next: next(consumer),
-        };
-        self.replace(loaded, position(&consumer)).await?;
-        loop {
-            let batches = consumer.poll(POLL).await.map_err(unreadable)?;
-            let replay = move |registry: &mut Registry| replay_batches(registry, &batches);
-            self.state.update(position(&consumer), replay).await?;
-        }
-    }
-
-    /// Reads everything that is committed. Also returns the consumer, which continues from there.
-    async fn load(&self) -> Result<(Registry, Consumer), ApiError> {
-        let end = self.end().await?;
-        let mut consumer = self.client.consumer(ConsumerConfig::default());
-        let assigned = consumer.assign(TOPIC, 0, StartAt::Beginning).await;
-        assigned.map_err(unreadable)?;
-        let mut loaded = self.empty();
-        while next(&consumer) < end {
-            let batches = consumer.poll(POLL).await.map_err(unreadable)?;
-            let replayed = spawn_blocking(move || {
-                replay_batches(&mut loaded, &batches);
-                loaded
-            });
-            loaded = replayed.await.map_err(panicked)?;
-        }
-        Ok((loaded, consumer))
-    }
-
-    async fn replace(&self, new: Registry, position: Position) -> Result<(), ApiError> {
-        self.state
-            .update(position, |registry| *registry = new)
-            .await
+        self.topic.replay(self).await;
     }
 }
 
-fn topic_id(image: &MetadataImage) -> Option<TopicId> {
-    image.topic_by_name(TOPIC).map(|topic| topic.id)
+impl Replica for Store {
+    type State = Registry;
+
+    fn empty(&self) -> Registry {
+        Registry::new(self.settings.clone())
+    }
+
+    fn replay(registry: &mut Registry, batches: &Batches) {
+        replay_batches(registry, batches);
+    }
+
+    async fn update(
+        &self,
+        position: Position,
+        change: impl FnOnce(&mut Registry) + Send + 'static,
+    ) -> Result<(), JoinError> {
+        self.state.update(position, change).await
+    }
 }
 
-fn unreadable(error: impl Display) -> ApiError {
-    ApiError::store(format!("can't read {TOPIC}: {error}"))
-}
-
-fn next(consumer: &Consumer) -> Offset {
-    consumer.position(TOPIC, 0).unwrap_or(Offset(0))
+fn api_error(error: StateTopicError) -> ApiError {
+    match error {
+        StateTopicError::NoLeader(message) => ApiError::no_leader(message),
+        StateTopicError::Timeout(message) => ApiError::timeout(message),
+        StateTopicError::Other(message) => ApiError::store(message),
+    }
 }
 
 /// If there are many records, a second thread parses the later ones meanwhile.

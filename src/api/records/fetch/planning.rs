@@ -79,6 +79,7 @@ impl Round<'_> {
             replicas, session, ..
         } = self;
         let name = wanted.readable(session)?;
+        (replicas.cluster).check_not_private(session, Operation::Read, name)?;
         let replica = replicas.replica(name, wanted.key.partition)?;
         session.guard.audit_access(Operation::Read, name);
         let is_behind = self.is_first && replica.gauges().has_acknowledged_unsynced();

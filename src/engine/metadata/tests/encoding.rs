@@ -19,6 +19,11 @@ fn every_command() -> Vec<Named> {
     commands.extend(versioned_config_commands());
     commands.extend(access_commands());
     commands.extend(quota_and_role_commands());
+    let id_of_version_8 = 0x8000_8000_0000_0000_0003;
+    commands.push((
+        "CreateConnectTopic",
+        create("_klamm_connect", id_of_version_8, &[&[1, 2]]),
+    ));
     commands
 }
 

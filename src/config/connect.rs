@@ -1,0 +1,103 @@
+//! `[connect]`: whether this node runs connectors, and what they may touch.
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::checks::require;
+use super::{Config, ConfigError};
+
+section! {
+    /// `[connect]`: connectors, and Kafka Connect's REST API on the HTTP listener.
+    Connect {
+        /// Whether this node runs tasks and serves the REST API.
+        enabled: bool = true,
+        /// Whether callers without a login may use the REST API, even if [`Config::admits_anonymous_to_connect`] wouldn't
+        /// let them by default.
+        allow_anonymous: bool = false,
+        /// Directories that connectors may read, besides `files` in the data directory.
+        read_directories: List = List::default(),
+        /// Directories that they may also write.
+        write_directories: List = List::default(),
+        /// The addresses that they may listen on.
+        listen: List = List::from("127.0.0.0/8, ::1".to_owned()),
+        /// The hosts that they may connect to.
+        hosts: List = List::from("*".to_owned()),
+        /// Directories for `${file:…}` and `${directory:…}`, besides `files` in the data directory.
+        secret_directories: List = List::default(),
+        /// Environment variables for `${env:…}`. A name that ends with `*` is a prefix.
+        secret_variables: List = List::default(),
+    }
+}
+
+/// Items, separated by commas.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub struct List(pub Vec<String>);
+
+impl From<String> for List {
+    fn from(text: String) -> List {
+        let items = text.split(',').map(str::trim).filter(|it| !it.is_empty());
+        List(items.map(str::to_owned).collect())
+    }
+}
+
+impl From<List> for String {
+    fn from(list: List) -> String {
+        list.0.join(", ")
+    }
+}
+
+impl Connect {
+    /// Each allowed directory, with its key.
+    pub fn directories(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+        let lists = [
+            ("connect.read_directories", &self.read_directories),
+            ("connect.write_directories", &self.write_directories),
+            ("connect.secret_directories", &self.secret_directories),
+        ];
+        let lists = lists.into_iter();
+        lists.flat_map(|(key, list)| list.0.iter().map(move |it| (key, Path::new(it))))
+    }
+}
+
+impl Config {
+    /// Whether callers without a login may use connectors. By default they may only if the HTTP listener is on loopback
+    /// and a listener for clients admits them too. A port that was opened for the metrics then gives nobody more.
+    pub fn admits_anonymous_to_connect(&self) -> bool {
+        let listeners = &self.listeners;
+        let is_open = [&listeners.native, &listeners.kafka]
+            .iter()
+            .any(|it| it.enabled && it.authentication.is_none_or(|methods| methods.none));
+        let is_local = listeners.http.bind.ip().to_canonical().is_loopback();
+        self.connect.allow_anonymous || (is_local && is_open)
+    }
+}
+
+pub(super) fn validate(connect: &Connect) -> Result<(), ConfigError> {
+    connect.directories().try_for_each(|(key, directory)| {
+        let reason = format!("must list absolute paths, but has {directory:?}");
+        require(directory.is_absolute(), key, reason)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn anonymous_callers_get_no_access_that_they_lacked() {
+        let open_port = "listeners.http = { bind = '0.0.0.0:8081', authentication = 'none' }";
+        let logins = "listeners.native.authentication = 'scram'\nlisteners.kafka.enabled = false";
+        let admits = |text: &str| {
+            Config::parse(Some(text), [])
+                .unwrap()
+                .admits_anonymous_to_connect()
+        };
+        assert!(admits(""));
+        for text in [open_port, logins] {
+            assert!(!admits(text), "{text}");
+            assert!(admits(&format!("{text}\nconnect.allow_anonymous = true")));
+        }
+    }
+}
