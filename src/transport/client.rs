@@ -32,10 +32,25 @@ impl ClientTls {
 
     /// Like [`ClientTls::trusting`], for a file that may need a password.
     pub fn trusting_file(ca_file: &TlsFile) -> Result<ClientTls, TlsError> {
+        ClientTls::verifying(Arc::new(TrustedServers::new(ca_file)?))
+    }
+
+    /// Like [`ClientTls::trusting_file`], but the certificate may be for any host name.
+    pub fn trusting_any_name(ca_file: &TlsFile) -> Result<ClientTls, TlsError> {
+        ClientTls::verifying(Arc::new(TrustedServers::new(ca_file)?.with_any_name()))
+    }
+
+    /// TLS 1.2 or 1.3 with any server. This keeps out eavesdroppers, but not somebody who poses as the server.
+    pub fn trusting_anyone() -> Result<ClientTls, TlsError> {
+        let algorithms = crypto_provider().signature_verification_algorithms;
+        ClientTls::verifying(Arc::new(AnyCertificate(algorithms)))
+    }
+
+    fn verifying(verifier: Arc<dyn ServerCertVerifier>) -> Result<ClientTls, TlsError> {
         let config = ClientConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(TrustedServers::new(ca_file)?))
+            .with_custom_certificate_verifier(verifier)
             .with_no_client_auth();
         Ok(ClientTls(Arc::new(config)))
     }

@@ -129,6 +129,7 @@ impl ClientCertVerifier for TrustedClients {
 pub struct TrustedServers {
     listed: Vec<CertificateDer<'static>>,
     chains: Arc<WebPkiServerVerifier>,
+    accepts_any_name: bool,
 }
 
 impl TrustedServers {
@@ -138,7 +139,18 @@ impl TrustedServers {
         let chains =
             WebPkiServerVerifier::builder_with_provider(authorities, crypto_provider()).build();
         let chains = chains.map_err(|error| file.error(error))?;
-        Ok(TrustedServers { listed, chains })
+        Ok(TrustedServers {
+            listed,
+            chains,
+            accepts_any_name: false,
+        })
+    }
+
+    pub fn with_any_name(self) -> TrustedServers {
+        TrustedServers {
+            accepts_any_name: true,
+            ..self
+        }
     }
 }
 
@@ -151,17 +163,21 @@ impl ServerCertVerifier for TrustedServers {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if !self.listed.contains(certificate) {
-            return (self.chains).verify_server_cert(
-                certificate,
-                intermediates,
-                name,
-                ocsp_response,
-                now,
-            );
+        // Both ways check the name last.
+        let verified = if self.listed.contains(certificate) {
+            check_time_and_purpose(certificate, now, |it| it.server_auth)?;
+            verify_server_name(&ParsedCertificate::try_from(certificate)?, name)
+        } else {
+            (self.chains)
+                .verify_server_cert(certificate, intermediates, name, ocsp_response, now)
+                .map(drop)
+        };
+        match verified {
+            Err(Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) if self.accepts_any_name => {}
+            other => other?,
         }
-        check_time_and_purpose(certificate, now, |it| it.server_auth)?;
-        verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
         Ok(ServerCertVerified::assertion())
     }
 
