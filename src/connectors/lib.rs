@@ -1,5 +1,7 @@
 //! The connectors that a broker runs, one folder each. [`klamm_connect`] describes how to write one.
 
+pub mod postgres;
+
 use klamm_connect::Connector;
 
 /// All connectors.
