@@ -69,7 +69,7 @@ struct Inner {
 }
 
 /// How a client reaches brokers.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Access {
     /// At the addresses that they advertise.
     Listeners(Security),
@@ -137,6 +137,16 @@ impl Client {
         };
         let bootstrap = vec![config.bootstrap.clone()];
         Client::new(config, bootstrap, Access::Nodes(dialer))
+    }
+
+    /// Another client of the same cluster, which connects at its first use. A connection lives on the runtime that opens
+    /// it, so a runtime that may end needs a client of its own. `config.bootstrap` is ignored.
+    #[doc(hidden)]
+    pub fn with_own_connections(&self, config: ClientConfig) -> Client {
+        let Inner {
+            bootstrap, access, ..
+        } = &*self.inner;
+        Client::new(config.bounded(), bootstrap.clone(), access.clone())
     }
 
     fn new(config: ClientConfig, bootstrap: Vec<String>, access: Access) -> Client {

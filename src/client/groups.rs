@@ -1,6 +1,7 @@
 //! Administration of consumer groups: their list, members and committed offsets.
 
 mod in_transaction;
+mod removal;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -8,7 +8,7 @@ use bytes::{Buf, Bytes};
 
 use super::budget::Reservation;
 use super::state::Key;
-use super::FetchedBatch;
+use super::{FetchedBatch, Markers};
 use crate::aborted::AbortedTransactions;
 use klamm_model::Offset;
 use klamm_record::{Batch, BatchHeader, RecordError};
@@ -165,10 +165,11 @@ impl RawBatch {
     pub(super) fn read(
         &self,
         records_bytes_max: usize,
+        markers: Markers,
     ) -> Result<Option<FetchedBatch>, RecordError> {
         // The checksum also covers the attributes, by which a batch is skipped.
         let batch = Batch::parse(self.bytes.clone())?;
-        if self.is_skipped {
+        if self.is_skipped && markers == Markers::Skipped {
             return Ok(None);
         }
         let records = batch.records(records_bytes_max)?;

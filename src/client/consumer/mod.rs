@@ -75,12 +75,29 @@ struct Shared {
     client: Client,
     config: ConsumerConfig,
     isolation: Isolation,
+    markers: Markers,
     state: Mutex<State>,
     budget: Arc<FetchBudget>,
     /// Wakes the driver when a request may be due.
     wake_driver: Notify,
     /// Wakes a waiting poll when there are records, errors or group events.
     wake_poll: Notify,
+}
+
+/// What a poll does with the markers that end transactions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Markers {
+    Skipped,
+    /// Only with [`Isolation::ReadUncommitted`], where nothing else is skipped.
+    Returned,
+}
+
+/// What a poll does with the changes of a group's assignment.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rebalances {
+    Handled,
+    /// The poll ends, and leaves them to [`Consumer::rebalance`].
+    Deferred,
 }
 
 impl Shared {
@@ -121,7 +138,7 @@ impl Shared {
                 false => self.config.records_bytes_max.min(left),
             };
             // Not under the lock, since decompression takes time.
-            match raw.read(bytes_max) {
+            match raw.read(bytes_max, self.markers) {
                 Ok(Some(batch)) => {
                     self.state().polled(&raw, batch.len());
                     left = left.saturating_sub(batch.size());
@@ -158,18 +175,36 @@ impl Client {
         config: ConsumerConfig,
         isolation: Isolation,
     ) -> Consumer {
-        Consumer::new(self.clone(), config, isolation)
+        Consumer::new(self.clone(), config, isolation, Markers::Skipped)
+    }
+
+    /// A consumer of uncommitted records that also returns the markers of transactions, as control batches. Its caller can
+    /// tell what is committed without waiting behind a transaction that is still open.
+    #[doc(hidden)]
+    pub fn consumer_with_markers(&self, config: ConsumerConfig) -> Consumer {
+        Consumer::new(
+            self.clone(),
+            config,
+            Isolation::ReadUncommitted,
+            Markers::Returned,
+        )
     }
 }
 
 impl Consumer {
-    fn new(client: Client, config: ConsumerConfig, isolation: Isolation) -> Consumer {
+    fn new(
+        client: Client,
+        config: ConsumerConfig,
+        isolation: Isolation,
+        markers: Markers,
+    ) -> Consumer {
         Consumer {
             shared: Arc::new(Shared {
                 client,
                 budget: FetchBudget::new(config.buffer_bytes),
                 config: config.bounded(),
                 isolation,
+                markers,
                 state: Mutex::default(),
                 wake_driver: Notify::new(),
                 wake_poll: Notify::new(),
@@ -279,14 +314,43 @@ impl Consumer {
     /// In a group an error may also concern the membership. If a retry can't fix it, such as FENCED_INSTANCE_ID,
     /// every later poll returns it too.
     pub async fn poll(&mut self, timeout: Duration) -> Result<Batches, ClientError> {
+        let polled = self.poll_with(timeout, Rebalances::Handled).await;
+        polled.map(Option::unwrap_or_default)
+    }
+
+    /// Like [`Consumer::poll`], but the assignment stays as it is. Returns `None` until [`Consumer::rebalance`] is called if
+    /// the group has news. So the caller can finish its work and commit before it loses a partition, which a
+    /// [`RebalanceListener`] can't wait for.
+    #[doc(hidden)]
+    pub async fn poll_until_rebalance(
+        &mut self,
+        timeout: Duration,
+    ) -> Result<Option<Batches>, ClientError> {
+        self.poll_with(timeout, Rebalances::Deferred).await
+    }
+
+    /// Handles the group's news as a poll does, but returns no records.
+    #[doc(hidden)]
+    pub fn rebalance(&mut self) -> Result<(), ClientError> {
+        let group = self.group.as_mut();
+        group.map_or(Ok(()), |group| group.serve(&self.shared))
+    }
+
+    async fn poll_with(
+        &mut self,
+        timeout: Duration,
+        rebalances: Rebalances,
+    ) -> Result<Option<Batches>, ClientError> {
         let deadline = Instant::now() + timeout.min(FOREVER);
         let _poll = self.group.as_ref().map(Group::poll);
         self.shared.state().complete_poll();
         let mut has_skipped = false;
         loop {
             let arrived = self.shared.wake_poll.notified();
-            if let Some(group) = &mut self.group {
-                group.serve(&self.shared)?;
+            match &mut self.group {
+                Some(group) if rebalances == Rebalances::Handled => group.serve(&self.shared)?,
+                Some(group) if group.has_news() => return Ok(None),
+                _ => {}
             }
             let polled = self.shared.poll(&mut has_skipped);
             // The polled batches have freed some of the budget.
@@ -294,7 +358,7 @@ impl Consumer {
             let batches = polled?;
             let is_done = !batches.is_empty() || (has_skipped && self.shared.state().is_read());
             if is_done || timeout_at(deadline, arrived).await.is_err() {
-                return Ok(Batches { batches });
+                return Ok(Some(Batches { batches }));
             }
         }
     }

@@ -128,7 +128,21 @@ impl Producer {
     ///
     /// If it fails or is cancelled, the record won't be sent.
     pub async fn send(&self, record: ProducerRecord<'_>) -> Result<DeliveryFuture, ProduceError> {
-        self.send_in(None, record).await
+        self.send_in(None, record, self.batch_bytes()).await
+    }
+
+    /// Like [`Producer::send`], with this limit in place of [`ProducerConfig::batch_bytes`], for example the topic's.
+    #[doc(hidden)]
+    pub async fn send_with_limit(
+        &self,
+        record: ProducerRecord<'_>,
+        batch_bytes: usize,
+    ) -> Result<DeliveryFuture, ProduceError> {
+        self.send_in(None, record, batch_bytes).await
+    }
+
+    fn batch_bytes(&self) -> usize {
+        self.inner.shared.config.batch_bytes
     }
 
     #[inline]
@@ -136,6 +150,7 @@ impl Producer {
         &self,
         transaction: Option<&Arc<Progress>>,
         record: ProducerRecord<'_>,
+        batch_bytes: usize,
     ) -> Result<DeliveryFuture, ProduceError> {
         let shared = &self.inner.shared;
         // Yields here and not when the batch is full: a caller that cancels the call would resend a record that is
@@ -180,11 +195,11 @@ impl Producer {
                 buffer_space.map_err(|_| ProduceError::Closed)?
             }
         };
-        let appended = partition.append(&record, reserved, shared.config.batch_bytes)?;
+        let appended = partition.append(&record, reserved, batch_bytes)?;
         // Released when the batch's outcome is known.
         buffer_space.forget();
         if record.partition.is_none() && record.key.is_none() {
-            topic.advance_sticky(appended.bytes, appended.batch, shared.config.batch_bytes);
+            topic.advance_sticky(appended.bytes, appended.batch, batch_bytes);
         }
         if appended.is_first() && topic.claim_refresh(shared.client.config().metadata_age_max) {
             self.refresh_in_background(&topic);

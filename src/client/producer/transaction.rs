@@ -135,8 +135,24 @@ impl Transaction {
         &self,
         record: ProducerRecord<'_>,
     ) -> Result<DeliveryFuture, TransactionError> {
+        self.send_with_limit(record, self.producer.batch_bytes())
+            .await
+    }
+
+    /// Like [`Producer::send_with_limit`].
+    #[doc(hidden)]
+    #[inline]
+    pub async fn send_with_limit(
+        &self,
+        record: ProducerRecord<'_>,
+        batch_bytes: usize,
+    ) -> Result<DeliveryFuture, TransactionError> {
         if !self.progress.has_failed() {
-            match self.producer.send_in(Some(&self.progress), record).await {
+            match self
+                .producer
+                .send_in(Some(&self.progress), record, batch_bytes)
+                .await
+            {
                 Ok(delivery) => return Ok(delivery),
                 Err(error) => self.progress.fail(TransactionError::SendFailed(error)),
             }

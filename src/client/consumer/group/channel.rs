@@ -125,6 +125,12 @@ impl MemberChannel {
         state.events.push_back(event);
     }
 
+    /// Whether there is an event or a fatal error.
+    pub fn has_news(&self) -> bool {
+        let state = self.state();
+        !state.events.is_empty() || state.fatal_error.is_some()
+    }
+
     pub fn next_event(&self) -> Option<Event> {
         self.state().events.pop_front()
     }

@@ -93,6 +93,11 @@ impl Group {
         self.channel.poll()
     }
 
+    /// Whether [`Group::serve`] has anything to do.
+    pub(super) fn has_news(&self) -> bool {
+        self.channel.has_news()
+    }
+
     /// Handles all pending events.
     pub(super) fn serve(&mut self, shared: &Shared) -> Result<(), ClientError> {
         while let Some(event) = self.channel.next_event() {
