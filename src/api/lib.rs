@@ -32,7 +32,7 @@ pub use records::checkers::Checkers;
 pub use records::fetch_sessions::FetchSessions;
 pub use records::produce;
 pub use session::Session;
-pub use topics::create_topics::is_topic_created;
+pub use topics::create_topics::{answer as create_topics, is_topic_created};
 pub use transactions::producer_ids::ProducerIds;
 
 use changes::{change_partitions, change_valid};

@@ -19,6 +19,8 @@ pub struct Connector {
     pub direction: Direction,
     /// Whether it uses the files or ports of one machine, so that its tasks shouldn't move to another.
     pub is_local: bool,
+    /// Whether a source continues exactly at its offsets. Otherwise `exactly.once.support=required` is refused.
+    pub is_exactly_once: bool,
 }
 
 /// Whether a connector is a source or a sink.
@@ -37,6 +39,7 @@ impl Connector {
             plugin,
             direction: Direction::Source(&Factory::<S>(PhantomData)),
             is_local: false,
+            is_exactly_once: false,
         }
     }
 
@@ -46,6 +49,7 @@ impl Connector {
             plugin,
             direction: Direction::Sink(&Factory::<S>(PhantomData)),
             is_local: false,
+            is_exactly_once: false,
         }
     }
 
@@ -53,6 +57,14 @@ impl Connector {
     pub const fn local(self) -> Connector {
         Connector {
             is_local: true,
+            ..self
+        }
+    }
+
+    /// Sets [`Connector::is_exactly_once`].
+    pub const fn exactly_once(self) -> Connector {
+        Connector {
+            is_exactly_once: true,
             ..self
         }
     }

@@ -19,6 +19,7 @@ const AUTO_CREATION_TIMEOUT_MS: i32 = 5_000;
 /// First version with THROTTLING_QUOTA_EXCEEDED.
 const QUOTA_VERSION: i16 = 6;
 
+/// Creates topics with the rights and the quota of the session's caller.
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let intent = Intent::from_flag(request.validate_only);
     let names: Vec<String> = request.topics.iter().map(|t| t.name.clone()).collect();
