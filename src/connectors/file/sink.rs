@@ -1,0 +1,211 @@
+//! `FileStreamSinkConnector`: appends each record's value to a file, as a line.
+//!
+//! A crash may cut a write short. The records of that write weren't committed, so the next task removes the torn line and
+//! writes them again. It knows of the crash by a marker file, which has the file's inode while a task has it open. Without a
+//! marker, an unterminated last line is somebody else's, and is kept.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::unix::fs::{FileExt, MetadataExt};
+
+use cap_std::fs::Dir;
+use klamm_connect::{
+    async_trait, java, Access, ConfigError, Connector, Error, Key, Place, Plugin, Positions,
+    Record, Result, Sandbox, Settings, Sink, TaskContext, Value,
+};
+
+const CLASS: &str = "org.apache.kafka.connect.file.FileStreamSinkConnector";
+
+/// Appends values to a file.
+pub static SINK: Connector = Connector::sink::<FileSink>(Plugin::new(CLASS, KEYS)).local();
+
+const KEYS: &[Key] = &[Key::string(
+    "file",
+    "The file to append to. Standard output isn't supported.",
+)
+.required()];
+
+/// How much is read at a time in search of the last line break.
+const SEARCH_BYTES: u64 = 64 * 1024;
+
+struct FileSink {
+    path: String,
+    context: TaskContext,
+    output: Output,
+    lines: Vec<u8>,
+}
+
+#[async_trait]
+impl Sink for FileSink {
+    async fn start(settings: &Settings, context: TaskContext) -> Result<FileSink> {
+        let path = settings.text("file");
+        Ok(FileSink {
+            output: Output::open(path, &context)?,
+            path: path.into(),
+            context,
+            lines: Vec::new(),
+        })
+    }
+
+    async fn put(&mut self, records: Vec<Record>) -> Result<()> {
+        self.lines.clear();
+        for record in &records {
+            match &record.value.value {
+                Value::String(text) => self.lines.extend_from_slice(text.as_bytes()),
+                Value::Bytes(bytes) => self.lines.extend_from_slice(bytes),
+                other => match java::to_string(other) {
+                    Ok(text) => self.lines.extend_from_slice(text.as_bytes()),
+                    Err(error) => {
+                        self.context.reject(record, error).await?;
+                        continue;
+                    }
+                },
+            }
+            self.lines.push(b'\n');
+        }
+        if self.output.is_rotated() {
+            self.output
+                .close()
+                .map_err(|error| write_error(&self.path, &error))?;
+            self.output = Output::open(&self.path, &self.context)?;
+        }
+        self.output
+            .append(&self.lines)
+            .map_err(|error| write_error(&self.path, &error))
+    }
+
+    async fn flush(&mut self, _: &mut Positions) -> Result<()> {
+        self.output
+            .sync()
+            .map_err(|error| write_error(&self.path, &error))
+    }
+
+    async fn validate(settings: &Settings, sandbox: &Sandbox) -> Vec<ConfigError> {
+        let located = sandbox.locate(settings.text("file"), Access::Write);
+        Vec::from_iter(located.err().map(|error| ConfigError::new("file", error)))
+    }
+}
+
+/// An open file with its marker. The tasks of a connector take turns through a lock on the file.
+struct Output {
+    place: Place,
+    file: File,
+    directory: Dir,
+    /// `None` once the marker is removed, or has to stay.
+    marker: Option<String>,
+    is_synced: bool,
+}
+
+impl Output {
+    fn open(path: &str, context: &TaskContext) -> Result<Output> {
+        let place = context.sandbox.locate(path, Access::Write)?;
+        let file = place.append().map_err(|error| write_error(path, &error))?;
+        let parent = context
+            .sandbox
+            .locate(place.path().with_file_name(""), Access::Write)?;
+        let name = place
+            .path()
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy();
+        let marker = format!(".{name}.open-{}", context.task);
+        let prepare = || {
+            let directory = parent.open_directory()?;
+            let inode = file.metadata()?.ino().to_string();
+            let has_crashed = directory
+                .read(&marker)
+                .is_ok_and(|it| it == inode.as_bytes());
+            locked(&file, || end_last_line(&file, has_crashed))?;
+            directory.write(&marker, inode)?;
+            directory.open(&marker)?.sync_all()?;
+            directory.open(".")?.sync_all()?;
+            Ok(directory)
+        };
+        Ok(Output {
+            directory: prepare().map_err(|error| write_error(path, &error))?,
+            place,
+            file,
+            marker: Some(marker),
+            is_synced: true,
+        })
+    }
+
+    /// Whether the path no longer leads to the file.
+    fn is_rotated(&self) -> bool {
+        let inode = |file: &File| file.metadata().map(|it| (it.dev(), it.ino())).ok();
+        self.place.open().ok().and_then(|file| inode(&file)) != inode(&self.file)
+    }
+
+    fn append(&mut self, lines: &[u8]) -> io::Result<()> {
+        self.is_synced = false;
+        locked(&self.file, || {
+            (&self.file).write_all(lines).inspect_err(|_| {
+                if end_last_line(&self.file, true).is_err() {
+                    self.marker = None;
+                }
+            })
+        })
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        if !self.is_synced {
+            self.file.sync_data().inspect_err(|_| self.marker = None)?;
+            self.is_synced = true;
+        }
+        Ok(())
+    }
+
+    fn close(&mut self) -> io::Result<()> {
+        self.sync()?;
+        match self
+            .marker
+            .take()
+            .map(|marker| self.directory.remove_file(marker))
+        {
+            Some(Err(error)) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Drop for Output {
+    fn drop(&mut self) {
+        if let Err(error) = self.close() {
+            log::warn!("can't close {}: {error}", self.place);
+        }
+    }
+}
+
+fn locked(file: &File, action: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    file.lock()?;
+    action().and(file.unlock())
+}
+
+/// Makes the file end with a line break: by removing a last line that is torn, or else by adding one.
+fn end_last_line(mut file: &File, is_torn: bool) -> io::Result<()> {
+    let size = file.metadata()?.len();
+    let mut line_start = size;
+    while line_start > 0 {
+        let mut bytes = vec![0; line_start.min(SEARCH_BYTES) as usize];
+        line_start -= bytes.len() as u64;
+        file.read_exact_at(&mut bytes, line_start)?;
+        if let Some(index) = memchr::memrchr(b'\n', &bytes) {
+            line_start += index as u64 + 1;
+            break;
+        }
+    }
+    match is_torn {
+        _ if line_start == size => return Ok(()),
+        true => file.set_len(line_start)?,
+        false => file.write_all(b"\n")?,
+    }
+    file.sync_data()
+}
+
+fn write_error(path: &str, error: &io::Error) -> Error {
+    let message = format!("can't write to {path}: {error}");
+    match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Error::retriable(message),
+        _ => Error::fatal(message),
+    }
+}

@@ -1,0 +1,340 @@
+//! Decides by their content what the new files of a series are: the continuation of a lost cursor, a copy whose original
+//! is still being read, or new.
+
+use std::cmp::Reverse;
+use std::io;
+use std::time::Duration;
+
+use super::identify::{Candidate, Series};
+use super::problems::Postponed;
+use super::{CursorId, Loss, State, Tail};
+use crate::logs::content::{Content, Mark};
+use crate::logs::cursor::Cursor;
+use crate::logs::disk::Stat;
+use crate::logs::names;
+
+/// Files that agree in this many bytes don't do so because they begin with the same banner.
+const UNMISTAKABLE_BYTES: u64 = 64 * 1024;
+/// How long the original of a finished copy may take to be truncated.
+const COPY_WAIT: Duration = Duration::from_secs(60);
+
+/// What is known of a file without a cursor, as long as it doesn't change.
+pub struct Unidentified {
+    stat: Stat,
+    since: Duration,
+    head: Option<Vec<u8>>,
+    end: Option<Mark>,
+}
+
+/// What a candidate is to the files that are being read.
+#[derive(PartialEq, Eq)]
+enum Kinship {
+    Unrelated,
+    /// It is a copy of one. It gets that file's cursor when the file is truncated or removed.
+    Copy,
+    /// It is a copy of what has been read, and the original stays.
+    Backup,
+}
+
+impl Tail {
+    pub(super) fn decide(&mut self, mut series: Series) -> Result<(), Postponed> {
+        self.follow_replacements(&mut series)?;
+        self.find_copies(&mut series)?;
+        // Originals come before their possible copies.
+        let mut candidates = std::mem::take(&mut series.candidates);
+        candidates.sort_by_key(|it| (it.is_rotated(), names::compression(&it.path).is_some()));
+        for candidate in &candidates {
+            let kinship = match self.kinship(candidate, &series.cursors) {
+                Err(Postponed) if self.is_history(candidate) => Kinship::Unrelated,
+                other => other?,
+            };
+            if kinship != Kinship::Copy {
+                let is_skipped = kinship == Kinship::Backup || self.is_history(candidate);
+                let mark = match is_skipped {
+                    true => self.mark_after(candidate),
+                    false => self.first_mark(candidate)?,
+                };
+                series.cursors.push(self.add(candidate, mark));
+            }
+        }
+        Ok(())
+    }
+
+    /// A file that is replaced by a longer version of itself, as editors and rsync do, keeps its cursor.
+    fn follow_replacements(&mut self, series: &mut Series) -> Result<(), Postponed> {
+        for &id in &series.cursors {
+            let file = &self.files[&id];
+            if matches!(file.state, State::Present | State::Stored)
+                || file.cursor.position < UNMISTAKABLE_BYTES
+            {
+                continue;
+            }
+            let (mark, path) = (file.cursor.mark(), &file.cursor.path);
+            if let Some(index) = series.candidates.iter().position(|it| it.path == *path) {
+                if self.candidate_contains(&series.candidates[index], &mark)? {
+                    self.continue_in(id, &series.candidates.remove(index), mark);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn find_copies(&mut self, series: &mut Series) -> Result<(), Postponed> {
+        let is_lost = |tail: &Tail, id: &CursorId| matches!(tail.files[id].state, State::Lost(_));
+        let mut lost: Vec<_> = series
+            .cursors
+            .iter()
+            .copied()
+            .filter(|id| is_lost(self, id))
+            .collect();
+        // A cursor that has read only a banner fits many files, so it chooses last.
+        lost.sort_by_key(|id| Reverse(self.files[id].cursor.position));
+        let has_rotations = series.candidates.iter().any(Candidate::is_rotated);
+        for id in lost {
+            match self.find_copy(id, series)? {
+                Some((index, mark)) => self.continue_in(id, &series.candidates.remove(index), mark),
+                None => self.give_up(id, has_rotations),
+            }
+            series.cursors.retain(|id| self.files.contains_key(id));
+        }
+        Ok(())
+    }
+
+    /// The candidate in which a lost cursor continues, and where.
+    fn find_copy(
+        &mut self,
+        id: CursorId,
+        series: &Series,
+    ) -> Result<Option<(usize, Mark)>, Postponed> {
+        let cursor = self.files[&id].cursor.clone();
+        let mark = cursor.mark();
+        let rotated = || {
+            let candidates = series.candidates.iter().enumerate();
+            candidates.filter(|(_, candidate)| candidate.is_rotated() && mark.position > 0)
+        };
+        for (index, candidate) in rotated() {
+            if self.candidate_contains(candidate, &mark)? {
+                let has_more = self.end_of(candidate)? != Some(mark);
+                if !has_more
+                    || !(cursor.finished
+                        || self.kinship(candidate, &series.cursors)? == Kinship::Copy)
+                {
+                    return Ok(Some((index, mark)));
+                }
+            }
+        }
+        // The original may have been written to and read after it was copied. A later file would have a later time.
+        for (index, candidate) in rotated()
+            .rev()
+            .filter(|(_, it)| it.stat.modified <= cursor.modified)
+        {
+            let head = self.head_of(candidate)?;
+            if head.is_some_and(|head| {
+                head.len() < Mark::covered(mark.position) || mark.has_head(&head)
+            }) {
+                if let Some(end) = self
+                    .end_of(candidate)?
+                    .filter(|end| end.position < mark.position)
+                {
+                    return Ok(Some((index, end)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn continue_in(&mut self, id: CursorId, candidate: &Candidate, mark: Mark) {
+        self.open.remove(&id);
+        self.attach(id, &candidate.path, &candidate.stat);
+        let known = self.unidentified.remove(&candidate.stat.identity());
+        let cursor = &mut self.file_mut(id).cursor;
+        cursor.move_to(mark);
+        (cursor.size, cursor.modified) = (candidate.stat.size, candidate.stat.modified);
+        cursor.finished = names::compression(&candidate.path).is_some()
+            && known.is_some_and(|it| it.end == Some(mark));
+        self.changed.insert(id);
+    }
+
+    /// A lost cursor has no copy. If it has read nothing, a copy is among the new rotations and is read as one of them.
+    fn give_up(&mut self, id: CursorId, has_rotations: bool) {
+        let file = &self.files[&id];
+        let Cursor { path, position, .. } = &file.cursor;
+        let is_truncated = file.state == State::Lost(Loss::Truncated);
+        let event = if is_truncated {
+            "truncated or overwritten"
+        } else {
+            "removed"
+        };
+        let was_unwatched = file.state != State::Lost(Loss::Removed) && !file.cursor.is_rotated();
+        let consequence = match file.unread_bytes() {
+            _ if *position == 0 && has_rotations => None,
+            0 if !was_unwatched => None,
+            0 => Some("anything that was written after that is lost".into()),
+            unread => Some(format!("at least {unread} more bytes are lost")),
+        };
+        if let Some(consequence) = consequence {
+            self.problems.warn(format!(
+                "{path} was {event} after {position} bytes had been read, and no copy of it was found; {consequence}"
+            ));
+        }
+        // Without a time of creation, a file that returns can't be told from a new one with the same inode.
+        match is_truncated || file.cursor.created == 0 || *position == 0 {
+            true => self.forget(id),
+            false => self.file_mut(id).state = State::Gone(self.now),
+        }
+    }
+
+    /// Compares a rotated file with those from which it may have been copied.
+    fn kinship(
+        &mut self,
+        candidate: &Candidate,
+        cursors: &[CursorId],
+    ) -> Result<Kinship, Postponed> {
+        for &id in cursors.iter().filter(|_| candidate.is_rotated()) {
+            let file = &self.files[&id];
+            let is_twin =
+                names::uncompressed(&file.cursor.path) == names::uncompressed(&candidate.path);
+            let is_original = file.cursor.origin == candidate.origin
+                && (file.state == State::Detached || file.is_current());
+            if !file.is_readable() || !(is_twin || is_original) {
+                continue;
+            }
+            let (path, size, mark) = (file.cursor.path.clone(), file.stat.size, file.cursor.mark());
+            let kinship = self.compare(candidate, id, is_twin)?;
+            // The comparison is void if the file was truncated before it.
+            match self.with_content(id, |_, it| Ok(it.is_compressed() || it.contains(&mark)?)) {
+                Ok(true) if kinship == Kinship::Unrelated => {}
+                Ok(true) => return Ok(kinship),
+                Ok(false) => {
+                    self.lose(id, Loss::Truncated);
+                    return Err(Postponed);
+                }
+                Err(error) => self.problems.unreadable(&path, size, &error)?,
+            }
+        }
+        Ok(Kinship::Unrelated)
+    }
+
+    /// Twins have the same name, except that one is compressed.
+    fn compare(
+        &mut self,
+        candidate: &Candidate,
+        id: CursorId,
+        is_twin: bool,
+    ) -> Result<Kinship, Postponed> {
+        let file = &self.files[&id];
+        let first_write = file
+            .stat
+            .created
+            .map(|created| created.min(file.stat.modified));
+        if !is_twin && Some(candidate.stat.modified) < first_write {
+            return Ok(Kinship::Unrelated);
+        }
+        let (is_compressed, position) = (file.compression().is_some(), file.cursor.position);
+        let may_stay = file.is_current() && !is_twin;
+        let Some(head) = self.head_of(candidate)? else {
+            return Ok(Kinship::Unrelated);
+        };
+        if !self.ask(id, |content| Ok(content.head()?.starts_with(&head)))? {
+            return Ok(Kinship::Unrelated);
+        }
+        let has_waited = self.known(candidate).since + COPY_WAIT <= self.now;
+        // Spares decompressing a file again and again while it is being written.
+        if is_twin && (is_compressed || !has_waited) {
+            return Ok(Kinship::Copy);
+        }
+        Ok(match self.end_of(candidate)? {
+            Some(end) if self.ask(id, |content| content.contains(&end))? => match end.position {
+                _ if !has_waited || !may_stay || position < end.position => Kinship::Copy,
+                UNMISTAKABLE_BYTES.. => Kinship::Backup,
+                _ => Kinship::Unrelated,
+            },
+            _ => Kinship::Unrelated,
+        })
+    }
+
+    fn candidate_contains(
+        &mut self,
+        candidate: &Candidate,
+        mark: &Mark,
+    ) -> Result<bool, Postponed> {
+        if !self
+            .head_of(candidate)?
+            .is_some_and(|head| mark.has_head(&head))
+        {
+            return Ok(false);
+        }
+        match self.end_of(candidate)? {
+            Some(end) if end.position > mark.position => {
+                Ok(self.examine(candidate, |it| it.contains(mark))? == Some(true))
+            }
+            end => Ok(end == Some(*mark)),
+        }
+    }
+
+    fn head_of(&mut self, candidate: &Candidate) -> Result<Option<Vec<u8>>, Postponed> {
+        if self.known(candidate).head.is_none() {
+            self.known(candidate).head = self.examine(candidate, Content::head)?;
+        }
+        Ok(self.known(candidate).head.clone())
+    }
+
+    fn end_of(&mut self, candidate: &Candidate) -> Result<Option<Mark>, Postponed> {
+        if self.known(candidate).end.is_none() {
+            self.known(candidate).end = self.examine(candidate, Content::end)?;
+        }
+        Ok(self.known(candidate).end)
+    }
+
+    fn known(&mut self, candidate: &Candidate) -> &mut Unidentified {
+        let fresh = || Unidentified {
+            stat: candidate.stat,
+            since: self.now,
+            head: None,
+            end: None,
+        };
+        let known = self
+            .unidentified
+            .entry(candidate.stat.identity())
+            .or_insert_with(fresh);
+        if known.stat != candidate.stat {
+            *known = fresh();
+        }
+        known
+    }
+
+    /// Reads from a candidate. `None` if it has been reported as unreadable.
+    pub(super) fn examine<T>(
+        &mut self,
+        candidate: &Candidate,
+        read: impl FnOnce(&mut Content) -> io::Result<T>,
+    ) -> Result<Option<T>, Postponed> {
+        let Candidate { path, stat, .. } = candidate;
+        match self
+            .open_listed(path, stat)
+            .and_then(|mut it| read(&mut it))
+        {
+            Ok(value) => Ok(Some(value)),
+            Err(error) => self
+                .problems
+                .unreadable(path, stat.size, &error)
+                .map(|()| None),
+        }
+    }
+
+    /// Checks something in a cursor's file. `false` if it has been reported as unreadable.
+    fn ask(
+        &mut self,
+        id: CursorId,
+        check: impl FnOnce(&mut Content) -> io::Result<bool>,
+    ) -> Result<bool, Postponed> {
+        self.with_content(id, |_, content| check(content))
+            .or_else(|error| {
+                let file = &self.files[&id];
+                (self
+                    .problems
+                    .unreadable(&file.cursor.path, file.stat.size, &error))
+                .map(|()| false)
+            })
+    }
+}

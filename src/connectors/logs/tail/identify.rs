@@ -1,0 +1,281 @@
+//! Decides which cursor belongs to which file.
+//!
+//! A directory can't be listed atomically. So a series gets new cursors, and its lost ones look for their copies, only
+//! when two listings in a row agree on its names. A copy is made before its original goes, so the second listing has it.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::time::Duration;
+
+use super::listing::Listing;
+use super::problems::Postponed;
+use super::{CursorId, Followed, Loss, State, Tail};
+use crate::logs::cursor::Cursor;
+use crate::logs::disk::{Identity, Stat};
+use crate::logs::names;
+
+/// After this many listings, a series is decided although its names still change.
+const UNSETTLED_LISTINGS_MAX: u32 = 20;
+/// How long a deleted file stays open after its last change. Its writer may not have noticed.
+pub const DETACHED_WAIT: Duration = Duration::from_secs(30);
+/// How long a cursor is kept without its file, whose file system may not be mounted yet.
+const GONE_WAIT: Duration = Duration::from_secs(600);
+
+/// A listed file without a cursor.
+pub struct Candidate {
+    pub path: String,
+    pub stat: Stat,
+    pub origin: String,
+}
+
+impl Candidate {
+    pub fn is_rotated(&self) -> bool {
+        self.path != self.origin
+    }
+}
+
+/// The files of one series, while it is being decided.
+#[derive(Default)]
+pub struct Series {
+    pub cursors: Vec<CursorId>,
+    /// Oldest first.
+    pub candidates: Vec<Candidate>,
+}
+
+impl Tail {
+    /// Lists the files, and updates the cursors. Returns the series that need another listing.
+    pub(super) fn identify(&mut self) -> BTreeSet<String> {
+        let mut listing = self.list();
+        self.note_changed_names(&listing);
+        let origins: HashSet<String> = self.cursors().map(|it| it.origin.clone()).collect();
+        let mut undecided = self.follow_inodes(&mut listing, &origins);
+        let is_unsettled = |(_, count): &(&String, &u32)| **count < UNSETTLED_LISTINGS_MAX;
+        undecided.extend(
+            self.unsettled
+                .iter()
+                .filter(is_unsettled)
+                .map(|(name, _)| name.clone()),
+        );
+        undecided.retain(|name| self.unsettled.get(name) < Some(&UNSETTLED_LISTINGS_MAX));
+
+        let identities: HashSet<Identity> = listing.files.values().map(Stat::identity).collect();
+        self.unidentified.retain(|it, _| identities.contains(it));
+        for (name, series) in self.series_to_decide(listing, &origins) {
+            if undecided.contains(&name) || self.decide(series).is_err() {
+                undecided.insert(name);
+            }
+        }
+        undecided
+    }
+
+    fn note_changed_names(&mut self, listing: &Listing) {
+        let files = listing.files.iter();
+        let listed: HashMap<_, _> = files
+            .map(|(path, stat)| (path.clone(), stat.identity()))
+            .collect();
+        let new = listed
+            .iter()
+            .filter(|(path, it)| self.listed.get(*path) != Some(it));
+        let old = self
+            .listed
+            .iter()
+            .filter(|(path, _)| !listed.contains_key(*path));
+        let unsettled = new.chain(old).map(|(path, _)| {
+            let series = names::series(path);
+            let count = self
+                .unsettled
+                .get(&series)
+                .map_or(1, |count| count.saturating_add(1));
+            (series, count)
+        });
+        self.unsettled = unsettled.collect();
+        self.listed = listed;
+    }
+
+    /// Finds each cursor's inode, and removes those files from the listing. Returns the series that have lost a file.
+    fn follow_inodes(
+        &mut self,
+        listing: &mut Listing,
+        origins: &HashSet<String>,
+    ) -> BTreeSet<String> {
+        let mut taken = HashSet::new();
+        let mut moved = Vec::new();
+        for (&id, file) in &mut self.files {
+            match listing.files.get(&file.cursor.path) {
+                Some(stat)
+                    if file.state == State::Present && stat.identity() == file.stat.identity() =>
+                {
+                    file.observe(*stat, self.now);
+                    taken.insert(stat.identity());
+                }
+                _ if file.state == State::Lost(Loss::Truncated) => {}
+                _ if file.state != State::Detached
+                    && listing.is_uncertain_of(&file.cursor.path) => {}
+                _ => moved.push(id),
+            }
+        }
+        listing
+            .files
+            .retain(|_, stat| !taken.contains(&stat.identity()));
+
+        let mut by_inode: HashMap<u64, Vec<(&String, &Stat)>> = HashMap::new();
+        for (path, stat) in &listing.files {
+            by_inode.entry(stat.inode).or_default().push((path, stat));
+        }
+        // If two cursors have the same inode, the one that has read more is less likely to match by chance.
+        moved.sort_by_key(|id| Reverse(self.files[id].cursor.position));
+        let mut undecided = BTreeSet::new();
+        for id in moved {
+            let file = &self.files[&id];
+            let (series, state) = (file.series.clone(), file.state);
+            let same_inode = by_inode.get(&file.cursor.inode).into_iter().flatten();
+            let found = same_inode
+                .filter(|(_, stat)| !taken.contains(&stat.identity()) && file.may_be(stat))
+                .max_by_key(|(path, _)| **path == file.cursor.path);
+            match found {
+                Some((path, stat)) => {
+                    if self.follow_to(id, path, stat, origins).is_err() {
+                        undecided.insert(series.clone());
+                    }
+                    if self.files[&id].state != State::Lost(Loss::Truncated) {
+                        taken.insert(stat.identity());
+                    }
+                }
+                None => self.miss(id),
+            }
+            let new_state = self.files.get(&id).map(|file| file.state);
+            if matches!(new_state, Some(State::Lost(_))) && new_state != Some(state) {
+                undecided.insert(series);
+            }
+        }
+        listing
+            .files
+            .retain(|_, stat| !taken.contains(&stat.identity()));
+        undecided
+    }
+
+    /// Moves a cursor to the name that its inode has now, unless the content has changed.
+    fn follow_to(
+        &mut self,
+        id: CursorId,
+        path: &str,
+        stat: &Stat,
+        origins: &HashSet<String>,
+    ) -> Result<(), Postponed> {
+        let cursor = &self.files[&id].cursor;
+        let is_unmodified = (cursor.size, cursor.modified) == (stat.size, stat.modified);
+        let is_intact = match is_unmodified && cursor.created != 0 {
+            true => true,
+            false => {
+                let mark = cursor.mark();
+                let contains = self
+                    .open_listed(path, stat)
+                    .and_then(|mut it| it.contains(&mark));
+                contains.or_else(|error| {
+                    self.problems
+                        .unreadable(path, stat.size, &error)
+                        .map(|()| true)
+                })?
+            }
+        };
+        if !is_intact {
+            self.lose(id, Loss::Truncated);
+            return Ok(());
+        }
+        let origin = self.origin_of(path, origins);
+        self.attach(id, path, stat);
+        let file = self.file_mut(id);
+        file.next_origin = origin.filter(|origin| *origin != file.cursor.origin);
+        Ok(())
+    }
+
+    /// A cursor's inode isn't in the listing.
+    fn miss(&mut self, id: CursorId) {
+        let now = self.now;
+        let stat = self.open.get(&id).and_then(|content| content.stat().ok());
+        let file = self.file_mut(id);
+        match (file.state, stat) {
+            (State::Stored, _) => self.lose(id, Loss::RemovedWhileStopped),
+            (State::Present, Some(stat)) => {
+                file.observe(stat, now);
+                (file.state, file.changed_at, file.due_at) = (State::Detached, now, Some(now));
+            }
+            (State::Detached, Some(stat)) => {
+                file.observe(stat, now);
+                if file.due_at.is_none() && now >= file.changed_at + DETACHED_WAIT {
+                    self.lose(id, Loss::Removed);
+                }
+            }
+            (State::Present | State::Detached, None) => self.lose(id, Loss::Removed),
+            (State::Gone(since), _) if now >= since + GONE_WAIT => self.forget(id),
+            (State::Gone(_) | State::Lost(_), _) => {}
+        }
+    }
+
+    /// The series that have a new file or a lost cursor.
+    fn series_to_decide(
+        &self,
+        listing: Listing,
+        origins: &HashSet<String>,
+    ) -> BTreeMap<String, Series> {
+        let mut all: BTreeMap<String, Series> = BTreeMap::new();
+        let mut seen = HashSet::new();
+        for (path, stat) in listing.files {
+            // A file may have several names.
+            if let Some(origin) = self
+                .origin_of(&path, origins)
+                .filter(|_| seen.insert(stat.identity()))
+            {
+                let series = all.entry(names::series(&origin)).or_default();
+                series.candidates.push(Candidate { path, stat, origin });
+            }
+        }
+        for file in self
+            .files
+            .values()
+            .filter(|file| matches!(file.state, State::Lost(_)))
+        {
+            all.entry(file.series.clone()).or_default();
+        }
+        for (&id, file) in &self.files {
+            if let Some(series) = all.get_mut(&file.series) {
+                series.cursors.push(id);
+            }
+        }
+        for series in all.values_mut() {
+            series.candidates.sort_by(|a, b| {
+                (a.stat.modified, names::age_order(&a.path))
+                    .cmp(&(b.stat.modified, names::age_order(&b.path)))
+            });
+        }
+        all
+    }
+
+    /// Makes a cursor continue in this file.
+    pub(super) fn attach(&mut self, id: CursorId, path: &str, stat: &Stat) {
+        let now = self.now;
+        let file = self.file_mut(id);
+        let before = file.cursor.clone();
+        let Cursor { size, modified, .. } = before;
+        file.cursor.finished &= (size, modified) == (stat.size, stat.modified);
+        file.cursor.path = path.into();
+        (file.cursor.inode, file.cursor.created) = (stat.inode, stat.created.unwrap_or(0));
+        if file.state != State::Present {
+            (file.state, file.changed_at) = (State::Present, now);
+        }
+        file.observe(*stat, now);
+        file.due_at = Some(now);
+        if file.cursor != before {
+            self.changed.insert(id);
+        }
+    }
+}
+
+impl Followed {
+    /// Whether a file with the cursor's inode may be the same. Device numbers change when a machine restarts.
+    fn may_be(&self, stat: &Stat) -> bool {
+        let is_same_age =
+            self.cursor.created == 0 || stat.created.is_none_or(|it| it == self.cursor.created);
+        is_same_age && (!self.is_readable() || self.stat.device == stat.device)
+    }
+}
