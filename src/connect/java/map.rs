@@ -7,12 +7,17 @@ use super::to_text;
 use crate::Value;
 
 /// The size of a new map's table, which doubles when it is three quarters full.
-const BUCKETS_MIN: usize = 16;
+const DEFAULT_CAPACITY: usize = 16;
 
 /// Reorders entries as a `HashMap` lists them after they were put into it one by one. A repeated key keeps its last value.
 ///
 /// Java's order may differ if a bucket has more than eight keys, or if keys are neither strings, booleans nor numbers.
 pub fn hash_map_order(entries: &mut Vec<(Value, Value)>) {
+    hash_map_order_with_capacity(entries, DEFAULT_CAPACITY);
+}
+
+/// Like [`hash_map_order`], for `new HashMap<>(capacity)`.
+pub fn hash_map_order_with_capacity(entries: &mut Vec<(Value, Value)>, capacity: usize) {
     if entries.len() < 2 {
         return;
     }
@@ -22,8 +27,8 @@ pub fn hash_map_order(entries: &mut Vec<(Value, Value)>) {
     if order.windows(2).any(|pair| pair[0].0 == pair[1].0) {
         merge_repeated(entries, &mut order);
     }
-    let buckets = (order.len() * 4).div_ceil(3).next_power_of_two();
-    let mask = buckets.max(BUCKETS_MIN) as u32 - 1;
+    let buckets = (order.len() * 4).div_ceil(3).max(capacity);
+    let mask = buckets.next_power_of_two() as u32 - 1;
     order.iter_mut().for_each(|(hash, _)| *hash &= mask);
     order.sort_unstable();
     let ordered = order.iter().map(|&(_, index)| take(&mut entries[index]));

@@ -8,7 +8,7 @@ mod number;
 mod parse;
 mod text;
 
-pub use map::hash_map_order;
+pub use map::{hash_map_order, hash_map_order_with_capacity};
 pub use number::{decimal_text, write_f32, write_f64};
 pub use parse::parse_text;
 pub use text::{to_string, to_text};
