@@ -1,5 +1,7 @@
 //! Reads the parts of Avro's binary encoding.
 
+#![expect(missing_docs, reason = "the names are those of Avro's specification")]
+
 use super::place::Place;
 use super::types::{Enum, TypeId};
 use crate::SchemaError;

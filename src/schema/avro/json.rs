@@ -1,6 +1,8 @@
 //! JSON values as Java's Avro library keeps them: properties stay in their order, integers of any size stay whole, and
 //! each value is written in one way only.
 
+#![expect(missing_docs, reason = "the names are those of JSON")]
+
 use indexmap::IndexMap;
 use std::fmt::Write;
 

@@ -33,6 +33,17 @@ use std::collections::HashSet;
 use types::{Kind, Primitive, TypeId, Types};
 use write::{write, Form};
 
+/// The parts of a parsed schema, for codecs whose values aren't JSON.
+pub mod model {
+    pub use super::binary::Reader;
+    pub use super::json::{Json, Properties};
+    pub use super::name::Name;
+    pub use super::place::Place;
+    pub use super::types::{
+        Enum, Field, Kind, Named, Order, Primitive, Record, Type, TypeId, Types,
+    };
+}
+
 /// How records are written in JSON.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AvroJson {
@@ -130,8 +141,27 @@ impl AvroSchema {
         }
     }
 
+    /// All types of the schema and of its references.
+    pub fn types(&self) -> &Types {
+        &self.types
+    }
+
+    /// The outermost type.
+    pub fn root(&self) -> TypeId {
+        self.root
+    }
+
+    /// The binary encoding of a default of this type.
+    pub fn encode_default(
+        &self,
+        id: TypeId,
+        default: &model::Json,
+    ) -> Result<Vec<u8>, SchemaError> {
+        encode::encode(&self.types, id, default, AvroJson::Standard)
+    }
+
     /// Confluent's serialisers write a value of the schema `"bytes"` without its length.
-    fn is_raw_bytes(&self) -> bool {
+    pub fn is_raw_bytes(&self) -> bool {
         matches!(
             self.types.get(self.root).kind,
             Kind::Primitive(Primitive::Bytes)

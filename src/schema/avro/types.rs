@@ -1,5 +1,7 @@
 //! The types of a schema in one list, where they refer to each other by position, since they may be recursive.
 
+#![expect(missing_docs, reason = "the names are those of Avro's specification")]
+
 use super::json::{Json, Properties};
 use super::name::{Name, PRIMITIVES};
 use indexmap::{IndexMap, IndexSet};
@@ -99,7 +101,7 @@ pub struct Types(Vec<Type>);
 
 impl Types {
     /// The primitive types without properties, which come first in each list.
-    pub fn new() -> Types {
+    pub(super) fn new() -> Types {
         use Primitive::*;
         let primitives = [Null, Boolean, Int, Long, Float, Double, Bytes, String];
         Types(
@@ -129,7 +131,7 @@ impl Types {
         matches!(self.get(id).kind, Kind::Primitive(Primitive::Null))
     }
 
-    pub fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.0.len()
     }
 

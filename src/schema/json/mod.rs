@@ -20,6 +20,7 @@ mod keywords;
 mod library;
 mod load;
 mod number;
+mod outline;
 pub(crate) mod parse;
 mod pattern;
 mod tags;
@@ -39,6 +40,7 @@ use library::{Library, Place};
 use validate::Validator;
 
 pub(crate) use data::compact;
+pub use outline::{Outline, Part};
 
 /// A valid schema with its references.
 #[derive(Clone, Debug)]
@@ -131,6 +133,11 @@ impl JsonSchema {
     pub fn validate(&self, data: &[u8]) -> Result<(), SchemaError> {
         let build = || Arc::new(Validator::new(&self.text, &self.references));
         self.validator.get_or_init(build).validate(data)
+    }
+
+    /// Its text as a tree.
+    pub fn outline(&self) -> Result<Outline, SchemaError> {
+        Library::new(&self.text, &self.references).map(Outline)
     }
 
     /// See [`Schema::encode`](crate::Schema::encode).

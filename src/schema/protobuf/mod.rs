@@ -121,7 +121,7 @@ impl ProtobufSchema {
     }
 
     /// The message that the data begins by naming, and the rest of the data.
-    fn split<'d>(&self, data: &'d [u8]) -> Result<(MessageDescriptor, &'d [u8]), SchemaError> {
+    pub fn split<'d>(&self, data: &'d [u8]) -> Result<(MessageDescriptor, &'d [u8]), SchemaError> {
         let (path, data) = decode_message_path(data).ok_or_else(|| {
             SchemaError::new("the data doesn't start with valid message indexes", "/")
         })?;
@@ -134,7 +134,8 @@ impl ProtobufSchema {
         Ok([encode_message_path(&[0]), data].concat())
     }
 
-    fn message(&self, path: &[i32]) -> Result<MessageDescriptor, SchemaError> {
+    /// The message at a path from [`decode_message_path`].
+    pub fn message(&self, path: &[i32]) -> Result<MessageDescriptor, SchemaError> {
         let name = self.message_name(path);
         let pool = self.compiled.file.parent_pool();
         let message = name.and_then(|name| pool.get_message_by_name(&name));
