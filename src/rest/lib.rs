@@ -1,7 +1,9 @@
 //! Requests to a schema registry or to Kafka Connect's REST API. Both speak JSON, and report errors alike.
 
 use std::fmt::Display;
+use std::future::Future;
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::time::Duration;
 
 use base64::prelude::{Engine, BASE64_STANDARD};
@@ -57,6 +59,15 @@ pub struct Endpoint {
     pub plain_without_tls: bool,
 }
 
+/// Replaces an [`Endpoint`] for a client that has its own way to the server.
+pub trait Transport: Send + Sync {
+    /// Sends one request.
+    fn send(&self, request: Request) -> Exchange<'_>;
+}
+
+/// The future of [`Transport::send`].
+pub type Exchange<'a> = Pin<Box<dyn Future<Output = Result<Response, RestError>> + Send + 'a>>;
+
 /// How a client authenticates, besides with a certificate. It needs TLS, unless the client allows plaintext.
 #[derive(Clone)]
 #[non_exhaustive]
@@ -71,10 +82,12 @@ pub enum Login {
 
 /// A request, without the server's address.
 pub struct Request {
-    method: Method,
+    /// Its method.
+    pub method: Method,
     /// The path and the query.
-    target: String,
-    body: Option<String>,
+    pub target: String,
+    /// JSON.
+    pub body: Option<String>,
 }
 
 impl Request {
@@ -131,6 +144,16 @@ struct Refusal {
 }
 
 impl Response {
+    /// What a [`Transport`] has received from this address.
+    pub fn new(address: &str, status: StatusCode, text: String) -> Response {
+        Response {
+            address: address.to_owned(),
+            status,
+            text,
+            withheld: None,
+        }
+    }
+
     /// Fails unless the status is one of success.
     pub fn success(&self) -> Result<(), RestError> {
         match self.status.is_success() {

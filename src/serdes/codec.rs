@@ -41,6 +41,16 @@ impl Encoder {
         Encoder { id, schema, form }
     }
 
+    /// The id of its schema.
+    pub fn id(&self) -> u32 {
+        self.id
+    }
+
+    /// Its schema.
+    pub fn schema(&self) -> &Schema {
+        &self.schema
+    }
+
     /// The key or value that the JSON text describes, with the schema's id as its prefix.
     pub fn encode(&self, json: &str) -> Result<Vec<u8>, SchemaError> {
         // Some editors begin a file with a byte order mark.

@@ -2,7 +2,9 @@
 
 mod source;
 
-use klamm_rest::{Endpoint, Login, Request};
+use std::sync::Arc;
+
+use klamm_rest::{Endpoint, Login, Request, Response, RestError, Transport};
 use klamm_schema::SchemaType;
 use klamm_transport::ClientTls;
 use serde::{Deserialize, Serialize};
@@ -18,6 +20,9 @@ const PAGE: usize = 100;
 #[derive(Clone)]
 pub struct RegistryClient {
     endpoint: Endpoint,
+    /// Replaces the endpoint.
+    transport: Option<Arc<dyn Transport>>,
+    normalizes: bool,
 }
 
 /// A schema to register or check.
@@ -100,7 +105,11 @@ pub struct Compatibility {
 
 impl From<Endpoint> for RegistryClient {
     fn from(endpoint: Endpoint) -> RegistryClient {
-        RegistryClient { endpoint }
+        RegistryClient {
+            endpoint,
+            transport: None,
+            normalizes: false,
+        }
     }
 }
 
@@ -111,7 +120,21 @@ impl RegistryClient {
             addresses: addresses.to_owned(),
             ..Endpoint::default()
         };
-        RegistryClient { endpoint }
+        endpoint.into()
+    }
+
+    /// Sends its requests through the transport, which is also responsible for TLS and the login.
+    pub fn over(transport: Arc<dyn Transport>) -> RegistryClient {
+        RegistryClient {
+            transport: Some(transport),
+            ..Endpoint::default().into()
+        }
+    }
+
+    /// Has the registry normalise the schemas that are registered or looked up.
+    pub fn with_normalization(mut self) -> RegistryClient {
+        self.normalizes = true;
+        self
     }
 
     /// Uses these certificates instead of the system's, and `https://` for addresses without a scheme.
@@ -138,7 +161,7 @@ impl RegistryClient {
         loop {
             let query = format!("latestOnly=true&offset={}&limit={PAGE}", all.len());
             let request = Request::get(&["schemas"], &query);
-            let page: Vec<SubjectVersion> = self.endpoint.send(request).await?.json()?;
+            let page: Vec<SubjectVersion> = self.send(request).await?.json()?;
             if page.is_empty() {
                 return Ok(all);
             }
@@ -153,17 +176,51 @@ impl RegistryClient {
         version: Option<u32>,
     ) -> Result<SubjectVersion, SerdesError> {
         let request = get_version(subject, version, "");
-        Ok(self.endpoint.send(request).await?.json()?)
+        Ok(self.send(request).await?.json()?)
     }
 
     /// Registers the schema as the subject's next version, unless the subject has it already. Returns its id.
     pub async fn register(&self, subject: &str, schema: &NewSchema) -> Result<u32, SerdesError> {
+        self.post_for_id(&["subjects", subject, "versions"], schema)
+            .await
+    }
+
+    /// The id of a schema that the subject has. Fails if it doesn't have it.
+    pub async fn look_up(&self, subject: &str, schema: &NewSchema) -> Result<u32, SerdesError> {
+        self.post_for_id(&["subjects", subject], schema).await
+    }
+
+    async fn post_for_id(&self, path: &[&str], schema: &NewSchema) -> Result<u32, SerdesError> {
         #[derive(Deserialize)]
         struct Registered {
             id: u32,
         }
-        let request = Request::post(&["subjects", subject, "versions"], "", schema.body());
-        Ok(self.endpoint.send(request).await?.json::<Registered>()?.id)
+        let query = if self.normalizes {
+            "normalize=true"
+        } else {
+            ""
+        };
+        let request = Request::post(path, query, schema.body());
+        Ok(self.send(request).await?.json::<Registered>()?.id)
+    }
+
+    /// The version under which the subject has the schema with this id, even if it was deleted.
+    pub async fn version_of(&self, subject: &str, id: u32) -> Result<Option<u32>, SerdesError> {
+        #[derive(Deserialize)]
+        struct Use {
+            subject: String,
+            version: u32,
+        }
+        let request = Request::get(
+            &["schemas", "ids", &id.to_string(), "versions"],
+            "deleted=true",
+        );
+        let uses: Option<Vec<Use>> = self.send(request).await?.found()?;
+        let in_subject = uses
+            .into_iter()
+            .flatten()
+            .filter(|it| it.subject == subject);
+        Ok(in_subject.map(|it| it.version).max())
     }
 
     /// Compares the schema with the subject's versions. Fails if there is no such subject, which the registry itself
@@ -175,7 +232,7 @@ impl RegistryClient {
     ) -> Result<Compatibility, SerdesError> {
         let path = ["compatibility", "subjects", subject, "versions"];
         let request = Request::post(&path, "verbose=true", schema.body());
-        let verdict: Compatibility = self.endpoint.send(request).await?.json()?;
+        let verdict: Compatibility = self.send(request).await?.json()?;
         match verdict.is_compatible && !self.has_versions(subject, "").await? {
             true => Err(SerdesError::UnknownSubject(subject.to_owned())),
             false => Ok(verdict),
@@ -208,24 +265,25 @@ impl RegistryClient {
     ) -> Result<Vec<u32>, SerdesError> {
         let Some(version) = version else {
             let request = Request::delete(&["subjects", subject], query);
-            return Ok(self.endpoint.send(request).await?.json()?);
+            return Ok(self.send(request).await?.json()?);
         };
         let path = ["subjects", subject, "versions", &version.to_string()];
         Ok(vec![self
-            .endpoint
             .send(Request::delete(&path, query))
             .await?
             .json()?])
     }
 
+    async fn send(&self, request: Request) -> Result<Response, RestError> {
+        match &self.transport {
+            Some(transport) => transport.send(request).await,
+            None => self.endpoint.send(request).await,
+        }
+    }
+
     async fn has_versions(&self, subject: &str, query: &str) -> Result<bool, SerdesError> {
         let request = Request::get(&["subjects", subject, "versions"], query);
-        Ok(self
-            .endpoint
-            .send(request)
-            .await?
-            .found::<Vec<u32>>()?
-            .is_some())
+        Ok(self.send(request).await?.found::<Vec<u32>>()?.is_some())
     }
 }
 

@@ -49,7 +49,7 @@ impl SchemaSource for RegistryClient {
             SchemaIdentifier::Guid(_) => "guids",
         };
         let request = Request::get(&["schemas", kind, &id.to_string()], QUALIFIED);
-        match self.endpoint.send(request).await?.found()? {
+        match self.send(request).await?.found()? {
             Some(stored) => self.parse(stored).await.map(Some),
             None => Ok(None),
         }
@@ -69,7 +69,7 @@ impl RegistryClient {
         form: AvroJson,
     ) -> Result<Encoder, SerdesError> {
         let request = get_version(subject, version, QUALIFIED);
-        let stored: Stored = self.endpoint.send(request).await?.json()?;
+        let stored: Stored = self.send(request).await?.json()?;
         Ok(Encoder::new(stored.id, self.parse(stored).await?, form))
     }
 
@@ -83,7 +83,7 @@ impl RegistryClient {
         let subject = utf8_percent_encode(subject, NON_ALPHANUMERIC);
         let query = format!("subject={subject}&{QUALIFIED}");
         let request = Request::get(&["schemas", "ids", &id.to_string()], &query);
-        let stored = self.endpoint.send(request).await?.json()?;
+        let stored = self.send(request).await?.json()?;
         Ok(Encoder::new(id, self.parse(stored).await?, form))
     }
 
@@ -143,6 +143,6 @@ impl RegistryClient {
     ) -> Result<Stored, SerdesError> {
         let path = ["subjects", subject, "versions", &version.to_string()];
         let request = Request::get(&path, &format!("deleted=true&{QUALIFIED}"));
-        Ok(self.endpoint.send(request).await?.json()?)
+        Ok(self.send(request).await?.json()?)
     }
 }
