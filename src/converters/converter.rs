@@ -4,8 +4,9 @@ use bytes::Bytes;
 
 use crate::binary::BinaryConverter;
 use crate::json::{self, JsonConverter};
+use crate::registry::{self, Mapping, RegistryConverter};
 use crate::string::{self, StringConverter};
-use crate::Environment;
+use crate::{avro, json_schema, protobuf, Environment};
 use klamm_connect::{Config, ConfigError, Data, Key, Plugin, Result, Settings, Type};
 
 /// A converter's own keys, followed by those that configs often keep from another converter.
@@ -41,6 +42,9 @@ classes! {
     "org.apache.kafka.connect.converters.LongConverter", keys![], Kind::Binary(Type::Int64);
     "org.apache.kafka.connect.converters.FloatConverter", keys![], Kind::Binary(Type::Float32);
     "org.apache.kafka.connect.converters.DoubleConverter", keys![], Kind::Binary(Type::Float64);
+    "io.confluent.connect.avro.AvroConverter", avro::KEYS, Kind::Registry(avro::mapping);
+    "io.confluent.connect.json.JsonSchemaConverter", json_schema::KEYS, Kind::Registry(json_schema::mapping);
+    "io.confluent.connect.protobuf.ProtobufConverter", protobuf::KEYS, Kind::Registry(protobuf::mapping);
 }
 
 enum Kind {
@@ -48,6 +52,7 @@ enum Kind {
     String,
     SimpleHeader,
     Binary(Type),
+    Registry(fn(&Settings) -> Box<dyn Mapping>),
 }
 
 /// The part of a record that a converter is for.
@@ -72,6 +77,7 @@ enum Format {
     String(StringConverter),
     SimpleHeader,
     Binary(BinaryConverter),
+    Registry(Box<RegistryConverter>),
 }
 
 impl Converter {
@@ -104,24 +110,43 @@ impl Converter {
     }
 
     /// Appends the bytes of `data`. Returns `false` if they are null. After that or an error, `out` is unchanged.
-    pub async fn encode(&mut self, _topic: &str, data: &Data, out: &mut Vec<u8>) -> Result<bool> {
+    pub async fn encode(&mut self, topic: &str, data: &Data, out: &mut Vec<u8>) -> Result<bool> {
         let start = out.len();
         let written = match &mut self.format {
             Format::Json(json) => json.encode(data, out),
             Format::String(string) => string.encode(&data.value, out),
             Format::SimpleHeader => Ok(string::encode_header(&data.value, out)),
             Format::Binary(binary) => binary.encode(&data.value, out),
+            Format::Registry(registry) => registry.encode(topic, data, out).await,
         };
         written.inspect_err(|_| out.truncate(start))
     }
 
     /// The data that the bytes hold. Its strings and bytes may share their buffer.
-    pub async fn decode(&mut self, _topic: &str, bytes: Option<Bytes>) -> Result<Data> {
+    pub async fn decode(&mut self, topic: &str, bytes: Option<Bytes>) -> Result<Data> {
+        self.decode_with_headers(topic, bytes, std::iter::empty())
+            .await
+    }
+
+    /// Like [`Converter::decode`], for a record whose headers may hold the id of its schema.
+    pub async fn decode_with_headers<'a>(
+        &mut self,
+        topic: &str,
+        bytes: Option<Bytes>,
+        headers: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
+    ) -> Result<Data> {
         match &mut self.format {
             Format::Json(json) => json.decode(bytes),
             Format::String(string) => string.decode(bytes),
             Format::SimpleHeader => Ok(string::decode_header(bytes)),
             Format::Binary(binary) => binary.decode(bytes),
+            Format::Registry(registry) => match bytes {
+                Some(bytes) => {
+                    let (id, data) = registry.unframe(bytes, headers)?;
+                    registry.decode(topic, id, data).await
+                }
+                None => Ok(Data::default()),
+            },
         }
     }
 }
@@ -130,16 +155,28 @@ impl Kind {
     fn converts(&self, part: Part) -> bool {
         match self {
             Kind::SimpleHeader => part == Part::Header,
+            Kind::Registry(_) => part != Part::Header,
             _ => true,
         }
     }
 
-    fn build(&self, settings: &Settings, _: Part, _: &Environment) -> Result<Format, ConfigError> {
+    fn build(
+        &self,
+        settings: &Settings,
+        part: Part,
+        environment: &Environment,
+    ) -> Result<Format, ConfigError> {
+        registry::refuse_password_in_url(settings)?;
         Ok(match self {
             Kind::Json => Format::Json(JsonConverter::new(settings)?),
             Kind::String => Format::String(StringConverter::new(settings)?),
             Kind::SimpleHeader => Format::SimpleHeader,
             Kind::Binary(kind) => Format::Binary(BinaryConverter::new(kind.clone())),
+            Kind::Registry(mapping) => {
+                let converter =
+                    RegistryConverter::new(mapping(settings), settings, part, environment);
+                Format::Registry(Box::new(converter?))
+            }
         })
     }
 }

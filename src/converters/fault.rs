@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use klamm_connect::{Error, Schema, Value};
+use klamm_schema::SchemaError;
 
 /// The most characters of a name, and the most steps of a path, that a message has.
 const QUOTE_MAX: usize = 100;
@@ -70,6 +71,12 @@ impl Fault {
 impl From<Error> for Fault {
     fn from(error: Error) -> Fault {
         Fault::new(error)
+    }
+}
+
+impl From<SchemaError> for Fault {
+    fn from(error: SchemaError) -> Fault {
+        Fault::new(error.message)
     }
 }
 

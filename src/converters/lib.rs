@@ -3,15 +3,21 @@
 //! A [`Converter`] is chosen by the name of Java's class, and writes the same bytes. Where Java would silently change a
 //! value, it fails instead, and names the field.
 
+mod avro;
 mod binary;
 mod cache;
 mod converter;
 mod environment;
 mod fault;
 mod json;
+mod json_schema;
 mod logical;
+mod nulls;
+mod protobuf;
+mod registry;
 mod string;
 
+pub use avro::{AvroEncoder, AvroOptions};
 pub use converter::{Converter, Part, CONVERTERS};
 pub use environment::{Environment, LocalRegistry};
 pub use json::{read_json, write_json};

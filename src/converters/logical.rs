@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::fault::{Converted, Fault};
 use klamm_connect::{logical, Decimal, Schema, Struct, Type, Value};
 
-const DAY_MS: i64 = 86_400_000;
+pub const DAY_MS: i64 = 86_400_000;
 
 /// The value of a schema with an integer type.
 #[inline]
@@ -37,6 +37,10 @@ pub fn to_integer(kind: &Type, value: &Value) -> Option<i64> {
         (Type::Int64, &(Value::Int64(number) | Value::Timestamp(number))) => Some(number),
         _ => None,
     }
+}
+
+pub fn is_integer(kind: &Type) -> bool {
+    matches!(kind, Type::Int8 | Type::Int16 | Type::Int32 | Type::Int64)
 }
 
 pub fn out_of_range(kind: &Type) -> Fault {
@@ -86,4 +90,24 @@ pub fn to_struct<'a>(schema: &Schema, value: &'a Value) -> Converted<&'a Struct>
         }
         other => Err(Fault::mismatch(schema, other)),
     }
+}
+
+/// The position and value of the field that is set in a struct which stands for a union.
+pub fn union_member(union: &Struct) -> Converted<Option<(usize, &Value)>> {
+    let mut members = union
+        .values()
+        .iter()
+        .enumerate()
+        .filter(|(_, value)| !value.is_null());
+    match (members.next(), members.next()) {
+        (member, None) => Ok(member),
+        _ => Err(Fault::new("several members of a union are set")),
+    }
+}
+
+/// The struct that stands for a union with this member.
+pub fn union_of(union: &Schema, index: usize, member: Value) -> Value {
+    let mut values = vec![Value::Null; union.fields().len()];
+    values[index] = member;
+    Struct::new(union, values).into()
 }

@@ -3,10 +3,10 @@
 //! Values are written straight into the caller's buffer, and read without an intermediate tree. An envelope's schema is
 //! often ten times as long as its payload, so each schema is written once and parsed once.
 
-mod lexer;
-mod read;
+pub mod lexer;
+pub mod read;
 mod schema;
-mod write;
+pub mod write;
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
@@ -15,10 +15,11 @@ use bytes::Bytes;
 
 use crate::cache::{Budget, Cache};
 use crate::fault::{Converted, Fault};
+use crate::nulls::Nulls;
 use klamm_connect::{ConfigError, Data, Error, Key, Result, Schema, Settings, Value};
 use lexer::Lexer;
 use read::Reader;
-use write::{Decimals, Nulls, Writer};
+use write::{Decimals, Writer};
 
 const SCHEMA_CONTENT: &str = "schema.content";
 

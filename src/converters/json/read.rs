@@ -7,9 +7,10 @@ use base64::engine::general_purpose::{GeneralPurpose, PAD_INDIFFERENT};
 use base64::{alphabet, Engine};
 
 use super::lexer::{Lexer, Number};
-use super::write::Nulls;
 use crate::fault::{Converted, Fault};
+use crate::json_schema;
 use crate::logical::{self, out_of_range};
+use crate::nulls::Nulls;
 use klamm_connect::java::hash_map_order;
 use klamm_connect::{Decimal, Field, Schema, Struct, Text, Type, Value};
 
@@ -24,12 +25,19 @@ pub struct Reader<'a> {
     pub lexer: Lexer<'a>,
     text: &'a Text,
     nulls: Nulls,
+    /// Whether some types are read as JsonSchemaConverter does.
+    pub has_json_schema: bool,
 }
 
 impl<'a> Reader<'a> {
     pub fn new(text: &'a Text, nulls: Nulls) -> Reader<'a> {
         let lexer = Lexer::new(text);
-        Reader { lexer, text, nulls }
+        Reader {
+            lexer,
+            text,
+            nulls,
+            has_json_schema: false,
+        }
     }
 
     /// Reads something that must be all of the text.
@@ -60,6 +68,9 @@ impl<'a> Reader<'a> {
     }
 
     pub fn value(&mut self, schema: &Schema) -> Converted<Value> {
+        if self.has_json_schema && json_schema::is_special(schema) && self.lexer.peek() != b'n' {
+            return json_schema::read_special(self, schema);
+        }
         let kind = schema.kind();
         Ok(match (self.lexer.peek(), kind) {
             (b'n', _) if self.lexer.skip_word("null") => self.nulls.replacement(schema)?.clone(),
@@ -151,7 +162,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Members that the schema lacks are skipped.
-    fn fields(&mut self, fields: &[Field]) -> Converted<Vec<Value>> {
+    pub fn fields(&mut self, fields: &[Field]) -> Converted<Vec<Value>> {
         let mut object = self.lexer.open()?;
         let mut values = Vec::with_capacity(fields.len());
         let mut is_in_order = true;

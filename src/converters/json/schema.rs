@@ -3,8 +3,9 @@
 use std::collections::HashSet;
 
 use super::read::Reader;
-use super::write::{Nulls, Writer};
+use super::write::Writer;
 use crate::fault::{shorten, Converted, Fault};
+use crate::nulls::Nulls;
 use klamm_connect::{Field, Schema, Text, Type};
 
 const PRIMITIVES: &[(&str, Type)] = &[

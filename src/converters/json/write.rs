@@ -5,7 +5,9 @@ use base64::prelude::{Engine, BASE64_STANDARD};
 use super::lexer::plain_length;
 use super::read::is_string;
 use crate::fault::{Converted, Fault};
+use crate::json_schema;
 use crate::logical;
+use crate::nulls::Nulls;
 use klamm_connect::{java, Key, Schema, Settings, Struct, Type, Value};
 
 /// How decimals are written. Both forms are read.
@@ -31,41 +33,12 @@ impl Decimals {
     }
 }
 
-/// What becomes of null where the schema has a default.
-#[derive(Clone, Copy, PartialEq)]
-pub enum Nulls {
-    Keep,
-    Replace,
-}
-
-impl Nulls {
-    pub const KEY: Key = Key::boolean(
-        "replace.null.with.default",
-        "Whether null becomes the default of its field, if that has one.",
-    )
-    .default("true");
-
-    pub fn of(settings: &Settings) -> Nulls {
-        match settings.boolean(Nulls::KEY.name) {
-            true => Nulls::Replace,
-            false => Nulls::Keep,
-        }
-    }
-
-    /// The value that stands for null.
-    pub fn replacement(self, schema: &Schema) -> Converted<&Value> {
-        match schema.default() {
-            Some(default) if self == Nulls::Replace => Ok(default),
-            _ if schema.is_optional() => Ok(&Value::Null),
-            _ => Err(Fault::mismatch(schema, &Value::Null)),
-        }
-    }
-}
-
 pub struct Writer<'a> {
     out: &'a mut Vec<u8>,
     decimals: Decimals,
     nulls: Nulls,
+    /// Whether some types are written as JsonSchemaConverter does.
+    pub has_json_schema: bool,
 }
 
 impl<'a> Writer<'a> {
@@ -74,6 +47,7 @@ impl<'a> Writer<'a> {
             out,
             decimals,
             nulls,
+            has_json_schema: false,
         }
     }
 
@@ -85,6 +59,9 @@ impl<'a> Writer<'a> {
     }
 
     fn typed(&mut self, schema: &Schema, value: &Value) -> Converted<()> {
+        if self.has_json_schema && json_schema::write_special(self, schema, value)? {
+            return Ok(());
+        }
         match (schema.kind(), value) {
             (Type::String, Value::String(text)) => self.string(text),
             (_, Value::Null) => match self.nulls.replacement(schema)? {

@@ -1,0 +1,153 @@
+//! JsonSchemaConverter, with Confluent's mapping between Kafka Connect's schemas and JSON Schema.
+//!
+//! The JSON is JsonConverter's, except for the types in [`special`].
+
+mod generate;
+mod special;
+mod translate;
+
+use crate::fault::{Converted, Fault};
+use crate::json::lexer::text_of;
+use crate::json::read::Reader;
+use crate::json::write::{Decimals, Writer};
+use crate::nulls::Nulls;
+use crate::registry::{self, Decode, Encode, Mapping, Registered, Target};
+use klamm_connect::{Data, Key, Schema, Settings, Text};
+use klamm_schema::json::JsonSchema;
+use klamm_schema::SchemaType;
+
+pub use special::{is_special, read_special, write_special};
+
+pub const KEYS: &[Key] = registry::keys![
+    Decimals::KEY,
+    Key::boolean(
+        "json.fail.invalid.schema",
+        "Whether each record is validated against its schema."
+    )
+    .default("false"),
+    Key::boolean(
+        "object.additional.properties",
+        "Whether the schemas of structs allow other properties."
+    )
+    .default("true"),
+    Key::boolean(
+        "use.optional.for.nonrequired",
+        "Whether properties that aren't required are optional even in a converter's schemas."
+    )
+    .default("false"),
+    Key::boolean(
+        "flatten.singleton.unions",
+        "Whether a union of one type is that type."
+    )
+    .default("true")
+    .only_default(),
+    Key::boolean(
+        "preserve.additional.properties",
+        "Whether undeclared properties get a field."
+    )
+    .default("false")
+    .only_default(),
+    Key::ignored("ignore.modern.dialects"),
+];
+
+const NAMESPACE: &str = "io.confluent.connect.json";
+/// The name of the struct that stands for a `oneOf` or an `anyOf`.
+const ONE_OF: &str = "io.confluent.connect.json.OneOf";
+/// The parameter that marks an enum. With a dot and a symbol, it names a parameter for each symbol.
+const ENUM: &str = "io.confluent.connect.json.Enum";
+/// The name of a string that holds JSON, where the schema allows anything.
+const ANY: &str = "klamm.Json";
+
+#[derive(Clone, Copy)]
+struct Options {
+    decimals: Decimals,
+    nulls: Nulls,
+    validates_reads: bool,
+    validates_writes: bool,
+    allows_other_properties: bool,
+    is_optional_unless_required: bool,
+}
+
+pub fn mapping(settings: &Settings) -> Box<dyn Mapping> {
+    let validates = settings.boolean("json.fail.invalid.schema");
+    let is_strict = match Target::of(settings) {
+        Target::Latest => settings.boolean("latest.compatibility.strict"),
+        Target::Id(_) => settings.boolean("id.compatibility.strict"),
+        Target::Register | Target::LookUp => false,
+    };
+    Box::new(Options {
+        decimals: Decimals::of(settings),
+        nulls: Nulls::of_confluent(settings),
+        validates_reads: validates,
+        validates_writes: validates || is_strict,
+        allows_other_properties: settings.boolean("object.additional.properties"),
+        is_optional_unless_required: settings.boolean("use.optional.for.nonrequired"),
+    })
+}
+
+impl Options {
+    fn writer(self, out: &mut Vec<u8>) -> Writer<'_> {
+        let mut writer = Writer::new(out, self.decimals, self.nulls);
+        writer.has_json_schema = true;
+        writer
+    }
+
+    fn reader(self, text: &Text) -> Reader<'_> {
+        let mut reader = Reader::new(text, self.nulls);
+        reader.has_json_schema = true;
+        reader
+    }
+}
+
+impl Mapping for Options {
+    fn schema_type(&self) -> SchemaType {
+        SchemaType::Json
+    }
+
+    fn generate(&self, schema: Option<&Schema>) -> Converted<Registered> {
+        let schema = schema.ok_or_else(|| {
+            Fault::new("data without a schema needs auto.register.schemas=false and use.latest.version=true")
+        })?;
+        generate::generate(schema, *self).map(Registered::Json)
+    }
+
+    fn encoder(&self, schema: Option<&Schema>, target: Registered) -> Converted<Encode> {
+        let Registered::Json(target) = target else {
+            return Err(self.wrong_format(&target));
+        };
+        let (options, schema) = (*self, schema.cloned());
+        Ok(Box::new(move |value, out| {
+            let start = out.len();
+            options.writer(out).value(schema.as_ref(), value)?;
+            match options.validates_writes {
+                true => validate(&target, &out[start..]),
+                false => Ok(()),
+            }
+        }))
+    }
+
+    fn decoder(&self, source: Registered, version: Option<i32>) -> Converted<Decode> {
+        let Registered::Json(source) = source else {
+            return Err(self.wrong_format(&source));
+        };
+        let (options, schema) = (*self, translate::translate(&source, version, *self)?);
+        Ok(Box::new(move |data| {
+            let text = text_of(data)?;
+            if options.validates_reads {
+                validate(&source, text.as_bytes())?;
+            }
+            let value = options.reader(&text).whole(|it| it.value(&schema))?;
+            Ok(Data::new(&schema, value))
+        }))
+    }
+
+    /// As with JsonConverter, an optional schema's null is the text `null`.
+    fn is_tombstone(&self, schema: &Schema) -> bool {
+        !schema.is_optional() && schema.default().is_none()
+    }
+}
+
+fn validate(schema: &JsonSchema, json: &[u8]) -> Converted<()> {
+    let invalid = |error| Fault::new(format!("the JSON doesn't match its schema: {error}"));
+    schema.validate(json).map_err(invalid)
+}

@@ -1,0 +1,220 @@
+//! The messages that stand for logical types, and the wrappers that stand for primitive values.
+
+use jiff::civil::{date, Date, Time};
+use jiff::SignedDuration;
+use prost_reflect::prost::encoding::{encode_key, encode_varint, WireType};
+use prost_reflect::{DynamicMessage, MessageDescriptor};
+
+use crate::fault::{Converted, Fault};
+use crate::logical::{self, DAY_MS};
+use klamm_connect::logical::{DATE, TIME, TIMESTAMP};
+use klamm_connect::{Decimal, Schema, Type, Value};
+
+pub const WRAPPERS_FILE: &str = "google/protobuf/wrappers.proto";
+
+/// The wrappers with the types of their only field, in the order of their file.
+pub const WRAPPERS: [(&str, &str); 9] = [
+    ("DoubleValue", "double"),
+    ("FloatValue", "float"),
+    ("Int64Value", "int64"),
+    ("UInt64Value", "uint64"),
+    ("Int32Value", "int32"),
+    ("UInt32Value", "uint32"),
+    ("BoolValue", "bool"),
+    ("StringValue", "string"),
+    ("BytesValue", "bytes"),
+];
+
+const EPOCH: Date = date(1970, 1, 1);
+const MS_NS: i64 = 1_000_000;
+
+/// Protobuf's type for a primitive one.
+pub fn scalar_of(kind: &Type) -> Option<&'static str> {
+    Some(match kind {
+        Type::Boolean => "bool",
+        Type::Int8 | Type::Int16 | Type::Int32 => "int32",
+        Type::Int64 => "int64",
+        Type::Float32 => "float",
+        Type::Float64 => "double",
+        Type::String => "string",
+        Type::Bytes => "bytes",
+        Type::Array(_) | Type::Map(..) | Type::Struct(_) => return None,
+    })
+}
+
+pub fn wrapper_of(kind: &Type) -> Option<&'static str> {
+    let scalar = scalar_of(kind)?;
+    WRAPPERS
+        .iter()
+        .find(|(_, it)| *it == scalar)
+        .map(|(name, _)| *name)
+}
+
+pub fn is_wrapper(message: &MessageDescriptor) -> bool {
+    let name = message.full_name().strip_prefix("google.protobuf.");
+    WRAPPERS.iter().any(|(wrapper, _)| Some(*wrapper) == name) && message.get_field(1).is_some()
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Logical {
+    Decimal,
+    Date,
+    Time,
+    Timestamp,
+}
+
+impl Logical {
+    pub fn of_schema(schema: &Schema) -> Option<Logical> {
+        match (schema.name()?, schema.kind()) {
+            (DATE, Type::Int32) => Some(Logical::Date),
+            (TIME, Type::Int32) => Some(Logical::Time),
+            (TIMESTAMP, Type::Int64) => Some(Logical::Timestamp),
+            _ => logical::is_decimal(schema).then_some(Logical::Decimal),
+        }
+    }
+
+    pub fn of_message(message: &MessageDescriptor) -> Option<Logical> {
+        let all = [
+            Logical::Decimal,
+            Logical::Date,
+            Logical::Time,
+            Logical::Timestamp,
+        ];
+        all.into_iter()
+            .find(|it| it.message().0 == message.full_name())
+    }
+
+    /// The full name of its message, and the file that defines it.
+    pub fn message(self) -> (&'static str, &'static str) {
+        match self {
+            Logical::Decimal => ("confluent.type.Decimal", "confluent/type/decimal.proto"),
+            Logical::Date => ("google.type.Date", "google/type/date.proto"),
+            Logical::Time => ("google.type.TimeOfDay", "google/type/timeofday.proto"),
+            Logical::Timestamp => (
+                "google.protobuf.Timestamp",
+                "google/protobuf/timestamp.proto",
+            ),
+        }
+    }
+
+    /// Appends the fields of its message.
+    pub fn write(self, value: &Value, out: &mut Vec<u8>) -> Converted<()> {
+        match (self, value) {
+            (Logical::Decimal, Value::Decimal(decimal)) => {
+                let (bytes, digits) = (
+                    decimal.to_bytes(),
+                    decimal.unscaled().magnitude().to_string(),
+                );
+                encode_key(1, WireType::LengthDelimited, out);
+                encode_varint(bytes.len() as u64, out);
+                out.extend(bytes);
+                write_numbers(2, &[digits.len() as i64, decimal.scale().into()], out);
+            }
+            (Logical::Date, &Value::Date(days)) => {
+                let day = EPOCH
+                    .checked_add(SignedDuration::from_hours(24 * i64::from(days)))
+                    .ok();
+                let day = day.filter(|day| day.year() >= 1).ok_or_else(out_of_years)?;
+                write_numbers(
+                    1,
+                    &[day.year().into(), day.month().into(), day.day().into()],
+                    out,
+                );
+            }
+            (Logical::Time, &Value::Time(millis)) => {
+                let (seconds, millis) = (i64::from(millis) / 1000, i64::from(millis) % 1000);
+                write_numbers(
+                    1,
+                    &[
+                        seconds / 3600,
+                        seconds / 60 % 60,
+                        seconds % 60,
+                        millis * MS_NS,
+                    ],
+                    out,
+                );
+            }
+            (Logical::Timestamp, &Value::Timestamp(millis)) => {
+                write_numbers(
+                    1,
+                    &[millis.div_euclid(1000), millis.rem_euclid(1000) * MS_NS],
+                    out,
+                );
+            }
+            _ => {
+                return Err(Fault::new(format!(
+                    "{} can't be written as {}",
+                    value.description(),
+                    self.message().0
+                )))
+            }
+        }
+        Ok(())
+    }
+
+    /// Kafka Connect's times end at milliseconds, so finer digits are dropped.
+    pub fn read(self, message: &DynamicMessage) -> Converted<Value> {
+        let number = |tag| {
+            let field = message.get_field_by_number(tag);
+            field
+                .and_then(|it| it.as_i64().or(it.as_i32().map(i64::from)))
+                .unwrap_or(0)
+        };
+        let value = match self {
+            Logical::Decimal => {
+                let bytes = message
+                    .get_field_by_number(1)
+                    .and_then(|it| it.as_bytes().cloned());
+                Some(Decimal::from_bytes(&bytes.unwrap_or_default(), number(3) as i32)?.into())
+            }
+            Logical::Date => read_date([1, 2, 3].map(number)),
+            Logical::Time => read_time([1, 2, 3, 4].map(number)),
+            Logical::Timestamp => {
+                let millis = number(1).checked_mul(1000);
+                millis
+                    .and_then(|it| it.checked_add(number(2) / MS_NS))
+                    .map(Value::Timestamp)
+            }
+        };
+        value.ok_or_else(|| {
+            Fault::new(format!(
+                "the {} is incomplete or out of range",
+                self.message().0
+            ))
+        })
+    }
+}
+
+/// Fields with consecutive numbers. As in proto3, zero is left out.
+fn write_numbers(first_tag: u32, numbers: &[i64], out: &mut Vec<u8>) {
+    for (tag, &number) in (first_tag..)
+        .zip(numbers)
+        .filter(|(_, &number)| number != 0)
+    {
+        encode_key(tag, WireType::Varint, out);
+        encode_varint(number as u64, out);
+    }
+}
+
+fn read_date([year, month, day]: [i64; 3]) -> Option<Value> {
+    let year = year.try_into().ok().filter(|&year| year != 0)?;
+    let date = Date::new(year, month.try_into().ok()?, day.try_into().ok()?).ok()?;
+    Some(Value::Date(
+        (date.duration_since(EPOCH).as_hours() / 24) as i32,
+    ))
+}
+
+fn read_time(parts: [i64; 4]) -> Option<Value> {
+    if parts == [24, 0, 0, 0] {
+        return Some(Value::Time(DAY_MS as i32));
+    }
+    let part = |index: usize| i8::try_from(parts[index]).ok();
+    let time = Time::new(part(0)?, part(1)?, part(2)?, parts[3] as i32).ok()?;
+    Some(Value::Time(
+        time.duration_since(Time::midnight()).as_millis() as i32,
+    ))
+}
+
+fn out_of_years() -> Fault {
+    Fault::new("a date in Protobuf must be in the years 1 to 9999")
+}

@@ -1,0 +1,202 @@
+//! ProtobufConverter, with Confluent's mapping between Kafka Connect's schemas and Protobuf's.
+//!
+//! A struct is a message, and a `oneof` is a struct with one field set. Logical types are the messages in [`known`].
+
+mod decode;
+mod encode;
+mod generate;
+mod known;
+mod plan;
+mod translate;
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
+
+use bytes::Bytes;
+use prost_reflect::MessageDescriptor;
+
+use crate::fault::{Converted, Fault};
+use crate::nulls::Nulls;
+use crate::registry::{self, names, Decode, Encode, Mapping, Registered};
+use klamm_connect::{Data, Key, Schema, Settings, Type};
+use klamm_schema::protobuf::{encode_message_path, ProtobufSchema};
+use klamm_schema::SchemaType;
+
+pub const KEYS: &[Key] = registry::keys![
+    names::SCRUB_KEY,
+    Key::boolean(
+        "optional.for.nullables",
+        "Whether optional fields get the keyword optional, so that null stays null."
+    )
+    .default("false"),
+    Key::boolean(
+        "wrapper.for.nullables",
+        "Whether optional fields are wrappers such as StringValue, so that null stays null."
+    )
+    .default("false"),
+    Key::boolean(
+        "enhanced.protobuf.schema.support",
+        "Whether the names of structs have their package."
+    )
+    .default("false"),
+    Key::boolean("int.for.enums", "Whether enums are read as their numbers.").default("false"),
+    Key::boolean(
+        "generate.index.for.unions",
+        "Whether the field of a oneof has its index after its name."
+    )
+    .default("true"),
+    Key::boolean(
+        "flatten.unions",
+        "Whether the members of a oneof are read as ordinary fields."
+    )
+    .default("false"),
+    Key::boolean(
+        "optional.for.proto2",
+        "Whether a missing optional field of proto2 is null."
+    )
+    .default("true")
+    .only_default(),
+    Key::boolean(
+        "wrapper.for.raw.primitives",
+        "Whether a record that is a wrapper is read as its value."
+    )
+    .default("true")
+    .only_default(),
+    Key::boolean(
+        "generate.struct.for.nulls",
+        "Whether a missing message is read as an empty one."
+    )
+    .default("false")
+    .only_default(),
+];
+
+/// How the name of a struct begins that stands for a `oneof`.
+const UNION: &str = "io.confluent.connect.protobuf.Union.";
+
+/// Parameters that keep what only Protobuf has.
+mod parameter {
+    /// The enum's name. With a dot and a symbol, it names a parameter with that symbol's number.
+    pub const ENUM: &str = "io.confluent.connect.protobuf.Enum";
+    /// The field's number.
+    pub const TAG: &str = "io.confluent.connect.protobuf.Tag";
+    /// An integer's encoding, such as `sint32`.
+    pub const TYPE: &str = "io.confluent.connect.protobuf.Type";
+}
+
+#[derive(Clone, Copy)]
+struct Options {
+    nulls: Nulls,
+    scrubs_names: bool,
+    uses_optional: bool,
+    uses_wrappers: bool,
+    has_full_names: bool,
+    has_enum_numbers: bool,
+    numbers_unions: bool,
+    flattens_unions: bool,
+}
+
+pub fn mapping(settings: &Settings) -> Box<dyn Mapping> {
+    Box::new(Options {
+        nulls: Nulls::of_confluent(settings),
+        scrubs_names: settings.boolean(names::SCRUB_KEY.name),
+        uses_optional: settings.boolean("optional.for.nullables"),
+        uses_wrappers: settings.boolean("wrapper.for.nullables"),
+        has_full_names: settings.boolean("enhanced.protobuf.schema.support"),
+        has_enum_numbers: settings.boolean("int.for.enums"),
+        numbers_unions: settings.boolean("generate.index.for.unions"),
+        flattens_unions: settings.boolean("flatten.unions"),
+    })
+}
+
+impl Options {
+    fn name(self, name: &str) -> Cow<'_, str> {
+        match self.scrubs_names {
+            true if name.starts_with('_') => format!("x{}", names::scrub(name)).into(),
+            true => names::scrub(name),
+            false => name.into(),
+        }
+    }
+
+    /// The outermost message with the schema's name, or else the first, with its index.
+    fn message_for(
+        self,
+        schema: &Schema,
+        target: &ProtobufSchema,
+    ) -> Converted<(i32, MessageDescriptor)> {
+        let name = match schema.kind() {
+            Type::Struct(_) => self.name(last_part(schema.name().unwrap_or_default())),
+            kind => known::wrapper_of(kind).unwrap_or_default().into(),
+        };
+        let mut messages = (0..).map_while(|index| Some((index, target.message(&[index]).ok()?)));
+        match messages.find(|(_, message)| message.name() == name) {
+            Some(found) => Ok(found),
+            None => Ok((0, target.message(&[0])?)),
+        }
+    }
+}
+
+impl Mapping for Options {
+    fn schema_type(&self) -> SchemaType {
+        SchemaType::Protobuf
+    }
+
+    fn generate(&self, schema: Option<&Schema>) -> Converted<Registered> {
+        generate::generate(required(schema)?, *self).map(Registered::Protobuf)
+    }
+
+    fn encoder(&self, schema: Option<&Schema>, target: Registered) -> Converted<Encode> {
+        let Registered::Protobuf(target) = target else {
+            return Err(self.wrong_format(&target));
+        };
+        let schema = required(schema)?;
+        let (index, message) = self.message_for(schema, &target)?;
+        let (path, plan) = (
+            encode_message_path(&[index]),
+            plan::message(schema, &message, *self)?,
+        );
+        Ok(Box::new(move |value, out| {
+            out.extend_from_slice(&path);
+            encode::write_content(&plan, value, out)
+        }))
+    }
+
+    fn decoder(&self, source: Registered, version: Option<i32>) -> Converted<Decode> {
+        let Registered::Protobuf(source) = source else {
+            return Err(self.wrong_format(&source));
+        };
+        let (options, source) = (*self, translate::with_options(source));
+        // Each record names one of the file's messages.
+        let schemas = Mutex::new(HashMap::<String, Schema>::new());
+        Ok(Box::new(move |data: Bytes| {
+            let (message, content) = source.split(&data)?;
+            let mut schemas = schemas.lock().unwrap_or_else(PoisonError::into_inner);
+            if !schemas.contains_key(message.full_name()) {
+                let schema = translate::translate(&message, version, options)?;
+                schemas.insert(message.full_name().to_owned(), schema);
+            }
+            let schema = &schemas[message.full_name()];
+            Ok(Data::new(
+                schema,
+                decode::read(message, schema, data.slice_ref(content))?,
+            ))
+        }))
+    }
+
+    fn is_tombstone(&self, _: &Schema) -> bool {
+        true
+    }
+}
+
+fn required(schema: Option<&Schema>) -> Converted<&Schema> {
+    schema.ok_or_else(|| Fault::new("data without a schema can't be written as Protobuf"))
+}
+
+fn is_union(schema: &Schema) -> bool {
+    matches!(schema.kind(), Type::Struct(_))
+        && schema.name().is_some_and(|name| name.starts_with(UNION))
+}
+
+fn last_part(name: &str) -> &str {
+    name.rsplit('.').next().unwrap_or(name)
+}

@@ -1,0 +1,301 @@
+//! What the converters for Avro, JSON Schema and Protobuf share: each record names its schema in a registry.
+//!
+//! A [`Mapping`] is the pure part of such a converter. [`RegistryConverter`] asks the registry once for each topic and
+//! schema, and keeps the function that the mapping makes of the answer.
+
+mod connection;
+pub mod expansion;
+pub mod names;
+
+use bytes::Bytes;
+
+use crate::cache::Cache;
+use crate::fault::{Converted, Fault};
+use crate::{Environment, Part};
+use connection::failure;
+use klamm_connect::{ConfigError, Data, Error, Result, Schema, Settings, Text, Type, Value};
+use klamm_serdes::{
+    AvroJson, NewSchema, RecordPart, RegistryClient, SchemaIdentifier, SchemaSource, SchemaType,
+};
+
+pub use connection::refuse_password_in_url;
+/// A schema in one of the registry's formats.
+pub use klamm_serdes::Schema as Registered;
+
+pub const STRATEGIES: &[&str] = &[
+    "io.confluent.kafka.serializers.subject.TopicNameStrategy",
+    "io.confluent.kafka.serializers.subject.RecordNameStrategy",
+    "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy",
+];
+
+/// A format's own keys, followed by those of the registry.
+macro_rules! keys {
+    ($($key:expr),* $(,)?) => {{
+        use $crate::registry::STRATEGIES;
+        $crate::converter::keys![
+            $($key,)*
+            $crate::nulls::Nulls::CONFLUENT_KEY,
+            Key::list("schema.registry.url", "The registry's URLs. Without any, the node's own registry is used."),
+            Key::password("basic.auth.user.info", "The login at the registry, as user:password."),
+            Key::password("schema.registry.basic.auth.user.info", "Another name for basic.auth.user.info."),
+            Key::choice("basic.auth.credentials.source", &["USER_INFO", "URL"], "The login always comes from basic.auth.user.info."),
+            Key::choice("schema.registry.basic.auth.credentials.source", &["USER_INFO", "URL"], "Another name for basic.auth.credentials.source."),
+            Key::password("bearer.auth.token", "A token for the registry."),
+            Key::string("bearer.auth.credentials.source", "Where the token comes from.").default("STATIC_TOKEN").only_default(),
+            Key::string("schema.registry.ssl.truststore.location", "A PEM or PKCS#12 file with the authorities to trust."),
+            Key::password("schema.registry.ssl.truststore.password", "Its password."),
+            Key::string("schema.registry.ssl.keystore.location", "A PEM or PKCS#12 file with a client certificate and its key."),
+            Key::password("schema.registry.ssl.keystore.password", "Its password."),
+            Key::password("schema.registry.ssl.key.password", "The password of its key, if the file has none."),
+            Key::integer("http.read.timeout.ms", 1, 3_600_000, "How long the registry may take to answer.").default("60000"),
+            Key::boolean("auto.register.schemas", "Whether a source registers its schemas.").default("true"),
+            Key::integer("use.schema.id", -1, i32::MAX as i64, "Without auto.register.schemas, a source writes with this schema.").default("-1"),
+            Key::boolean("use.latest.version", "Without auto.register.schemas, a source writes with the subject's latest schema.").default("false"),
+            Key::boolean("latest.compatibility.strict", "Whether JSON is validated against the latest schema. The other formats always are.").default("true"),
+            Key::boolean("id.compatibility.strict", "The same for use.schema.id.").default("true"),
+            Key::boolean("normalize.schemas", "Whether the registry normalises schemas.").default("false"),
+            Key::choice("key.subject.name.strategy", STRATEGIES, "How the subject of keys is named.").default(STRATEGIES[0]),
+            Key::choice("value.subject.name.strategy", STRATEGIES, "How the subject of values is named.").default(STRATEGIES[0]),
+            Key::string("latest.cache.ttl.sec", "The latest schema is looked up when a task starts.").default("-1").only_default(),
+            Key::boolean("generalized.sum.type.support", "Another naming of unions and enums.").default("false").only_default(),
+            Key::ignored("schema.registry.ssl.truststore.type"),
+            Key::ignored("schema.registry.ssl.keystore.type"),
+            Key::ignored("http.connect.timeout.ms"),
+            Key::ignored("max.retries"),
+            Key::ignored("retries.wait.ms"),
+            Key::ignored("retries.max.wait.ms"),
+            Key::ignored("max.schemas.per.subject"),
+            Key::ignored("latest.cache.size"),
+            Key::ignored("schemas.cache.config"),
+            Key::ignored("schemas.cache.size"),
+        ]
+    }};
+}
+pub(crate) use keys;
+
+/// Appends what follows the schema's id.
+pub type Encode = Box<dyn Fn(&Value, &mut Vec<u8>) -> Converted<()> + Send + Sync>;
+/// Reads what follows the schema's id.
+pub type Decode = Box<dyn Fn(Bytes) -> Converted<Data> + Send + Sync>;
+
+/// Translates between Kafka Connect's schemas and those of one format.
+pub trait Mapping: Send + Sync {
+    fn schema_type(&self) -> SchemaType;
+
+    /// The schema to register for data of this schema.
+    fn generate(&self, schema: Option<&Schema>) -> Converted<Registered>;
+
+    /// `target` is either the generated schema, or any that the config chooses.
+    fn encoder(&self, schema: Option<&Schema>, target: Registered) -> Converted<Encode>;
+
+    /// `version` is the schema's version in its subject.
+    fn decoder(&self, source: Registered, version: Option<i32>) -> Converted<Decode>;
+
+    /// Whether null with this schema is written as a tombstone.
+    fn is_tombstone(&self, schema: &Schema) -> bool {
+        schema.is_optional()
+    }
+
+    /// The error for a registered schema in another format.
+    fn wrong_format(&self, found: &Registered) -> Fault {
+        let (found, expected) = (found.schema_type().name(), self.schema_type().name());
+        Fault::new(format!(
+            "the schema's type is {found}, but the converter is for {expected}"
+        ))
+    }
+}
+
+/// With which schema a source writes.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Target {
+    Register,
+    LookUp,
+    Id(u32),
+    Latest,
+}
+
+impl Target {
+    /// The keys take precedence in the same order as in Confluent's serialisers.
+    pub fn of(settings: &Settings) -> Target {
+        match u32::try_from(settings.integer::<i64>("use.schema.id")) {
+            _ if settings.boolean("auto.register.schemas") => Target::Register,
+            Ok(id) => Target::Id(id),
+            _ if settings.boolean("use.latest.version") => Target::Latest,
+            _ => Target::LookUp,
+        }
+    }
+}
+
+/// What a subject is named after, in the order of [`STRATEGIES`].
+#[derive(Clone, Copy, PartialEq)]
+enum Strategy {
+    Topic,
+    Record,
+    TopicAndRecord,
+}
+
+pub struct RegistryConverter {
+    mapping: Box<dyn Mapping>,
+    client: RegistryClient,
+    part: RecordPart,
+    strategy: Strategy,
+    target: Target,
+    /// That of the last record, kept so that a key of the caches needs no allocation.
+    topic: Text,
+    /// With the bytes that name the schema.
+    encoders: Cache<(Text, Option<Schema>), (Vec<u8>, Encode)>,
+    decoders: Cache<(Text, SchemaIdentifier), Decode>,
+}
+
+impl RegistryConverter {
+    pub fn new(
+        mapping: Box<dyn Mapping>,
+        settings: &Settings,
+        part: Part,
+        environment: &Environment,
+    ) -> Result<RegistryConverter, ConfigError> {
+        let part = match part {
+            Part::Key => RecordPart::Key,
+            _ => RecordPart::Value,
+        };
+        let strategy = settings.text(&format!("{part}.subject.name.strategy"));
+        Ok(RegistryConverter {
+            mapping,
+            client: connection::client(settings, environment)?,
+            part,
+            strategy: match STRATEGIES.iter().position(|class| *class == strategy) {
+                Some(1) => Strategy::Record,
+                Some(2) => Strategy::TopicAndRecord,
+                _ => Strategy::Topic,
+            },
+            target: Target::of(settings),
+            topic: Text::new(),
+            encoders: Cache::default(),
+            decoders: Cache::default(),
+        })
+    }
+
+    pub async fn encode(&mut self, topic: &str, data: &Data, out: &mut Vec<u8>) -> Result<bool> {
+        let schema = data.schema.as_ref();
+        if data.value.is_null() && schema.is_none_or(|it| self.mapping.is_tombstone(it)) {
+            return Ok(false);
+        }
+        let key = (self.share(topic), data.schema.clone());
+        let (prefix, encode) = match self.encoders.get(&key) {
+            Some(encoder) => encoder,
+            None => {
+                let (id, target) = Box::pin(self.find_target(topic, schema)).await?;
+                let bytes = target.text().len();
+                let encode = self.mapping.encoder(schema, target)?;
+                let prefix = SchemaIdentifier::Id(id).frame(&[]);
+                self.encoders.insert(key, (prefix, encode), bytes)
+            }
+        };
+        out.extend_from_slice(prefix);
+        encode(&data.value, out)?;
+        Ok(true)
+    }
+
+    async fn find_target(&self, topic: &str, schema: Option<&Schema>) -> Result<(u32, Registered)> {
+        let name = match schema.map(Schema::kind) {
+            _ if self.strategy == Strategy::Topic => None,
+            Some(Type::Struct(_)) => record_name(&self.mapping.generate(schema)?, &[0]),
+            _ => None,
+        };
+        let subject = self.subject(topic, name).ok_or_else(|| {
+            Error::data(
+                "the subject is named after the record, which has to be a struct with a name",
+            )
+        })?;
+        let failed = |error| failure(error).context(format_args!("subject {subject}"));
+        let (mut client, form) = (self.client.clone(), AvroJson::default());
+        let chosen = match self.target {
+            Target::Latest => client.encoder(&subject, None, form).await,
+            Target::Id(id) => client.encoder_by_id(&subject, id, form).await,
+            Target::Register | Target::LookUp => {
+                let generated = self.mapping.generate(schema)?;
+                let new = NewSchema::new(generated.schema_type(), generated.text());
+                let id = match self.target {
+                    Target::Register => client.register(&subject, &new).await,
+                    _ => client.look_up(&subject, &new).await,
+                };
+                return Ok((id.map_err(failed)?, generated));
+            }
+        };
+        chosen
+            .map(|it| (it.id(), it.schema().clone()))
+            .map_err(failed)
+    }
+
+    /// Splits a key or value into the identifier of its schema and the rest.
+    pub fn unframe<'a>(
+        &self,
+        bytes: Bytes,
+        headers: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
+    ) -> Result<(SchemaIdentifier, Bytes)> {
+        // Shortens the headers' lifetime to that of the bytes.
+        let headers = headers.map(|(name, value)| (name as &[u8], value as Option<&[u8]>));
+        let framed = self.part.unframe(&bytes, headers).ok_or_else(|| {
+            Error::data("unknown magic byte: the record doesn't begin with a schema's id, so it needs another converter")
+        })?;
+        let data = match framed.data() {
+            std::borrow::Cow::Borrowed(rest) => bytes.slice_ref(rest),
+            joined => joined.into_owned().into(),
+        };
+        Ok((framed.schema, data))
+    }
+
+    pub async fn decode(&mut self, topic: &str, id: SchemaIdentifier, data: Bytes) -> Result<Data> {
+        let key = (self.share(topic), id);
+        let decode = match self.decoders.get(&key) {
+            Some(decode) => decode,
+            None => {
+                let found = Box::pin(self.find_source(topic, id, &data)).await;
+                let in_schema = |error: Error| error.context(format_args!("schema {id}"));
+                let (source, version) = found.map_err(in_schema)?;
+                let bytes = source.text().len();
+                let decode = self.mapping.decoder(source, version);
+                let decode = decode.map_err(|fault| in_schema(fault.into()))?;
+                self.decoders.insert(key, decode, bytes)
+            }
+        };
+        Ok(decode(data)?)
+    }
+
+    /// The schema, and its version in the record's subject.
+    async fn find_source(
+        &self,
+        topic: &str,
+        id: SchemaIdentifier,
+        data: &[u8],
+    ) -> Result<(Registered, Option<i32>)> {
+        let source = self.client.clone().schema(id).await.map_err(failure)?;
+        let source = source.ok_or_else(|| Error::data("the registry doesn't have it"))?;
+        let version = match (id, self.subject(topic, record_name(&source, data))) {
+            (SchemaIdentifier::Id(id), Some(subject)) => self.client.version_of(&subject, id).await,
+            _ => Ok(None),
+        };
+        let version = version.map_err(failure)?;
+        Ok((source, version.and_then(|number| number.try_into().ok())))
+    }
+
+    fn subject(&self, topic: &str, record_name: Option<String>) -> Option<String> {
+        match self.strategy {
+            Strategy::Topic => Some(format!("{topic}-{}", self.part)),
+            Strategy::Record => record_name,
+            Strategy::TopicAndRecord => Some(format!("{topic}-{}", record_name?)),
+        }
+    }
+
+    fn share(&mut self, topic: &str) -> Text {
+        if *self.topic != *topic {
+            self.topic = topic.into();
+        }
+        self.topic.clone()
+    }
+}
+
+/// For Protobuf, `data` begins with the path of the message.
+fn record_name(schema: &Registered, data: &[u8]) -> Option<String> {
+    schema.record_name(data).map(String::from)
+}
