@@ -20,4 +20,4 @@ mod string;
 pub use avro::{AvroEncoder, AvroOptions};
 pub use converter::{Converter, Part, CONVERTERS};
 pub use environment::{Environment, LocalRegistry};
-pub use json::{read_json, write_json};
+pub use json::{read_json, write_json, write_json_base64};

@@ -41,8 +41,17 @@ pub const KEYS: &[Key] = crate::converter::keys![
 /// Appends JSON without an envelope. Decimals are numbers, and null isn't replaced by a default. After an error `out` is
 /// unchanged.
 pub fn write_json(data: &Data, out: &mut Vec<u8>) -> Result<()> {
+    write_plain(data, Decimals::Numeric, out)
+}
+
+/// Like [`write_json`], but a decimal with a schema is the base64 of its unscaled value.
+pub fn write_json_base64(data: &Data, out: &mut Vec<u8>) -> Result<()> {
+    write_plain(data, Decimals::Base64, out)
+}
+
+fn write_plain(data: &Data, decimals: Decimals, out: &mut Vec<u8>) -> Result<()> {
     let start = out.len();
-    let mut writer = Writer::new(out, Decimals::Numeric, Nulls::Keep);
+    let mut writer = Writer::new(out, decimals, Nulls::Keep);
     let written = writer.value(data.schema.as_ref(), &data.value);
     Ok(written.inspect_err(|_| out.truncate(start))?)
 }
