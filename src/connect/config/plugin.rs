@@ -62,15 +62,21 @@ impl Plugin {
         }
     }
 
-    fn unknown(&self, name: &str) -> String {
+    /// The key that a name is probably a misspelling of.
+    pub fn similar_key(&self, name: &str) -> Option<&'static str> {
         let name = name.to_lowercase();
         let similar = (self.keys.iter())
             .filter(|key| key.name.len().abs_diff(name.len()) <= TYPO_DISTANCE_MAX)
             .map(|key| (strsim::osa_distance(key.name, &name), key.name))
             .min();
-        match similar {
-            Some((0..=TYPO_DISTANCE_MAX, key)) => format!("unknown key; did you mean {key}?"),
-            _ => format!("{} has no such key", self.class),
+        let (distance, key) = similar?;
+        (distance <= TYPO_DISTANCE_MAX).then_some(key)
+    }
+
+    fn unknown(&self, name: &str) -> String {
+        match self.similar_key(name) {
+            Some(key) => format!("unknown key; did you mean {key}?"),
+            None => format!("{} has no such key", self.class),
         }
     }
 }

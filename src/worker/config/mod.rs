@@ -1,0 +1,169 @@
+//! A connector's config: Kafka Connect's common keys, and those of its connector, transforms and converters.
+//!
+//! Each key acts, is harmless, or is refused with the reason. [`Plugins::parse`] checks all that needs no I/O, and
+//! [`ConnectorConfig::validate`] the rest.
+
+mod converters;
+mod keys;
+mod pattern;
+mod plugins;
+mod sink;
+#[cfg(test)]
+mod tests;
+mod topic_creation;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use klamm_connect::{Config, ConfigError, Connector, Settings, SourceFactory};
+use klamm_model::{Operation, Resource};
+use klamm_record::Codec;
+
+pub use plugins::Plugins;
+
+pub(crate) use converters::ConverterConfigs;
+pub(crate) use sink::{SinkConfig, StartPolicy, Topics};
+pub(crate) use topic_creation::{TopicCreation, TopicTemplate};
+
+use crate::task::{Host, Owner, Rights};
+
+/// A config that is known to be valid. Clones are cheap.
+#[derive(Clone)]
+pub struct ConnectorConfig(pub(crate) Arc<Parsed>);
+
+pub(crate) struct Parsed {
+    pub name: Arc<str>,
+    pub connector: &'static Connector,
+    /// The connector's own keys.
+    pub settings: Settings,
+    pub tasks: usize,
+    /// The keys of the transforms and predicates.
+    pub transforms: Config,
+    pub converters: ConverterConfigs,
+    pub errors: ErrorPolicy,
+    /// The client id that the user has chosen, for quotas.
+    pub client_id: Option<String>,
+    pub role: Role,
+}
+
+/// What only a source or only a sink has.
+pub(crate) enum Role {
+    Source(SourceConfig),
+    Sink(SinkConfig),
+}
+
+pub(crate) struct SourceConfig {
+    pub factory: &'static dyn SourceFactory,
+    pub topic_creation: TopicCreation,
+    pub codec: Codec,
+    pub transaction_timeout: Option<Duration>,
+}
+
+/// The keys `errors.*`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ErrorPolicy {
+    pub is_tolerant: bool,
+    /// `None` retries without a limit.
+    pub retry_timeout: Option<Duration>,
+    pub retry_delay_max: Duration,
+    pub logs_each: bool,
+    pub logs_contents: bool,
+}
+
+impl ErrorPolicy {
+    fn new(common: &Settings) -> ErrorPolicy {
+        let retry_timeout_ms = u64::try_from(common.integer::<i64>("errors.retry.timeout"));
+        ErrorPolicy {
+            is_tolerant: common.text("errors.tolerance") == "all",
+            retry_timeout: retry_timeout_ms
+                .ok()
+                .filter(|ms| *ms > 0)
+                .map(Duration::from_millis),
+            retry_delay_max: common.duration_ms("errors.retry.delay.max.ms"),
+            logs_each: common.boolean("errors.log.enable"),
+            logs_contents: common.boolean("errors.log.include.messages"),
+        }
+    }
+}
+
+impl SourceConfig {
+    fn new(
+        factory: &'static dyn SourceFactory,
+        connector: &Connector,
+        keys: &Settings,
+    ) -> Result<SourceConfig, Vec<ConfigError>> {
+        if keys.text("exactly.once.support") == "required" && !connector.is_exactly_once {
+            let message = "this connector can't deliver each record exactly once, so only requested is allowed";
+            return Err(vec![ConfigError::new("exactly.once.support", message)]);
+        }
+        Ok(SourceConfig {
+            factory,
+            topic_creation: TopicCreation::new(keys)?,
+            codec: match keys.text("producer.override.compression.type") {
+                "gzip" => Codec::Gzip,
+                "snappy" => Codec::Snappy,
+                "lz4" => Codec::Lz4,
+                "zstd" => Codec::Zstd,
+                _ => Codec::None,
+            },
+            transaction_timeout: duration_if_set(keys, "producer.override.transaction.timeout.ms"),
+        })
+    }
+}
+
+fn duration_if_set(keys: &Settings, key: &str) -> Option<Duration> {
+    keys.contains(key).then(|| keys.duration_ms(key))
+}
+
+impl ConnectorConfig {
+    /// The connector's name.
+    pub fn name(&self) -> &str {
+        &self.0.name
+    }
+
+    /// What `connector.class` names.
+    pub fn connector(&self) -> &'static Connector {
+        self.0.connector
+    }
+
+    /// How many tasks it has: `tasks.max`, or fewer if a source can't use that many.
+    pub fn tasks(&self) -> usize {
+        self.0.tasks
+    }
+
+    /// Checks what needs the node or the other system. The rights on topics are left to the tasks, since they may be granted
+    /// later.
+    pub async fn validate(&self, host: &Host, owner: &Owner) -> Vec<ConfigError> {
+        let config = &*self.0;
+        let mut errors = Vec::new();
+        errors.extend(
+            config
+                .converters
+                .create(&host.environment(owner))
+                .err()
+                .into_iter()
+                .flatten(),
+        );
+        // Whoever may see the connector sees the offsets of its group.
+        if let Role::Sink(SinkConfig {
+            group,
+            has_chosen_group: true,
+            ..
+        }) = &config.role
+        {
+            let allowed = Rights::new(host, owner).require(Operation::Read, Resource::group(group));
+            errors.extend(
+                allowed
+                    .err()
+                    .map(|error| ConfigError::new(keys::GROUP_ID, error)),
+            );
+        }
+        errors.extend(
+            config
+                .connector
+                .validate(&config.settings, &host.sandbox)
+                .await,
+        );
+        errors
+    }
+}

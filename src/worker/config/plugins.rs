@@ -1,0 +1,210 @@
+//! [`Plugins`]: finds the owner of each key of a config, and lets it check its keys.
+
+use std::sync::Arc;
+
+use klamm_connect::{Config, ConfigError, Connector, Direction, Key, Plugin, Settings, Usage};
+use klamm_transforms::Chain;
+
+use super::keys::{CLASS, COMMON, NAME, SINK, SOURCE};
+use super::{
+    converters, ConnectorConfig, ConverterConfigs, ErrorPolicy, Parsed, Role, SinkConfig,
+    SourceConfig,
+};
+
+/// The name is part of the ids of groups, members and transactions, which may have 1,024 bytes.
+const NAME_BYTES_MAX: usize = 900;
+
+/// The connectors of a node, and its default converters.
+#[derive(Clone)]
+pub struct Plugins {
+    /// What `connector.class` can name.
+    pub connectors: &'static [&'static Connector],
+    defaults: ConverterConfigs,
+}
+
+/// The keys of a config by who checks them. A connector may declare one of Kafka Connect's keys too, and then both do.
+#[derive(Default)]
+struct Parts {
+    common: Config,
+    of_role: Config,
+    transforms: Config,
+    own: Config,
+}
+
+impl Plugins {
+    /// All connectors. `defaults` has `key.converter`, `value.converter`, `header.converter` and their keys, as the
+    /// properties of a worker do. Those that it lacks are the ones that Kafka ships.
+    pub fn new(defaults: Config) -> Result<Plugins, Vec<ConfigError>> {
+        Ok(Plugins {
+            connectors: klamm_connectors::CONNECTORS,
+            defaults: ConverterConfigs::of_node(&defaults)?,
+        })
+    }
+
+    /// The connector with this class name or alias.
+    pub fn connector(&self, class: &str) -> Option<&'static Connector> {
+        let mut connectors = self.connectors.iter().copied();
+        connectors.find(|connector| connector.plugin.is_named(class))
+    }
+
+    /// The keys that this config can have, under their full names. The first that matches a name applies. The config needn't
+    /// be valid.
+    pub fn keys(&self, config: &Config) -> Vec<(String, &'static Key)> {
+        let named = |plugin: &Plugin| plugin.keys.iter().map(|key| (key.name.to_owned(), key));
+        let mut keys: Vec<_> = named(&COMMON).collect();
+        keys.extend(self.defaults.keys(config));
+        keys.extend(klamm_transforms::keys(config));
+        if let Some(connector) = config.get(CLASS).and_then(|class| self.connector(class)) {
+            let is_runtimes = |name: &str| {
+                [&COMMON, keys_of_role(connector)]
+                    .iter()
+                    .any(|it| it.key(name).is_some())
+            };
+            keys.extend(named(keys_of_role(connector)));
+            keys.extend(named(&connector.plugin).filter(|(name, _)| !is_runtimes(name)));
+        }
+        keys
+    }
+
+    /// Checks a config whose `${…}` are resolved.
+    pub fn parse(&self, config: &Config) -> Result<ConnectorConfig, Vec<ConfigError>> {
+        let connector = self.connector_of(config).map_err(|error| vec![error])?;
+        let parts = Parts::new(config, connector);
+        let mut errors = Vec::new();
+        let common = collect(&mut errors, check_common(&parts.common));
+        let of_role = collect(&mut errors, check(keys_of_role(connector), &parts.of_role));
+        let role = of_role.as_ref().and_then(|keys| {
+            let name = config.get(NAME).map_or("", |name| name.trim_ascii());
+            collect(&mut errors, role(name, connector, keys))
+        });
+        let converters = collect(&mut errors, self.defaults.overridden_by(config));
+        let chain = collect(&mut errors, Chain::new(&parts.transforms));
+        let settings = collect(&mut errors, check_own(connector, &parts.own));
+        let (Some(common), Some(of_role), Some(role), Some(converters), Some(_), Some(settings)) =
+            (common, of_role, role, converters, chain, settings)
+        else {
+            return Err(errors);
+        };
+        let tasks_max = common.integer("tasks.max");
+        let (tasks, client_id) = match &role {
+            Role::Source(source) => (
+                source.factory.tasks(&settings).clamp(1, tasks_max),
+                "producer.override.client.id",
+            ),
+            Role::Sink(_) => (tasks_max, "consumer.override.client.id"),
+        };
+        Ok(ConnectorConfig(Arc::new(Parsed {
+            name: common.text(NAME).into(),
+            connector,
+            settings,
+            tasks,
+            transforms: parts.transforms,
+            converters,
+            errors: ErrorPolicy::new(&common),
+            client_id: of_role.get(client_id).map(str::to_owned),
+            role,
+        })))
+    }
+
+    fn connector_of(&self, config: &Config) -> Result<&'static Connector, ConfigError> {
+        let class = config
+            .get(CLASS)
+            .ok_or_else(|| ConfigError::new(CLASS, "this key is required"))?;
+        self.connector(class).ok_or_else(|| {
+            let classes: Vec<_> = self.connectors.iter().map(|it| it.plugin.class).collect();
+            let message = format!(
+                "Klamm has no connector {class:?}. Other connectors run in Kafka Connect's Java workers, which work with \
+                 Klamm. These are built in: {}",
+                classes.join(", ")
+            );
+            ConfigError::new(CLASS, message)
+        })
+    }
+}
+
+impl Parts {
+    fn new(config: &Config, connector: &Connector) -> Parts {
+        let mut parts = Parts::default();
+        for (key, value) in config.iter().filter(|(key, _)| !converters::owns(key)) {
+            let part = match key {
+                _ if klamm_transforms::owns(key) => Some(&mut parts.transforms),
+                _ if COMMON.key(key).is_some() => Some(&mut parts.common),
+                _ if keys_of_role(connector).key(key).is_some() => Some(&mut parts.of_role),
+                _ => None,
+            };
+            if part.is_none() || connector.plugin.key(key).is_some() {
+                parts.own.insert(key.clone(), value.clone());
+            }
+            if let Some(part) = part {
+                part.insert(key.clone(), value.clone());
+            }
+        }
+        parts
+    }
+}
+
+fn keys_of_role(connector: &Connector) -> &'static Plugin {
+    match connector.direction {
+        Direction::Source(_) => &SOURCE,
+        Direction::Sink(_) => &SINK,
+    }
+}
+
+fn role(name: &str, connector: &Connector, keys: &Settings) -> Result<Role, Vec<ConfigError>> {
+    match connector.direction {
+        Direction::Source(factory) => SourceConfig::new(factory, connector, keys).map(Role::Source),
+        Direction::Sink(factory) => SinkConfig::new(factory, name, keys)
+            .map(Role::Sink)
+            .map_err(|error| vec![error]),
+    }
+}
+
+/// Adds the reason to the error of a key that isn't supported.
+fn check(plugin: &Plugin, config: &Config) -> Result<Settings, Vec<ConfigError>> {
+    plugin.settings(config).map_err(|mut errors| {
+        for error in &mut errors {
+            if let Some(key) = plugin
+                .key(&error.key)
+                .filter(|key| key.usage == Usage::OnlyDefault)
+            {
+                error.message = format!("{}. {}", error.message, key.doc);
+            }
+        }
+        errors
+    })
+}
+
+fn check_common(config: &Config) -> Result<Settings, Vec<ConfigError>> {
+    let common = check(&COMMON, config)?;
+    match common.text(NAME).len() {
+        0..=NAME_BYTES_MAX => Ok(common),
+        _ => Err(vec![ConfigError::new(
+            NAME,
+            format!("must have at most {NAME_BYTES_MAX} bytes"),
+        )]),
+    }
+}
+
+/// A key that the connector doesn't know may be a misspelled one of Kafka Connect's.
+fn check_own(connector: &Connector, config: &Config) -> Result<Settings, Vec<ConfigError>> {
+    connector.plugin.settings(config).map_err(|mut errors| {
+        for error in errors
+            .iter_mut()
+            .filter(|error| connector.plugin.key(&error.key).is_none())
+        {
+            let mut plugins = [&connector.plugin, &COMMON, keys_of_role(connector)].into_iter();
+            if let Some(key) = plugins.find_map(|plugin| plugin.similar_key(&error.key)) {
+                error.message = format!("unknown key; did you mean {key}?");
+            }
+        }
+        errors
+    })
+}
+
+/// Keeps the errors for later, so that the user sees all of them at once.
+pub(super) fn collect<T>(
+    errors: &mut Vec<ConfigError>,
+    result: Result<T, Vec<ConfigError>>,
+) -> Option<T> {
+    result.map_err(|found| errors.extend(found)).ok()
+}

@@ -1,0 +1,158 @@
+//! The keys that every sink has: its topics, its group and its dead letter topic.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::pattern::Pattern;
+use klamm_connect::{ConfigError, Settings, SinkFactory};
+use klamm_model::{Isolation, TopicName, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC};
+
+use super::keys::{DEAD_LETTER_REPLICAS, DEAD_LETTER_TOPIC, GROUP_ID, TOPICS, TOPICS_REGEX};
+use super::{duration_if_set, TopicTemplate};
+use crate::task::check_writable;
+
+pub struct SinkConfig {
+    pub factory: &'static dyn SinkFactory,
+    pub topics: Topics,
+    pub group: String,
+    /// Whether the user has named the group.
+    pub has_chosen_group: bool,
+    pub start: StartPolicy,
+    pub isolation: Isolation,
+    /// The most records in one call of `put`.
+    pub records_max: usize,
+    pub session_timeout: Option<Duration>,
+    pub dead_letters: Option<DeadLetterConfig>,
+}
+
+/// What a sink reads.
+pub enum Topics {
+    Named(BTreeSet<String>),
+    Matching(Pattern),
+}
+
+/// `auto.offset.reset`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StartPolicy {
+    /// A new partition is read from its beginning. An offset that is out of range is an error, subject to
+    /// `errors.tolerance`.
+    Unset,
+    Earliest,
+    Latest,
+    /// A missing offset and one that is out of range fail the task.
+    Fail,
+}
+
+pub struct DeadLetterConfig {
+    pub topic: String,
+    pub template: TopicTemplate,
+    pub has_context_headers: bool,
+}
+
+impl SinkConfig {
+    pub(super) fn new(
+        factory: &'static dyn SinkFactory,
+        name: &str,
+        keys: &Settings,
+    ) -> Result<SinkConfig, ConfigError> {
+        let topics = Topics::new(keys)?;
+        let chosen_group = keys.get(GROUP_ID);
+        Ok(SinkConfig {
+            factory,
+            dead_letters: DeadLetterConfig::new(keys, &topics)?,
+            topics,
+            group: chosen_group.map_or_else(|| format!("connect-{name}"), str::to_owned),
+            has_chosen_group: chosen_group.is_some(),
+            start: match keys.text("consumer.override.auto.offset.reset") {
+                "earliest" => StartPolicy::Earliest,
+                "latest" => StartPolicy::Latest,
+                "none" => StartPolicy::Fail,
+                _ => StartPolicy::Unset,
+            },
+            isolation: match keys.text("consumer.override.isolation.level") {
+                "read_uncommitted" => Isolation::ReadUncommitted,
+                _ => Isolation::ReadCommitted,
+            },
+            records_max: keys.integer("consumer.override.max.poll.records"),
+            session_timeout: duration_if_set(keys, "consumer.override.session.timeout.ms"),
+        })
+    }
+}
+
+impl Topics {
+    fn new(keys: &Settings) -> Result<Topics, ConfigError> {
+        let named: BTreeSet<String> = keys.list(TOPICS).map(str::to_owned).collect();
+        match (named.is_empty(), keys.get(TOPICS_REGEX)) {
+            (true, None) => Err(ConfigError::new(
+                TOPICS,
+                "a sink needs topics or topics.regex",
+            )),
+            (false, Some(_)) => Err(ConfigError::new(
+                TOPICS_REGEX,
+                "can't be set together with topics",
+            )),
+            (true, Some(regex)) => Pattern::new(regex)
+                .map(Topics::Matching)
+                .map_err(|error| ConfigError::new(TOPICS_REGEX, error)),
+            (false, None) => {
+                let checked = named.iter().try_for_each(|name| check_readable(name));
+                checked.map_err(|error| ConfigError::new(TOPICS, error))?;
+                Ok(Topics::Named(named))
+            }
+        }
+    }
+
+    fn include(&self, topic: &str) -> bool {
+        match self {
+            Topics::Named(names) => names.contains(topic),
+            Topics::Matching(pattern) => pattern.matches(topic).unwrap_or(false),
+        }
+    }
+}
+
+/// Connect's own topics have the passwords and the offsets of other users' connectors.
+fn check_readable(topic: &str) -> Result<(), String> {
+    topic
+        .parse::<TopicName>()
+        .map_err(|error| error.to_string())?;
+    match topic {
+        CONNECT_TOPIC | CONNECT_OFFSETS_TOPIC => {
+            Err(format!("connectors can't read the internal topic {topic}"))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl DeadLetterConfig {
+    fn new(keys: &Settings, read: &Topics) -> Result<Option<DeadLetterConfig>, ConfigError> {
+        let Some(topic) = keys.get(DEAD_LETTER_TOPIC) else {
+            return Ok(None);
+        };
+        let invalid = |message: String| ConfigError::new(DEAD_LETTER_TOPIC, message);
+        topic
+            .parse::<TopicName>()
+            .map_err(|error| invalid(error.to_string()))?;
+        check_writable(topic).map_err(|error| invalid(error.to_string()))?;
+        if read.include(topic) {
+            return Err(invalid(format!(
+                "the connector reads {topic}, so it would get its own dead letters again"
+            )));
+        }
+        let replication_factor = keys.integer(DEAD_LETTER_REPLICAS);
+        if replication_factor == 0 {
+            return Err(ConfigError::new(
+                DEAD_LETTER_REPLICAS,
+                "must be positive, or -1 for the cluster's default",
+            ));
+        }
+        Ok(Some(DeadLetterConfig {
+            topic: topic.to_owned(),
+            template: TopicTemplate {
+                partitions: 1,
+                replication_factor,
+                ..TopicTemplate::default()
+            },
+            has_context_headers: keys.boolean("errors.deadletterqueue.context.headers.enable"),
+        }))
+    }
+}

@@ -1,0 +1,187 @@
+//! The offsets of a sink: those of its group, and those that it may store in the other system.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use klamm_client::{Admin, GroupOffsets};
+use klamm_connect::{Error, Properties, Result, TaskContext, TopicPartition};
+use klamm_model::{Offset, Operation, Resource};
+
+use super::Entry;
+use crate::config::{ConnectorConfig, SinkConfig};
+use crate::task::{client_error, task_of_member, Host, Owner, Rights};
+
+const TOPIC: &str = "kafka_topic";
+const PARTITION: &str = "kafka_partition";
+const OFFSET: &str = "kafka_offset";
+
+/// `None` removes an offset.
+type Changes = BTreeMap<(String, i32), Option<Offset>>;
+
+pub async fn read(host: &Host, sink: &SinkConfig) -> Result<Vec<Entry>> {
+    let offsets = host.broker.client.admin().group_offsets(&sink.group).await;
+    let entries = offsets
+        .map_err(client_error)?
+        .into_iter()
+        .map(|((topic, partition), offset)| Entry {
+            partition: Properties::from([
+                (TOPIC.into(), topic.into()),
+                (PARTITION.into(), partition.into()),
+            ]),
+            offset: Some(Properties::from([(OFFSET.into(), offset.0.into())])),
+        });
+    Ok(entries.collect())
+}
+
+pub async fn alter(
+    host: &Host,
+    config: &ConnectorConfig,
+    sink: &SinkConfig,
+    owner: &Owner,
+    entries: &[Entry],
+) -> Result<()> {
+    let changes: Changes = entries.iter().map(parse).collect::<Result<_>>()?;
+    check_rights(host, sink, owner, &changes).await?;
+    let image = host.image();
+    let partitions = changes.keys().map(|(name, partition)| {
+        let topic = image
+            .topic_by_name(name)
+            .filter(|topic| topic.partition(*partition).is_some());
+        let topic = topic
+            .ok_or_else(|| Error::data(format!("partition {name}-{partition} doesn't exist")))?;
+        Ok(TopicPartition {
+            topic: name.as_str().into(),
+            partition: *partition,
+            topic_id: topic.id.0.as_u128(),
+        })
+    });
+    let partitions = partitions.collect::<Result<Vec<_>>>()?;
+    let admin = host.broker.client.admin();
+    remove_tasks(&admin, config, sink).await?;
+    change_group(&admin, &sink.group, changes).await?;
+    forget(host, config, sink, Some(&partitions)).await
+}
+
+pub async fn reset(
+    host: &Host,
+    config: &ConnectorConfig,
+    sink: &SinkConfig,
+    owner: &Owner,
+) -> Result<()> {
+    let admin = host.broker.client.admin();
+    remove_tasks(&admin, config, sink).await?;
+    let committed = admin
+        .group_offsets(&sink.group)
+        .await
+        .map_err(client_error)?;
+    let changes: Changes = committed
+        .into_keys()
+        .map(|partition| (partition, None))
+        .collect();
+    check_rights(host, sink, owner, &changes).await?;
+    change_group(&admin, &sink.group, changes).await?;
+    forget(host, config, sink, None).await
+}
+
+/// As for OffsetCommit.
+async fn check_rights(
+    host: &Host,
+    sink: &SinkConfig,
+    owner: &Owner,
+    changes: &Changes,
+) -> Result<()> {
+    let rights = Rights::new(host, owner);
+    rights.check_user().await?;
+    rights.require(Operation::Read, Resource::group(&sink.group))?;
+    changes
+        .keys()
+        .try_for_each(|(topic, _)| rights.require(Operation::Read, Resource::topic(topic)))
+}
+
+/// Stopped tasks remain members until their sessions end.
+async fn remove_tasks(admin: &Admin, config: &ConnectorConfig, sink: &SinkConfig) -> Result<()> {
+    let group = admin
+        .group_members(&sink.group)
+        .await
+        .map_err(client_error)?;
+    for member in group.into_iter().flat_map(|group| group.members) {
+        let Some(instance) = member
+            .instance_id
+            .filter(|id| task_of_member(config.name(), id).is_some())
+        else {
+            return Err(Error::data(format!(
+                "group {} has a member that isn't one of the connector's tasks: {}",
+                sink.group, member.client_id
+            )));
+        };
+        admin
+            .remove_static_member(&sink.group, &instance)
+            .await
+            .map_err(client_error)?;
+    }
+    Ok(())
+}
+
+async fn change_group(admin: &Admin, group: &str, changes: Changes) -> Result<()> {
+    let (mut set, mut removed) = (GroupOffsets::new(), BTreeMap::<String, Vec<i32>>::new());
+    for ((topic, partition), offset) in changes {
+        match offset {
+            Some(offset) => drop(set.insert((topic, partition), offset)),
+            None => removed.entry(topic).or_default().push(partition),
+        }
+    }
+    if !set.is_empty() {
+        admin
+            .set_group_offsets(group, &set)
+            .await
+            .map_err(client_error)?;
+    }
+    for (topic, partitions) in removed {
+        admin
+            .delete_group_offsets(group, &topic, &partitions)
+            .await
+            .map_err(client_error)?;
+    }
+    Ok(())
+}
+
+/// This comes last. If it fails, the offsets in the other system still apply, and those of the group don't matter.
+async fn forget(
+    host: &Host,
+    config: &ConnectorConfig,
+    sink: &SinkConfig,
+    partitions: Option<&[TopicPartition]>,
+) -> Result<()> {
+    let context = TaskContext::new(config.name(), host.sandbox.clone());
+    sink.factory
+        .forget_offsets(&config.0.settings, partitions, context)
+        .await
+}
+
+fn parse(entry: &Entry) -> Result<((String, i32), Option<Offset>)> {
+    let topic = entry.partition.get(TOPIC).and_then(Value::as_str);
+    let topic = topic
+        .ok_or_else(|| Error::data(format!("a partition needs {TOPIC}, the name of a topic")))?;
+    let offset = entry
+        .offset
+        .as_ref()
+        .map(|offset| number(offset, OFFSET).map(Offset));
+    Ok((
+        (topic.to_owned(), number(&entry.partition, PARTITION)?),
+        offset.transpose()?,
+    ))
+}
+
+/// As in Kafka Connect, it may be written as a string.
+fn number<T: TryFrom<u64>>(properties: &Properties, name: &str) -> Result<T> {
+    let number = properties
+        .get(name)
+        .and_then(|value| value.as_u64().or_else(|| value.as_str()?.parse().ok()));
+    let number = number.and_then(|number| number.try_into().ok());
+    number.ok_or_else(|| {
+        Error::data(format!(
+            "{name} is required, and must be an integer that isn't negative"
+        ))
+    })
+}

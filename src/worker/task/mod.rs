@@ -1,0 +1,145 @@
+//! Runs one task of a connector: moves records between its [`Source`](klamm_connect::Source) or
+//! [`Sink`](klamm_connect::Sink) and the topics, through its transforms and converters.
+//!
+//! A task is a client of its own cluster with all rights, so it checks those of its connector's user itself (`rights`).
+//! [`run`] is one attempt. Threads, restarts and the task's status are left to its caller.
+
+mod converters;
+mod errors;
+mod host;
+mod quota;
+mod rights;
+mod sink;
+mod source;
+mod target;
+
+use std::sync::Arc;
+
+use tokio_util::sync::CancellationToken;
+
+use klamm_client::Client;
+use klamm_connect::{Reporter, Result, TaskContext};
+use klamm_transforms::Chain;
+
+pub use host::Host;
+pub use rights::Owner;
+
+pub(crate) use converters::Converters;
+pub(crate) use errors::{client_error, transaction_error};
+pub(crate) use rights::Rights;
+pub(crate) use sink::task_of_member;
+pub(crate) use target::check_writable;
+
+use crate::config::{ConnectorConfig, Role};
+use errors::ErrorHandler;
+use quota::Quota;
+
+/// One of the tasks of a connector.
+pub struct Task {
+    /// The node that runs it.
+    pub host: Host,
+    /// Its connector's config.
+    pub config: ConnectorConfig,
+    /// Whose rights it has.
+    pub owner: Owner,
+    /// From 0.
+    pub number: usize,
+    /// Tells this config from the connector's earlier and later ones. It is the same on all nodes.
+    pub revision: u64,
+    /// Receives what the task reports.
+    pub observer: Arc<dyn Observer>,
+    /// Makes the task commit what it has, and end.
+    pub stop: CancellationToken,
+}
+
+/// Is told what a task does.
+pub trait Observer: Send + Sync {
+    /// The connector has started the task.
+    fn started(&self);
+
+    /// Sets one of the task's numbers. Counters begin at 0 with each attempt.
+    fn gauge(&self, name: &'static str, value: i64);
+
+    /// The task writes or reads this topic. It is repeated as long as that lasts, since a user can reset the list.
+    fn topic_used(&self, topic: &str);
+
+    /// Logs a message, which may contain a secret of the config.
+    fn warn(&self, message: &str);
+}
+
+/// Runs a task until it is stopped or fails. After a retriable error, another attempt may succeed.
+pub async fn run(task: Task) -> Result<()> {
+    let rights = Rights::new(&task.host, &task.owner);
+    rights.check_user().await?;
+    let attempt = Attempt::new(&task, &rights);
+    let work = async {
+        match &task.config.0.role {
+            Role::Source(config) => source::run(&attempt, config).await,
+            Role::Sink(config) => sink::run(&attempt, config).await,
+        }
+    };
+    tokio::select! {
+        biased;
+        error = rights.revoked() => Err(error),
+        result = work => result,
+    }
+}
+
+/// What sources and sinks both need while they run.
+struct Attempt<'a> {
+    task: &'a Task,
+    rights: &'a Rights,
+    /// Its connections live on the task's thread.
+    client: Client,
+    quota: Quota,
+    errors: Arc<ErrorHandler>,
+}
+
+impl<'a> Attempt<'a> {
+    fn new(task: &'a Task, rights: &'a Rights) -> Attempt<'a> {
+        let config = &task.config.0;
+        let (name, number) = (&config.name, task.number);
+        // As in Kafka Connect.
+        let client_id = config
+            .client_id
+            .clone()
+            .unwrap_or_else(|| match config.role {
+                Role::Source(_) => format!("connector-producer-{name}-{number}"),
+                Role::Sink(_) => format!("connector-consumer-{name}-{number}"),
+            });
+        Attempt {
+            task,
+            rights,
+            client: task.host.new_client(&client_id),
+            quota: Quota::new(&task.host, &task.owner, &client_id),
+            errors: Arc::new(ErrorHandler::new(config.errors, task.observer.clone())),
+        }
+    }
+
+    fn context(&self, reporter: Arc<dyn Reporter>) -> TaskContext {
+        let Task {
+            host,
+            config,
+            number,
+            ..
+        } = self.task;
+        let mut context =
+            TaskContext::new(config.name(), host.sandbox.clone()).with_reporter(reporter);
+        (context.task, context.tasks) = (*number, config.tasks());
+        context
+    }
+
+    fn transforms(&self) -> Result<Chain> {
+        Ok(Chain::new(&self.task.config.0.transforms)?)
+    }
+
+    fn converters(&self) -> Result<Converters> {
+        let Task {
+            host,
+            config,
+            owner,
+            ..
+        } = self.task;
+        Ok(config.0.converters.create(&host.environment(owner))?)
+    }
+}

@@ -1,0 +1,182 @@
+//! [`Writer`]: commits a source's records together with its offsets (KIP-618).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::{sleep, sleep_until, Instant};
+
+use klamm_client::{ClientError, ProduceError, Producer, TransactionError};
+use klamm_connect::{Error, ErrorKind, Result};
+use klamm_model::{ErrorCode, Operation, Timestamp};
+
+use super::encoded::Encoded;
+use super::Queued;
+use crate::config::SourceConfig;
+use crate::task::target::Target;
+use crate::task::{transaction_error, Attempt};
+
+/// The pause before a transaction is repeated. It doubles each time, up to the second value.
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
+/// How often a commit that doesn't complete is logged.
+const STALL_REPORT_INTERVAL: Duration = Duration::from_secs(30);
+
+pub struct Writer<'a> {
+    attempt: &'a Attempt<'a>,
+    config: &'a SourceConfig,
+    producer: Producer,
+}
+
+impl<'a> Writer<'a> {
+    pub fn new(
+        attempt: &'a Attempt<'a>,
+        config: &'a SourceConfig,
+        producer: Producer,
+    ) -> Writer<'a> {
+        Writer {
+            attempt,
+            config,
+            producer,
+        }
+    }
+
+    /// Runs until the queue is closed and empty.
+    pub async fn commit_all(&self, mut queue: mpsc::UnboundedReceiver<Queued<'_>>) -> Result<()> {
+        let mut queued = Vec::new();
+        while queue.recv_many(&mut queued, usize::MAX).await > 0 {
+            // Their room is free for the batches of the next transaction.
+            let batches: Vec<Encoded> = queued.drain(..).map(|(batch, _room)| batch).collect();
+            if batches
+                .iter()
+                .any(|it| !it.records.is_empty() || !it.offsets.is_empty())
+            {
+                self.commit(&batches).await?;
+            }
+            for on_commit in batches.into_iter().filter_map(|batch| batch.on_commit) {
+                on_commit();
+            }
+        }
+        Ok(())
+    }
+
+    async fn commit(&self, batches: &[Encoded]) -> Result<()> {
+        let Attempt {
+            task,
+            rights,
+            errors,
+            ..
+        } = self.attempt;
+        let runs = batches.iter().flat_map(|batch| {
+            batch
+                .records
+                .chunk_by(|a, b| std::rc::Rc::ptr_eq(&a.target, &b.target))
+        });
+        let topics: BTreeSet<&str> = runs.map(|run| run[0].target.name()).collect();
+        topics
+            .iter()
+            .try_for_each(|topic| rights.access(Operation::Write, topic))?;
+        tokio::select! {
+            biased;
+            committed = self.repeat_until_committed(batches) => committed?,
+            error = self.watch(&topics) => return Err(error),
+        }
+        topics
+            .iter()
+            .for_each(|topic| task.observer.topic_used(topic));
+        errors.count(
+            "records_written",
+            batches.iter().map(|batch| batch.records.len()).sum(),
+        );
+        errors.count("transactions", 1);
+        Ok(())
+    }
+
+    /// A transaction that is known to be aborted is repeated, since not every source can deliver its records again.
+    async fn repeat_until_committed(&self, batches: &[Encoded]) -> Result<()> {
+        let (mut delay, delay_max) = RETRY_DELAYS;
+        while let Err(error) = self.transact(batches).await {
+            if !error.is_retriable() || error.is_outcome_unknown() || lacks_partition(&error) {
+                return Err(transaction_error(error));
+            }
+            self.attempt.errors.count("total_retries", 1);
+            self.attempt
+                .errors
+                .warn(format_args!("{error}; it will be repeated"));
+            sleep(delay).await;
+            delay = (delay * 2).min(delay_max);
+        }
+        Ok(())
+    }
+
+    async fn transact(&self, batches: &[Encoded]) -> Result<(), TransactionError> {
+        let transaction = self.producer.begin().await?;
+        let now = Timestamp::now();
+        // The last offset of each partition. They go first, so that their partition joins the transaction with the others.
+        let offsets = batches.iter().flat_map(|batch| &batch.offsets);
+        let offsets: BTreeMap<_, _> = offsets.map(|offset| (&offset.key, offset)).collect();
+        for offset in offsets.values() {
+            transaction.send(offset.record()).await?;
+        }
+        let mut headers = Vec::new();
+        for batch in batches {
+            for record in &batch.records {
+                let view = batch
+                    .view(record, &mut headers)
+                    .timestamp(record.timestamp.unwrap_or(now));
+                transaction
+                    .send_with_limit(view, record.target.batch_bytes)
+                    .await?;
+            }
+        }
+        transaction.commit().await
+    }
+
+    /// Runs during a commit. It creates the topics again that are deleted, for which the producer would wait forever.
+    async fn watch(&self, topics: &BTreeSet<&str>) -> Error {
+        let Attempt { task, errors, .. } = self.attempt;
+        let began = Instant::now();
+        let (mut changes, mut report_at) =
+            (task.host.image_changes(), began + STALL_REPORT_INTERVAL);
+        loop {
+            let image = task.host.image();
+            let mut retry_at = report_at;
+            for topic in topics
+                .iter()
+                .filter(|topic| image.topic_by_name(topic).is_none())
+            {
+                match Target::open(
+                    self.attempt,
+                    topic,
+                    self.config.topic_creation.template_of(topic),
+                )
+                .await
+                {
+                    Ok(_) => {}
+                    Err(error) if error.kind() == ErrorKind::Retriable => {
+                        retry_at = Instant::now() + RETRY_DELAYS.1
+                    }
+                    Err(error) => return error,
+                }
+            }
+            tokio::select! {
+                _ = changes.next() => {}
+                () = sleep_until(retry_at) => {}
+            }
+            if Instant::now() >= report_at {
+                errors.warn(format_args!("a commit has been waiting for {} s; a partition may lack a leader or in-sync replicas", began.elapsed().as_secs()));
+                report_at += STALL_REPORT_INTERVAL;
+            }
+        }
+    }
+}
+
+/// Whether a record names a partition that its topic has lost by being created again.
+fn lacks_partition(error: &TransactionError) -> bool {
+    matches!(
+        error,
+        TransactionError::SendFailed(ProduceError::Client(ClientError::Partition {
+            code: ErrorCode::UnknownTopicOrPartition,
+            ..
+        }))
+    )
+}
