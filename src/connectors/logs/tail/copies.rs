@@ -14,7 +14,7 @@ use crate::logs::disk::Stat;
 use crate::logs::names;
 
 /// Files that agree in this many bytes don't do so because they begin with the same banner.
-const UNMISTAKABLE_BYTES: u64 = 64 * 1024;
+pub const UNMISTAKABLE_BYTES: u64 = 64 * 1024;
 /// How long the original of a finished copy may take to be truncated.
 const COPY_WAIT: Duration = Duration::from_secs(60);
 
@@ -42,12 +42,16 @@ impl Tail {
         self.find_copies(&mut series)?;
         // Originals come before their possible copies.
         let mut candidates = std::mem::take(&mut series.candidates);
-        candidates.sort_by_key(|it| (it.is_rotated(), names::compression(&it.path).is_some()));
+        candidates.sort_by_key(|it| (it.is_rotated, names::compression(&it.path).is_some()));
         for candidate in &candidates {
             let kinship = match self.kinship(candidate, &series.cursors) {
                 Err(Postponed) if self.is_history(candidate) => Kinship::Unrelated,
                 other => other?,
             };
+            // A deleted file may have been closed to make room for another.
+            if series.cursors.iter().any(|id| self.files[id].is_lost()) {
+                return Err(Postponed);
+            }
             if kinship != Kinship::Copy {
                 let is_skipped = kinship == Kinship::Backup || self.is_history(candidate);
                 let mark = match is_skipped {
@@ -80,16 +84,15 @@ impl Tail {
     }
 
     fn find_copies(&mut self, series: &mut Series) -> Result<(), Postponed> {
-        let is_lost = |tail: &Tail, id: &CursorId| matches!(tail.files[id].state, State::Lost(_));
         let mut lost: Vec<_> = series
             .cursors
             .iter()
             .copied()
-            .filter(|id| is_lost(self, id))
+            .filter(|id| self.files[id].is_lost())
             .collect();
         // A cursor that has read only a banner fits many files, so it chooses last.
         lost.sort_by_key(|id| Reverse(self.files[id].cursor.position));
-        let has_rotations = series.candidates.iter().any(Candidate::is_rotated);
+        let has_rotations = series.candidates.iter().any(|it| it.is_rotated);
         for id in lost {
             match self.find_copy(id, series)? {
                 Some((index, mark)) => self.continue_in(id, &series.candidates.remove(index), mark),
@@ -110,7 +113,7 @@ impl Tail {
         let mark = cursor.mark();
         let rotated = || {
             let candidates = series.candidates.iter().enumerate();
-            candidates.filter(|(_, candidate)| candidate.is_rotated() && mark.position > 0)
+            candidates.filter(|(_, candidate)| candidate.is_rotated && mark.position > 0)
         };
         for (index, candidate) in rotated() {
             if self.candidate_contains(candidate, &mark)? {
@@ -190,7 +193,7 @@ impl Tail {
         candidate: &Candidate,
         cursors: &[CursorId],
     ) -> Result<Kinship, Postponed> {
-        for &id in cursors.iter().filter(|_| candidate.is_rotated()) {
+        for &id in cursors.iter().filter(|_| candidate.is_rotated) {
             let file = &self.files[&id];
             let is_twin =
                 names::uncompressed(&file.cursor.path) == names::uncompressed(&candidate.path);

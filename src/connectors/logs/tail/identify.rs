@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
+use super::copies::UNMISTAKABLE_BYTES;
 use super::listing::Listing;
 use super::problems::Postponed;
 use super::{CursorId, Followed, Loss, State, Tail};
@@ -26,12 +27,8 @@ pub struct Candidate {
     pub path: String,
     pub stat: Stat,
     pub origin: String,
-}
-
-impl Candidate {
-    pub fn is_rotated(&self) -> bool {
-        self.path != self.origin
-    }
+    /// Whether its name suggests that it was made from another file.
+    pub is_rotated: bool,
 }
 
 /// The files of one series, while it is being decided.
@@ -130,7 +127,11 @@ impl Tail {
             let (series, state) = (file.series.clone(), file.state);
             let same_inode = by_inode.get(&file.cursor.inode).into_iter().flatten();
             let found = same_inode
-                .filter(|(_, stat)| !taken.contains(&stat.identity()) && file.may_be(stat))
+                .filter(|(_, stat)| !taken.contains(&stat.identity()))
+                .filter(|(path, stat)| match self.open.contains_key(&id) {
+                    true => stat.identity() == file.stat.identity(),
+                    false => file.may_be(path, stat),
+                })
                 .max_by_key(|(path, _)| **path == file.cursor.path);
             match found {
                 Some((path, stat)) => {
@@ -220,21 +221,28 @@ impl Tail {
     ) -> BTreeMap<String, Series> {
         let mut all: BTreeMap<String, Series> = BTreeMap::new();
         let mut seen = HashSet::new();
+        let compressed = self.files.values().filter(|it| it.compression().is_some());
+        let decompressed: HashSet<_> = compressed
+            .map(|it| names::uncompressed(&it.cursor.path))
+            .collect();
         for (path, stat) in listing.files {
             // A file may have several names.
             if let Some(origin) = self
                 .origin_of(&path, origins)
                 .filter(|_| seen.insert(stat.identity()))
             {
-                let series = all.entry(names::series(&origin)).or_default();
-                series.candidates.push(Candidate { path, stat, origin });
+                let name = names::series(&origin);
+                let is_rotated = path != origin || (path != name && decompressed.contains(&*path));
+                let candidate = Candidate {
+                    path,
+                    stat,
+                    origin,
+                    is_rotated,
+                };
+                all.entry(name).or_default().candidates.push(candidate);
             }
         }
-        for file in self
-            .files
-            .values()
-            .filter(|file| matches!(file.state, State::Lost(_)))
-        {
+        for file in self.files.values().filter(|file| file.is_lost()) {
             all.entry(file.series.clone()).or_default();
         }
         for (&id, file) in &self.files {
@@ -272,10 +280,15 @@ impl Tail {
 }
 
 impl Followed {
-    /// Whether a file with the cursor's inode may be the same. Device numbers change when a machine restarts.
-    fn may_be(&self, stat: &Stat) -> bool {
-        let is_same_age =
-            self.cursor.created == 0 || stat.created.is_none_or(|it| it == self.cursor.created);
-        is_same_age && (!self.is_readable() || self.stat.device == stat.device)
+    /// Whether a file with the cursor's inode may be the same, although the inode may have been free meanwhile. Devices
+    /// aren't compared, since their numbers change when a machine restarts.
+    fn may_be(&self, path: &str, stat: &Stat) -> bool {
+        match (self.cursor.created, stat.created) {
+            (0, _) | (_, None) => {
+                let is_related = path == self.cursor.path || names::series(path) == self.series;
+                is_related || self.cursor.position >= UNMISTAKABLE_BYTES
+            }
+            (known, Some(created)) => known == created,
+        }
     }
 }

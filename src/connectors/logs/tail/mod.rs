@@ -281,7 +281,13 @@ impl Tail {
             let least_needed = self.open.iter().min_by_key(|(id, content)| {
                 let file = &self.files[id];
                 let is_costly = file.state == State::Detached || content.is_compressed();
-                (file.unread_bytes() > 0, is_costly, file.changed_at)
+                let has_unread = file.unread_bytes() > 0;
+                (
+                    has_unread && is_costly,
+                    has_unread,
+                    is_costly,
+                    file.changed_at,
+                )
             });
             let id = *least_needed.expect("some are open").0;
             self.open.remove(&id);
@@ -312,6 +318,10 @@ impl Followed {
 
     fn is_readable(&self) -> bool {
         matches!(self.state, State::Present | State::Detached)
+    }
+
+    fn is_lost(&self) -> bool {
+        matches!(self.state, State::Lost(_))
     }
 
     fn is_current(&self) -> bool {

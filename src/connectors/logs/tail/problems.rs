@@ -28,6 +28,7 @@ pub struct Problems {
 struct Unreadable {
     cause: String,
     since: Duration,
+    until: Duration,
     last_scan: u64,
     is_reported: bool,
 }
@@ -62,12 +63,14 @@ impl Problems {
         };
         let problem = match self.unreadable.remove(path) {
             Some(problem) if problem.cause == cause => Unreadable {
+                until: self.now,
                 last_scan: self.scan,
                 ..problem
             },
             _ => Unreadable {
                 cause,
                 since: self.now,
+                until: self.now,
                 last_scan: self.scan,
                 is_reported: false,
             },
@@ -80,8 +83,7 @@ impl Problems {
     /// Reports the files whose grace period is over.
     pub fn check(&mut self) -> Result<()> {
         for (path, problem) in &mut self.unreadable {
-            let has_lasted = self.now >= problem.since + UNREADABLE_GRACE;
-            if problem.is_reported || !has_lasted || problem.last_scan + 1 < self.scan {
+            if problem.is_reported || problem.until < problem.since + UNREADABLE_GRACE {
                 continue;
             }
             let path = if path.is_empty() { "." } else { path };

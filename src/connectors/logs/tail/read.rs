@@ -56,11 +56,13 @@ impl Tail {
             file.due_at = Some(self.now);
         }
 
+        let lost = self.files.values().filter(|file| file.is_lost());
+        let waiting: HashSet<_> = lost.map(|file| &file.series).chain(undecided).collect();
         let mut due: BTreeMap<&str, Vec<(CursorId, &Followed)>> = BTreeMap::new();
         for (&id, file) in &self.files {
             if file.is_readable()
                 && file.due_at.is_some_and(|at| at <= self.now)
-                && !undecided.contains(&file.series)
+                && !waiting.contains(&file.series)
             {
                 due.entry(&file.series).or_default().push((id, file));
             }
@@ -357,7 +359,7 @@ impl Followed {
     /// Orders the files of a series from the oldest to the one that is being written.
     fn age(&self) -> impl Ord + '_ {
         (
-            self.is_current(),
+            self.is_current() && self.cursor.path == self.series,
             self.stat.modified,
             names::age_order(&self.cursor.path),
         )

@@ -1,8 +1,10 @@
 //! Tests of the file sources, and what they share.
 
+mod histories;
 mod lines;
 mod rotation;
 mod selection;
+mod simulation;
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};

@@ -125,6 +125,18 @@ fn a_large_file_that_is_replaced_by_a_longer_version_or_backed_up_is_not_repeate
 }
 
 #[test]
+fn decompressing_a_rotation_repeats_nothing() {
+    let home = Home::new();
+    home.write("a.log.1.gz", gzip(many_lines().as_bytes()));
+    let mut run = Run::new(&home, &[("paths", "a.log*")]);
+    assert!(run.read().join("\n") + "\n" == many_lines());
+    home.write("a.log.1", many_lines());
+    assert_eq!(run.read(), NOTHING);
+    home.remove("a.log.1.gz");
+    assert_eq!([run.read(), run.read_after(100)].concat(), NOTHING);
+}
+
+#[test]
 fn a_directory_that_is_missing_for_a_while_repeats_nothing() {
     let home = Home::new();
     home.append("mount/a.log", "1\n");
