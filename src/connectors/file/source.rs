@@ -19,7 +19,9 @@ use crate::logs::tail::{Beginning, Rules, Start, Tail};
 const CLASS: &str = "org.apache.kafka.connect.file.FileStreamSourceConnector";
 
 /// Reads the lines of a file.
-pub static SOURCE: Connector = Connector::source::<FileSource>(Plugin::new(CLASS, KEYS)).local();
+pub static SOURCE: Connector = Connector::source::<FileSource>(Plugin::new(CLASS, KEYS))
+    .local()
+    .exactly_once();
 
 const KEYS: &[Key] = &[
     Key::string("file", "The file to read. Standard input isn't supported.").required(),

@@ -18,8 +18,9 @@ use super::selection::{patterns, Selection};
 use super::tail::{Beginning, CursorId, Rules, Start, Tail};
 
 /// Reads log files through their rotations.
-pub static SOURCE: Connector =
-    Connector::source::<LogSource>(Plugin::new("klamm.LogSource", KEYS)).local();
+pub static SOURCE: Connector = Connector::source::<LogSource>(Plugin::new("klamm.LogSource", KEYS))
+    .local()
+    .exactly_once();
 
 const KEYS: &[Key] = &[
     config::TOPIC,

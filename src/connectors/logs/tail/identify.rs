@@ -15,7 +15,9 @@ use crate::logs::cursor::Cursor;
 use crate::logs::disk::{Identity, Stat};
 use crate::logs::names;
 
-/// After this many listings, a series is decided although its names still change.
+/// A series whose names change with each listing for this long is decided nevertheless. No rotation is that busy, but a
+/// spool of files with dates in their names may be.
+const UNSETTLED_MAX: Duration = Duration::from_secs(5);
 const UNSETTLED_LISTINGS_MAX: u32 = 20;
 /// How long a deleted file stays open after its last change. Its writer may not have noticed.
 pub const DETACHED_WAIT: Duration = Duration::from_secs(30);
@@ -46,14 +48,12 @@ impl Tail {
         self.note_changed_names(&listing);
         let origins: HashSet<String> = self.cursors().map(|it| it.origin.clone()).collect();
         let mut undecided = self.follow_inodes(&mut listing, &origins);
-        let is_unsettled = |(_, count): &(&String, &u32)| **count < UNSETTLED_LISTINGS_MAX;
-        undecided.extend(
-            self.unsettled
-                .iter()
-                .filter(is_unsettled)
-                .map(|(name, _)| name.clone()),
-        );
-        undecided.retain(|name| self.unsettled.get(name) < Some(&UNSETTLED_LISTINGS_MAX));
+        for (name, &(since, listings)) in &self.unsettled {
+            match listings < UNSETTLED_LISTINGS_MAX || self.now < since + UNSETTLED_MAX {
+                true => undecided.insert(name.clone()),
+                false => undecided.remove(name),
+            };
+        }
 
         let identities: HashSet<Identity> = listing.files.values().map(Stat::identity).collect();
         self.unidentified.retain(|it, _| identities.contains(it));
@@ -79,11 +79,8 @@ impl Tail {
             .filter(|(path, _)| !listed.contains_key(*path));
         let unsettled = new.chain(old).map(|(path, _)| {
             let series = names::series(path);
-            let count = self
-                .unsettled
-                .get(&series)
-                .map_or(1, |count| count.saturating_add(1));
-            (series, count)
+            let &(since, listings) = self.unsettled.get(&series).unwrap_or(&(self.now, 0));
+            (series, (since, listings.saturating_add(1)))
         });
         self.unsettled = unsettled.collect();
         self.listed = listed;
@@ -100,7 +97,10 @@ impl Tail {
         for (&id, file) in &mut self.files {
             match listing.files.get(&file.cursor.path) {
                 Some(stat)
-                    if file.state == State::Present && stat.identity() == file.stat.identity() =>
+                    if file.state == State::Present
+                        && stat.identity() == file.stat.identity()
+                        && (self.open.contains_key(&id)
+                            || file.may_be(&file.cursor.path, stat)) =>
                 {
                     file.observe(*stat, self.now);
                     taken.insert(stat.identity());
@@ -285,8 +285,14 @@ impl Followed {
     fn may_be(&self, path: &str, stat: &Stat) -> bool {
         match (self.cursor.created, stat.created) {
             (0, _) | (_, None) => {
-                let is_related = path == self.cursor.path || names::series(path) == self.series;
-                is_related || self.cursor.position >= UNMISTAKABLE_BYTES
+                let is_modified =
+                    (stat.size, stat.modified) != (self.stat.size, self.stat.modified);
+                let is_plausible = match names::series(path) == self.series {
+                    // If it is the same file nevertheless, it is found as its own copy.
+                    true => !(self.cursor.is_rotated() && is_modified),
+                    false => path == self.cursor.path,
+                };
+                is_plausible || self.cursor.position >= UNMISTAKABLE_BYTES
             }
             (known, Some(created)) => known == created,
         }

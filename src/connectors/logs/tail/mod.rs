@@ -88,8 +88,8 @@ pub struct Tail {
     changed: BTreeSet<CursorId>,
     /// The files of the last scan.
     listed: HashMap<String, Identity>,
-    /// The series whose names have differed between the last scans, and how many times in a row.
-    unsettled: HashMap<String, u32>,
+    /// The series whose names have differed between the last scans, since when, and how many times in a row.
+    unsettled: HashMap<String, (Duration, u32)>,
     unidentified: HashMap<Identity, Unidentified>,
     /// The series that have something to read, each with its oldest file first. They take turns.
     queue: VecDeque<VecDeque<CursorId>>,
@@ -247,7 +247,13 @@ impl Tail {
     /// Opens the file that a scan has seen, unless another one has taken its name.
     fn open_listed(&self, path: &str, stat: &Stat) -> io::Result<Content> {
         let file = self.disk.open(path)?;
-        if file.stat()?.inode != stat.inode {
+        let Stat { inode, created, .. } = file.stat()?;
+        if inode != stat.inode
+            || stat
+                .created
+                .zip(created)
+                .is_some_and(|(listed, opened)| listed != opened)
+        {
             return Err(changed());
         }
         Content::new(file, names::compression(path))

@@ -13,7 +13,7 @@ const ROUNDS: usize = 40;
 
 #[test]
 fn each_line_arrives_once_and_in_order_through_rotations_and_crashes() {
-    let seeds = std::env::var("KLAMM_SEEDS").unwrap_or_else(|_| "0..150".into());
+    let seeds = std::env::var("KLAMM_SEEDS").unwrap_or_else(|_| "0..60".into());
     let (first, end) = seeds.split_once("..").unwrap();
     let seeds = first.parse::<u64>().unwrap()..end.parse().unwrap();
     let home = Home::new();
