@@ -1,10 +1,13 @@
 //! The connectors that a broker runs, one folder each. [`klamm_connect`] describes how to write one.
 
 pub mod file;
+mod listener_tls;
 pub mod logs;
 pub mod postgres;
+pub mod syslog;
 
 use klamm_connect::Connector;
 
 /// All connectors.
-pub static CONNECTORS: &[&Connector] = &[&file::SOURCE, &file::SINK, &logs::SOURCE];
+pub static CONNECTORS: &[&Connector] =
+    &[&file::SOURCE, &file::SINK, &logs::SOURCE, &syslog::SOURCE];

@@ -49,6 +49,9 @@ pub trait Platform: Sync {
     /// Makes a TCP socket send without pacing.
     fn disable_pacing(&self, socket: BorrowedFd<'_>) -> io::Result<()>;
 
+    /// How many datagrams the kernel has dropped because a UDP socket's buffer was full. `None` if it doesn't tell.
+    fn dropped_datagrams(&self, socket: BorrowedFd<'_>) -> Option<u64>;
+
     /// The address of a Unix socket: a path, or `@` and an abstract name where the system has those.
     fn unix_address(&self, name: &OsStr) -> io::Result<SocketAddr>;
 

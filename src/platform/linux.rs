@@ -90,6 +90,19 @@ impl Platform for Linux {
         Ok(set_tcp_congestion(socket, UNPACED)?)
     }
 
+    /// In the tables of sockets, the tenth column is the inode, and the thirteenth the number of drops.
+    fn dropped_datagrams(&self, socket: BorrowedFd<'_>) -> Option<u64> {
+        let inode = rustix::fs::fstat(socket).ok()?.st_ino.to_string();
+        ["/proc/net/udp", "/proc/net/udp6"]
+            .iter()
+            .find_map(|table| {
+                fs::read_to_string(table).ok()?.lines().find_map(|line| {
+                    let mut columns = line.split_ascii_whitespace();
+                    (columns.nth(9)? == inode).then(|| columns.nth(2)?.parse().ok())?
+                })
+            })
+    }
+
     fn unix_address(&self, name: &OsStr) -> io::Result<SocketAddr> {
         match name.as_bytes().strip_prefix(b"@") {
             Some(name) => SocketAddr::from_abstract_name(name),

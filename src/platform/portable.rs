@@ -62,6 +62,10 @@ impl Platform for Portable {
         None
     }
 
+    fn dropped_datagrams(&self, _: BorrowedFd<'_>) -> Option<u64> {
+        None
+    }
+
     fn disable_pacing(&self, _: BorrowedFd<'_>) -> io::Result<()> {
         Ok(())
     }

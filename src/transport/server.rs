@@ -121,6 +121,23 @@ impl ServerTls {
         Ok(ServerTls { loaded, passwords })
     }
 
+    /// A server with files that have been read already. See [`ServerFiles`] for their meaning.
+    pub fn from_files(
+        certificate: TlsFile,
+        key: TlsFile,
+        client_authorities: Option<TlsFile>,
+    ) -> Result<ServerTls, TlsError> {
+        let contents = Contents {
+            certificate,
+            key,
+            client_authorities,
+        };
+        Ok(ServerTls {
+            loaded: ArcSwap::from_pointee(contents.load()?),
+            passwords: ServerPasswords::default(),
+        })
+    }
+
     /// A server with a new certificate that nobody can verify, for clients that recognise it in another way.
     #[cfg(feature = "issue")]
     pub fn self_signed() -> Result<ServerTls, TlsError> {
