@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# run.sh MAIN.java [ARGUMENT…]: compiles the sources in its folder and in this one, once, and runs it in UTC and US
+# English. The class path has Kafka with Connect, and the dependencies of a pom.xml in its folder.
+set -euo pipefail
+folder=$(cd "$(dirname "$1")" && pwd)
+main=$(basename "$1" .java)
+shift
+cd "$(dirname "$0")/../../.."
+# shellcheck source=tests/kafka/apache.sh
+. tests/kafka/apache.sh
+
+copy_jars() {
+    mvn -q -B -f "$folder/pom.xml" dependency:copy-dependencies -DoutputDirectory="$1"
+}
+
+compile() {
+    # Some jars name others that aren't there.
+    javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -encoding UTF-8 -proc:none -Xlint:all,-path -Werror \
+        -cp "$class_path" -d "$1" "${sources[@]}"
+}
+
+bring_kafka </dev/null
+class_path="$kafka_lib/*"
+if [ -e "$folder/pom.xml" ]; then
+    jars=$(cached jars "$folder/pom.xml")
+    fill_once "$jars" copy_jars </dev/null
+    class_path+=":$jars/*"
+fi
+sources=("$folder"/*.java tests/connect/java/*.java)
+classes=$(cached classes "${sources[@]}" tests/kafka/pom.xml)
+fill_once "$classes" compile </dev/null
+exec java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.timezone=UTC -Duser.language=en -Duser.country=US \
+    -Dorg.slf4j.simpleLogger.defaultLogLevel=off -cp "$classes:$class_path" "$main" "$@"
