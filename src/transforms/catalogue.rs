@@ -2,14 +2,38 @@
 
 use klamm_connect::{ConfigError, Plugin, Settings};
 
-use crate::predicates::{Filter, HasHeaderKey, RecordIsTombstone};
+use crate::debezium::{ExtractNewRecordState, LogicalRouter};
+use crate::fields::{
+    Cast, ExtractField, Flatten, HeaderFrom, HoistField, InsertField, MaskField, OnPart, Part,
+    PartTransform, ReplaceField, SetSchemaMetadata, TimestampConverter, ValueToKey,
+};
+use crate::headers::{DropHeaders, InsertHeader};
+use crate::predicates::{Filter, HasHeaderKey, RecordIsTombstone, TopicNameMatches};
+use crate::routers::{RegexRouter, TimestampRouter};
 use crate::transform::{Constructor, Predicate, Transform};
 
 /// An entry of [`TRANSFORMS`].
 pub struct TransformClass {
     /// Its class name and its own keys.
     pub plugin: Plugin,
-    create: Constructor<dyn Transform>,
+    scope: Scope,
+}
+
+enum Scope {
+    Record(Constructor<dyn Transform>),
+    Part(Part, Constructor<dyn PartTransform>),
+}
+
+impl TransformClass {
+    pub(crate) fn create(&self, settings: &Settings) -> Result<Box<dyn Transform>, ConfigError> {
+        match self.scope {
+            Scope::Record(create) => create(settings),
+            Scope::Part(part, create) => Ok(Box::new(OnPart {
+                part,
+                transform: create(settings)?,
+            })),
+        }
+    }
 }
 
 /// An entry of [`PREDICATES`].
@@ -19,17 +43,31 @@ pub struct PredicateClass {
     pub(crate) create: Constructor<dyn Predicate>,
 }
 
-impl TransformClass {
-    pub(crate) fn create(&self, settings: &Settings) -> Result<Box<dyn Transform>, ConfigError> {
-        (self.create)(settings)
-    }
+macro_rules! transform {
+    ($name:ident) => {
+        TransformClass {
+            plugin: Plugin::new(
+                concat!("org.apache.kafka.connect.transforms.", stringify!($name)),
+                $name::KEYS,
+            ),
+            scope: Scope::Record($name::create),
+        }
+    };
+    ($name:ident, $part:ident) => {
+        TransformClass {
+            plugin: Plugin::new(
+                concat!(
+                    "org.apache.kafka.connect.transforms.",
+                    stringify!($name),
+                    "$",
+                    stringify!($part)
+                ),
+                $name::KEYS,
+            ),
+            scope: Scope::Part(Part::$part, $name::create),
+        }
+    };
 }
-
-/// All transforms.
-pub static TRANSFORMS: &[TransformClass] = &[TransformClass {
-    plugin: Plugin::new("org.apache.kafka.connect.transforms.Filter", Filter::KEYS),
-    create: Filter::create,
-}];
 
 macro_rules! predicate {
     ($name:ident) => {
@@ -46,6 +84,60 @@ macro_rules! predicate {
     };
 }
 
+/// All transforms.
+pub static TRANSFORMS: &[TransformClass] = &[
+    transform!(Cast, Key),
+    transform!(Cast, Value),
+    transform!(DropHeaders),
+    transform!(ExtractField, Key),
+    transform!(ExtractField, Value),
+    transform!(Filter),
+    transform!(Flatten, Key),
+    transform!(Flatten, Value),
+    transform!(HeaderFrom, Key),
+    transform!(HeaderFrom, Value),
+    transform!(HoistField, Key),
+    transform!(HoistField, Value),
+    transform!(InsertField, Key),
+    transform!(InsertField, Value),
+    transform!(InsertHeader),
+    transform!(MaskField, Key),
+    transform!(MaskField, Value),
+    transform!(RegexRouter),
+    transform!(ReplaceField, Key),
+    transform!(ReplaceField, Value),
+    transform!(SetSchemaMetadata, Key),
+    transform!(SetSchemaMetadata, Value),
+    transform!(TimestampConverter, Key),
+    transform!(TimestampConverter, Value),
+    transform!(TimestampRouter),
+    transform!(ValueToKey),
+    TransformClass {
+        plugin: Plugin::new(
+            "io.debezium.transforms.ExtractNewRecordState",
+            ExtractNewRecordState::KEYS,
+        ),
+        scope: Scope::Record(ExtractNewRecordState::create),
+    },
+    TransformClass {
+        plugin: Plugin::new(
+            "io.debezium.transforms.ByLogicalTableRouter",
+            LogicalRouter::TABLE_KEYS,
+        ),
+        scope: Scope::Record(LogicalRouter::create),
+    },
+    TransformClass {
+        plugin: Plugin::new(
+            "io.debezium.transforms.ToLogicalTopicRouter",
+            LogicalRouter::TOPIC_KEYS,
+        ),
+        scope: Scope::Record(LogicalRouter::create),
+    },
+];
+
 /// All predicates.
-pub static PREDICATES: &[PredicateClass] =
-    &[predicate!(HasHeaderKey), predicate!(RecordIsTombstone)];
+pub static PREDICATES: &[PredicateClass] = &[
+    predicate!(HasHeaderKey),
+    predicate!(RecordIsTombstone),
+    predicate!(TopicNameMatches),
+];

@@ -1,7 +1,9 @@
 //! The predicates, and `Filter`, which drops the records that one of them chooses.
 
-use klamm_connect::{ConfigError, Key, Record, Result, Settings};
+use klamm_connect::{ConfigError, Key, Record, Result, Settings, Text};
 
+use crate::cache::Cache;
+use crate::pattern::Pattern;
 use crate::transform::{Predicate, Transform, Verdict};
 
 pub struct Filter;
@@ -49,5 +51,32 @@ impl HasHeaderKey {
 impl Predicate for HasHeaderKey {
     fn test(&mut self, record: &Record) -> Result<bool> {
         Ok(record.headers.iter().any(|header| header.name == self.0))
+    }
+}
+
+pub struct TopicNameMatches {
+    pattern: Pattern,
+    topics: Cache<Text, bool>,
+}
+
+impl TopicNameMatches {
+    pub const KEYS: &[Key] =
+        &[Key::string("pattern", "A regular expression for the whole name.").required()];
+
+    pub fn create(settings: &Settings) -> Result<Box<dyn Predicate>, ConfigError> {
+        let pattern = Pattern::new(settings.text("pattern"))
+            .map_err(|cause| ConfigError::new("pattern", cause))?;
+        Ok(Box::new(TopicNameMatches {
+            pattern,
+            topics: Cache::default(),
+        }))
+    }
+}
+
+impl Predicate for TopicNameMatches {
+    fn test(&mut self, record: &Record) -> Result<bool> {
+        self.topics
+            .get(&record.topic, || self.pattern.matches(&record.topic))
+            .copied()
     }
 }

@@ -1,0 +1,21 @@
+//! Debezium's transforms of change events. An event's value is an *envelope*: a struct with the row `before` and `after`
+//! the change, its `source` and its `op`.
+
+mod router;
+mod unwrap;
+
+use klamm_connect::{Data, Value};
+
+pub use router::LogicalRouter;
+pub use unwrap::ExtractNewRecordState;
+
+/// The fields of an envelope that hold the row.
+const ROWS: [&str; 2] = ["before", "after"];
+/// How the name of an envelope's schema ends.
+const ENVELOPE_SUFFIX: &str = ".Envelope";
+
+fn is_envelope(data: &Data) -> bool {
+    let name = data.schema.as_ref().and_then(|schema| schema.name());
+    matches!(data.value, Value::Struct(_))
+        && name.is_some_and(|name| name.ends_with(ENVELOPE_SUFFIX))
+}

@@ -1,0 +1,98 @@
+//! [`ReplaceField`]: removes and renames fields.
+
+use std::collections::{HashMap, HashSet};
+
+use klamm_connect::{ConfigError, Data, Field, Key, Record, Result, Schema, Settings, Text, Value};
+
+use super::maps::{self, Object};
+use super::structs::{self, Nulls, Selection};
+use super::PartTransform;
+use crate::cache::Cache;
+
+pub struct ReplaceField {
+    rules: Rules,
+    nulls: Nulls,
+    selections: Cache<Schema, Selection>,
+}
+
+struct Rules {
+    excluded: HashSet<Text>,
+    /// Empty for all fields.
+    included: HashSet<Text>,
+    renames: HashMap<Text, Text>,
+}
+
+impl ReplaceField {
+    pub const KEYS: &[Key] = &[
+        Key::list("exclude", "The fields to remove."),
+        Key::list("include", "If set, the only fields to keep."),
+        Key::list("renames", "Old and new names, such as a:b,c:d."),
+        Nulls::KEY,
+    ];
+
+    pub fn create(settings: &Settings) -> Result<Box<dyn PartTransform>, ConfigError> {
+        let renames = settings
+            .list("renames")
+            .map(|item| match item.split_once(':') {
+                Some((old, new)) if !new.is_empty() && !new.contains(':') => {
+                    Ok((old.into(), new.into()))
+                }
+                _ => Err(ConfigError::new(
+                    "renames",
+                    format!("{item:?} must have the form old:new"),
+                )),
+            });
+        let rules = Rules {
+            excluded: settings.list("exclude").map(Text::from).collect(),
+            included: settings.list("include").map(Text::from).collect(),
+            renames: renames.collect::<Result<_, _>>()?,
+        };
+        Ok(Box::new(ReplaceField {
+            rules,
+            nulls: Nulls::of(settings),
+            selections: Cache::default(),
+        }))
+    }
+}
+
+impl Rules {
+    /// `None` for a field that is removed.
+    fn new_name(&self, name: Text) -> Option<Text> {
+        let is_kept = !self.excluded.contains(&name)
+            && (self.included.is_empty() || self.included.contains(&name));
+        is_kept.then(|| self.renames.get(&name).cloned().unwrap_or(name))
+    }
+
+    fn apply_to_map(&self, entries: Vec<(Value, Value)>) -> Result<Data> {
+        let mut object = Object::with_capacity(entries.len());
+        for (key, value) in entries {
+            object.entries.extend(
+                self.new_name(maps::name(key)?)
+                    .map(|name| (name.into(), value)),
+            );
+        }
+        Ok(object.close())
+    }
+}
+
+impl PartTransform for ReplaceField {
+    fn apply(&mut self, data: Data, _: &mut Record) -> Result<Data> {
+        if data.value.is_null() {
+            return Ok(data);
+        }
+        if data.schema.is_none() {
+            return self.rules.apply_to_map(maps::entries(data.value)?);
+        }
+        let (source, values) = structs::open(data.value)?;
+        let choose = |field: &Field| {
+            Some(Field::new(
+                self.rules.new_name(field.name.clone())?,
+                field.schema.clone(),
+            ))
+        };
+        let selection = self
+            .selections
+            .get(&source, || Selection::new(&source, choose))?;
+        Ok(selection.apply(values, self.nulls)?.into())
+    }
+}

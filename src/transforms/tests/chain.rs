@@ -1,0 +1,212 @@
+//! What the comparison with Java doesn't show: messages, refusals, and the sharing of schemas and values.
+
+use klamm_connect::{Config, Data, ErrorKind, Field, Record, Schema, Struct, Type, Value};
+
+use crate::{keys, owns, Chain, Pattern};
+
+/// From lines of `key=value`.
+fn config(text: &str) -> Config {
+    let pairs = text.lines().filter_map(|line| line.trim().split_once('='));
+    pairs
+        .map(|(key, value)| (key.into(), value.into()))
+        .collect()
+}
+
+/// A transform with the alias `t`, from its keys without their prefix.
+fn single(keys: &str) -> Config {
+    let prefixed = config(keys)
+        .into_iter()
+        .map(|(key, value)| (format!("transforms.t.{key}"), value));
+    prefixed.chain(config("transforms=t")).collect()
+}
+
+#[track_caller]
+fn assert_refused(config: Config, beginnings: &[&str]) {
+    let errors = Chain::new(&config).err().expect("the config is accepted");
+    assert_eq!(errors.len(), beginnings.len(), "{errors:?}");
+    for (error, beginning) in errors.iter().zip(beginnings) {
+        assert!(error.to_string().starts_with(beginning), "{error}");
+    }
+}
+
+fn apply(config: Config, value: impl Into<Data>) -> Result<Value, String> {
+    let result = Chain::new(&config).unwrap().apply(Record::new("t", value));
+    result
+        .map(|record| record.unwrap().value.value)
+        .map_err(|failure| failure.error.to_string())
+}
+
+#[test]
+fn all_errors_of_a_config_name_their_keys() {
+    let text = "transforms=a, b, c, a, d, e, f
+        transforms.a.type=Cast
+        transforms.b.type=com.example.Own
+        transforms.d.type=MaskField$Value
+        transforms.d.feilds=x
+        transforms.e.type=Filter
+        transforms.e.predicate=q
+        transforms.f.type=Filter
+        transforms.f.negate=true
+        transforms.forgotten.type=Filter
+        predicates=p
+        predicates.p.type=HasHeaderKey";
+    assert_refused(
+        config(text),
+        &[
+            "predicates.p.name: this key is required",
+            "transforms.forgotten.type: this key wouldn't act",
+            "transforms.a.type: must be Cast$Key or Cast$Value",
+            "transforms.b.type: com.example.Own isn't built in, so it needs one of Java's workers",
+            "transforms.c.type: this key is required",
+            "transforms: a is listed twice",
+            "transforms.d.feilds: unknown key; did you mean fields?",
+            "transforms.d.fields: this key is required",
+            "transforms.e.predicate: predicates doesn't list q",
+            "transforms.f.negate: there is no predicate",
+        ],
+    );
+}
+
+#[test]
+fn refuses_patterns_that_it_cannot_honour() {
+    let deep = format!("{}a{}", "(".repeat(100_000), ")".repeat(100_000));
+    for regex in [
+        r"(a)\1",
+        "(?x)a b",
+        "(.*)+",
+        r"\R",
+        r"\p{IsGreek}",
+        r"(?i)\p{Lower}",
+        "(a{1000}){1000}",
+        &deep,
+    ] {
+        assert!(Pattern::new(regex).unwrap_err().contains("isn't supported"));
+    }
+    for replacement in ["$2", "${name}", "$", r"a\"] {
+        assert_refused(
+            single(&format!(
+                "type=RegexRouter\nregex=(a)\nreplacement={replacement}"
+            )),
+            &["transforms.t.replacement: "],
+        );
+    }
+    assert_refused(
+        single("type=TimestampRouter\ntimestamp.format=yyyy-qq"),
+        &["transforms.t.timestamp.format: q isn't"],
+    );
+    for format in ["YYYY-MM-dd", "yyyy-ww", "EEE HH", "HH hh"] {
+        let keys = format!("type=TimestampConverter$Value\ntarget.type=unix\nformat={format}");
+        assert_refused(single(&keys), &["transforms.t.format: text can't be read"]);
+    }
+    assert_refused(
+        single("type=ExtractNewRecordState\ndrop.tombstones=false"),
+        &["transforms.t.drop.tombstones: Debezium has replaced"],
+    );
+}
+
+#[test]
+fn a_named_time_zone_is_an_error_instead_of_a_wrong_time() {
+    let config = single("type=TimestampConverter$Value\ntarget.type=unix\nformat=HH:mm z");
+    let error = apply(config, Data::schemaless("12:00 PST")).unwrap_err();
+    assert_eq!(
+        error,
+        "transform t: the text doesn't match the pattern HH:mm z at byte 6"
+    );
+}
+
+#[test]
+fn a_pattern_that_backtracks_without_end_fails() {
+    let pattern = Pattern::new("(?:(?=a)a|a)+(?=b)").unwrap();
+    assert_eq!(
+        pattern.matches(&"a".repeat(249)).unwrap_err().kind(),
+        ErrorKind::Data
+    );
+}
+
+#[test]
+fn a_failure_names_the_class_the_alias_and_the_field() {
+    let value = Data::schemaless(Value::Map(vec![("age".into(), "old".into())]));
+    let failure = Chain::new(&single("type=Cast$Value\nspec=age:int8"))
+        .unwrap()
+        .apply(Record::new("t", value))
+        .unwrap_err();
+    assert_eq!(
+        (failure.class, failure.error.kind()),
+        (
+            "org.apache.kafka.connect.transforms.Cast$Value",
+            ErrorKind::Data
+        )
+    );
+    assert_eq!(
+        failure.error.to_string(),
+        "transform t: field age: the text isn't a number of type INT8"
+    );
+}
+
+/// Java gives `00:00:00.000Z`.
+#[test]
+fn a_date_before_1970_survives_a_cast_to_text() {
+    let date = Data::new(&Schema::date(), Value::Date(-365));
+    assert_eq!(
+        apply(single("type=Cast$Value\nspec=string"), date),
+        Ok("1969-01-01".into())
+    );
+}
+
+/// Java gives `b` the value of `a`.
+#[test]
+fn an_excluded_field_does_not_return_through_a_rename() {
+    let schema =
+        Schema::of_struct(["a", "b"].map(|name| Field::new(name, Schema::of(Type::String))));
+    let value = Struct::new(&schema, vec!["secret".into(), "public".into()]);
+    let result = apply(
+        single("type=ReplaceField$Value\nexclude=a\nrenames=a:b"),
+        value,
+    )
+    .unwrap();
+    assert_eq!(result.get("b"), Some(&"public".into()));
+}
+
+#[test]
+fn records_share_derived_schemas_and_keep_their_allocations() {
+    let text = "transforms=a,a.b,c,d
+        transforms.a.type=Flatten$Value
+        transforms.a.b.type=ReplaceField$Value
+        transforms.a.b.exclude=id
+        transforms.c.type=InsertField$Value
+        transforms.c.topic.field=topic
+        transforms.d.type=Cast$Value
+        transforms.d.spec=topic:boolean";
+    let mut chain = Chain::new(&config(text)).unwrap();
+    let schema = Schema::of_struct([
+        Field::new("id", Schema::of(Type::Int32)),
+        Field::new("list", Schema::of(Type::Array(Schema::of(Type::Int32)))),
+    ]);
+    let [first, second] = [1, 2].map(|id| {
+        let list = vec![Value::Int32(id)];
+        let address = list.as_ptr();
+        let record = Record::new("t", Struct::new(&schema, vec![id.into(), list.into()]));
+        let data = chain.apply(record).unwrap().unwrap().value;
+        assert!(
+            matches!(data.value.get("list"), Some(Value::Array(list)) if list.as_ptr() == address)
+        );
+        data.schema.unwrap()
+    });
+    assert!(std::ptr::eq(first.fields(), second.fields()));
+}
+
+#[test]
+fn lists_the_keys_of_an_incomplete_config() {
+    let found = keys(&config("transforms=t,u\ntransforms.t.type=HoistField$Key"));
+    let names: Vec<_> = found.iter().map(|(name, _)| name.as_str()).collect();
+    for name in [
+        "transforms",
+        "transforms.t.field",
+        "transforms.t.negate",
+        "transforms.u.type",
+        "predicates",
+    ] {
+        assert!(names.contains(&name) && owns(name), "{name}");
+    }
+    assert!(!owns("transformsx") && !owns("topic"));
+}
