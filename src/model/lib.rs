@@ -9,6 +9,7 @@ mod credential;
 mod error_code;
 mod ids;
 mod internal_topics;
+mod mirror;
 mod offset;
 mod plural;
 mod principal;
@@ -36,6 +37,7 @@ pub use internal_topics::{
     AUDIT_TOPIC, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, OFFSETS_TOPIC, SCHEMAS_TOPIC,
     TRANSACTIONS_TOPIC,
 };
+pub use mirror::{MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
 pub use offset::Offset;
 pub use plural::plural;
 pub use principal::{Caller, Principal};

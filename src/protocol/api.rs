@@ -253,8 +253,8 @@ impl ApiKey {
 // Produce is advertised from 0: librdkafka 2.8 and older derive the supported codecs from versions 0
 // to 2, and would otherwise silently send everything uncompressed (KAFKA-18659).
 apis! {
-    Produce = 0, produce, message_pack 0..=1, kafka 3..=13, advertised from 0, flexible from 9,
-        needs Rules("Write Topic; for a transactional batch first Write TransactionalId");
+    Produce = 0, produce, message_pack 0..=2, kafka 3..=13, advertised from 0, flexible from 9,
+        needs Rules("Write Topic; for a transactional batch first Write TransactionalId; for copies also AlterConfigs Topic");
     Fetch = 1, fetch, message_pack 0..=0, kafka 4..=18, advertised from 4, flexible from 12,
         needs Each(Topic, Read);
     ListOffsets = 2, list_offsets, message_pack 0..=0, kafka 1..=11, advertised from 1, flexible from 6,

@@ -35,6 +35,11 @@ pub struct TopicProduceData {
     pub topic_id: TopicId,
     /// The batches.
     pub partition_data: Vec<PartitionProduceData>,
+    /// Optional, since version 2: the batches are copies for a mirror topic, whose config `klamm.mirror.source` must
+    /// have this value. Each needs `expected_offset`.
+    #[kafka(none)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror_source: Option<String>,
 }
 
 /// The batch for one partition.

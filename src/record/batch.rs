@@ -206,6 +206,11 @@ impl Attributes {
         Attributes(self.0 | Self::DELETE_HORIZON)
     }
 
+    /// Only the codec and the timestamp type.
+    pub(super) fn of_copy(self) -> Self {
+        Attributes(self.0 & (Self::CODEC | Self::LOG_APPEND_TIME))
+    }
+
     /// Fails if no codec has the number in bits 0 to 2.
     pub fn codec(self) -> Result<Codec, RecordError> {
         Codec::from_bits(self.0 & Self::CODEC)
@@ -313,9 +318,9 @@ impl BatchHeader {
         Ok(header)
     }
 
-    /// Overwrites the first [`Self::LEN`] bytes of `batch` with the header and the right checksum.
+    /// Overwrites the first [`Self::LEN`] bytes of `batch` with the header and the right checksum, which it returns.
     /// Panics if `batch` is shorter than a header.
-    pub(super) fn encode(&self, batch: &mut [u8]) {
+    pub(super) fn encode(&self, batch: &mut [u8]) -> u32 {
         let mut at = &mut batch[..Self::LEN];
         at.put_i64(self.base_offset.0);
         at.put_i32(self.batch_length);
@@ -332,6 +337,7 @@ impl BatchHeader {
         at.put_i32(self.record_count);
         let crc = checksum::crc32c(&batch[Self::CRC_FROM..]);
         batch[Self::CRC_AT..Self::CRC_FROM].copy_from_slice(&crc.to_be_bytes());
+        crc
     }
 
     /// The whole batch's size in bytes, header included.
@@ -366,6 +372,7 @@ impl BatchHeader {
 pub struct Batch {
     header: BatchHeader,
     bytes: Bytes,
+    is_copy: bool,
 }
 
 impl Batch {
@@ -379,13 +386,34 @@ impl Batch {
             });
         }
         header.check_crc(&bytes)?;
-        Ok(Batch { header, bytes })
+        Ok(Batch {
+            header,
+            bytes,
+            is_copy: false,
+        })
+    }
+
+    pub(super) fn of_copy(header: BatchHeader, bytes: Bytes) -> Batch {
+        Batch {
+            header,
+            bytes,
+            is_copy: true,
+        }
+    }
+
+    /// Whether it was accepted as a copy of another cluster's batch, whose timestamps the leader must keep.
+    pub fn is_copy(&self) -> bool {
+        self.is_copy
     }
 
     /// A batch that doesn't match its header, for tests that must detect it.
     #[cfg(feature = "chaos")]
     pub fn corrupt(bytes: Bytes, header: BatchHeader) -> Batch {
-        Batch { header, bytes }
+        Batch {
+            header,
+            bytes,
+            is_copy: false,
+        }
     }
 
     /// The decoded header.

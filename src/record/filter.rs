@@ -170,7 +170,7 @@ pub fn filter(
     encode(header, &payload).map(Filtered::Some)
 }
 
-fn put_record(payload: &mut BytesMut, header: &BatchHeader, record: &RecordView<'_>) {
+pub(super) fn put_record(payload: &mut BytesMut, header: &BatchHeader, record: &RecordView<'_>) {
     let timestamp = record.timestamp.0.saturating_sub(header.base_timestamp.0);
     let offset = record.offset - header.base_offset;
     let (key, value) = (Field::of(record.key), Field::of(record.value));
@@ -217,7 +217,7 @@ impl<'a> Field<'a> {
     }
 }
 
-fn encode(mut header: BatchHeader, payload: &[u8]) -> Result<Bytes, RecordError> {
+pub(super) fn encode(mut header: BatchHeader, payload: &[u8]) -> Result<Bytes, RecordError> {
     let mut bytes = vec![0; BatchHeader::LEN];
     match header.attributes.codec()? {
         Codec::None => bytes.extend_from_slice(payload),

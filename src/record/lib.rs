@@ -4,14 +4,17 @@
 //! assigns the base offset and the leader epoch, which the checksum doesn't include. Otherwise it stores the
 //! bytes as they are, with two exceptions: it rewrites a batch that some consumers couldn't read, and it
 //! recompresses a batch if the topic has another `compression.type` ([`compress_as`]). Later only compaction
-//! changes a batch, when it removes records ([`filter`](fn@filter)).
+//! changes a batch, when it removes records ([`filter`](fn@filter)). A mirror appends copies of another cluster's batches
+//! ([`Batch::copy`], [`validate_copy`]).
 
 mod batch;
 mod builder;
 pub mod checksum;
 mod compression;
+mod copy;
 mod filter;
 mod iter;
+mod legacy;
 mod marker;
 mod refused;
 mod rewrite;
@@ -24,6 +27,7 @@ mod tests;
 pub use batch::{Attributes, Batch, BatchHeader, Codec, RecordError, TimestampType};
 pub use builder::{restamp, sequence_after, BatchBuilder, Header, ProducerStamp};
 pub use compression::Compression;
+pub use copy::validate_copy;
 pub use filter::{filter, EmptyBatch, Filtered, Removed, Retention};
 pub use iter::{BatchRecords, Headers, RecordIter, RecordView};
 pub use refused::{RecordFault, RefusedRecord, RefusedRecords};

@@ -97,8 +97,10 @@ fn deletable(
     cluster.check_not_audit_topic(session, topic, "delete records of")?;
     let replica = replicas.replica(topic, partition)?;
     let directory = replicas.partitions.current();
-    let policy = directory.topic(topic).map(|it| it.config.cleanup_policy);
-    match policy {
+    let config = directory.topic(topic).map(|it| &it.config);
+    // A mirror begins where its source does, whatever its policy is.
+    let config = config.filter(|it| it.mirror_source.is_none());
+    match config.map(|it| it.cleanup_policy) {
         Some(CleanupPolicy::Compact) => Err(Refusal::new(
             ErrorCode::PolicyViolation,
             format!(

@@ -6,6 +6,7 @@
 //! gets a connection's batches in order.
 
 mod appends;
+mod mirrors;
 mod rights;
 mod rules;
 mod schemas;
@@ -127,6 +128,7 @@ pub fn begin(
                 .require_topic(Operation::Write, &topic.name, topic.topic_id)
         });
         let name = name.and_then(|name| context.cluster.audit_write(session, &topic.name, name));
+        let name = name.and_then(|name| mirrors::check_right(session, &topic, name));
         let target = name.and_then(|name| Target::find(context, &directory, &topic, name, now));
         pending.begin_topic(topic.name, topic.topic_id, topic.partition_data.len());
         for data in topic.partition_data {
@@ -164,6 +166,8 @@ struct Target<'a> {
     name: Option<TopicName>,
     /// This broker's replicas of the topic, and the rules for batches.
     local: Option<(&'a LocalTopic, BatchRules)>,
+    /// Whether the batches are a mirror's.
+    has_copies: bool,
 }
 
 impl Target<'_> {
@@ -180,9 +184,17 @@ impl Target<'_> {
             return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
         }
         let local = directory.topic_of(&context.cluster.image(), topic_name);
+        if let Some(local) = local {
+            mirrors::check_writer(topic_name, &local.config, topic)?;
+        }
         let rules = |config| BatchRules::new(&context.replicas, topic_name, config, now);
         let local = local.map(|local| (local, rules(&local.config)));
-        Ok(Target { name, local })
+        let has_copies = topic.mirror_source.is_some();
+        Ok(Target {
+            name,
+            local,
+            has_copies,
+        })
     }
 }
 
@@ -205,7 +217,11 @@ fn prepare<'a>(
         (Err(refusal), _) if refusal.code.is_denial() => Err(refusal.clone()),
         (_, acks) => acks.map_err(Refusal::from),
     }?;
-    let Target { name, local } = target.as_ref().map_err(Clone::clone)?;
+    let Target {
+        name,
+        local,
+        has_copies,
+    } = target.as_ref().map_err(Clone::clone)?;
     let no_replica = || {
         let name = name
             .as_ref()
@@ -214,12 +230,18 @@ fn prepare<'a>(
     };
     let (local, rules) = local.as_ref().ok_or_else(no_replica)?;
     let partition = local.partitions.get(&data.index).ok_or_else(no_replica)?;
-    let batch = record::validate_within(data.records.0, &rules.limits, inline_bytes_left);
-    let batch = batch.map_err(|error| refusal(&error));
-    let batch = batch.inspect_err(|refused| report_refusal(partition, refused))?;
+    let stage = if *has_copies {
+        let size_max = context.replicas.settings.batch_bytes_max;
+        record::validate_copy(data.records.0, data.expected_offset, size_max).map(Stage::Accepted)
+    } else {
+        let batch = record::validate_within(data.records.0, &rules.limits, inline_bytes_left);
+        batch.map(|batch| rules.check_at_once(batch, &*context.replicas.schemas))
+    };
+    let stage = stage.map_err(|error| refusal(&error));
+    let stage = stage.inspect_err(|refused| report_refusal(partition, refused))?;
     Ok(Prepared {
         partition,
-        stage: rules.check_at_once(batch, &*context.replicas.schemas),
+        stage,
         rules: rules.clone(),
         acks,
     })

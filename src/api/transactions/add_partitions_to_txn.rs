@@ -5,7 +5,7 @@ use super::transaction_errors::{code_for_client, FENCED_VERSION};
 use crate::topics::audit_topic::is_audit_topic;
 use crate::{Cluster, Coordinators, Session};
 use klamm_engine::metadata::internal_topics::is_coordinator_topic;
-use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::{mirror_source, MetadataImage};
 use klamm_engine::transaction::{self, AddPartitions};
 use klamm_model::{
     ErrorCode, Operation, ProducerIdentity, Resource, TopicPartition, TRANSACTIONS_TOPIC,
@@ -79,6 +79,10 @@ pub fn find(
     let known = image.topic_by_name(topic);
     if topic == TRANSACTIONS_TOPIC || known.is_some_and(|it| is_audit_topic(it)) {
         return Err(ErrorCode::InvalidTopicException);
+    }
+    // The transaction's marker would take an offset of the source. With this code all clients ask again.
+    if known.is_some_and(|it| mirror_source(&it.configs).is_some()) {
+        return Err(ErrorCode::ConcurrentTransactions);
     }
     let known = known.filter(|it| it.partition(partition).is_some());
     let topic = known

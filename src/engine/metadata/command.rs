@@ -28,7 +28,7 @@
 //! | 8 | the topic `__transaction_state`, and with it transactions in all logs |
 //! | 9 | `SetCredential`, `DeleteCredential`, `CreateAcl`, `DeleteAcls` |
 //! | 10 | `SetQuotas`, `ChangeRole`, `SetTokenKey` |
-//! | 11 | the topics `_klamm_connect` and `_klamm_connect_offsets` |
+//! | 11 | the topics `_klamm_connect` and `_klamm_connect_offsets`; the topic configs of mirrors |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,6 +36,7 @@ use serde::{Deserialize, Serialize};
 
 use super::config_catalogue::is_new_to_earlier_builds;
 use super::internal_topics::InternalTopic;
+use super::mirror_configs::is_mirror_config;
 use super::schema_configs::is_schema_config;
 use super::{BrokerEpoch, BrokerState, Endpoint};
 use klamm_model::{
@@ -61,6 +62,8 @@ pub const VERSION_OF_ACCESS: u16 = 9;
 pub const VERSION_OF_QUOTAS: u16 = 10;
 /// The first version with connectors. Earlier builds would let clients read and write their topics.
 pub const VERSION_OF_CONNECT: u16 = 11;
+/// The first version with mirror topics. Earlier builds would let clients write to them.
+const VERSION_OF_MIRRORS: u16 = 11;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -280,7 +283,9 @@ fn version_of_configs(configs: &BTreeMap<String, String>) -> u16 {
 
 /// The metadata version that a node must support to apply this topic config.
 fn version_of_config(name: &str, value: &str) -> u16 {
-    if is_schema_config(name) {
+    if is_mirror_config(name) {
+        VERSION_OF_MIRRORS
+    } else if is_schema_config(name) {
         VERSION_OF_SCHEMA_VALIDATION
     } else if is_new_to_earlier_builds(name, value) {
         VERSION_OF_ALL_TOPIC_CONFIGS

@@ -5,7 +5,7 @@
 
 use super::valid_value::{list_items, ConfigKind, Valid};
 use super::{schema_configs, Refusal};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
 
 /// One config of a topic or broker.
 #[derive(Debug, PartialEq, Eq)]
@@ -160,6 +160,22 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         broker_synonym: "log.index.interval.bytes",
         doc: "The number of bytes in the log between two entries of the offset index.",
         valid: Valid::AtLeast(0),
+    },
+    ConfigKey {
+        name: MIRROR_CUT_OVER_CONFIG,
+        kind: ConfigKind::Boolean,
+        default: "false",
+        broker_synonym: "",
+        doc: "'true' makes a mirror an ordinary topic, to which clients can write. 'klamm mirror cutover' sets it.",
+        valid: Valid::TrueOrFalse,
+    },
+    ConfigKey {
+        name: MIRROR_SOURCE_CONFIG,
+        kind: ConfigKind::String,
+        default: "",
+        broker_synonym: "",
+        doc: "The cluster and the topic that 'klamm mirror' copies into this one. Until the cut-over, clients can't write to the topic, and it has no retention of its own.",
+        valid: Valid::Any,
     },
     ConfigKey {
         name: LEADER_THROTTLED_REPLICAS,

@@ -36,6 +36,7 @@ mod image;
 pub mod internal_topics;
 mod limits;
 pub mod metadata_version;
+mod mirror_configs;
 mod narration;
 mod placement;
 pub mod producer_ids;
@@ -66,6 +67,7 @@ pub use image::{
     Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, Partition, Topic, NODE_LISTENER,
 };
 pub use limits::MetadataLimits;
+pub use mirror_configs::mirror_source;
 pub use narration::narrate;
 pub use proposal::{Proposal, ProposalId, Replayed, SessionId};
 pub use sweep::CHANGES_PER_PROPOSAL_MAX;

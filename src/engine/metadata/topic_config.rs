@@ -1,10 +1,12 @@
 //! The effective configs of a topic: its own settings, then the broker's defaults, then Kafka's defaults.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::config_catalogue::{
     CLEANUP_POLICY, FOLLOWER_THROTTLED_REPLICAS, LEADER_THROTTLED_REPLICAS, MAX_MESSAGE_BYTES,
 };
+use super::mirror_configs::{is_mirror_config, mirror_source};
 use super::schema_configs::{is_schema_config, schema_rules};
 use super::throttles::ThrottledReplicas;
 use super::valid_value::{invalid, list_items};
@@ -97,6 +99,8 @@ pub struct TopicConfig {
     pub min_compaction_lag_ms: i64,
     /// `min.insync.replicas`: with fewer in-sync replicas, writes with acks=all are refused.
     pub min_insync_replicas: usize,
+    /// `klamm.mirror.source`, until the cut-over.
+    pub mirror_source: Option<Arc<str>>,
     /// `retention.bytes`. `None` means no limit.
     pub retention_bytes: Option<i64>,
     /// `retention.ms`. `None` means no limit.
@@ -185,8 +189,9 @@ impl TopicConfig {
         let effective = |name: &str| effective(name, set, defaults);
         let long = |name| effective(name).trim().parse().unwrap_or(i64::MAX);
         let int = |name| i32::try_from(long(name)).unwrap_or(i32::MAX);
-        // With an empty policy, everything is kept.
-        let keeps_all = list_items(effective(CLEANUP_POLICY)).is_empty();
+        let mirror_source = mirror_source(set);
+        // With an empty policy, everything is kept. A mirror deletes what its source has deleted.
+        let keeps_all = list_items(effective(CLEANUP_POLICY)).is_empty() || mirror_source.is_some();
         let limit = |name| Some(long(name)).filter(|n| *n >= 0 && !keeps_all);
         let timestamp_type = match effective("message.timestamp.type").trim() {
             "LogAppendTime" => TimestampType::LogAppendTime,
@@ -229,6 +234,7 @@ impl TopicConfig {
             min_cleanable_dirty_millionths: (ratio * 1e6) as u32,
             min_compaction_lag_ms: long("min.compaction.lag.ms"),
             min_insync_replicas: usize::try_from(int("min.insync.replicas")).unwrap_or(1),
+            mirror_source,
             retention_bytes: limit("retention.bytes"),
             retention_ms: limit("retention.ms"),
             schema_rules: schema_rules(effective),
@@ -258,8 +264,8 @@ impl TopicConfig {
         set: &'a BTreeMap<String, String>,
         defaults: &'a BrokerDefaults,
     ) -> impl Iterator<Item = ConfigEntry> + 'a {
-        let is_listed =
-            |key: &&ConfigKey| !is_schema_config(key.name) || set.contains_key(key.name);
+        let is_of_kafka = |name| !is_schema_config(name) && !is_mirror_config(name);
+        let is_listed = move |key: &&ConfigKey| is_of_kafka(key.name) || set.contains_key(key.name);
         TOPIC_CONFIG_KEYS.iter().filter(is_listed).map(move |key| {
             let synonyms = synonyms(key, set, defaults);
             let counts = synonyms.first();

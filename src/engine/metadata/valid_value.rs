@@ -25,6 +25,7 @@ pub enum ConfigKind {
 /// The valid values of a config.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Valid {
+    Any,
     /// From this minimum to the maximum of the type.
     AtLeast(i64),
     Between(i64, i64),
@@ -76,6 +77,7 @@ impl Valid {
     pub(super) fn error(self, name: &str, kind: ConfigKind, value: &str) -> Option<String> {
         let trimmed = value.trim();
         let why = match self {
+            Valid::Any => None,
             Valid::AtLeast(min) => number_error(kind, trimmed, |n| range_error(n, min, i64::MAX)),
             Valid::Between(min, max) => number_error(kind, trimmed, |n| range_error(n, min, max)),
             Valid::BetweenOr(min, max, other) => number_error(kind, trimmed, |number| {

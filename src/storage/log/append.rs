@@ -245,7 +245,7 @@ impl Log {
         head.bytes.copy_from_slice(&bytes[..BatchHeader::LEN]);
         head.bytes[..8].copy_from_slice(&base_offset.0.to_be_bytes());
         head.bytes[12..STAMP_END].copy_from_slice(&epoch.0.to_be_bytes());
-        if self.config.timestamp_type == TimestampType::LogAppendTime {
+        if self.config.timestamp_type == TimestampType::LogAppendTime && !batch.is_copy() {
             let stamped = TimestampType::LogAppendTime;
             header.attributes = header.attributes.with_timestamp_type(stamped);
             header.max_timestamp = now;

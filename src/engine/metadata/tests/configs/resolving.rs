@@ -7,6 +7,18 @@ use crate::metadata::throttles::ThrottledReplicas;
 use crate::metadata::topic_config::check_settings;
 
 #[test]
+fn a_mirror_has_no_retention_until_its_cut_over() {
+    let mut settings = BTreeMap::from([("klamm.mirror.source".into(), "a/b".into())]);
+    let config = TopicConfig::resolve(&settings, &BrokerDefaults::default());
+    assert_eq!(config.mirror_source.as_deref(), Some("a/b"));
+    assert_eq!(config.retention_ms, None);
+    settings.insert("klamm.mirror.cut.over".into(), "True".into());
+    let config = TopicConfig::resolve(&settings, &BrokerDefaults::default());
+    assert_eq!(config.mirror_source, None);
+    assert_eq!(config.retention_ms, Some(604_800_000));
+}
+
+#[test]
 fn without_settings_kafkas_defaults_hold() {
     let config = TopicConfig::resolve(&BTreeMap::new(), &BrokerDefaults::default());
     let expected = TopicConfig {
@@ -24,6 +36,7 @@ fn without_settings_kafkas_defaults_hold() {
         min_cleanable_dirty_millionths: 500_000,
         min_compaction_lag_ms: 0,
         min_insync_replicas: 1,
+        mirror_source: None,
         retention_bytes: None,
         retention_ms: Some(604_800_000),
         schema_rules: Default::default(),
@@ -150,7 +163,7 @@ fn a_topics_own_setting_counts_before_the_brokers_and_that_before_the_default() 
         .collect();
     let of_kafka = TOPIC_CONFIG_KEYS
         .iter()
-        .filter(|key| !key.name.starts_with("confluent."));
+        .filter(|key| !key.name.starts_with("confluent.") && !key.name.starts_with("klamm."));
     assert_eq!(described.len(), of_kafka.count());
     let retention = &described["retention.ms"];
     assert_eq!(
