@@ -11,13 +11,14 @@ use klamm_record::BatchHeader;
 
 /// The aborted transactions of one partition in a fetch response, whose markers haven't been passed yet.
 #[derive(Debug)]
-pub(super) struct AbortedTransactions {
+pub struct AbortedTransactions {
     /// By producer id, the earliest one last.
     first_offsets: HashMap<i64, Vec<Offset>>,
 }
 
 impl AbortedTransactions {
-    pub(super) fn of(data: &PartitionData) -> AbortedTransactions {
+    /// Those that the broker has listed.
+    pub fn of(data: &PartitionData) -> AbortedTransactions {
         let mut first_offsets: HashMap<i64, Vec<Offset>> = HashMap::new();
         for aborted in data.aborted_transactions.iter().flatten() {
             let of_producer = first_offsets.entry(aborted.producer_id).or_default();
@@ -31,7 +32,7 @@ impl AbortedTransactions {
 
     /// Whether applications don't get the batch: it is a marker, or aborted. Must be called for each batch of the
     /// response, in order.
-    pub(super) fn skips(&mut self, header: &BatchHeader) -> bool {
+    pub fn skips(&mut self, header: &BatchHeader) -> bool {
         let is_marker = header.attributes.is_control();
         if !header.attributes.is_transactional() {
             return is_marker;

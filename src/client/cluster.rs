@@ -24,7 +24,7 @@ use super::{
     TransactionConfig,
 };
 use klamm_model::{BrokerId, Isolation};
-use klamm_protocol::{metadata, Api};
+use klamm_protocol::{metadata, Api, Encoding};
 
 type Opening<'a> = Pin<Box<dyn Future<Output = Result<Arc<Connection>, ClientError>> + Send + 'a>>;
 
@@ -73,6 +73,8 @@ struct Inner {
 enum Access {
     /// At the addresses that they advertise.
     Listeners(Security),
+    /// Likewise, in Kafka's encoding.
+    Kafka(Security),
     /// By their ids, as one of them.
     Nodes(Arc<dyn NodeDialer>),
 }
@@ -124,6 +126,19 @@ impl Client {
             .refresh_cluster()
             .await
             .map_err(bootstrap::with_hint)?;
+        Ok(client)
+    }
+
+    /// For the source of a mirror. Only the requests that Apache Kafka has work, and each address needs its port.
+    #[doc(hidden)]
+    pub async fn connect_to_kafka(
+        config: ClientConfig,
+        security: Security,
+    ) -> Result<Client, ClientError> {
+        let config = config.bounded();
+        let bootstrap = config.bootstrap_addresses()?;
+        let client = Client::new(config, bootstrap, Access::Kafka(security));
+        client.refresh_cluster().await?;
         Ok(client)
     }
 
@@ -251,6 +266,9 @@ impl Client {
             let config = &self.inner.config;
             let connection = match &self.inner.access {
                 Access::Listeners(security) => Connection::open(address, config, security).await?,
+                Access::Kafka(security) => {
+                    Connection::open_in(Encoding::Kafka, address, config, security).await?
+                }
                 Access::Nodes(dialer) => {
                     Connection::open_from_node(address, config, &**dialer).await?
                 }
@@ -262,7 +280,7 @@ impl Client {
     /// The address under which this client knows a broker.
     fn address(&self, broker: &BrokerAddress) -> String {
         match self.inner.access {
-            Access::Listeners(_) => broker.to_string(),
+            Access::Listeners(_) | Access::Kafka(_) => broker.to_string(),
             Access::Nodes(_) => node::address_of(broker.id),
         }
     }

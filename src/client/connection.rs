@@ -7,6 +7,7 @@
 //! has announced because of a quota, since it reads no requests until then.
 
 mod dial;
+mod encoding;
 mod login;
 mod progress;
 mod task;
@@ -26,11 +27,10 @@ use super::node::{self, NodeDialer, NodeRoute};
 use super::{ClientConfig, ClientError, Security};
 use klamm_protocol::fetch::QUOTA_WAIT_MAX;
 use klamm_protocol::kafka::Field;
-use klamm_protocol::{
-    api_versions, decode_response, encode_request, Api, ApiKey, RequestHeader, Segments,
-};
+use klamm_protocol::{api_versions, Api, ApiKey, Encoding, RequestHeader, Segments};
 
 use dial::dial;
+use encoding::{common_versions, decode_response, encode_request, handshake_version};
 use login::Renewal;
 use task::Socket;
 
@@ -50,6 +50,7 @@ pub(super) enum Purpose {
 #[derive(Debug)]
 pub(super) struct Connection {
     address: Arc<str>,
+    encoding: Encoding,
     client_id: String,
     cluster_id: String,
     request_timeout: Duration,
@@ -121,12 +122,22 @@ impl Connection {
         config: &ClientConfig,
         security: &Security,
     ) -> Result<Arc<Connection>, ClientError> {
+        Connection::open_in(Encoding::MessagePack, address, config, security).await
+    }
+
+    /// The same for a listener with this encoding.
+    pub(super) async fn open_in(
+        encoding: Encoding,
+        address: &str,
+        config: &ClientConfig,
+        security: &Security,
+    ) -> Result<Arc<Connection>, ClientError> {
         let dialed = dial(address, security, config.connect_timeout).await;
         let stream = dialed.map_err(|reason| ClientError::Connect {
             address: address.to_string(),
             reason,
         })?;
-        Connection::start(Socket::Dialed(stream), address, config, security).await
+        Connection::start(Socket::Dialed(stream), encoding, address, config, security).await
     }
 
     /// The same for a node that is a client of its own cluster. `address` is from [`node::address_of`].
@@ -143,7 +154,14 @@ impl Connection {
         match dialer.dial(broker).await.map_err(failed)? {
             NodeRoute::Open(socket) => {
                 let no_login = Security::default();
-                Connection::start(Socket::OfNode(socket), address, config, &no_login).await
+                Connection::start(
+                    Socket::OfNode(socket),
+                    Encoding::MessagePack,
+                    address,
+                    config,
+                    &no_login,
+                )
+                .await
             }
             NodeRoute::Listener { address, security } => {
                 Connection::open(&address, config, &security).await
@@ -153,6 +171,7 @@ impl Connection {
 
     async fn start(
         socket: Socket,
+        encoding: Encoding,
         address: &str,
         config: &ClientConfig,
         security: &Security,
@@ -165,6 +184,7 @@ impl Connection {
         let shared = Arc::new(Shared::default());
         tokio::spawn(task::run(
             socket,
+            encoding,
             requests,
             shared.clone(),
             address.to_string(),
@@ -172,10 +192,11 @@ impl Connection {
         let in_flight_max = config.in_flight_max.clamp(1, Semaphore::MAX_PERMITS);
         let mut connection = Connection {
             address: address.into(),
+            encoding,
             client_id: config.client_id.clone(),
             cluster_id: String::new(),
             request_timeout: config.connect_timeout,
-            versions: HashMap::from([(ApiKey::ApiVersions, *ApiKey::ApiVersions.versions().end())]),
+            versions: HashMap::from([(ApiKey::ApiVersions, handshake_version(encoding))]),
             outgoing,
             in_flight: Arc::new(Semaphore::new(in_flight_max)),
             shared,
@@ -184,7 +205,7 @@ impl Connection {
         };
         let response = connection.handshake().await?;
         connection.request_timeout = config.request_timeout;
-        connection.versions = common_versions(&response);
+        connection.versions = common_versions(encoding, &response);
         connection.cluster_id = response.cluster_id;
         let connection = Arc::new(connection);
         connection.log_in(security).await?;
@@ -333,7 +354,7 @@ impl Connection {
             correlation_id,
             client_id: Some(self.client_id.clone()),
         };
-        let segments = encode_request::<A>(&header, request)
+        let segments = encode_request::<A>(self.encoding, &header, request)
             .map_err(|error| ClientError::Invalid(error.to_string()))?;
         pending.last_correlation_id = correlation_id;
         if let Some(call) = call {
@@ -347,8 +368,9 @@ impl Connection {
 
     fn decode<A: Api>(&self, frame: &Bytes) -> Result<A::Response, ClientError> {
         let (address, api) = (&self.address, A::KEY.name());
-        match decode_response::<A>(frame) {
-            Ok((_, Ok(mut response))) => {
+        let version = self.versions.get(&A::KEY).copied().unwrap_or_default();
+        match decode_response::<A>(self.encoding, version, frame) {
+            Ok(Ok(mut response)) => {
                 if let Some(pause) = pause_in(&mut response) {
                     let wait = QUOTA_WAIT_MAX * u32::from(A::KEY == ApiKey::Fetch);
                     let deadline = Instant::now() + pause + wait + self.request_timeout;
@@ -357,7 +379,7 @@ impl Connection {
                 }
                 Ok(response)
             }
-            Ok((_, Err(it))) => Err(ClientError::refused(address, api, it.code, it.message)),
+            Ok(Err(it)) => Err(ClientError::refused(address, api, it.code, it.message)),
             Err(error) => Err(ClientError::garbled(address, api, error)),
         }
     }
@@ -405,18 +427,6 @@ impl<A: Api> Call<A> {
 pub(super) fn pause_in(response: &mut impl Field) -> Option<Duration> {
     let ms = u64::try_from(*response.throttle_time_ms()?).ok()?;
     (ms > 0).then(|| Duration::from_millis(ms))
-}
-
-/// The highest version of each API that both sides support.
-fn common_versions(response: &api_versions::Response) -> HashMap<ApiKey, i16> {
-    let common = response.api_keys.iter().filter_map(|theirs| {
-        let key = ApiKey::from_code(theirs.api_key)?;
-        let ours = key.versions();
-        let version = theirs.max_version.min(*ours.end());
-        let spoken = version >= theirs.min_version && version >= *ours.start();
-        spoken.then_some((key, version))
-    });
-    common.collect()
 }
 
 fn lost(address: &str, reason: &str) -> ClientError {

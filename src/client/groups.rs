@@ -223,7 +223,7 @@ impl Admin {
 
     /// Calls the group's coordinator. Retries while the coordinator moves or loads, or offsets are unstable, which
     /// `code` reads from the response.
-    async fn call_coordinator<A: Api>(
+    pub(super) async fn call_coordinator<A: Api>(
         &self,
         group: &str,
         request: &A::Request,

@@ -116,6 +116,8 @@ mod metadata;
 pub mod node;
 mod partitioner;
 mod producer;
+#[doc(hidden)]
+pub mod raw;
 mod security;
 mod token_file;
 

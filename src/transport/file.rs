@@ -68,6 +68,15 @@ impl TlsFile {
         })
     }
 
+    /// Contents that come from elsewhere, such as a config's value. `name` stands for them in errors.
+    pub fn of_bytes(name: impl Into<PathBuf>, bytes: Vec<u8>) -> TlsFile {
+        TlsFile {
+            path: name.into(),
+            bytes,
+            password: None,
+        }
+    }
+
     /// The password of a PKCS#12 file or an encrypted key. Other files ignore it.
     pub fn with_password(self, password: impl Into<String>) -> TlsFile {
         let password = Some(password.into());

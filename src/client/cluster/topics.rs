@@ -44,7 +44,8 @@ impl Client {
         Ok(self.topics_in(&call.await?))
     }
 
-    fn topics_in(&self, response: &metadata::Response) -> Vec<TopicMetadata> {
+    /// Updates the cache, and returns the topics without an error, sorted by name.
+    pub(crate) fn topics_in(&self, response: &metadata::Response) -> Vec<TopicMetadata> {
         lock(&self.inner.cache).update(response);
         let named = response.topics.iter().filter_map(|topic| {
             let name = topic.name.as_ref()?;

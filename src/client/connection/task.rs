@@ -7,10 +7,11 @@ use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 
+use super::encoding::correlation_id;
 use super::progress::Counted;
 use super::{Outgoing, Shared};
 use crate::node::NodeSocket;
-use klamm_protocol::{response_correlation_id, split_frame, Pieces, ANSWER_BYTES_MAX};
+use klamm_protocol::{split_frame, Encoding, Pieces, ANSWER_BYTES_MAX};
 use klamm_transport::{explain, Stream};
 
 /// How many requests are written at once.
@@ -29,18 +30,21 @@ pub(super) enum Socket {
 /// Reads and writes until either ends or the connection fails.
 pub(super) async fn run(
     socket: Socket,
+    encoding: Encoding,
     requests: mpsc::UnboundedReceiver<Outgoing>,
     shared: Arc<Shared>,
     address: String,
 ) {
     let ended = match socket {
         Socket::Dialed(Stream::Plain(mut socket)) => {
-            transfer(socket.split(), requests, &shared).await
+            transfer(socket.split(), encoding, requests, &shared).await
         }
         Socket::Dialed(Stream::Tls(stream)) => {
-            transfer(tokio::io::split(stream), requests, &shared).await
+            transfer(tokio::io::split(stream), encoding, requests, &shared).await
         }
-        Socket::OfNode(socket) => transfer(tokio::io::split(socket), requests, &shared).await,
+        Socket::OfNode(socket) => {
+            transfer(tokio::io::split(socket), encoding, requests, &shared).await
+        }
     };
     let reason = match ended {
         Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => explain(&error),
@@ -52,11 +56,12 @@ pub(super) async fn run(
 
 async fn transfer(
     (reading, writing): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
+    encoding: Encoding,
     requests: mpsc::UnboundedReceiver<Outgoing>,
     shared: &Shared,
 ) -> io::Result<()> {
     tokio::select! {
-        read = read_responses(reading, shared) => read,
+        read = read_responses(reading, encoding, shared) => read,
         written = write_requests(Counted(writing, &shared.writes), requests) => written,
         overdue = shared.overdue() => Err(overdue),
         () = shared.failed.notified() => Ok(()),
@@ -85,14 +90,18 @@ async fn write_requests(
     Ok(())
 }
 
-async fn read_responses(mut stream: impl AsyncRead + Unpin, shared: &Shared) -> io::Result<()> {
+async fn read_responses(
+    mut stream: impl AsyncRead + Unpin,
+    encoding: Encoding,
+    shared: &Shared,
+) -> io::Result<()> {
     let invalid = |error: String| io::Error::new(io::ErrorKind::InvalidData, error);
     let mut buffer = BytesMut::new();
     loop {
         while let Some(frame) = split_frame(&mut buffer, ANSWER_BYTES_MAX)
             .map_err(|error| invalid(error.to_string()))?
         {
-            let id = response_correlation_id(&frame).map_err(|error| invalid(error.to_string()))?;
+            let id = correlation_id(encoding, &frame).map_err(invalid)?;
             let call = shared.pending().calls.remove(&id);
             let call = call.ok_or_else(|| {
                 invalid(format!("response {id} doesn't match any pending request"))

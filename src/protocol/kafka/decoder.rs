@@ -10,6 +10,8 @@ use thiserror::Error;
 /// Maximum memory for a decoded message in addition to its frame: enough for a Produce request with
 /// 60,000 partitions.
 pub const DECODED_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The same for a response: enough for the metadata of a million partitions.
+const RESPONSE_DECODED_BYTES_MAX: usize = 512 * 1024 * 1024;
 /// Maximum number of unknown tagged fields in one message.
 pub const UNKNOWN_TAGGED_FIELDS_MAX: usize = 1_000;
 
@@ -82,6 +84,15 @@ impl<'f> Decoder<'f> {
             flexible: false,
             budget: DECODED_BYTES_MAX,
             unknown_tags_left: UNKNOWN_TAGGED_FIELDS_MAX,
+        }
+    }
+
+    /// A decoder for a broker's response, which may describe a whole cluster.
+    pub(super) fn of_response(frame: &'f Bytes) -> Decoder<'f> {
+        Decoder {
+            budget: RESPONSE_DECODED_BYTES_MAX,
+            unknown_tags_left: usize::MAX,
+            ..Decoder::new(frame)
         }
     }
 

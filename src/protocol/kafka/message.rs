@@ -9,7 +9,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use super::{DecodeError, Decoder, Encoder, Field, NullableField, Tag};
-use crate::{api_versions, ApiKey, EncodeError, Request, Response, Segments};
+use crate::{api_versions, ApiKey, EncodeError, Request, RequestHeader, Response, Segments};
 use klamm_model::ErrorCode;
 
 /// The header of a request.
@@ -117,6 +117,37 @@ pub fn encode_response(
     out.set_version(version, flexible);
     response.encode_kafka(&mut out);
     out.finish()
+}
+
+/// Encodes a request, whose body `body` writes.
+pub fn encode_request(
+    api: ApiKey,
+    header: &RequestHeader,
+    body: &dyn Fn(&mut Encoder),
+) -> Result<Segments, EncodeError> {
+    let mut out = Encoder::new();
+    header.api_key.encode(&mut out);
+    header.api_version.encode(&mut out);
+    header.correlation_id.encode(&mut out);
+    String::encode_nullable(header.client_id.as_ref(), &mut out);
+    let flexible = api.is_flexible(header.api_version);
+    if flexible {
+        out.tagged_count(0);
+    }
+    out.set_version(header.api_version, flexible);
+    body(&mut out);
+    out.finish()
+}
+
+/// Skips the header of a response frame without its length, and returns the decoder for its body.
+pub fn response_body(api: ApiKey, version: i16, frame: &Bytes) -> Result<Decoder<'_>, DecodeError> {
+    let mut input = Decoder::of_response(frame);
+    i32::decode(&mut input)?;
+    input.set_version(version, api.is_flexible(version));
+    if api != ApiKey::ApiVersions {
+        input.tagged_fields(&mut |_, _| Ok(Tag::Unknown))?;
+    }
+    Ok(input)
 }
 
 impl KafkaError {

@@ -20,4 +20,6 @@ mod tests;
 pub use decoder::{DecodeError, Decoder, Tag};
 pub use encoder::Encoder;
 pub use field::{decode_option, encode_option, is_same, Adapt, Field, NullableField};
-pub use message::{decode_request, encode_response, KafkaError, KafkaHeader};
+pub use message::{
+    decode_request, encode_request, encode_response, response_body, KafkaError, KafkaHeader,
+};
