@@ -28,6 +28,8 @@ pub enum CliError {
     Config(#[from] ConfigError),
     #[error(transparent)]
     Node(#[from] NodeError),
+    #[error(transparent)]
+    Mirror(#[from] klamm_mirror::Error),
     /// `context` is the file, the address or the failed operation.
     #[error("{context}: {error}")]
     Io { context: String, error: io::Error },
@@ -36,6 +38,9 @@ pub enum CliError {
     /// The arguments parse, but contradict each other or the command.
     #[error("{0}")]
     Usage(String),
+    /// A check was carried out, and its answer is no.
+    #[error("{0}")]
+    Negative(String),
     /// Ctrl-C before the command was done.
     #[error("interrupted")]
     Interrupted,
@@ -105,6 +110,7 @@ impl CliError {
         let code = match self {
             CliError::StdoutClosed => return ExitCode::SUCCESS,
             CliError::Usage(_) => 2,
+            CliError::Negative(_) => 3,
             CliError::Interrupted => EXIT_INTERRUPTED,
             _ => 1,
         };

@@ -1,8 +1,8 @@
 //! The command line: one file for each subcommand.
 //!
 //! Commands print results to stdout and everything else to stderr; an error is a single line there.
-//! Exit codes: 0 for success, 1 for a failure, 2 for wrong usage, and 130 when Ctrl-C ended the
-//! command early.
+//! Exit codes: 0 for success, 1 for a failure, 2 for wrong usage, 3 when a check has found a
+//! reason to say no, and 130 when Ctrl-C ended the command early.
 
 mod acl;
 mod actors;
@@ -22,6 +22,7 @@ mod group;
 mod json_record;
 mod lines;
 mod log;
+mod mirror;
 mod output;
 mod perf;
 mod produce;
@@ -33,6 +34,7 @@ mod schema;
 mod secret_file;
 mod security;
 mod server;
+mod signals;
 mod token;
 mod topic;
 mod txn;
@@ -80,6 +82,9 @@ enum Command {
     /// Create, list, pause, restart and delete connectors
     #[command(subcommand)]
     Connect(connect::Command),
+    /// Copy an Apache Kafka cluster into this one at the same offsets, and cut over
+    #[command(subcommand)]
+    Mirror(mirror::Command),
     /// Create, list and delete users, and change their passwords
     #[command(subcommand)]
     User(user::Command),
@@ -142,6 +147,7 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Txn(command) => block_on(txn::run(command)),
         Command::Schema(command) => block_on(schema::run(command)),
         Command::Connect(command) => block_on(connect::run(command)),
+        Command::Mirror(command) => block_on(mirror::run(command)),
         Command::User(command) => block_on(user::run(command)),
         Command::Role(command) => block_on(role::run(command)),
         Command::Token(command) => block_on(token::run(command)),

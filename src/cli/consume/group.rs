@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
-use tokio::signal::unix::{signal, SignalKind};
-
 use super::{Args, Printer};
 use crate::error::CliError;
 use crate::output::Stdout;
+use crate::signals::stop_signal;
 use klamm_client::{
     Assignor, Commits, Consumer, ConsumerConfig, GroupConfig, OffsetReset, StartAt, TopicPartition,
 };
@@ -49,15 +48,6 @@ fn offset_reset(from: StartAt) -> Result<OffsetReset, CliError> {
              --from end are allowed; change committed offsets with `klamm group reset`"
                 .to_owned(),
         )),
-    }
-}
-
-async fn stop_signal() -> Result<(), CliError> {
-    let failed = |error| CliError::io("can't handle signals", error);
-    let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
-    tokio::select! {
-        _ = terminate.recv() => Ok(()),
-        stopped = tokio::signal::ctrl_c() => stopped.map_err(failed),
     }
 }
 

@@ -1,0 +1,95 @@
+//! The mirror's reports for people.
+
+use std::time::Duration;
+
+use klamm_mirror::{GroupReport, Report, TopicState, Verdict};
+
+use crate::output::{counted, thousands, Table, Text};
+
+const MEGABYTE: f64 = 1e6;
+
+/// One line. `bytes` were copied in the time `elapsed`.
+pub fn progress(report: &Report, bytes: u64, elapsed: Duration) -> String {
+    format!(
+        "{}, {}: lag {}, {:.1} MB/s, {:.1} MB copied",
+        topics_in(report, TopicState::Mirror),
+        counted(report.groups.len() as u64, "group"),
+        thousands(report.lag as u64),
+        bytes as f64 / MEGABYTE / elapsed.as_secs_f64(),
+        report.copied_bytes as f64 / MEGABYTE,
+    )
+}
+
+pub fn notes(report: &Report) -> impl Iterator<Item = String> + '_ {
+    report.notes.iter().map(|note| format!("note: {note}"))
+}
+
+pub fn status(report: &Report) -> Text {
+    let state = |state| match state {
+        TopicState::New => "new",
+        TopicState::Mirror => "mirror",
+        TopicState::CutOver => "cut over",
+        TopicState::Failed => "failed",
+    };
+    let mut text = Table::new(&report.topics)
+        .left("TOPIC", |it| it.name.clone())
+        .left("STATE", |it| state(it.state))
+        .right("PARTITIONS", |it| it.partitions.len())
+        .right("LAG", |it| thousands(it.lag as u64))
+        .text();
+    let at_source = |group: &GroupReport| match group.is_active_at_source {
+        true => counted(group.members.len() as u64, "member"),
+        false => "idle".into(),
+    };
+    let groups = Table::new(&report.groups)
+        .left("GROUP", |it| it.name.clone())
+        .left("AT THE SOURCE", at_source)
+        .left("AT THE TARGET", at_target);
+    text.push_paragraph(groups.text_unless_empty());
+    let problems = report.problems.iter().map(|it| format!("problem: {it}"));
+    text.push_paragraph(Text::from_iter(problems.chain(notes(report))));
+    text
+}
+
+fn at_target(group: &GroupReport) -> String {
+    let offsets = match (group.partitions_behind, group.partitions_ahead) {
+        (0, 0) => "same offsets".into(),
+        (0, ahead) => format!("ahead in {}", counted(ahead as u64, "partition")),
+        (behind, _) => format!("behind in {}", counted(behind as u64, "partition")),
+    };
+    match group.has_moved {
+        true => format!("moved, {offsets}"),
+        false => offsets,
+    }
+}
+
+pub fn verified(report: &Report) -> String {
+    let topics = topics_in(report, TopicState::Mirror);
+    let lag = thousands(report.lag as u64);
+    format!("The copied records of {topics} equal the source's. The lag is {lag}.")
+}
+
+pub fn verdict(Verdict { blockers, report }: &Verdict) -> Text {
+    let mut text = Text::from_iter(notes(report));
+    text.push(Text::from_iter(
+        blockers.iter().map(|it| it.message.clone()),
+    ));
+    if blockers.is_empty() {
+        text.push(match report.is_cut_over() {
+            true => format!(
+                "Cut over: {}. Start the clients with Klamm's address.",
+                topics_in(report, TopicState::CutOver)
+            ),
+            false => format!(
+                "It is safe to cut over {}.",
+                topics_in(report, TopicState::Mirror)
+            ),
+        });
+    }
+    text
+}
+
+fn topics_in(report: &Report, state: TopicState) -> String {
+    let topics = report.topics.iter().filter(|topic| topic.state == state);
+    counted(topics.count() as u64, "topic")
+}

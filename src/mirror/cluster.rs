@@ -1,0 +1,96 @@
+//! Either of the two clusters, and the requests that are the same for both.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::future::Future;
+
+use futures_util::stream::{self, StreamExt};
+use klamm_client::raw::Raw;
+use klamm_client::{Client, ClientError, TopicPartition};
+use klamm_model::{ErrorCode, Isolation, Offset, Timestamp};
+use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
+
+use crate::Error;
+
+/// How many topics, groups or partitions are worked on at once, where each takes requests of its own.
+pub const CONCURRENCY: usize = 16;
+
+/// One of the two clusters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// Apache Kafka, or anything with its protocol.
+    Source,
+    /// Klamm.
+    Target,
+}
+
+impl fmt::Display for Side {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Side::Source => "source",
+            Side::Target => "target",
+        })
+    }
+}
+
+/// A place in a partition.
+#[derive(Clone, Copy)]
+pub enum Bound {
+    Start,
+    /// The last stable offset.
+    StableEnd,
+    /// The high watermark.
+    End,
+}
+
+/// A client whose errors say which cluster they are from.
+#[derive(Clone)]
+pub struct Cluster {
+    pub side: Side,
+    pub client: Client,
+}
+
+impl Cluster {
+    pub fn raw(&self) -> Raw<'_> {
+        Raw(&self.client)
+    }
+
+    pub fn failed(&self, error: ClientError) -> Error {
+        Error::Cluster(self.side, error)
+    }
+
+    /// Turns the code of a response into an error.
+    pub fn check(&self, api: &'static str, code: ErrorCode) -> Result<(), Error> {
+        match code {
+            ErrorCode::None => Ok(()),
+            code => Err(self.failed(ClientError::Refused {
+                address: "a broker".into(),
+                api,
+                code,
+                message: String::new(),
+            })),
+        }
+    }
+
+    /// Has a result for each partition.
+    pub async fn offsets(
+        &self,
+        partitions: &[TopicPartition],
+        bound: Bound,
+    ) -> BTreeMap<TopicPartition, Result<Offset, ClientError>> {
+        let (timestamp, isolation): (Timestamp, _) = match bound {
+            Bound::Start => (EARLIEST_TIMESTAMP, Isolation::ReadUncommitted),
+            Bound::StableEnd => (LATEST_TIMESTAMP, Isolation::ReadCommitted),
+            Bound::End => (LATEST_TIMESTAMP, Isolation::ReadUncommitted),
+        };
+        let wanted = partitions.iter().map(|it| (it.clone(), timestamp));
+        let admin = self.client.admin().with_isolation(isolation);
+        admin.find_offsets(wanted.collect()).await
+    }
+}
+
+/// Runs [`CONCURRENCY`] of the futures at a time. The results have any order.
+pub async fn concurrently<F: Future>(futures: impl IntoIterator<Item = F>) -> Vec<F::Output> {
+    let running = stream::iter(futures).buffer_unordered(CONCURRENCY);
+    running.collect().await
+}

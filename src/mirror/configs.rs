@@ -1,0 +1,252 @@
+//! Keeps the configs of the mirror topics equal to their sources'.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use klamm_client::{ClientError, ConfigChange, Resource};
+use klamm_model::{ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
+use klamm_protocol::describe_configs::{self, ConfigSource, RESOURCE_TOPIC};
+use klamm_protocol::incremental_alter_configs::AlterConfigOp;
+
+use crate::cluster::{concurrently, Cluster};
+use crate::log::Cleanup;
+use crate::topics::{Mirrored, Survey};
+use crate::{Error, Report};
+
+pub const CLEANUP_POLICY: &str = "cleanup.policy";
+const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+const TOPICS_PER_REQUEST_MAX: usize = 200;
+
+/// These decide which records are accepted and kept. So they are copied also where the source's brokers set them.
+const INHERITED: [&str; 10] = [
+    CLEANUP_POLICY,
+    "compression.type",
+    "delete.retention.ms",
+    "max.compaction.lag.ms",
+    "max.message.bytes",
+    "message.timestamp.after.max.ms",
+    "message.timestamp.type",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+];
+/// These mean something only in their own cluster.
+const LOCAL: [&str; 4] = [
+    "follower.replication.throttled.replicas",
+    "leader.replication.throttled.replicas",
+    MIRROR_CUT_OVER_CONFIG,
+    MIRROR_SOURCE_CONFIG,
+];
+
+/// A topic's effective configs.
+#[derive(Clone, Debug, Default)]
+pub struct Configs(BTreeMap<String, Entry>);
+
+#[derive(Clone, Debug)]
+struct Entry {
+    value: String,
+    /// Whether the topic sets it, and not the brokers.
+    is_own: bool,
+}
+
+impl Configs {
+    /// Has a result for each topic.
+    pub async fn describe(
+        cluster: &Cluster,
+        topics: &[Arc<str>],
+    ) -> Result<HashMap<String, Result<Configs, Error>>, Error> {
+        let mut all = HashMap::new();
+        for topics in topics.chunks(TOPICS_PER_REQUEST_MAX) {
+            let resources = (topics.iter()).map(|name| describe_configs::DescribeConfigsResource {
+                resource_type: RESOURCE_TOPIC,
+                resource_name: name.to_string(),
+                configuration_keys: None,
+            });
+            let request = describe_configs::Request {
+                resources: resources.collect(),
+                ..Default::default()
+            };
+            let response = cluster.raw().call::<describe_configs::Api>(None, &request);
+            for result in response.await.map_err(|it| cluster.failed(it))?.results {
+                let entries = result.configs.into_iter().filter_map(|config| {
+                    let is_own = config.config_source == ConfigSource::DynamicTopicConfig as i8;
+                    let value = config.value?;
+                    Some((config.name, Entry { value, is_own }))
+                });
+                let checked = cluster.check("DescribeConfigs", result.error_code);
+                all.insert(
+                    result.resource_name,
+                    checked.map(|()| Configs(entries.collect())),
+                );
+            }
+        }
+        Ok(all)
+    }
+
+    /// The topic's own configs.
+    #[cfg(test)]
+    pub fn of(own: &[(&str, &str)]) -> Configs {
+        let entry = |value: &str| Entry {
+            value: value.into(),
+            is_own: true,
+        };
+        Configs(own.iter().map(|it| (it.0.into(), entry(it.1))).collect())
+    }
+
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(|entry| entry.value.trim())
+    }
+
+    pub fn cleanup(&self) -> Cleanup {
+        match self
+            .get(CLEANUP_POLICY)
+            .is_some_and(|it| it.contains("compact"))
+        {
+            true => Cleanup::Compact,
+            false => Cleanup::Delete,
+        }
+    }
+
+    /// What makes the target's configs equal to these. Those that the source doesn't know stay as they are.
+    fn changes_of(&self, target: &Configs) -> Vec<ConfigChange> {
+        let copied = self
+            .0
+            .iter()
+            .filter(|(name, _)| !LOCAL.contains(&name.as_str()));
+        let changes = copied.filter_map(|(name, entry)| {
+            let is_own_there = target.0.get(name).is_some_and(|it| it.is_own);
+            let differs = target.get(name) != self.get(name);
+            let is_inherited = INHERITED.contains(&name.as_str());
+            if entry.is_own && (differs || !is_own_there) || is_inherited && differs {
+                Some((name.clone(), AlterConfigOp::Set, Some(entry.value.clone())))
+            } else {
+                let is_removed = is_own_there && !entry.is_own && !is_inherited;
+                is_removed.then(|| (name.clone(), AlterConfigOp::Delete, None))
+            }
+        });
+        changes.collect()
+    }
+}
+
+/// A config of a topic, with its value.
+type Setting = (Arc<str>, String, Option<String>);
+
+/// Remembers what the target has refused, so that it isn't asked in each round.
+#[derive(Default)]
+pub struct ConfigSync {
+    refused: HashMap<Setting, String>,
+}
+
+impl ConfigSync {
+    pub async fn run(&mut self, target: &Cluster, survey: &Survey, report: &mut Report) {
+        let each = survey.mirrored().map(|topic| async {
+            let name = topic.name().clone();
+            (name, self.sync(target, topic).await)
+        });
+        let mut refused = HashMap::new();
+        for (topic, result) in BTreeMap::from_iter(concurrently(each).await) {
+            let subject = format_args!("topic {topic}");
+            match result {
+                Ok(not_taken) => {
+                    for (setting, reason) in not_taken {
+                        let (name, value) = (&setting.1, setting.2.as_deref().unwrap_or_default());
+                        report.note(
+                            subject,
+                            format_args!("{name}={value} isn't taken: {reason}"),
+                        );
+                        refused.insert(setting, reason);
+                    }
+                }
+                Err(error) => report.problem(subject, target.failed(error)),
+            }
+        }
+        self.refused = refused;
+    }
+
+    /// Returns what the target doesn't take, with the reasons.
+    async fn sync(
+        &self,
+        target: &Cluster,
+        topic: &Mirrored,
+    ) -> Result<Vec<(Setting, String)>, ClientError> {
+        let setting =
+            |(name, _, value): &ConfigChange| (topic.name().clone(), name.clone(), value.clone());
+        let mut changes = topic.source.configs.changes_of(&topic.target.configs);
+        let mut not_taken = Vec::new();
+        changes.retain(|change| {
+            let reason = self.refused.get(&setting(change)).cloned();
+            let reason = reason.or_else(|| exceeds_replicas(change, topic.target.replicas()));
+            reason
+                .map(|it| not_taken.push((setting(change), it)))
+                .is_none()
+        });
+        let (admin, resource) = (
+            target.client.admin(),
+            Resource::Topic(topic.name().to_string()),
+        );
+        if changes.is_empty() || admin.alter_configs(&resource, &changes).await.is_ok() {
+            return Ok(not_taken);
+        }
+        for change in changes.chunks(1) {
+            match admin.alter_configs(&resource, change).await {
+                Err(ClientError::Topic {
+                    code: ErrorCode::InvalidConfig,
+                    message,
+                    ..
+                }) => not_taken.push((setting(&change[0]), message)),
+                other => other?,
+            }
+        }
+        Ok(not_taken)
+    }
+}
+
+fn exceeds_replicas((name, _, value): &ConfigChange, replicas: usize) -> Option<String> {
+    let needed: usize = value.as_ref()?.trim().parse().ok()?;
+    (name == MIN_INSYNC_REPLICAS && needed > replicas)
+        .then(|| format!("the target's replication factor is {replicas}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_defaults(own: &[(&str, &str)], of_brokers: &[(&str, &str)]) -> Configs {
+        let mut configs = Configs::of(of_brokers);
+        configs.0.values_mut().for_each(|it| it.is_own = false);
+        configs.0.extend(Configs::of(own).0);
+        configs
+    }
+
+    #[test]
+    fn own_configs_are_copied_and_of_the_brokers_those_that_decide_about_records() {
+        let source = with_defaults(
+            &[("segment.ms", "5"), (LOCAL[0], "*"), ("flush.ms", "1")],
+            &[
+                ("retention.ms", "-1"),
+                ("retention.bytes", "-1"),
+                ("segment.bytes", "7"),
+                ("preallocate", "false"),
+            ],
+        );
+        let target = with_defaults(
+            &[
+                ("flush.ms", "1"),
+                ("preallocate", "true"),
+                ("only.in.klamm", "x"),
+            ],
+            &[
+                ("segment.ms", "5"),
+                ("retention.ms", "9"),
+                ("retention.bytes", "-1"),
+                ("segment.bytes", "8"),
+            ],
+        );
+        let expected = [
+            ("preallocate".into(), AlterConfigOp::Delete, None),
+            ("retention.ms".into(), AlterConfigOp::Set, Some("-1".into())),
+            ("segment.ms".into(), AlterConfigOp::Set, Some("5".into())),
+        ];
+        assert_eq!(source.changes_of(&target), expected);
+    }
+}

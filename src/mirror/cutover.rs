@@ -1,0 +1,205 @@
+//! The cut-over: waits until nothing uses the source and the target has everything, then makes the mirrors writable.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use klamm_model::{plural, MIRROR_CUT_OVER_CONFIG};
+use serde::Serialize;
+use tokio::time::{sleep, Instant};
+
+use crate::blockers::Watch;
+use crate::cluster::{concurrently, Bound};
+use crate::topics::{set_config, Survey};
+use crate::verify::Verifier;
+use crate::{Blocker, BlockerKind, Depth, Error, Mirror, PartitionReport, Report, TopicState};
+
+const ROUND_PAUSE: Duration = Duration::from_millis(250);
+
+/// How a cut-over decides.
+#[derive(Clone, Copy, Debug)]
+pub struct CutoverSettings {
+    /// How long nothing may have been written or committed at the source.
+    pub quiet: Duration,
+    /// How long to wait for the source's clients to stop. The mirror's own work doesn't time out.
+    pub wait: Duration,
+    /// How many records are compared.
+    pub depth: Depth,
+}
+
+/// Whether it is safe to switch.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Verdict {
+    /// None means that it is safe. The most serious come first.
+    pub blockers: Vec<Blocker>,
+    /// The last round's.
+    #[serde(flatten)]
+    pub report: Report,
+}
+
+/// A mirror that works towards its cut-over. It copies too, whether another one runs or not.
+pub struct Cutover {
+    mirror: Mirror,
+    settings: CutoverSettings,
+    watch: Watch,
+    verifier: Verifier,
+}
+
+impl Cutover {
+    /// Nothing happens before [`Cutover::wait`].
+    pub fn new(mirror: Mirror, settings: CutoverSettings) -> Cutover {
+        Cutover {
+            mirror,
+            settings,
+            watch: Watch::new(settings.quiet),
+            verifier: Verifier::new(settings.depth),
+        }
+    }
+
+    /// Returns when it is safe to switch, when the logs differ, or when the time is over. `progress` gets the verdict of
+    /// each earlier round.
+    ///
+    /// While it waits for clients to stop, it verifies what is copied. So only the last records are left for afterwards.
+    pub async fn wait(&mut self, progress: &mut dyn FnMut(&Verdict)) -> Result<Verdict, Error> {
+        let CutoverSettings { quiet, wait, .. } = self.settings;
+        let (mut deadline, mut failures) = (None, Vec::new());
+        loop {
+            let began = Instant::now();
+            let is_late = deadline.is_some_and(|deadline| began > deadline);
+            let (survey, mut verdict) = match self.round(began).await {
+                Err(Error::Cluster(..)) if deadline.is_some() && !is_late => {
+                    sleep(ROUND_PAUSE).await;
+                    continue;
+                }
+                round => round?,
+            };
+            deadline.get_or_insert(Instant::now() + wait.max(quiet));
+            verdict.blockers.append(&mut failures);
+            verdict.blockers.sort();
+            let is_pending = match verdict.blockers.first().map(|it| it.kind) {
+                None | Some(BlockerKind::Difference) => return Ok(verdict),
+                Some(kind) => kind == BlockerKind::Pending,
+            };
+            if is_late && !is_pending {
+                return Ok(self.with_transactional_ids(verdict).await);
+            }
+            progress(&verdict);
+            if is_pending || wait > quiet {
+                failures = self.verify(&survey, &verdict.report).await;
+            }
+            sleep(ROUND_PAUSE).await;
+        }
+    }
+
+    async fn round(&mut self, began: Instant) -> Result<(Survey, Verdict), Error> {
+        let (survey, report) = self.mirror.round().await?;
+        let mut blockers = self.watch.blockers(&report, began..Instant::now());
+        self.verifier.update(&survey);
+        let is_verified =
+            |(key, it): (_, &PartitionReport)| self.verifier.has_reached(&key, it.target_end);
+        if !report.partitions().all(is_verified) {
+            blockers.push(BlockerKind::Pending.with("comparing the records".into()));
+        }
+        Ok((survey, Verdict { blockers, report }))
+    }
+
+    async fn verify(&mut self, survey: &Survey, report: &Report) -> Vec<Blocker> {
+        let failed = self
+            .verifier
+            .advance(self.mirror.clusters(), survey, report);
+        let blockers = failed.await.into_iter().map(|((topic, partition), error)| {
+            let kind = match error {
+                Error::Diverged(_) => BlockerKind::Difference,
+                _ => BlockerKind::Problem,
+            };
+            kind.with(format!("partition {topic}-{partition}: {error}"))
+        });
+        blockers.collect()
+    }
+
+    /// Names the producers of the open transactions, if the source tells them. Kafka does since 3.0.
+    async fn with_transactional_ids(&self, mut verdict: Verdict) -> Verdict {
+        let open =
+            (verdict.report.partitions()).filter(|(_, it)| it.source_stable_end < it.source_end);
+        let open = BTreeSet::from_iter(open.map(|(partition, _)| partition));
+        let admin = self.mirror.source.client.admin();
+        let transactions = admin.open_transactions(&open).await.unwrap_or_default();
+        let producers = BTreeSet::from_iter(transactions.iter().map(|it| it.producer.id));
+        for found in admin.transactions_of(&producers).await.unwrap_or_default() {
+            let message = format!(
+                "transactional id {}: has an open transaction at the source",
+                found.transactional_id
+            );
+            verdict
+                .blockers
+                .push(BlockerKind::OpenTransaction.with(message));
+        }
+        verdict.blockers.sort();
+        verdict
+    }
+
+    /// Makes the mirrors of a verdict without blockers ordinary topics. It can be repeated after an error.
+    ///
+    /// Nothing keeps a producer from writing to the source at this very moment. That is checked afterwards.
+    pub async fn finish(self, verdict: &mut Verdict) -> Result<(), Error> {
+        assert!(verdict.blockers.is_empty(), "it isn't safe to switch");
+        let (mirror, report) = (&self.mirror, &mut verdict.report);
+        if let Some(registries) = mirror
+            .settings
+            .registries
+            .as_ref()
+            .filter(|_| !report.is_cut_over())
+        {
+            registries.copy_configs(&registries.sync().await?).await?;
+            registries.set_mode("READWRITE").await?;
+        }
+        self.check_unchanged(report, "so nothing was cut over")
+            .await?;
+        let mirrors = (report.topics.iter_mut()).filter(|topic| topic.state == TopicState::Mirror);
+        let each = mirrors.map(|topic| async {
+            set_config(
+                &mirror.target,
+                &topic.name,
+                MIRROR_CUT_OVER_CONFIG,
+                "true".into(),
+            )
+            .await?;
+            topic.state = TopicState::CutOver;
+            Ok::<(), Error>(())
+        });
+        let failed = concurrently(each).await.into_iter().filter_map(Result::err);
+        if let failed @ [first, ..] = &Vec::from_iter(failed)[..] {
+            let topics = plural(failed.len(), "topic");
+            return Err(Error::Failed(format!(
+                "can't cut over {topics}, so run the command again: {first}"
+            )));
+        }
+        let consequence = "during the cut-over. The target is writable, and may lack these records";
+        self.check_unchanged(report, consequence).await
+    }
+
+    async fn check_unchanged(&self, report: &Report, consequence: &str) -> Result<(), Error> {
+        let source = &self.mirror.source;
+        let all = Vec::from_iter(report.partitions().map(|(partition, _)| partition));
+        let ends = source.offsets(&all, Bound::End).await;
+        let mut changed = BTreeSet::new();
+        for (partition, known) in report.partitions() {
+            let end = ends[&partition]
+                .clone()
+                .map_err(|error| source.failed(error))?;
+            if end != known.source_end {
+                let (topic, number) = partition;
+                changed.insert(format!(
+                    "{topic}-{number} from offset {} on",
+                    known.source_end
+                ));
+            }
+        }
+        match changed.is_empty() {
+            true => Ok(()),
+            false => Err(Error::Failed(format!(
+                "the source was written to ({}), {consequence}",
+                Vec::from_iter(changed).join(", ")
+            ))),
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! A partition's log at its leader, in either cluster.
+
+use std::time::Duration;
+
+use klamm_client::{ClientError, TopicPartition};
+use klamm_model::{BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, TopicId};
+use klamm_protocol::fetch::{self, FetchPartition, FetchTopic, PartitionData};
+use tokio::time::{sleep, Instant};
+
+use crate::chunk::Chunk;
+use crate::cluster::{Bound, Cluster};
+use crate::Error;
+
+/// The size of a single read, unless its first batch is larger.
+const READ_BYTES: i32 = 1024 * 1024;
+/// The pause before a read that has returned nothing is repeated.
+const EMPTY_READ_PAUSE: Duration = Duration::from_millis(500);
+
+/// Whether a topic's `cleanup.policy` includes `compact`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cleanup {
+    Delete,
+    Compact,
+}
+
+/// Reads name the leader's epoch. So they fail after an election, which may have truncated the log (KIP-320).
+#[derive(Clone)]
+pub struct Log {
+    pub cluster: Cluster,
+    pub partition: TopicPartition,
+    pub topic_id: TopicId,
+    pub leader: BrokerId,
+    pub cleanup: Cleanup,
+    epoch: LeaderEpoch,
+}
+
+impl Log {
+    /// Finds the leader in metadata that are no older than `since`.
+    pub async fn locate(
+        cluster: &Cluster,
+        partition: &TopicPartition,
+        cleanup: Cleanup,
+        since: Instant,
+    ) -> Result<Log, Error> {
+        let topic = cluster.raw().topic_since(&partition.0, since).await;
+        let topic = topic.map_err(|error| cluster.failed(error))?;
+        let found = topic.partition(partition.1);
+        let found = found.and_then(|it| Some((it.leader?, it.leader_epoch)));
+        let no_leader = || refused(cluster, partition, ErrorCode::LeaderNotAvailable, None);
+        let (leader, epoch) = found.ok_or_else(no_leader)?;
+        Ok(Log {
+            cluster: cluster.clone(),
+            partition: partition.clone(),
+            topic_id: topic.id,
+            leader,
+            cleanup,
+            epoch,
+        })
+    }
+
+    /// Turns the code of a response for this partition into an error.
+    pub fn check(&self, code: ErrorCode, message: Option<String>) -> Result<(), Error> {
+        match code {
+            ErrorCode::None => Ok(()),
+            code => Err(refused(&self.cluster, &self.partition, code, message)),
+        }
+    }
+
+    pub async fn offset(&self, bound: Bound) -> Result<Offset, Error> {
+        let partitions = std::slice::from_ref(&self.partition);
+        let found = self.cluster.offsets(partitions, bound).await;
+        (found[&self.partition].clone()).map_err(|error| self.cluster.failed(error))
+    }
+
+    /// This partition's part of a Fetch.
+    pub fn fetch_from(&self, offset: Offset, bytes_max: i32) -> FetchPartition {
+        FetchPartition {
+            partition: self.partition.1,
+            current_leader_epoch: self.epoch,
+            fetch_offset: offset,
+            partition_max_bytes: bytes_max,
+            ..Default::default()
+        }
+    }
+
+    /// Reads this partition alone, without waiting for records. It gets a batch of any size that way.
+    pub async fn read(&self, from: Offset) -> Result<Chunk, Error> {
+        let (chunk, is_gap) = self.read_once(from).await?;
+        if !is_gap {
+            return Ok(chunk);
+        }
+        // Kafka may remove the last batches of a compacted log, and then returns nothing for their offsets.
+        sleep(EMPTY_READ_PAUSE).await;
+        let (mut again, is_gap) = self.read_once(from).await?;
+        if is_gap {
+            again.next = again.stable_end.min(chunk.stable_end);
+            again.is_compacted = true;
+        }
+        Ok(again)
+    }
+
+    /// Also says whether the log seems to have no batch from there to its stable end. That is believed only of a compacted
+    /// log, which has no remote storage: a read from there may return nothing because it is slow.
+    async fn read_once(&self, from: Offset) -> Result<(Chunk, bool), Error> {
+        let topic = FetchTopic {
+            topic: self.partition.0.to_string(),
+            topic_id: self.topic_id,
+            partitions: vec![self.fetch_from(from, READ_BYTES)],
+        };
+        let request = fetch_request(vec![topic], READ_BYTES, Duration::ZERO);
+        loop {
+            let raw = self.cluster.raw();
+            let response = raw.call::<fetch::Api>(Some(self.leader), &request).await;
+            let response = response.map_err(|error| self.cluster.failed(error))?;
+            self.check(response.error_code, None)?;
+            let mut partitions = response.responses.iter().flat_map(|it| &it.partitions);
+            let data = partitions.next();
+            let is_empty = data.is_none_or(|it| it.records.0.is_empty() && it.error_code.is_ok());
+            if is_empty && response.throttle_time_ms > 0 {
+                sleep(Duration::from_millis(response.throttle_time_ms as u64)).await;
+                continue;
+            }
+            let missing = || Error::Failed("the response to Fetch lacks the partition".into());
+            let chunk = self.chunk_of(data.ok_or_else(missing)?, from)?;
+            let is_gap = is_empty && self.cleanup == Cleanup::Compact && chunk.stable_end > from;
+            return Ok((chunk, is_gap));
+        }
+    }
+
+    pub fn chunk_of(&self, data: &PartitionData, from: Offset) -> Result<Chunk, Error> {
+        self.check(data.error_code, None)?;
+        let side = self.cluster.side;
+        Chunk::of(data, from).map_err(|error| Error::Failed(format!("at the {side}: {error}")))
+    }
+}
+
+/// A Fetch of committed records, without a session.
+pub fn fetch_request(topics: Vec<FetchTopic>, bytes_max: i32, wait: Duration) -> fetch::Request {
+    fetch::Request {
+        max_wait_ms: wait.as_millis() as i32,
+        min_bytes: 1,
+        max_bytes: bytes_max,
+        isolation_level: Isolation::ReadCommitted.code(),
+        topics,
+        ..Default::default()
+    }
+}
+
+fn refused(
+    cluster: &Cluster,
+    (topic, partition): &TopicPartition,
+    code: ErrorCode,
+    message: Option<String>,
+) -> Error {
+    cluster.failed(ClientError::Partition {
+        topic: topic.to_string(),
+        partition: *partition,
+        code,
+        message: message.unwrap_or_default(),
+    })
+}

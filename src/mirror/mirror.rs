@@ -1,0 +1,264 @@
+//! A round: compares the two clusters, changes the target, and reports.
+
+use std::time::Duration;
+
+use klamm_client::{Client, ClientError, TopicPartition};
+use klamm_model::{Offset, SCHEMAS_TOPIC};
+use tokio::time::Instant;
+
+use crate::acls::AclSync;
+use crate::cluster::{Bound, Cluster};
+use crate::configs::ConfigSync;
+use crate::copy::Copiers;
+use crate::groups::{self, Group, OffsetSync};
+use crate::topics::{Standing, Survey};
+use crate::verify::Verifier;
+use crate::{Depth, Error, PartitionReport, Registries, Report, Selection, Side};
+use crate::{TopicReport, TopicState};
+
+/// Topics that begin like this belong to the brokers of their cluster.
+const INTERNAL_PREFIXES: [&str; 2] = ["__", "_klamm_"];
+/// How often schemas are copied over REST, which lists all of them.
+const SCHEMAS_INTERVAL: Duration = Duration::from_secs(15);
+
+/// What is mirrored.
+#[derive(Clone)]
+pub struct Settings {
+    /// The brokers' internal topics are never mirrored.
+    pub topics: Selection,
+    /// The groups whose offsets are copied.
+    pub groups: Selection,
+    /// Of new topics. `None` for the source's, as far as the target has brokers.
+    pub replication_factor: Option<i16>,
+    /// Whether ACLs are copied.
+    pub copies_acls: bool,
+    /// Copies schemas over REST, instead of the topic `_schemas`.
+    pub registries: Option<Registries>,
+}
+
+impl Settings {
+    pub(crate) fn selects_topic(&self, name: &str) -> bool {
+        let is_internal = INTERNAL_PREFIXES.iter().any(|it| name.starts_with(it));
+        let is_replaced = name == SCHEMAS_TOPIC && self.registries.is_some();
+        self.topics.has(name) && !is_internal && !is_replaced
+    }
+}
+
+/// Copies from one cluster to another. Records are copied in the background from the first [`Mirror::sync`] on, until this
+/// is dropped.
+pub struct Mirror {
+    pub(crate) source: Cluster,
+    pub(crate) target: Cluster,
+    pub(crate) settings: Settings,
+    copiers: Copiers,
+    configs: ConfigSync,
+    offsets: OffsetSync,
+    acls: AclSync,
+    /// When schemas were last copied without an error.
+    schemas_copied: Option<Instant>,
+}
+
+impl Mirror {
+    /// `source` is from [`SourceConfig::connect`](crate::SourceConfig::connect).
+    pub fn new(source: Client, target: Client, settings: Settings) -> Mirror {
+        let [source, target] = [(Side::Source, source), (Side::Target, target)]
+            .map(|(side, client)| Cluster { side, client });
+        Mirror {
+            copiers: Copiers::new(source.clone(), target.clone()),
+            source,
+            target,
+            settings,
+            configs: ConfigSync::default(),
+            offsets: OffsetSync::default(),
+            acls: AclSync::default(),
+            schemas_copied: None,
+        }
+    }
+
+    /// Compares the clusters, and changes nothing.
+    pub async fn status(&self) -> Result<Report, Error> {
+        let mut report = self.measure(&self.survey().await?).await;
+        let groups = self.observe_groups(&mut report).await;
+        report.groups = groups.into_iter().map(Group::into_report).collect();
+        Ok(report)
+    }
+
+    /// Compares the records that have been copied so far. Returns the differences too.
+    pub async fn verify(&self, depth: Depth) -> Result<(Report, Vec<String>), Error> {
+        let survey = self.survey().await?;
+        let mut report = self.measure(&survey).await;
+        let (mut verifier, mut differences) = (Verifier::new(depth), Vec::new());
+        for ((topic, partition), error) in verifier.advance(self.clusters(), &survey, &report).await
+        {
+            let subject = format_args!("partition {topic}-{partition}");
+            match error {
+                Error::Diverged(_) => differences.push(format!("{subject}: {error}")),
+                error => report.problem(subject, error),
+            }
+        }
+        Ok((report, differences))
+    }
+
+    /// Creates what is new at the source, and copies configs, offsets, ACLs and schemas. Call it every few seconds.
+    pub async fn sync(&mut self) -> Result<Report, Error> {
+        Ok(self.round().await?.1)
+    }
+
+    pub(crate) async fn round(&mut self) -> Result<(Survey, Report), Error> {
+        let survey = self.prepare_topics().await?;
+        self.copiers.update(&survey);
+        let mut report = self.measure(&survey).await;
+        self.configs.run(&self.target, &survey, &mut report).await;
+        let mut groups = self.observe_groups(&mut report).await;
+        self.offsets
+            .run(&self.target, &mut groups, &mut report)
+            .await;
+        report.groups = groups.into_iter().map(Group::into_report).collect();
+        if survey.mirrored().next().is_some() {
+            self.sync_acls(&mut report).await;
+            self.sync_schemas(&mut report).await;
+        }
+        self.copiers.report(&mut report);
+        Ok((survey, report))
+    }
+
+    pub(crate) fn clusters(&self) -> [&Cluster; 2] {
+        [&self.source, &self.target]
+    }
+
+    async fn survey(&self) -> Result<Survey, Error> {
+        Survey::take(self.clusters(), &|name| self.settings.selects_topic(name)).await
+    }
+
+    async fn prepare_topics(&self) -> Result<Survey, Error> {
+        let mut survey = self.survey().await?;
+        let replication_factor = self.settings.replication_factor;
+        let prepared = survey
+            .prepare_target(&self.target, replication_factor)
+            .await;
+        if prepared.iter().any(|(_, result)| result.is_ok()) {
+            survey = self.survey().await?;
+        }
+        for (name, result) in prepared {
+            if let Err(error) = result {
+                survey
+                    .topics
+                    .insert(name, Standing::Failed(error.to_string()));
+            }
+        }
+        Ok(survey)
+    }
+
+    /// The report of the topics, with their offsets.
+    async fn measure(&self, survey: &Survey) -> Report {
+        let all = Vec::from_iter(survey.mirrored().flat_map(|topic| topic.partitions()));
+        // In this order the target is never ahead, and a stable end never beyond the end.
+        let (target, source) = (&self.target, &self.source);
+        let mut found = Vec::new();
+        for (cluster, bound) in [
+            (target, Bound::Start),
+            (target, Bound::End),
+            (source, Bound::Start),
+            (source, Bound::StableEnd),
+            (source, Bound::End),
+        ] {
+            found.push((cluster, cluster.offsets(&all, bound).await));
+        }
+        let offsets = |partition: &TopicPartition| {
+            let get = |index: usize| {
+                let (cluster, offsets) = &found[index];
+                let offset: &Result<Offset, ClientError> = &offsets[partition];
+                offset.clone().map_err(|error| cluster.failed(error))
+            };
+            let (target_end, source_start, source_end) = (get(1)?, get(2)?, get(4)?);
+            Ok::<_, Error>(PartitionReport {
+                partition: partition.1,
+                source_start,
+                source_stable_end: get(3)?,
+                source_end,
+                target_start: get(0)?,
+                target_end,
+                lag: (source_end - target_end.max(source_start)).max(0),
+            })
+        };
+        let mut report = Report::default();
+        for (name, standing) in &survey.topics {
+            let (subject, mut partitions) = (format_args!("topic {name}"), Vec::new());
+            let state = match standing {
+                Standing::Missing(_) | Standing::Unmarked(_) => TopicState::New,
+                Standing::CutOver => TopicState::CutOver,
+                Standing::Failed(reason) => {
+                    report.problem(subject, reason);
+                    TopicState::Failed
+                }
+                Standing::Mirrored(topic) => {
+                    for partition in topic.partitions() {
+                        match offsets(&partition) {
+                            Ok(offsets) => partitions.push(offsets),
+                            Err(error) => report.problem(subject, error),
+                        }
+                    }
+                    match topic.lacks_partitions() {
+                        true => TopicState::New,
+                        false => TopicState::Mirror,
+                    }
+                }
+            };
+            let (name, lag) = (name.clone(), partitions.iter().map(|it| it.lag).sum());
+            report.lag += lag;
+            (report.topics).push(TopicReport {
+                name,
+                state,
+                lag,
+                partitions,
+            });
+        }
+        report.problems.dedup();
+        self.note_omissions(survey, &mut report);
+        report
+    }
+
+    fn note_omissions(&self, survey: &Survey, report: &mut Report) {
+        if survey.topics.is_empty() {
+            report.problem(
+                "topics",
+                "none that the source shows to this user is selected",
+            );
+        }
+        let copies_schemas =
+            self.settings.registries.is_some() || survey.topics.contains_key(SCHEMAS_TOPIC);
+        if survey.has_schemas_topic && !copies_schemas {
+            report.note(
+                "schemas",
+                format_args!("the topic {SCHEMAS_TOPIC} isn't selected"),
+            );
+        }
+    }
+
+    async fn observe_groups(&self, report: &mut Report) -> Vec<Group> {
+        let observed = groups::observe(self.clusters(), &self.settings.groups, report).await;
+        observed.unwrap_or_else(|error| {
+            report.problem("groups", error);
+            Vec::new()
+        })
+    }
+
+    async fn sync_acls(&mut self, report: &mut Report) {
+        if self.settings.copies_acls {
+            let clusters = [&self.source, &self.target];
+            if let Err(error) = self.acls.run(clusters, &self.settings, report).await {
+                report.problem("ACLs", format_args!("{error}. --no-acls leaves them out"));
+            }
+        }
+    }
+
+    async fn sync_schemas(&mut self, report: &mut Report) {
+        let is_due = (self.schemas_copied).is_none_or(|at| at.elapsed() > SCHEMAS_INTERVAL);
+        if let Some(registries) = self.settings.registries.as_ref().filter(|_| is_due) {
+            match registries.sync().await {
+                Ok(_) => self.schemas_copied = Some(Instant::now()),
+                Err(error) => report.problem("schemas", error),
+            }
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! What a round has found. The fields' names are those of `--output json`.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::Arc;
+
+use klamm_client::TopicPartition;
+use klamm_model::Offset;
+use serde::Serialize;
+
+/// The state of everything that is selected.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Report {
+    /// The sum of the topics' lags.
+    pub lag: i64,
+    /// The size of the batches that this process has copied.
+    pub copied_bytes: u64,
+    /// Sorted by name.
+    pub topics: Vec<TopicReport>,
+    /// The groups that have offsets or members in the mirror topics at the source, sorted by name.
+    pub groups: Vec<GroupReport>,
+    /// What keeps something from being copied. Each prevents the cut-over.
+    pub problems: Vec<String>,
+    /// What was left out, and doesn't prevent the cut-over.
+    pub notes: Vec<String>,
+}
+
+/// A selected topic.
+#[derive(Clone, Debug, Serialize)]
+pub struct TopicReport {
+    /// The same in both clusters.
+    pub name: Arc<str>,
+    /// How far it has got.
+    pub state: TopicState,
+    /// The sum of the partitions' lags.
+    pub lag: i64,
+    /// Empty unless it is mirrored. A problem names each that is missing.
+    pub partitions: Vec<PartitionReport>,
+}
+
+/// How far a topic has got.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TopicState {
+    /// The target has no mirror of it yet, or one with too few partitions.
+    New,
+    /// The target has a read-only copy.
+    Mirror,
+    /// The copy is an ordinary topic now.
+    CutOver,
+    /// A problem says why it can't be mirrored.
+    Failed,
+}
+
+/// A partition of a mirror topic.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct PartitionReport {
+    /// Its number.
+    pub partition: i32,
+    /// The source's first offset.
+    pub source_start: Offset,
+    /// The source's last stable offset. Below its end a transaction is open, and the mirror waits there.
+    pub source_stable_end: Offset,
+    /// The source's high watermark.
+    pub source_end: Offset,
+    /// The target's first offset.
+    pub target_start: Offset,
+    /// The target's high watermark.
+    pub target_end: Offset,
+    /// The number of the source's offsets that the target lacks.
+    pub lag: i64,
+}
+
+/// A consumer group, as far as it concerns the mirror topics.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct GroupReport {
+    /// The same in both clusters.
+    pub name: String,
+    /// Whether it has members at the source that read mirror topics.
+    pub is_active_at_source: bool,
+    /// These members, if the source describes them.
+    pub members: Vec<Member>,
+    /// Whether an open transaction at the source has offsets of the group.
+    pub has_pending_offsets: bool,
+    /// Whether it has had members at the target. The mirror then changes none of its offsets there.
+    pub has_moved: bool,
+    /// The number of partitions in which the target has a lower offset than the source, or none.
+    pub partitions_behind: usize,
+    /// The number of partitions in which the target has a higher offset than the source.
+    pub partitions_ahead: usize,
+    #[serde(skip)]
+    pub(crate) source_offsets: Vec<Offset>,
+}
+
+/// A member of a group.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Member {
+    /// Its `client.id`.
+    pub client_id: String,
+    /// Where it connects from.
+    pub host: String,
+}
+
+impl Report {
+    /// Whether there are topics, and all of them are cut over.
+    pub fn is_cut_over(&self) -> bool {
+        let is_cut_over = |topic: &TopicReport| topic.state == TopicState::CutOver;
+        !self.topics.is_empty() && self.topics.iter().all(is_cut_over)
+    }
+
+    pub(crate) fn problem(&mut self, subject: impl Display, reason: impl Display) {
+        self.problems.push(format!("{subject}: {reason}"));
+    }
+
+    pub(crate) fn note(&mut self, subject: impl Display, text: impl Display) {
+        self.notes.push(format!("{subject}: {text}"));
+    }
+
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &PartitionReport)> {
+        self.topics.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(|it| ((topic.name.clone(), it.partition), it))
+        })
+    }
+
+    pub(crate) fn target_ends(&self) -> BTreeMap<TopicPartition, Offset> {
+        let ends = self.partitions().map(|(key, it)| (key, it.target_end));
+        ends.collect()
+    }
+}

@@ -1,0 +1,161 @@
+//! Copies schemas with their ids from a registry's REST API, for sources whose topic `_schemas` can't be read.
+//!
+//! The target's registry accepts given ids only in the mode IMPORT, in which it assigns none of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use klamm_rest::{Endpoint, Method, Request, RestError};
+use serde::{Deserialize, Serialize};
+use serde_json::{json, Map, Value};
+
+use crate::{Error, Side};
+
+/// How many schemas, with their texts, are requested at once.
+const PAGE: usize = 500;
+/// The prefix `:*:`, which selects the subjects of all contexts.
+const ALL_CONTEXTS: &str = "subjectPrefix=%3A*%3A";
+
+/// The schema registries of the two sides.
+#[derive(Clone)]
+pub struct Registries {
+    /// Any registry with Confluent's API.
+    pub source: Endpoint,
+    /// The target's own.
+    pub target: Endpoint,
+}
+
+/// A version of a subject, as it is listed and as it is imported.
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Version {
+    #[serde(skip_serializing)]
+    subject: String,
+    version: u32,
+    id: u32,
+    schema: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    schema_type: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    references: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    metadata: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rule_set: Option<Value>,
+    /// Softly, so that its records can still be read.
+    #[serde(skip)]
+    is_deleted: bool,
+}
+
+/// By subject and number.
+type Versions = BTreeMap<(String, u32), Version>;
+
+impl Registries {
+    /// Imports the versions that the target lacks, and deletes softly what the source has. Returns the subjects.
+    pub(crate) async fn sync(&self) -> Result<BTreeSet<String>, Error> {
+        let source = versions(&self.source).await.map_err(at(Side::Source))?;
+        let target = versions(&self.target).await.map_err(at(Side::Target))?;
+        check_same_ids(&source, &target)?;
+        // A schema is younger than those that it refers to.
+        let mut by_age = Vec::from_iter(source.iter().map(|(key, it)| (it, target.get(key))));
+        by_age.sort_by_key(|(version, _)| version.id);
+        let missing = Vec::from_iter(by_age.iter().filter(|(_, there)| there.is_none()));
+        if !missing.is_empty() {
+            self.set_mode("IMPORT").await?;
+        }
+        let mut imported = Ok(());
+        for (version, _) in missing {
+            let path = ["subjects", &version.subject, "versions"];
+            let request = Request::post(&path, "", json!(version).to_string());
+            // One that fails doesn't hold up the others, of which it may need one.
+            imported = imported.and(self.change(&version.subject, request).await);
+        }
+        imported?;
+        for (version, there) in by_age.iter().rev() {
+            if version.is_deleted && there.is_none_or(|it| !it.is_deleted) {
+                let number = version.version.to_string();
+                let path = ["subjects", &version.subject, "versions", &number];
+                self.change(&version.subject, Request::delete(&path, ""))
+                    .await?;
+            }
+        }
+        Ok(source.into_keys().map(|(subject, _)| subject).collect())
+    }
+
+    /// Copies the global config and those of the subjects, which decide about new schemas.
+    pub(crate) async fn copy_configs(&self, subjects: &BTreeSet<String>) -> Result<(), Error> {
+        let of_subjects = subjects.iter().map(|subject| vec!["config", subject]);
+        for path in [vec!["config"]].into_iter().chain(of_subjects) {
+            let response = self.source.send(Request::get(&path, "")).await;
+            let config = response.and_then(|it| it.found::<Map<String, Value>>());
+            let Some(mut config) = config.map_err(at(Side::Source))? else {
+                continue;
+            };
+            let level = config.remove("compatibilityLevel");
+            config.extend(level.map(|level| ("compatibility".to_owned(), level)));
+            let request = Request::new(Method::PUT, &path, "").with_body(Value::from(config));
+            self.change(&path.join(" of "), request).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn set_mode(&self, mode: &str) -> Result<(), Error> {
+        let request = Request::new(Method::PUT, &["mode"], "force=true");
+        self.change("mode", request.with_body(json!({ "mode": mode })))
+            .await
+    }
+
+    async fn change(&self, what: &str, request: Request) -> Result<(), Error> {
+        let changed = self.target.send(request).await.and_then(|it| it.success());
+        changed.map_err(|error| Error::Failed(format!("{what}: {}", at(Side::Target)(error))))
+    }
+}
+
+fn check_same_ids(source: &Versions, target: &Versions) -> Result<(), Error> {
+    for (key @ (subject, number), version) in source {
+        if let Some(there) = target.get(key).filter(|there| there.id != version.id) {
+            return Err(Error::Failed(format!(
+                "version {number} of {subject} has the id {} at the source, and {} at the target. Delete it there permanently",
+                version.id, there.id
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn at(side: Side) -> impl Fn(RestError) -> Error {
+    move |error| Error::Registry(side, error)
+}
+
+async fn versions(registry: &Endpoint) -> Result<Versions, RestError> {
+    // In this order, a version that is registered meanwhile isn't taken for deleted.
+    let mut all = list(registry, "deleted=true").await?;
+    let live = list(registry, "deleted=false").await?;
+    (all.iter_mut()).for_each(|(key, version)| version.is_deleted = !live.contains_key(key));
+    Ok(all)
+}
+
+/// Pages overlap. Otherwise a deletion between two would hide a version.
+async fn list(registry: &Endpoint, filter: &str) -> Result<Versions, RestError> {
+    let mut all = Versions::new();
+    // A registry without contexts takes the prefix literally.
+    for prefix in [ALL_CONTEXTS, "subjectPrefix="] {
+        let mut offset = 0;
+        loop {
+            let query = format!("{filter}&{prefix}&offset={offset}&limit={PAGE}");
+            let response = registry.send(Request::get(&["schemas"], &query)).await?;
+            let (page, known): (Vec<Version>, _) = (response.json()?, all.len());
+            offset += page.len() - page.len() / 10;
+            all.extend(
+                page.into_iter()
+                    .map(|it| ((it.subject.clone(), it.version), it)),
+            );
+            if all.len() == known {
+                break;
+            }
+        }
+        if !all.is_empty() {
+            break;
+        }
+    }
+    Ok(all)
+}

@@ -1,0 +1,199 @@
+//! Reads a partition from both clusters, and compares its records.
+
+mod comparison;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use klamm_client::TopicPartition;
+use klamm_model::{Offset, TopicId};
+use klamm_record::Batch;
+
+use crate::cluster::{concurrently, Bound, Cluster};
+use crate::log::{Cleanup, Log};
+use crate::topics::Survey;
+use crate::{Error, Report};
+use comparison::Comparison;
+
+/// How many offsets at the end of a log are compared to find out whether the source has replaced records. It can replace
+/// only all records from some offset on.
+const TAIL_OFFSETS: i64 = 1000;
+
+/// How much of each partition is compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Depth {
+    /// Every record.
+    All,
+    /// The last records. Compacted topics are still compared as a whole, since any key may have missed its tombstone.
+    Quick,
+}
+
+/// The comparison of one partition, which continues as the target grows.
+pub struct Verification {
+    depth: Depth,
+    /// Where the compared stretches end. `None` before the first one.
+    next: Option<Offset>,
+    /// Up to where the logs are known to agree.
+    verified_to: Option<Offset>,
+    comparison: Comparison,
+}
+
+impl Verification {
+    pub fn new(cleanup: Cleanup, depth: Depth) -> Verification {
+        Verification {
+            depth,
+            next: None,
+            verified_to: None,
+            comparison: Comparison::new(cleanup),
+        }
+    }
+
+    /// Compares the logs up to `end`, which the target has reached.
+    pub async fn advance(&mut self, source: &Log, target: &Log, end: Offset) -> Result<(), Error> {
+        // The target follows the source, so it is asked first.
+        let target_start = target.offset(Bound::Start).await?;
+        let start = source.offset(Bound::Start).await?;
+        if target_start > start {
+            return Err(Error::Diverged(format!(
+                "the target begins at offset {target_start}, but the source at {start}"
+            )));
+        }
+        let first = match (self.depth, source.cleanup) {
+            (Depth::Quick, Cleanup::Delete) => end + -TAIL_OFFSETS,
+            _ => start,
+        };
+        let next = self.next.insert(self.next.unwrap_or(first).max(start));
+        compare(&mut self.comparison, source, target, next, end).await?;
+
+        let (mut later, mut start) = (*next, start);
+        while !self.comparison.is_settled() {
+            let chunk = source.read(later).await?;
+            self.comparison.add_later(&chunk.batches)?;
+            start = start.max(chunk.log_start);
+            if chunk.next >= chunk.stable_end {
+                break;
+            }
+            later = advanced(source, later, chunk.next)?;
+        }
+        self.comparison.check_last_values(start)?;
+        self.verified_to = Some(end);
+        Ok(())
+    }
+}
+
+/// Fails if the logs differ in the last of these offsets.
+pub async fn check_tail(source: &Log, target: &Log, offsets: Range<Offset>) -> Result<(), Error> {
+    let mut next = offsets.start.max(offsets.end + -TAIL_OFFSETS);
+    let mut comparison = Comparison::new(source.cleanup);
+    compare(&mut comparison, source, target, &mut next, offsets.end).await
+}
+
+/// Compares the logs from `next` to `end`, and moves `next` along.
+async fn compare(
+    comparison: &mut Comparison,
+    source: &Log,
+    target: &Log,
+    next: &mut Offset,
+    end: Offset,
+) -> Result<(), Error> {
+    let [mut source, mut target] = [source, target].map(|log| Cursor {
+        log,
+        batches: Vec::new(),
+        read_to: *next,
+    });
+    while *next < end {
+        tokio::try_join!(source.read_past(*next), target.read_past(*next))?;
+        let to = end.min(source.read_to).min(target.read_to);
+        comparison.add(*next..to, source.before(to), target.before(to))?;
+        *next = to;
+    }
+    Ok(())
+}
+
+/// The batches of a log that are read, but not compared to their end.
+struct Cursor<'a> {
+    log: &'a Log,
+    batches: Vec<Batch>,
+    read_to: Offset,
+}
+
+impl Cursor<'_> {
+    async fn read_past(&mut self, offset: Offset) -> Result<(), Error> {
+        (self.batches).retain(|batch| batch.header().next_offset() > offset);
+        if self.read_to <= offset {
+            let chunk = self.log.read(offset).await?;
+            self.read_to = advanced(self.log, offset, chunk.next)?;
+            self.batches = chunk.batches;
+        }
+        Ok(())
+    }
+
+    fn before(&self, offset: Offset) -> &[Batch] {
+        let is_before = |batch: &Batch| batch.header().base_offset < offset;
+        &self.batches[..self.batches.partition_point(is_before)]
+    }
+}
+
+/// Returns `next`, unless a read from `from` has got nowhere.
+fn advanced(log: &Log, from: Offset, next: Offset) -> Result<Offset, Error> {
+    let side = log.cluster.side;
+    let stuck = || Error::Failed(format!("the {side} returns nothing from offset {from} on"));
+    (next > from).then_some(next).ok_or_else(stuck)
+}
+
+/// The verifications of all mirrored partitions.
+pub struct Verifier {
+    depth: Depth,
+    /// Each with the id of the topic at the target.
+    partitions: BTreeMap<TopicPartition, (TopicId, Verification)>,
+}
+
+impl Verifier {
+    pub fn new(depth: Depth) -> Verifier {
+        let partitions = BTreeMap::new();
+        Verifier { depth, partitions }
+    }
+
+    /// Forgets what was verified of topics that have been replaced at the target since.
+    pub fn update(&mut self, survey: &Survey) {
+        let mut before = std::mem::take(&mut self.partitions);
+        for topic in survey.mirrored() {
+            let (id, cleanup) = (topic.target.metadata.id, topic.source.configs.cleanup());
+            for partition in topic.partitions() {
+                let known = before.remove(&partition).filter(|(of, _)| *of == id);
+                let new = || (id, Verification::new(cleanup, self.depth));
+                self.partitions.insert(partition, known.unwrap_or_else(new));
+            }
+        }
+    }
+
+    /// Compares the partitions up to the target's ends in the report. Returns those that fail, in order.
+    pub async fn advance(
+        &mut self,
+        [source, target]: [&Cluster; 2],
+        survey: &Survey,
+        report: &Report,
+    ) -> BTreeMap<TopicPartition, Error> {
+        self.update(survey);
+        let ends = &report.target_ends();
+        let each = (self.partitions.iter_mut()).filter_map(|(partition, (_, verification))| {
+            let end = *ends.get(partition)?;
+            let cleanup = survey.mirror(&partition.0)?.source.configs.cleanup();
+            (verification.verified_to != Some(end)).then_some(async move {
+                let compared = async {
+                    let source = Log::locate(source, partition, cleanup, survey.began).await?;
+                    let target = Log::locate(target, partition, cleanup, survey.began).await?;
+                    verification.advance(&source, &target, end).await
+                };
+                Some((partition.clone(), compared.await.err()?))
+            })
+        });
+        concurrently(each).await.into_iter().flatten().collect()
+    }
+
+    /// Whether the partition is known to agree with its source up to this offset.
+    pub fn has_reached(&self, partition: &TopicPartition, end: Offset) -> bool {
+        let found = self.partitions.get(partition);
+        found.is_some_and(|(_, verification)| verification.verified_to == Some(end))
+    }
+}
