@@ -4,10 +4,20 @@ pub mod file;
 mod listener_tls;
 pub mod logs;
 pub mod postgres;
+pub mod s3;
+#[cfg(test)]
+mod sink_fixtures;
 pub mod syslog;
+mod zone;
 
 use klamm_connect::Connector;
 
 /// All connectors.
-pub static CONNECTORS: &[&Connector] =
-    &[&file::SOURCE, &file::SINK, &logs::SOURCE, &syslog::SOURCE];
+pub static CONNECTORS: &[&Connector] = &[
+    &file::SOURCE,
+    &file::SINK,
+    &logs::SOURCE,
+    &postgres::sink::SINK,
+    &s3::SINK,
+    &syslog::SOURCE,
+];

@@ -4,3 +4,4 @@ pub mod connection;
 #[cfg(test)]
 #[path = "../../../tests/connect/servers/postgresql.rs"]
 mod server;
+pub mod sink;

@@ -1,0 +1,162 @@
+//! The PostgreSQL sink: writes each record to a table exactly once.
+//!
+//! The [`Planner`] turns each record into one statement with parameters. A batch of them is sent in one round trip and
+//! in the order of the records, in a transaction that also advances the [`Offsets`].
+
+mod fields;
+mod keys;
+mod names;
+mod offsets;
+mod placeholder;
+mod plan;
+mod table;
+#[cfg(test)]
+mod tests;
+mod text;
+mod time;
+mod transaction;
+mod types;
+mod url;
+
+use klamm_connect::{
+    async_trait, ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result,
+    Sandbox, Settings, Sink, TaskContext, TopicPartition,
+};
+
+use super::connection::Connection;
+use keys::Options;
+use offsets::Offsets;
+use plan::{Batch, Planner};
+use transaction::{Constraints, Refusal};
+
+/// Takes the configs of Confluent's JDBC sink, if their URL is one of PostgreSQL.
+pub static SINK: Connector = Connector::sink::<PostgresSink>(Plugin::new(
+    "io.confluent.connect.jdbc.JdbcSinkConnector",
+    keys::KEYS,
+));
+
+struct PostgresSink {
+    context: TaskContext,
+    options: Options,
+    connection: Connection,
+    offsets: Offsets,
+    has_warned_of_missing_rows: bool,
+}
+
+impl PostgresSink {
+    async fn put_batch(&mut self, records: &[Record]) -> Result<()> {
+        let mut planner = Planner::new(&self.options, self.offsets.table_id());
+        let mut positions = Positions::new();
+        for record in records {
+            match planner.add(record, &mut self.connection).await {
+                Err(error) if error.kind() == ErrorKind::Data => {
+                    self.context.reject(record, error).await?;
+                }
+                result => result?,
+            }
+            if let Some(origin) = &record.origin {
+                positions.insert(origin.partition.clone(), origin.offset + 1);
+            }
+        }
+        self.commit(&planner.finish(), &positions).await
+    }
+
+    /// A deferred constraint fails only at the end, and doesn't say for which row. Then the batch is written again, with
+    /// a check after each row.
+    async fn commit(&mut self, batch: &Batch<'_>, positions: &Positions) -> Result<()> {
+        for constraints in [Constraints::AsDeclared, Constraints::Immediate] {
+            transaction::begin(&mut self.connection, constraints).await?;
+            self.offsets
+                .advance(&mut self.connection, positions)
+                .await?;
+            let outcome = transaction::apply(&mut self.connection, batch).await?;
+            if !outcome.refused.is_empty() && !transaction::check(&mut self.connection).await? {
+                continue;
+            }
+            // Before the commit, so that a crash can't lose a dead letter.
+            for (record, refusal) in outcome.refused {
+                self.context.reject(record, self.explain(refusal)).await?;
+            }
+            if transaction::commit(&mut self.connection).await? {
+                self.offsets.committed(positions);
+                self.warn_of_missing_rows(outcome.missed);
+                return Ok(());
+            }
+        }
+        Err(Error::fatal("the database refuses to commit a batch"))
+    }
+
+    fn explain(&self, refusal: Refusal) -> Error {
+        match refusal {
+            Refusal::Database(error) if self.options.hides_values => Error::data(format!(
+                "PostgreSQL refuses the row (SQLSTATE {})",
+                error.state
+            )),
+            Refusal::Database(error) => Error::data(error),
+            Refusal::NoRow => placeholder::unavailable("the table has no row with this key"),
+        }
+    }
+
+    fn warn_of_missing_rows(&mut self, missed: Option<&Record>) {
+        if let Some(record) = missed.filter(|_| !self.has_warned_of_missing_rows) {
+            self.has_warned_of_missing_rows = true;
+            self.context.warn(&format!(
+                "insert.mode is update, so records of {} whose key has no row are skipped",
+                record.topic
+            ));
+        }
+    }
+}
+
+#[async_trait]
+impl Sink for PostgresSink {
+    async fn start(settings: &Settings, context: TaskContext) -> Result<PostgresSink> {
+        let options = Options::new(settings)?;
+        let mut connection = Connection::open(&options.endpoint, &context.sandbox).await?;
+        let table = &options.offsets_table;
+        Ok(PostgresSink {
+            offsets: Offsets::new(&mut connection, table, &context.connector).await?,
+            context,
+            options,
+            connection,
+            has_warned_of_missing_rows: false,
+        })
+    }
+
+    async fn open(&mut self, partitions: &[TopicPartition]) -> Result<Positions> {
+        self.offsets.claim(&mut self.connection, partitions).await
+    }
+
+    async fn put(&mut self, records: Vec<Record>) -> Result<()> {
+        for batch in records.chunks(self.options.batch_size) {
+            self.put_batch(batch).await?;
+        }
+        Ok(())
+    }
+
+    /// Stores the progress past records that were filtered out, which a successor would otherwise read again.
+    async fn flush(&mut self, positions: &mut Positions) -> Result<()> {
+        match self.offsets.not_stored(positions) {
+            ahead if ahead.is_empty() => Ok(()),
+            ahead => self.commit(&Batch::default(), &ahead).await,
+        }
+    }
+
+    async fn close(&mut self, partitions: &[TopicPartition]) -> Result<()> {
+        self.offsets.release(partitions);
+        Ok(())
+    }
+
+    async fn validate(settings: &Settings, _: &Sandbox) -> Vec<ConfigError> {
+        Options::new(settings).err().into_iter().collect()
+    }
+
+    async fn forget_offsets(
+        settings: &Settings,
+        partitions: Option<&[TopicPartition]>,
+        context: TaskContext,
+    ) -> Result<()> {
+        let mut sink = PostgresSink::start(settings, context).await?;
+        sink.offsets.forget(&mut sink.connection, partitions).await
+    }
+}

@@ -1,0 +1,148 @@
+//! [`Table`]: the columns that a table has, and the statements that create and extend it.
+
+use std::collections::HashMap;
+
+use jiff::tz::TimeZone;
+use klamm_connect::{Error, Result};
+
+use super::fields::Field;
+use super::names::TableName;
+use super::text::Encoder;
+use super::transaction::is_refusal;
+use super::types::{Target, TargetKind};
+use crate::postgres::connection::{literal, Connection, Row};
+
+/// A row for each column, or one without a column. A domain has the category and the output function of its base type.
+const DESCRIBE: &str = "
+    SELECT c.oid, c.relkind IN ('r', 'p', 'v', 'f') AND c.oid >= 16384,
+        a.attname, a.attnotnull, a.attgenerated <> '', t.typcategory = 'A', e.typcategory, p.proname,
+        greatest(a.atttypmod, t.typtypmod)
+    FROM pg_catalog.pg_class c
+    LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+    LEFT JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
+    LEFT JOIN pg_catalog.pg_type b ON b.oid = t.typbasetype
+    LEFT JOIN pg_catalog.pg_type e
+        ON e.oid = CASE t.typcategory WHEN 'A' THEN coalesce(b.typelem, t.typelem) ELSE t.oid END
+    LEFT JOIN pg_catalog.pg_proc p ON p.oid = e.typoutput
+    WHERE c.oid = pg_catalog.to_regclass($1)";
+
+/// Tasks change tables one at a time, since `IF NOT EXISTS` fails in a race. The number spells "klamm". The timeout
+/// limits how long the table's readers wait behind a change.
+const BEGIN_CHANGE: &str =
+    "SET LOCAL lock_timeout = '10s'; SELECT pg_advisory_xact_lock(461379825005)";
+
+/// A column with the name of a system column.
+const DUPLICATE_COLUMN: &str = "42701";
+
+pub struct Table {
+    /// Its OID.
+    pub id: u32,
+    /// Whether it is a table or a view, and not one of PostgreSQL's own.
+    pub is_ordinary: bool,
+    pub columns: HashMap<String, Column>,
+}
+
+#[derive(Clone, Copy)]
+pub struct Column {
+    pub target: Target,
+    pub is_required: bool,
+    pub is_generated: bool,
+}
+
+impl Table {
+    /// `None` if there is no such table.
+    pub async fn describe(connection: &mut Connection, name: &TableName) -> Result<Option<Table>> {
+        let name = name.to_string();
+        let rows = connection.query_with(DESCRIBE, &[Some(&name)]).await?;
+        let Some(first) = rows.first() else {
+            return Ok(None);
+        };
+        let columns = rows
+            .iter()
+            .filter_map(|row| Some((row.get(2)?.to_owned(), column(row))));
+        Ok(Some(Table {
+            id: first.parse(0)?,
+            is_ordinary: first.flag(1),
+            columns: columns.collect(),
+        }))
+    }
+
+    /// Runs a statement that creates or alters the table, and describes the result.
+    pub async fn change(connection: &mut Connection, name: &TableName, sql: &str) -> Result<Table> {
+        if let Err(error) = connection.query(&format!("{BEGIN_CHANGE}; {sql}")).await {
+            let error = match is_refusal(&error) || error.state == DUPLICATE_COLUMN {
+                true => Error::data(error),
+                false => error.into(),
+            };
+            return Err(error.context(format_args!("can't create or alter the table {name}")));
+        }
+        let table = Table::describe(connection, name).await?;
+        table.ok_or_else(|| Error::retriable(format!("the table {name} has been dropped")))
+    }
+}
+
+fn column(row: &Row) -> Column {
+    let kind = match (row.text(6), row.text(7)) {
+        ("N", _) => TargetKind::Number,
+        (_, "byteaout") => TargetKind::Bytes,
+        (_, "bit_out") => TargetKind::Bits(row.parse(8).ok()),
+        (_, "varbit_out") => TargetKind::Bits(None),
+        (_, "hstore_out") => TargetKind::Hstore,
+        _ => TargetKind::Other,
+    };
+    Column {
+        target: Target {
+            kind,
+            is_array: row.flag(5),
+        },
+        is_required: row.flag(3),
+        is_generated: row.flag(4),
+    }
+}
+
+pub fn create(name: &TableName, fields: &[Field], zone: &TimeZone) -> Result<String> {
+    let mut parts = Vec::new();
+    for field in fields {
+        let is_required = !field.schema.is_optional() && field.schema.default().is_none();
+        parts.push(definition(field, zone)? + if is_required { " NOT NULL" } else { "" });
+    }
+    let keys = fields.iter().filter(|field| field.is_key);
+    let keys: Vec<_> = keys.map(|field| field.column.to_string()).collect();
+    if !keys.is_empty() {
+        parts.push(format!("PRIMARY KEY ({})", keys.join(", ")));
+    }
+    Ok(format!(
+        "CREATE TABLE IF NOT EXISTS {name} ({})",
+        parts.join(", ")
+    ))
+}
+
+/// The new columns allow null, since the existing rows have no values for them.
+pub fn add_columns(name: &TableName, fields: &[&Field], zone: &TimeZone) -> Result<String> {
+    let mut additions = Vec::new();
+    for field in fields {
+        additions.push(format!(
+            "ADD COLUMN IF NOT EXISTS {}",
+            definition(field, zone)?
+        ));
+    }
+    Ok(format!("ALTER TABLE {name} {}", additions.join(", ")))
+}
+
+fn definition(field: &Field, zone: &TimeZone) -> Result<String> {
+    let column_type = field.meaning.column_type(&field.schema);
+    let encoder = Encoder {
+        schema: &field.schema,
+        meaning: field.meaning,
+        target: Target::of_new_column(&column_type),
+        zone,
+    };
+    let default = field.schema.default().map(|value| encoder.text(value));
+    let default = default.transpose()?.flatten();
+    let default = default.map(|text| format!(" DEFAULT {}", literal(&text)));
+    Ok(format!(
+        "{} {column_type}{}",
+        field.column,
+        default.unwrap_or_default()
+    ))
+}

@@ -1,0 +1,215 @@
+//! What arrives in the columns.
+
+use klamm_connect::Decimal;
+
+use super::*;
+
+fn debezium(kind: Type, name: &str) -> Schema {
+    Schema::of(kind).with_name(format!("io.debezium.{name}"))
+}
+
+fn bytes(bytes: &[u8]) -> Value {
+    Value::Bytes(bytes.to_vec().into())
+}
+
+fn array(items: Schema) -> Schema {
+    Schema::of(Type::Array(items.optional()))
+}
+
+fn map() -> Schema {
+    Schema::of(Type::Map(Schema::of(Type::String), text()))
+}
+
+/// A schema and a value, the type of the column (with `new` if the sink creates it), and the text that PostgreSQL has.
+#[rustfmt::skip]
+fn cases() -> Vec<(Schema, Value, &'static str, &'static str)> {
+    use Type::*;
+    let decimal = Value::from("-0.0100".parse::<Decimal>().unwrap());
+    let micros = || debezium(Int64, "time.MicroTimestamp");
+    let zoned = || debezium(String, "time.ZonedTimestamp");
+    let bits = |length: &str| debezium(Bytes, "data.Bits").with_parameter("length", length);
+    let variable = row([("scale", Schema::of(Int32), 3.into()), ("value", Schema::of(Bytes), bytes(&[4, 210]))]);
+    let point = row([("x", Schema::of(Float64), 1.5.into()), ("y", Schema::of(Float64), (-1e30).into())]);
+    let shape = row([("wkb", Schema::of(Bytes), bytes(&[1, 2])), ("srid", Schema::of(Int32), 4326.into())]);
+    let named = |it: &klamm_connect::Struct, name| debezium(it.schema().kind().clone(), name);
+    let nested = row([("price", Schema::decimal(4), decimal.clone())]);
+    let pairs = Value::Map(vec![("a\"".into(), "b\\".into()), ("c".into(), Value::Null)]);
+    let texts = vec!["NULL".into(), Value::Null, "a,\"\\}".into(), "".into()];
+    vec![
+        (Schema::of(Boolean), true.into(), "new boolean", "t"),
+        (Schema::of(Boolean), true.into(), "bit(1)", "1"),
+        (Schema::of(Int8), (-8_i8).into(), "new smallint", "-8"),
+        (Schema::of(Int64), i64::MIN.into(), "new bigint", "-9223372036854775808"),
+        (Schema::of(Float32), 0.1_f32.into(), "new real", "0.1"),
+        (Schema::of(Float32), f32::NAN.into(), "new real", "NaN"),
+        (Schema::of(Float64), f64::NEG_INFINITY.into(), "new double precision", "-Infinity"),
+        (Schema::of(Float64), 5e-324.into(), "new double precision", "5e-324"),
+        (Schema::of(Bytes), bytes(&[0, 255]), "new bytea", "\\x00ff"),
+        (Schema::of(Bytes), bytes(b"(1,2),(0,0)"), "box", "(1,2),(0,0)"),
+        (text(), "\\x41".into(), "bytea", "\\x5c783431"),
+        (text(), "10.0.0.1/8".into(), "inet", "10.0.0.1/8"),
+        (Schema::decimal(4), decimal, "new numeric", "-0.0100"),
+        (Schema::date(), Value::Date(-1), "new date", "1969-12-31"),
+        (Schema::time(), Value::Time(3_723_004), "new time without time zone", "01:02:03.004"),
+        (Schema::timestamp(), Value::Timestamp(-1), "new timestamp without time zone", "1969-12-31 18:59:59.999"),
+        (Schema::timestamp(), Value::Timestamp(-1), "timestamptz", "1969-12-31 23:59:59.999+00"),
+        (debezium(Int32, "time.Date"), (-719_163).into(), "new date", "0001-12-31 BC"),
+        (debezium(Int32, "time.Date"), 2_932_897.into(), "date", "10000-01-01"),
+        (debezium(Int32, "time.Date"), (-2_147_472_692).into(), "date", "infinity"),
+        (debezium(Int32, "time.Date"), (-2_147_472_691).into(), "date", "-infinity"),
+        (debezium(Int64, "time.MicroTime"), 86_400_000_000_i64.into(), "new time without time zone", "24:00:00"),
+        (micros(), 1_700_000_000_000_001_i64.into(), "new timestamp without time zone", "2023-11-14 22:13:20.000001"),
+        (micros(), (-62_135_596_800_000_001_i64).into(), "timestamp", "0001-12-31 23:59:59.999999 BC"),
+        (micros(), 9_223_372_036_825_200_000_i64.into(), "timestamp", "infinity"),
+        (micros(), 7_i64.into(), "bigint", "7"),
+        (debezium(Int64, "time.Timestamp"), (-9_223_372_036_832_400_i64).into(), "timestamp", "-infinity"),
+        (debezium(Int64, "time.NanoTimestamp"), 1000_i64.into(), "timestamp", "1970-01-01 00:00:00.000001"),
+        (zoned(), "2026-01-02T03:04:05.6+01:00".into(), "new timestamp with time zone", "2026-01-02 02:04:05.6+00"),
+        (zoned(), "-0043-03-15T12:00:00Z".into(), "timestamptz", "0044-03-15 12:00:00+00 BC"),
+        (zoned(), "+10000-01-01T00:00:00Z".into(), "timestamptz", "10000-01-01 00:00:00+00"),
+        (zoned(), "-infinity".into(), "timestamptz", "-infinity"),
+        (debezium(String, "time.IsoDate"), "2026-01-02Z".into(), "new date", "2026-01-02"),
+        (debezium(String, "time.IsoTime"), "01:02:03Z".into(), "new time without time zone", "01:02:03"),
+        (debezium(String, "time.ZonedTime"), "01:02:03Z".into(), "new time with time zone", "01:02:03+00"),
+        (debezium(Int64, "time.MicroDuration"), (-90_000_000_001_i64).into(), "new interval", "-25:00:00.000001"),
+        (debezium(String, "time.Interval"), "P1Y-2M3DT0H0M-6.5S".into(), "new interval", "10 mons 3 days -00:00:06.5"),
+        (debezium(String, "data.Json"), "{\"a\":  1}".into(), "new json", "{\"a\":  1}"),
+        (debezium(String, "data.Json"), "{\"a\":\"b\"}".into(), "hstore", "\"a\"=>\"b\""),
+        (debezium(String, "data.Uuid"), "0".repeat(32).into(), "new uuid", "00000000-0000-0000-0000-000000000000"),
+        (bits("10"), bytes(&[5]), "new bit varying", "0000000101"),
+        (bits("2147483647"), bytes(&[0, 1]), "bit(12)", "000100000000"),
+        (named(&variable, "data.VariableScaleDecimal"), variable.into(), "new numeric", "1.234"),
+        (named(&point, "data.geometry.Point"), point.into(), "new point", "(1.5,-1e+30)"),
+        (named(&shape, "data.geometry.Geometry"), shape.into(), "text", "SRID=4326;0102"),
+        (array(text()), texts.into(), "new text[]", r#"{"NULL",NULL,"a,\"\\}",""}"#),
+        (array(Schema::of(Bytes)), vec![bytes(&[1])].into(), "new bytea[]", r#"{"\\x01"}"#),
+        (array(micros()), vec![0_i64.into()].into(), "new timestamp without time zone[]", r#"{"1970-01-01 00:00:00"}"#),
+        (array(array(Schema::of(Int32))), vec![vec![1.into()].into()].into(), "new jsonb", "[[1]]"),
+        (array(array(Schema::of(Int32))), vec![vec![1.into()].into()].into(), "int[]", "{{1}}"),
+        (map(), pairs.clone(), "new jsonb", r#"{"c": null, "a\"": "b\\"}"#),
+        (map(), pairs, "hstore", r#""c"=>NULL, "a\""=>"b\\""#),
+        (nested.schema().clone(), nested.into(), "new jsonb", r#"{"price": -0.0100}"#),
+    ]
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn each_type_arrives_unchanged() {
+    let (server, cases) = (PostgreSql::start(), cases());
+    let names: Vec<_> = (0..cases.len()).map(|index| format!("c{index}")).collect();
+    let cases = || names.iter().zip(&cases);
+    let existing = cases().filter(|(_, case)| !case.2.starts_with("new "));
+    let columns: Vec<_> = existing
+        .map(|(name, case)| format!("{name} {}", case.2))
+        .collect();
+    server.sql(&format!(
+        "CREATE EXTENSION hstore; CREATE TABLE a ({})",
+        columns.join(",")
+    ));
+
+    let mut fields: Vec<_> = cases()
+        .map(|(name, it)| (&**name, it.0.clone(), it.1.clone()))
+        .collect();
+    fields.push(("listed", Schema::of(Type::Int64), 1_000_001_i64.into()));
+    let changes = "auto.evolve=true db.timezone=America/New_York timestamp.fields.list=listed";
+    write(&server, changes, [to("a", 0, row(fields))])
+        .await
+        .assert_rejected(&[]);
+
+    let queries = names
+        .iter()
+        .map(|it| format!("SELECT pg_typeof({it}), {it} FROM a;"));
+    let answers = server.sql(&format!(
+        "SET timezone = UTC; {}",
+        queries.collect::<String>()
+    ));
+    assert_eq!(answers.lines().count(), names.len());
+    for ((_, (_, value, column, text)), answer) in cases().zip(answers.lines()) {
+        let (found_type, found) = answer.split_once('|').unwrap();
+        let expected_type = column.strip_prefix("new ").unwrap_or(found_type);
+        assert_eq!((found_type, found), (expected_type, *text), "{value:?}");
+    }
+    assert_eq!(
+        server.sql("SELECT listed FROM a"),
+        "1969-12-31 19:00:01.000001"
+    );
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_placeholder_never_reaches_the_table() {
+    const PLACEHOLDER: &str = "__debezium_unavailable_value";
+    let server = PostgreSql::start();
+    let numbers: Vec<Value> = PLACEHOLDER.bytes().map(|it| i32::from(it).into()).collect();
+    let uuid = "b68a35a7-17ad-35b3-af2a-ae46edb4545a";
+    let json = format!(r#"{{"{PLACEHOLDER}":"{PLACEHOLDER}"}}"#);
+    let columns: [(_, _, Value, Value); 7] = [
+        (
+            "a",
+            Schema::of(Type::String),
+            "a".into(),
+            PLACEHOLDER.into(),
+        ),
+        (
+            "b",
+            Schema::of(Type::Bytes),
+            bytes(b"b"),
+            bytes(PLACEHOLDER.as_bytes()),
+        ),
+        (
+            "c",
+            array(text()),
+            vec!["c".into()].into(),
+            vec![PLACEHOLDER.into()].into(),
+        ),
+        (
+            "d",
+            array(Schema::of(Type::Int32)),
+            vec![4.into()].into(),
+            numbers.into(),
+        ),
+        (
+            "e",
+            array(debezium(Type::String, "data.Uuid")),
+            vec![].into(),
+            vec![uuid.into()].into(),
+        ),
+        (
+            "f",
+            debezium(Type::String, "data.Json"),
+            "6".into(),
+            json.into(),
+        ),
+        (
+            "g",
+            map(),
+            Value::Map(vec![]),
+            Value::Map(vec![(PLACEHOLDER.into(), PLACEHOLDER.into())]),
+        ),
+    ];
+    let record = |id, note: &str, is_unchanged: bool| {
+        let large = columns
+            .iter()
+            .cloned()
+            .map(|(name, schema, value, placeholder)| {
+                (name, schema, if is_unchanged { placeholder } else { value })
+            });
+        to("a", id, row(large.chain([("note", text(), note.into())])))
+    };
+    let records = [
+        record(1, "old", false),
+        record(1, "new", true),
+        record(1, PLACEHOLDER, true),
+        record(2, "unknown", true),
+    ];
+    let reports = write(&server, &format!("{UPSERT} auto.create=true"), records).await;
+    reports.assert_rejected(&[(3, "REPLICA IDENTITY FULL")]);
+    let reports = write(
+        &server,
+        "pk.mode=record_key pk.fields=id",
+        [record(3, "", true)],
+    )
+    .await;
+    reports.assert_rejected(&[(0, "insert.mode is insert")]);
+    assert_eq!(rows(&server, "a"), "1|a|\\x62|{c}|{4}|{}|6|{}|new");
+}

@@ -1,0 +1,246 @@
+//! The S3 sink: writes each record to exactly one file in a bucket.
+//!
+//! A task collects the records of each partition in a [`Batch`] of open files, at the paths that the [`Layout`] gives
+//! them. When the batch is complete, the partition's [`Journal`] commits all of its files at once, and publishes them.
+
+mod batch;
+mod format;
+mod http;
+mod journal;
+mod keys;
+mod layout;
+mod store;
+#[cfg(test)]
+mod tests;
+mod time;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::Future;
+use std::time::Instant;
+
+use futures_util::{stream, StreamExt, TryStreamExt};
+use klamm_connect::{
+    async_trait, ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result,
+    Sandbox, Settings, Sink, TaskContext, TopicPartition,
+};
+
+use batch::{Batch, Entry, Rotation};
+use format::Formats;
+use journal::{Journal, Journals};
+use layout::Layout;
+use store::Store;
+use time::Now;
+
+/// Takes the configs of Confluent's S3 sink.
+pub static SINK: Connector = Connector::sink::<S3Sink>(Plugin::new(
+    "io.confluent.connect.s3.S3SinkConnector",
+    keys::KEYS,
+));
+
+/// How many partitions are committed at a time, and how many files of each are uploaded at a time.
+const CONCURRENCY: usize = 4;
+
+struct S3Sink {
+    context: TaskContext,
+    options: Options,
+    journals: Journals,
+    partitions: BTreeMap<TopicPartition, Partition>,
+    /// The sum of the batches' sizes. It exceeds `options.buffer_bytes` by one record at most.
+    buffered_bytes: usize,
+}
+
+/// What the config says about the files.
+struct Options {
+    layout: Layout,
+    formats: Formats,
+    rotation: Rotation,
+    ignores_tombstones: bool,
+    buffer_bytes: usize,
+}
+
+impl Options {
+    fn new(settings: &Settings) -> Result<Options, ConfigError> {
+        Ok(Options {
+            layout: Layout::new(settings)?,
+            formats: Formats::new(settings)?,
+            rotation: Rotation::new(settings)?,
+            ignores_tombstones: settings.text("behavior.on.null.values") == "ignore",
+            buffer_bytes: settings.integer("klamm.buffer.bytes"),
+        })
+    }
+}
+
+struct Partition {
+    journal: Journal,
+    batch: Batch,
+}
+
+impl Partition {
+    async fn commit(&mut self) -> Result<()> {
+        let batch = std::mem::take(&mut self.batch);
+        let Some(offsets) = batch.offsets() else {
+            return Ok(());
+        };
+        self.journal.commit(offsets.end, batch.finish()?).await
+    }
+
+    /// Commits the batch if its time has come, or else lowers the position to the batch's start.
+    async fn flush(&mut self, position: Option<&mut i64>, now: Instant) -> Result<()> {
+        if self.batch.deadline().is_some_and(|at| at <= now) {
+            self.commit().await?;
+        }
+        match (position, self.batch.offsets()) {
+            (Some(position), Some(open)) => *position = open.start,
+            // Otherwise a successor would read the records again that were filtered out or rejected.
+            (Some(&mut position), None) if Some(position) > self.journal.position() => {
+                self.journal.commit(position, Vec::new()).await?;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+impl S3Sink {
+    fn new(settings: &Settings, store: Store, context: TaskContext) -> Result<S3Sink> {
+        Ok(S3Sink {
+            options: Options::new(settings)?,
+            journals: Journals::new(settings, store, &context.connector)?,
+            context,
+            partitions: BTreeMap::new(),
+            buffered_bytes: 0,
+        })
+    }
+
+    /// Adds a record to its partition's batch. After a data error the batch doesn't contain it.
+    async fn add(&mut self, record: &Record, now: Now) -> Result<()> {
+        let (origin, partition) = (record.origin.as_ref())
+            .and_then(|origin| Some((origin, self.partitions.get_mut(&origin.partition)?)))
+            .ok_or_else(|| Error::fatal("a record is from a partition that isn't open"))?;
+        let options = &self.options;
+        let contents = options.formats.contents(record)?;
+        let time = options.rotation.time_of(record, now)?;
+        let entry = Entry {
+            origin,
+            directory: options.layout.directory(record, origin, time)?,
+            contents,
+            time,
+        };
+        if partition.batch.ends_before(&entry, &options.rotation, now) {
+            self.buffered_bytes -= partition.batch.bytes();
+            partition.commit().await?;
+        }
+        self.buffered_bytes += partition.batch.add(entry, options, now)?;
+        if partition.batch.is_full(&options.rotation) {
+            self.buffered_bytes -= partition.batch.bytes();
+            partition.commit().await?;
+        }
+        Ok(())
+    }
+
+    /// Commits the largest batches until the rest fit the buffer.
+    async fn make_room(&mut self) -> Result<()> {
+        while self.buffered_bytes > self.options.buffer_bytes {
+            let partitions = self.partitions.values_mut();
+            let largest = partitions.max_by_key(|partition| partition.batch.bytes());
+            let largest = largest.expect("the bytes belong to a partition");
+            self.buffered_bytes -= largest.batch.bytes();
+            largest.commit().await?;
+        }
+        Ok(())
+    }
+
+    fn recount(&mut self) {
+        self.buffered_bytes = self.partitions.values().map(|it| it.batch.bytes()).sum();
+        self.report();
+    }
+
+    fn report(&self) {
+        let bytes = self.buffered_bytes as i64;
+        self.context.gauge("buffered_bytes", bytes);
+    }
+}
+
+#[async_trait]
+impl Sink for S3Sink {
+    async fn start(settings: &Settings, context: TaskContext) -> Result<S3Sink> {
+        let sink = S3Sink::new(settings, Store::new(settings, &context.sandbox)?, context)?;
+        sink.journals.check_store().await?;
+        Ok(sink)
+    }
+
+    async fn open(&mut self, partitions: &[TopicPartition]) -> Result<Positions> {
+        let opening = partitions.iter().map(|it| self.journals.open(it));
+        let journals = concurrently(opening.collect()).await?;
+        let mut positions = Positions::new();
+        for (partition, journal) in partitions.iter().zip(journals) {
+            positions.extend(journal.position().map(|at| (partition.clone(), at)));
+            let batch = Batch::default();
+            (self.partitions).insert(partition.clone(), Partition { journal, batch });
+        }
+        self.recount();
+        Ok(positions)
+    }
+
+    async fn put(&mut self, records: Vec<Record>) -> Result<()> {
+        let now = Now::read();
+        for record in records {
+            if self.options.ignores_tombstones && record.value.value.is_null() {
+                continue;
+            }
+            match self.add(&record, now).await {
+                Err(error) if error.kind() == ErrorKind::Data => {
+                    self.context.reject(&record, error).await?;
+                }
+                result => result?,
+            }
+            self.make_room().await?;
+        }
+        self.report();
+        Ok(())
+    }
+
+    async fn flush(&mut self, positions: &mut Positions) -> Result<()> {
+        let now = Instant::now();
+        let mut positions: BTreeMap<_, _> = positions.iter_mut().collect();
+        let partitions = self.partitions.iter_mut();
+        let flushes = partitions.map(|(id, partition)| partition.flush(positions.remove(id), now));
+        concurrently(flushes.collect()).await?;
+        self.recount();
+        Ok(())
+    }
+
+    fn flush_deadline(&self) -> Option<Instant> {
+        let partitions = self.partitions.values();
+        partitions.filter_map(|it| it.batch.deadline()).min()
+    }
+
+    async fn close(&mut self, partitions: &[TopicPartition]) -> Result<()> {
+        let closed: BTreeSet<_> = partitions.iter().collect();
+        self.partitions.retain(|id, _| !closed.contains(id));
+        self.recount();
+        Ok(())
+    }
+
+    async fn validate(settings: &Settings, sandbox: &Sandbox) -> Vec<ConfigError> {
+        let journals = Store::new(settings, sandbox)
+            .and_then(|store| Journals::new(settings, store, "connector"));
+        let errors = [journals.err(), Options::new(settings).err()];
+        errors.into_iter().flatten().collect()
+    }
+
+    async fn forget_offsets(
+        settings: &Settings,
+        partitions: Option<&[TopicPartition]>,
+        context: TaskContext,
+    ) -> Result<()> {
+        let store = Store::new(settings, &context.sandbox)?;
+        let journals = Journals::new(settings, store, &context.connector)?;
+        journals.forget(partitions, &context).await
+    }
+}
+
+/// Runs [`CONCURRENCY`] jobs at a time until one fails, and returns their results in order.
+async fn concurrently<T>(jobs: Vec<impl Future<Output = Result<T>>>) -> Result<Vec<T>> {
+    stream::iter(jobs).buffered(CONCURRENCY).try_collect().await
+}

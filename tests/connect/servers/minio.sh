@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# MinIO on 127.0.0.1, from conda-forge. It has the bucket `archive`, the access key `klamm` with the secret
+# `klamm-secret`, and the KMS key `test-key`.
+#
+#   minio.sh install              installs it and the readers, unless they are in the cache
+#   minio.sh run DIRECTORY PORT   becomes the server, with its data in the directory (an absolute path)
+#   minio.sh read PORT PREFIX     prints the files below the prefix, as read_bucket.py describes
+set -euo pipefail
+cd "$(dirname "$0")/../../.."
+# shellcheck source=tests/kafka/cache.sh
+. tests/kafka/cache.sh
+
+version=2025.01.20.14.49.07
+server=$cache/minio-$version
+install_server() {
+    lacks micromamba && return 1
+    micromamba create --yes --root-prefix "$1/root" --prefix "$1/env" --override-channels --channel conda-forge \
+        "minio-server=$version" && rm -rf "$1/root"
+}
+
+libraries=(minio==7.2.20 pyarrow==27.0.0 fastavro==1.14.0 cramjam==2.15.1 backports.zstd\;python_version\<\"3.14\")
+readers=$(echo "$(python3 -VV) ${libraries[*]}" | cached bucket-readers -)
+install_readers() {
+    python3 -m venv "$1" && "$1/bin/pip" install --no-compile "${libraries[@]}"
+}
+
+export MINIO_ROOT_USER=klamm MINIO_ROOT_PASSWORD=klamm-secret
+case $1 in
+install)
+    fill_once "$server" install_server
+    fill_once "$readers" install_readers
+    ;;
+run)
+    mkdir -p "$2/objects/archive"
+    MINIO_BROWSER=off MINIO_UPDATE=off MINIO_KMS_SECRET_KEY=test-key:$(printf '%032d' 0 | base64) \
+        exec "$server/env/bin/minio" server --address "127.0.0.1:$3" --certs-dir "$2/certs" "$2/objects"
+    ;;
+read)
+    exec "$readers/bin/python" tests/connect/servers/read_bucket.py "$2" "$3"
+    ;;
+esac
