@@ -27,6 +27,8 @@ section! {
         secret_directories: List = List::default(),
         /// Environment variables for `${env:…}`. A name that ends with `*` is a prefix.
         secret_variables: List = List::default(),
+        /// The converters of connectors that name none, and their keys, each as `KEY=VALUE`.
+        defaults: List = List::default(),
     }
 }
 
@@ -49,6 +51,12 @@ impl From<List> for String {
 }
 
 impl Connect {
+    /// The keys and values of `defaults`.
+    pub fn default_entries(&self) -> impl Iterator<Item = (String, String)> + '_ {
+        let entries = self.defaults.0.iter().filter_map(|it| it.split_once('='));
+        entries.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned()))
+    }
+
     /// Each allowed directory, with its key.
     pub fn directories(&self) -> impl Iterator<Item = (&'static str, &Path)> {
         let lists = [
@@ -75,6 +83,12 @@ impl Config {
 }
 
 pub(super) fn validate(connect: &Connect) -> Result<(), ConfigError> {
+    let has_values = connect.default_entries().count() == connect.defaults.0.len();
+    require(
+        has_values,
+        "connect.defaults",
+        "must be KEY=VALUE, separated by commas",
+    )?;
     connect.directories().try_for_each(|(key, directory)| {
         let reason = format!("must list absolute paths, but has {directory:?}");
         require(directory.is_absolute(), key, reason)

@@ -18,16 +18,20 @@ const COORDINATOR_SEGMENT_BYTES: &str = "104857600";
 
 /// Every node reads the state, and each source task the offsets, when it starts. Small segments keep that short, and
 /// compaction soon removes replaced passwords.
-const CONNECT_CONFIGS: &[(&str, ConfigValue)] = &[
-    ("cleanup.policy", Fixed("compact")),
-    ("segment.bytes", Fixed("4194304")),
-    ("segment.ms", Fixed("86400000")),
-    (
-        "min.insync.replicas",
-        Derived(|_, replicas| (replicas - 1).clamp(1, 2).into()),
-    ),
-    ("unclean.leader.election.enable", Fixed("false")),
-];
+const fn connect_configs(delete_retention_ms: &'static str) -> [(&'static str, ConfigValue); 7] {
+    [
+        ("cleanup.policy", Fixed("compact")),
+        ("segment.bytes", Fixed("4194304")),
+        ("segment.ms", Fixed("86400000")),
+        ("delete.retention.ms", Fixed(delete_retention_ms)),
+        ("max.message.bytes", Fixed("1048588")),
+        (
+            "min.insync.replicas",
+            Derived(|_, replicas| (replicas - 1).clamp(1, 2).into()),
+        ),
+        ("unclean.leader.election.enable", Fixed("false")),
+    ]
+}
 
 /// All internal topics.
 pub static INTERNAL_TOPICS: &[InternalTopic] = &[
@@ -95,7 +99,8 @@ pub static INTERNAL_TOPICS: &[InternalTopic] = &[
         metadata_version: Some(VERSION_OF_CONNECT),
         partitions: Partitions::One,
         replication_factor: |_| 3,
-        configs: CONNECT_CONFIGS,
+        // A year, so that a node that was cut off for long still sees which connectors were deleted.
+        configs: &connect_configs("31536000000"),
     },
     InternalTopic {
         name: CONNECT_OFFSETS_TOPIC,
@@ -104,7 +109,8 @@ pub static INTERNAL_TOPICS: &[InternalTopic] = &[
         metadata_version: Some(VERSION_OF_CONNECT),
         partitions: Partitions::One,
         replication_factor: |_| 3,
-        configs: CONNECT_CONFIGS,
+        // Ten minutes, since each commit leaves a marker.
+        configs: &connect_configs("600000"),
     },
 ];
 
@@ -305,11 +311,14 @@ mod tests {
              message.timestamp.type=LogAppendTime min.insync.replicas=1 unclean.leader.election.enable=false"
         );
         assert!(!is_audit_topic(AUDIT_TOPIC, id));
-        for name in [CONNECT_TOPIC, CONNECT_OFFSETS_TOPIC] {
+        for (name, retention) in [
+            (CONNECT_TOPIC, "31536000000"),
+            (CONNECT_OFFSETS_TOPIC, "600000"),
+        ] {
             assert_eq!(
                 describe(name),
-                "v8 1x2 cleanup.policy=compact segment.bytes=4194304 segment.ms=86400000 min.insync.replicas=1 \
-                 unclean.leader.election.enable=false"
+                format!("v8 1x2 cleanup.policy=compact segment.bytes=4194304 segment.ms=86400000 delete.retention.ms={retention} \
+                 max.message.bytes=1048588 min.insync.replicas=1 unclean.leader.election.enable=false")
             );
             assert!(InternalTopic::of(name, id).is_none());
         }
