@@ -153,6 +153,7 @@ impl Member {
             arbiters: &handles(&arbiters),
             certificate: security.tls().map(|(certificate, _)| certificate),
         };
+        klamm_worker::install(&mut setup)?;
         let schemas = klamm_services::install(&mut setup);
         let web = Web::start(
             &config,

@@ -21,32 +21,24 @@ pub struct Broker {
     pub context: Arc<ApiContext>,
     /// The node's client of its own cluster. It has all rights, so a route has to check those of its caller.
     pub client: Client,
-    dialer: Arc<dyn NodeDialer>,
     registry: Arc<SchemaRegistry>,
     /// The runtime of the services, which lives as long as the node.
     runtime: Handle,
 }
 
 impl Broker {
-    /// To be called on the thread of the services. `dialer` opens the connections of its clients.
+    /// To be called on the thread of the services. `dialer` opens the connections of its client.
     pub fn new(
         context: Arc<ApiContext>,
         dialer: Arc<dyn NodeDialer>,
         registry: Arc<SchemaRegistry>,
     ) -> Broker {
         Broker {
-            client: Client::of_node(context.cluster.node, dialer.clone()),
+            client: Client::of_node(context.cluster.node, dialer),
             context,
-            dialer,
             registry,
             runtime: Handle::current(),
         }
-    }
-
-    /// Another client with all rights. Connections end with the runtime that has opened them, so a thread that ends
-    /// before the node must use a client of its own.
-    pub fn new_client(&self) -> Client {
-        Client::of_node(self.context.cluster.node, self.dialer.clone())
     }
 
     /// Sends a request to this node's schema registry, with the rights of `caller`. It works on any runtime.

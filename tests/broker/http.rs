@@ -76,7 +76,7 @@ fn each_path_reaches_its_service_however_it_is_spelled() {
     let address = http_address(&broker);
     let not_found = r#"{"error_code":404,"message":"HTTP 404 Not Found"}"#;
     for (method, path, status, part) in [
-        ("GET", "/", 200, "{}"),
+        ("GET", "/", 200, "kafka_cluster_id"),
         ("POST", "//", 200, "{}"),
         ("GET", "//subjects/", 200, "[]"),
         ("GET", "/%73chemas//types", 200, "AVRO"),

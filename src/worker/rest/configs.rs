@@ -1,0 +1,233 @@
+//! Validates configs, and creates and reconfigures connectors.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::header::LOCATION;
+use axum::http::StatusCode;
+use axum::response::IntoResponse;
+use axum::Json;
+use percent_encoding::{utf8_percent_encode, AsciiSet, NON_ALPHANUMERIC};
+use serde_json::json;
+
+use super::body::{self, Entries, NewConnector};
+use super::call::{event, no_connector};
+use super::{bad_request, conflict, ok, Answer, Call};
+use crate::limits::{CONFIG_BYTES_MAX, NAME_BYTES_MAX};
+use crate::state::{Connector, Definition, Kind, Pin, State, Target};
+use crate::task::Owner;
+use crate::Worker;
+use klamm_connect::{Config, ConfigError, Direction};
+use klamm_model::BrokerId;
+use klamm_web::HttpError;
+
+const NODE_KEY: &str = "klamm.node";
+/// How long the first connector waits for the other nodes to find the new topic, so that its tasks spread over all.
+const WORKERS_WAIT_MAX: Duration = Duration::from_secs(2);
+const ESCAPED_IN_PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
+/// The outcome of a validation that could be carried out.
+pub type Checked = Result<Definition, Vec<ConfigError>>;
+
+/// What a request does with a config.
+enum Edit {
+    Create(Entries, Target),
+    Replace(Entries),
+    Patch(Entries),
+}
+
+impl Call<'_> {
+    pub(super) async fn create(&self) -> Answer {
+        let new: NewConnector = body::parse(self.body)?;
+        let (name, initial) = (new.name.clone().unwrap_or_default(), new.initial_state()?);
+        self.configure(name.trim(), &Edit::Create(new.config, initial))
+            .await
+    }
+
+    pub(super) async fn put_config(&self, name: &str) -> Answer {
+        self.configure(name, &Edit::Replace(body::parse(self.body)?))
+            .await
+    }
+
+    pub(super) async fn patch_config(&self, name: &str) -> Answer {
+        self.configure(name, &Edit::Patch(body::parse(self.body)?))
+            .await
+    }
+
+    async fn configure(&self, name: &str, edit: &Edit) -> Answer {
+        let old = self.replaced(&*self.worker.store.current().await?, name, edit)?;
+        let shown = old.as_ref().map(|old| self.worker.shown(&old.config));
+        let (mut config, initial) = match edit {
+            Edit::Create(entries, initial) => (entries.applied_to(Config::new()), *initial),
+            Edit::Replace(entries) => (entries.applied_to(Config::new()), Target::Running),
+            Edit::Patch(entries) => (
+                entries.applied_to(shown.clone().unwrap_or_default()),
+                Target::Running,
+            ),
+        };
+        let included = config.entry("name".into()).or_insert_with(|| name.into());
+        if included != name {
+            return Err(bad_request(format!(
+                "Connector name configuration ({included}) doesn't match connector name in the URL ({name})"
+            )));
+        }
+        let new = self
+            .check(config.clone(), old.as_deref())
+            .await?
+            .map_err(invalid)?;
+        let builds_on_old = matches!(edit, Edit::Patch(_)) || new.config != config;
+        self.prepare_cluster().await?;
+
+        let details = json!({ "config": self.worker.shown(&new.config) });
+        let event = match &old {
+            Some(old) => event("alter_connector", name, details)
+                .replacing(json!({ "config": shown, "owner": old.owner.principal })),
+            None => event("create_connector", name, details),
+        };
+        let change = self.worker.store.change(|state| {
+            let current = self.replaced(state, name, edit)?;
+            let revision = |it: &Option<Arc<Connector>>| it.as_ref().map(|it| it.revision);
+            if builds_on_old && revision(&current) != revision(&old) {
+                return Err(conflict(format!(
+                    "Connector {name} was changed during the request. Try again"
+                )));
+            }
+            state
+                .define(name, new.clone(), initial)
+                .map_err(bad_request)?;
+            Ok((current.is_none(), state.connectors[name].clone()))
+        });
+        let (is_new, connector) = self.audited(event, change).await?;
+        let info = self.info(name, &connector);
+        if !is_new {
+            return ok(info);
+        }
+        let location = format!("/connectors/{}", utf8_percent_encode(name, ESCAPED_IN_PATH));
+        Ok((StatusCode::CREATED, [(LOCATION, location)], Json(info)).into_response())
+    }
+
+    /// The connector that the edit replaces.
+    fn replaced(
+        &self,
+        state: &State,
+        name: &str,
+        edit: &Edit,
+    ) -> Result<Option<Arc<Connector>>, HttpError> {
+        match (edit, state.connectors.contains_key(name)) {
+            (Edit::Create(..), true) => Err(conflict(format!("Connector {name} already exists"))),
+            (Edit::Patch(_), false) => Err(no_connector(name)),
+            _ => self.manageable(state, name),
+        }
+    }
+
+    /// Validates a config that would replace `old`. It fails as a whole if the config is too large or has no known class.
+    pub(super) async fn check(
+        &self,
+        config: Config,
+        old: Option<&Connector>,
+    ) -> Result<Checked, HttpError> {
+        if json!(config).to_string().len() > CONFIG_BYTES_MAX {
+            return Err(bad_request(format!(
+                "The config is larger than {CONFIG_BYTES_MAX} bytes"
+            )));
+        }
+        let connector = self.class_of(&config)?;
+        let stored = old.map(|old| old.config.clone()).unwrap_or_default();
+        let prepared = check_name(&config).and_then(|()| {
+            let config = self.worker.passwords(&stored).restore(&stored, config)?;
+            Ok((pin(self.worker, &config, connector.is_local)?, config))
+        });
+        let (pin, config) = match prepared {
+            Ok(prepared) => prepared,
+            Err(errors) => return Ok(Err(errors)),
+        };
+        let definition = Definition {
+            config,
+            owner: Owner::new(&self.caller, &self.worker.host.broker),
+            kind: match connector.direction {
+                Direction::Source(_) => Kind::Source,
+                Direction::Sink(_) => Kind::Sink,
+            },
+            tasks: 0,
+            pin,
+        };
+        let runs_here = pin
+            .node(old)
+            .is_none_or(|node| node == self.worker.membership().me);
+        let worker = self.worker.clone();
+        self.run_job(Box::new(move || {
+            Box::pin(complete(worker, definition, runs_here))
+        }))
+        .await
+    }
+
+    async fn prepare_cluster(&self) -> Result<(), HttpError> {
+        let (worker, store) = (self.worker, &self.worker.store);
+        worker.create_offsets_topic().await?;
+        store.create_topic().await?;
+        let is_ready = |state: &State| {
+            !state.connectors.is_empty() || state.has_all_workers(&worker.membership())
+        };
+        store.reaches(WORKERS_WAIT_MAX, is_ready).await;
+        Ok(())
+    }
+}
+
+/// Parses the config, and adds the number of tasks. Files and addresses are checked only on a node where they can run.
+async fn complete(worker: Arc<Worker>, definition: Definition, runs_here: bool) -> Checked {
+    let (parsed, redactor) = worker.parse(&definition.config)?;
+    let errors = match runs_here {
+        true => parsed.validate(&worker.host, &definition.owner).await,
+        false => Vec::new(),
+    };
+    let tasks = parsed.tasks();
+    match errors.is_empty() {
+        true => Ok(Definition {
+            tasks,
+            ..definition
+        }),
+        false => Err(redactor.config_errors(errors)),
+    }
+}
+
+fn check_name(config: &Config) -> Result<(), Vec<ConfigError>> {
+    let refuse = |message: &str| Err(vec![ConfigError::new("name", message)]);
+    match config.get("name") {
+        Some(name) if name.trim().is_empty() => refuse("must not be empty"),
+        Some(name) if name.contains(char::is_control) => {
+            refuse("must not contain control characters")
+        }
+        Some(name) if name.len() > NAME_BYTES_MAX => {
+            refuse(&format!("must have at most {NAME_BYTES_MAX} bytes"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn pin(worker: &Worker, config: &Config, is_local: bool) -> Result<Pin, Vec<ConfigError>> {
+    let cluster = &worker.host.broker.context.cluster;
+    let nodes = Vec::from_iter(cluster.image().brokers().map(|broker| broker.id));
+    match config.get(NODE_KEY).map_or("", |value| value.trim()) {
+        "" if is_local => Ok(Pin::Initially(cluster.node)),
+        value if value.is_empty() || value.eq_ignore_ascii_case("any") => Ok(Pin::Anywhere),
+        value => match value.parse().map(BrokerId) {
+            Ok(node) if nodes.contains(&node) => Ok(Pin::To(node)),
+            _ => {
+                let nodes = Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ");
+                Err(vec![ConfigError::new(
+                    NODE_KEY,
+                    format!("must be any, or the id of a node: {nodes}"),
+                )])
+            }
+        },
+    }
+}
+
+pub(super) fn invalid(errors: Vec<ConfigError>) -> HttpError {
+    let lines: String = errors.iter().map(|error| format!("{error}\n")).collect();
+    bad_request(format!(
+        "Connector configuration is invalid and contains the following {} error(s):\n{lines}You can also find the above \
+         list of errors at the endpoint `/connector-plugins/{{connectorType}}/config/validate`",
+        errors.len()
+    ))
+}

@@ -1,0 +1,121 @@
+//! Turns `[connect]` of the node's config into what connectors may touch.
+
+use std::path::{Path, PathBuf};
+
+use crate::secrets::Providers;
+use klamm_config::{Config, ConfigError, List};
+use klamm_connect::{Access, AddressRules, Directories, Sandbox};
+
+/// In the data directory. Relative paths begin there.
+const HOME: &str = "files";
+
+/// The sandbox of tasks, and the sources of placeholders. It creates nothing.
+pub fn from_config(config: &Config) -> Result<(Sandbox, Providers), ConfigError> {
+    let connect = &config.connect;
+    let home = resolve(&config.node.data_dir).join(HOME);
+    for (key, directory) in connect.directories() {
+        check_harmless(config, &home, directory)
+            .map_err(|reason| ConfigError::value(key, reason))?;
+    }
+    let allow = |all: Directories, list: &List, access| {
+        list.0.iter().fold(all, |all, path| all.with(path, access))
+    };
+    let readable = allow(
+        Directories::new(&home),
+        &connect.read_directories,
+        Access::Read,
+    );
+    let sandbox = Sandbox::new(allow(readable, &connect.write_directories, Access::Write))
+        .listening_on(rules("connect.listen", &connect.listen)?)
+        .dialing(rules("connect.hosts", &connect.hosts)?);
+    let providers = Providers {
+        files: Sandbox::new(allow(
+            Directories::new(home),
+            &connect.secret_directories,
+            Access::Read,
+        )),
+        variables: connect.secret_variables.0.clone(),
+    };
+    Ok((sandbox, providers))
+}
+
+fn rules(key: &str, list: &List) -> Result<AddressRules, ConfigError> {
+    let rules: Result<_, String> = list.0.iter().map(|rule| rule.parse()).collect();
+    rules.map_err(|reason| ConfigError::value(key, format!("is invalid: {reason}")))
+}
+
+/// With the logs, the cluster's secret or the node's key, a connector would get around all ACLs.
+fn check_harmless(config: &Config, home: &Path, directory: &Path) -> Result<(), String> {
+    let (data, resolved) = (resolve(&config.node.data_dir), resolve(directory));
+    let exposes = |what| {
+        Err(format!(
+            "has {}, which would expose {what} to connectors",
+            directory.display()
+        ))
+    };
+    if data.starts_with(&resolved) || (resolved.starts_with(&data) && !resolved.starts_with(home)) {
+        return exposes("node.data_dir");
+    }
+    let tls = &config.tls;
+    let secrets = [
+        ("cluster.secret_file", config.cluster.secret_file.as_ref()),
+        (
+            "the key of [tls]",
+            tls.key_file.as_ref().or(tls.certificate_file.as_ref()),
+        ),
+        ("tls.key_password_file", tls.key_password_file.as_ref()),
+    ];
+    let is_inside = |file: &PathBuf| resolve(file).starts_with(&resolved);
+    let exposed = secrets
+        .into_iter()
+        .find(|(_, file)| file.is_some_and(is_inside));
+    exposed.map_or(Ok(()), |(what, _)| exposes(what))
+}
+
+/// Resolves the links in as much of the path as exists.
+fn resolve(path: &Path) -> PathBuf {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let resolved = path.ancestors().find_map(|ancestor| {
+        let mut resolved = ancestor.canonicalize().ok()?;
+        resolved.extend(path.strip_prefix(ancestor).ok()?);
+        Some(resolved)
+    });
+    resolved.unwrap_or(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_directory_may_expose_the_data_or_the_secrets_of_the_node() {
+        let top = tempfile::tempdir().unwrap();
+        let path = |name: &str| top.path().join(name);
+        std::fs::create_dir_all(path("node/data/logs")).unwrap();
+        std::os::unix::fs::symlink(path("node"), path("link")).unwrap();
+        let refusal = |directory: &str| {
+            let mut config = Config::default();
+            config.node.data_dir = path("node/data");
+            config.cluster.secret_file = Some(path("etc/secret"));
+            config.connect.read_directories = path(directory).display().to_string().into();
+            from_config(&config).err().map(|error| error.to_string())
+        };
+        for directory in [
+            "",
+            "node",
+            "link",
+            "node/data",
+            "link/data/logs",
+            "node/data/metadata",
+        ] {
+            assert!(
+                refusal(directory).is_some_and(|it| it.contains("node.data_dir")),
+                "{directory}"
+            );
+        }
+        assert!(refusal("etc").is_some_and(|it| it.contains("cluster.secret_file")));
+        for directory in ["node/data/files/in", "node/database", "elsewhere"] {
+            assert_eq!(refusal(directory), None);
+        }
+    }
+}

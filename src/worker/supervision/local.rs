@@ -1,0 +1,137 @@
+//! [`LocalTasks`]: what the tasks of this node have to report, shared between their threads and their supervisors.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::watch;
+
+use crate::limits::{TOPICS_MAX, TRACE_BYTES_MAX};
+use crate::state::{Activity, Report, Reports, State, TaskId};
+use klamm_actors::status::{values_in_words, Gauges};
+
+/// The tasks that exist on this node, including those that are paused, have failed or are stopping.
+#[derive(Default)]
+pub struct LocalTasks {
+    tasks: Mutex<BTreeMap<TaskId, Arc<LocalTask>>>,
+    changes: watch::Sender<()>,
+}
+
+impl LocalTasks {
+    /// Signals when a report has changed or a task has ended.
+    pub fn subscribe(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+
+    pub(super) fn add(&self, id: TaskId) -> Arc<LocalTask> {
+        let task = Arc::new(LocalTask {
+            report: Mutex::default(),
+            gauges: Mutex::default(),
+            changes: self.changes.clone(),
+        });
+        lock(&self.tasks).insert(id, task.clone());
+        task
+    }
+
+    pub(super) fn remove(&self, id: &TaskId) {
+        lock(&self.tasks).remove(id);
+        self.changes.send_replace(());
+    }
+
+    pub(super) fn has_any_of(&self, connector: &str) -> bool {
+        lock(&self.tasks)
+            .range(TaskId::all_of(connector))
+            .next()
+            .is_some()
+    }
+
+    pub(super) fn reports(&self) -> Reports {
+        let tasks = lock(&self.tasks);
+        tasks
+            .iter()
+            .map(|(id, task)| (id.clone(), lock(&task.report).clone()))
+            .collect()
+    }
+
+    /// Otherwise they would return after a user has reset the connector's topics.
+    pub(super) fn forget_recorded_topics(&self, state: &State) {
+        for (id, task) in lock(&self.tasks).iter() {
+            let topics = &mut lock(&task.report).new_topics;
+            topics.retain(|topic| state.lacks_topic(&id.connector, topic));
+        }
+    }
+
+    /// The gauges of each task.
+    pub fn gauges(&self) -> Vec<(TaskId, Vec<(&'static str, i64)>)> {
+        let tasks = lock(&self.tasks);
+        tasks
+            .iter()
+            .map(|(id, task)| (id.clone(), task.values()))
+            .collect()
+    }
+}
+
+pub(super) struct LocalTask {
+    report: Mutex<Report>,
+    gauges: Mutex<BTreeMap<&'static str, i64>>,
+    changes: watch::Sender<()>,
+}
+
+impl LocalTask {
+    pub fn set_status(&self, run: u64, state: Activity, trace: Option<&str>) {
+        let trace = trace.map(|text| shortened(text).into());
+        lock(&self.report).status = Some((run, state, trace));
+        self.changes.send_replace(());
+    }
+
+    /// Removes the cause of the last failure if the task is running.
+    pub fn clear_trace(&self) {
+        if let Some((_, Activity::Running, trace)) = &mut lock(&self.report).status {
+            *trace = None;
+        }
+        self.changes.send_replace(());
+    }
+
+    pub fn add_topic(&self, topic: &str) {
+        let topics = &mut lock(&self.report).new_topics;
+        if topics.len() < TOPICS_MAX && topics.insert(topic.to_owned()) {
+            self.changes.send_replace(());
+        }
+    }
+
+    pub fn set_gauge(&self, name: &'static str, value: i64) {
+        lock(&self.gauges).insert(name, value);
+    }
+}
+
+impl Gauges for LocalTask {
+    fn values(&self) -> Vec<(&'static str, i64)> {
+        Vec::from_iter(lock(&self.gauges).clone())
+    }
+
+    fn detail(&self) -> String {
+        let values = values_in_words(&self.values());
+        match &lock(&self.report).status {
+            Some((_, _, Some(trace))) => format!("{values} last failure: {trace}")
+                .trim_start()
+                .to_owned(),
+            Some((_, Activity::Paused, _)) => "paused".to_owned(),
+            _ => values,
+        }
+    }
+}
+
+/// Control characters become spaces, since JSON would need six bytes for each.
+fn shortened(text: &str) -> String {
+    let end = (0..=TRACE_BYTES_MAX).rfind(|end| text.is_char_boundary(*end));
+    let (kept, rest) = text.split_at(end.unwrap_or_default());
+    let kept = kept.replace(|it: char| it.is_control() && it != '\n', " ");
+    if rest.is_empty() {
+        kept
+    } else {
+        kept + "…"
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
