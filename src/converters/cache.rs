@@ -1,6 +1,5 @@
 //! Bounded caches of what converters derive from schemas.
 
-use std::collections::hash_map::Entry;
 use std::hash::Hash;
 
 use foldhash::HashMap;
@@ -53,6 +52,6 @@ impl<K: Hash + Eq, V> Cache<K, V> {
         if self.budget.overflows_with(bytes) {
             self.entries.clear();
         }
-        Entry::insert_entry(self.entries.entry(key), value).into_mut()
+        self.entries.entry(key).insert_entry(value).into_mut()
     }
 }

@@ -3,6 +3,7 @@
 //! A [`Converter`] is chosen by the name of Java's class, and writes the same bytes. Where Java would silently change a
 //! value, it fails instead, and names the field.
 
+mod allowance;
 mod avro;
 mod binary;
 mod cache;
@@ -16,6 +17,8 @@ mod nulls;
 mod protobuf;
 mod registry;
 mod string;
+#[cfg(test)]
+mod tests;
 
 pub use avro::{AvroEncoder, AvroOptions};
 pub use converter::{Converter, Part, CONVERTERS};

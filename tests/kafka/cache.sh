@@ -80,6 +80,10 @@ python_lacks() {
     lacks python3 && return
     ! python3 -c 'import ensurepip' 2>/dev/null && echo "python3 can't make virtual environments"
 }
+install_python() {
+    python3 -m venv "$1" &&
+        "$1/bin/pip" install --disable-pip-version-check -r $libraries/requirements.txt
+}
 
 go_dir=$(cached go $libraries/{go.mod,go.sum,*.go})
 go_libraries=$go_dir/libraries

@@ -15,11 +15,6 @@ install_node() {
     cp $libraries/package.json "$1" && (cd "$1" && npm install --no-audit --no-fund)
 }
 
-install_python() {
-    python3 -m venv "$1" &&
-        "$1/bin/pip" install --disable-pip-version-check -r $libraries/requirements.txt
-}
-
 # Without optimisation and debug information, since compiling takes far longer than the checks.
 build_go() {
     CGO_ENABLED=1 CGO_CFLAGS=-O0 \

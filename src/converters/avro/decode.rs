@@ -4,16 +4,13 @@ use bytes::Bytes;
 
 use super::plan::entry_types;
 use super::translate::is_struct;
+use crate::allowance::Allowance;
 use crate::fault::{Converted, Fault, DEPTH_MAX};
 use crate::logical;
 use crate::registry::expansion::{beyond_cut, is_cut};
 use klamm_connect::java::hash_map_order;
 use klamm_connect::{Schema, Struct, Text, Type, Value};
 use klamm_schema::avro::model::{Kind, Place, Primitive, Reader, Record, TypeId, Types};
-
-/// A record may have this many values, and some more for each byte. Null and empty records take no bytes.
-const VALUES_MAX: usize = 200_000;
-const VALUES_PER_BYTE_MAX: usize = 8;
 
 /// For the reader's errors, whose places aren't used: a [`Fault`] collects its own.
 pub const HERE: &Place<'static> = &Place::ROOT;
@@ -25,6 +22,7 @@ pub fn read(types: &Types, id: TypeId, schema: &Schema, data: &Bytes) -> Convert
 /// Strings and bytes share the buffer of the data.
 pub struct Input<'a> {
     pub reader: Reader<'a>,
+    allowance: Allowance,
     data: &'a Bytes,
     depth: usize,
 }
@@ -35,9 +33,9 @@ impl<'a> Input<'a> {
         data: &'a Bytes,
         read: impl FnOnce(&mut Self) -> Converted<Value>,
     ) -> Converted<Value> {
-        let reader = Reader::new(data, VALUES_MAX + VALUES_PER_BYTE_MAX * data.len());
         let mut input = Input {
-            reader,
+            reader: Reader::new(data, usize::MAX),
+            allowance: Allowance::for_bytes(data.len()),
             data,
             depth: 0,
         };
@@ -52,11 +50,10 @@ impl<'a> Input<'a> {
         if self.depth > DEPTH_MAX {
             return Err(Fault::too_deep());
         }
-        self.reader.begin_value(HERE)?;
+        self.allowance.spend(1)?;
         self.depth += 1;
         let value = read(self);
         self.depth -= 1;
-        self.reader.end_value();
         value
     }
 
@@ -119,6 +116,7 @@ impl<'a> Input<'a> {
         if !is_struct(types, branches) {
             return self.value(types, branch, schema);
         }
+        self.allowance.spend(branches.len())?;
         let earlier = branches.iter().take_while(|&&id| id != branch);
         let index = earlier.filter(|&&id| !types.is_null(id)).count();
         let member = self.value(types, branch, &schema.fields()[index].schema)?;

@@ -157,7 +157,7 @@ impl Generator {
             let parts = name.unwrap_or(UNNAMED).split('.');
             let parts = parts.map(|part| names::checked(self.options.name(part)));
             let wanted = parts.collect::<Converted<Vec<_>>>()?.join(".");
-            let name = names::unique(&wanted, |name| self.names.contains(name));
+            let name = names::unique(&wanted, |name| self.is_taken(name));
             self.names.insert(name.clone());
             self.defined.insert(identity.clone(), name);
         }
@@ -168,6 +168,17 @@ impl Generator {
             "namespace",
             namespace,
         ))
+    }
+
+    /// Within the namespace `a`, the name `B` means `a.B` if that exists, and otherwise the `B` without a namespace.
+    fn is_taken(&self, name: &str) -> bool {
+        match name.rsplit_once('.') {
+            Some((_, short)) => self.names.contains(name) || self.names.contains(short),
+            None => self
+                .names
+                .iter()
+                .any(|other| other.rsplit('.').next() == Some(name)),
+        }
     }
 
     fn fields(&mut self, fields: &[Field], parent: &Schema) -> Converted<Json> {

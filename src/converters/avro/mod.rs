@@ -22,7 +22,7 @@ use klamm_schema::avro::AvroSchema;
 use klamm_schema::SchemaType;
 use plan::Plan;
 
-pub const KEYS: &[Key] = registry::keys![
+pub const KEYS: &[Key] = registry::with_common_keys![
     names::SCRUB_KEY,
     Key::boolean(
         "enhanced.avro.schema.support",

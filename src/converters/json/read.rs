@@ -7,6 +7,7 @@ use base64::engine::general_purpose::{GeneralPurpose, PAD_INDIFFERENT};
 use base64::{alphabet, Engine};
 
 use super::lexer::{Lexer, Number};
+use crate::allowance::Allowance;
 use crate::fault::{Converted, Fault};
 use crate::json_schema;
 use crate::logical::{self, out_of_range};
@@ -23,6 +24,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 #[derive(Clone)]
 pub struct Reader<'a> {
     pub lexer: Lexer<'a>,
+    pub allowance: Allowance,
     text: &'a Text,
     nulls: Nulls,
     /// Whether some types are read as JsonSchemaConverter does.
@@ -34,6 +36,7 @@ impl<'a> Reader<'a> {
         let lexer = Lexer::new(text);
         Reader {
             lexer,
+            allowance: Allowance::for_bytes(text.len()),
             text,
             nulls,
             has_json_schema: false,
@@ -73,7 +76,7 @@ impl<'a> Reader<'a> {
         }
         let kind = schema.kind();
         Ok(match (self.lexer.peek(), kind) {
-            (b'n', _) if self.lexer.skip_word("null") => self.nulls.replacement(schema)?.clone(),
+            (b'n', _) if self.lexer.skip_word("null") => self.null(schema)?,
             (b't' | b'f', Type::Boolean) => self.lexer.boolean()?.into(),
             (b'-' | b'0'..=b'9', _) => number(&self.lexer.number()?, schema)?,
             (b'"', Type::String) => self.string()?.into(),
@@ -89,6 +92,11 @@ impl<'a> Reader<'a> {
             (b'{', Type::Struct(fields)) => Struct::new(schema, self.fields(fields)?).into(),
             _ => return Err(Fault::expected(schema, self.lexer.describe_value()?)),
         })
+    }
+
+    /// The value of a field that is null or missing.
+    fn null(&mut self, schema: &Schema) -> Converted<Value> {
+        self.allowance.copy(self.nulls.replacement(schema)?)
     }
 
     pub fn string(&mut self) -> Converted<Text> {
@@ -190,10 +198,9 @@ impl<'a> Reader<'a> {
                 .zip(&mut values)
                 .filter(|(_, it)| it.is_null())
             {
-                let missing = self.nulls.replacement(&field.schema);
-                *value = missing
-                    .map_err(|fault| fault.in_field(&field.name))?
-                    .clone();
+                *value = self
+                    .null(&field.schema)
+                    .map_err(|fault| fault.in_field(&field.name))?;
             }
         }
         Ok(values)

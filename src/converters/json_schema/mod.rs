@@ -18,7 +18,7 @@ use klamm_schema::SchemaType;
 
 pub use special::{is_special, read_special, write_special};
 
-pub const KEYS: &[Key] = registry::keys![
+pub const KEYS: &[Key] = registry::with_common_keys![
     Decimals::KEY,
     Key::boolean(
         "json.fail.invalid.schema",

@@ -76,6 +76,7 @@ pub fn write_special(out: &mut Writer<'_>, schema: &Schema, value: &Value) -> Co
 pub fn read_special(reader: &mut Reader<'_>, schema: &Schema) -> Converted<Value> {
     match Special::of(schema) {
         Some(Special::Union) => {
+            reader.allowance.spend(schema.fields().len())?;
             let index = choose_member(&reader.lexer, schema.fields())?;
             let member = reader.value(&schema.fields()[index].schema)?;
             Ok(logical::union_of(schema, index, member))

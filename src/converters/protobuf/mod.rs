@@ -23,7 +23,7 @@ use klamm_connect::{Data, Key, Schema, Settings, Type};
 use klamm_schema::protobuf::{encode_message_path, ProtobufSchema};
 use klamm_schema::SchemaType;
 
-pub const KEYS: &[Key] = registry::keys![
+pub const KEYS: &[Key] = registry::with_common_keys![
     names::SCRUB_KEY,
     Key::boolean(
         "optional.for.nullables",

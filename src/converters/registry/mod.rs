@@ -5,7 +5,10 @@
 
 mod connection;
 pub mod expansion;
+mod keys;
 pub mod names;
+
+use std::borrow::Cow;
 
 use bytes::Bytes;
 
@@ -13,65 +16,18 @@ use crate::cache::Cache;
 use crate::fault::{Converted, Fault};
 use crate::{Environment, Part};
 use connection::failure;
-use klamm_connect::{ConfigError, Data, Error, Result, Schema, Settings, Text, Type, Value};
+use klamm_connect::{
+    ConfigError, Data, Error, ErrorKind, Result, Schema, Settings, Text, Type, Value,
+};
 use klamm_serdes::{
     AvroJson, NewSchema, RecordPart, RegistryClient, SchemaIdentifier, SchemaSource, SchemaType,
 };
 
 pub use connection::refuse_password_in_url;
+pub(crate) use keys::with_common_keys;
+pub use keys::STRATEGIES;
 /// A schema in one of the registry's formats.
 pub use klamm_serdes::Schema as Registered;
-
-pub const STRATEGIES: &[&str] = &[
-    "io.confluent.kafka.serializers.subject.TopicNameStrategy",
-    "io.confluent.kafka.serializers.subject.RecordNameStrategy",
-    "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy",
-];
-
-/// A format's own keys, followed by those of the registry.
-macro_rules! keys {
-    ($($key:expr),* $(,)?) => {{
-        use $crate::registry::STRATEGIES;
-        $crate::converter::keys![
-            $($key,)*
-            $crate::nulls::Nulls::CONFLUENT_KEY,
-            Key::list("schema.registry.url", "The registry's URLs. Without any, the node's own registry is used."),
-            Key::password("basic.auth.user.info", "The login at the registry, as user:password."),
-            Key::password("schema.registry.basic.auth.user.info", "Another name for basic.auth.user.info."),
-            Key::choice("basic.auth.credentials.source", &["USER_INFO", "URL"], "The login always comes from basic.auth.user.info."),
-            Key::choice("schema.registry.basic.auth.credentials.source", &["USER_INFO", "URL"], "Another name for basic.auth.credentials.source."),
-            Key::password("bearer.auth.token", "A token for the registry."),
-            Key::string("bearer.auth.credentials.source", "Where the token comes from.").default("STATIC_TOKEN").only_default(),
-            Key::string("schema.registry.ssl.truststore.location", "A PEM or PKCS#12 file with the authorities to trust."),
-            Key::password("schema.registry.ssl.truststore.password", "Its password."),
-            Key::string("schema.registry.ssl.keystore.location", "A PEM or PKCS#12 file with a client certificate and its key."),
-            Key::password("schema.registry.ssl.keystore.password", "Its password."),
-            Key::password("schema.registry.ssl.key.password", "The password of its key, if the file has none."),
-            Key::integer("http.read.timeout.ms", 1, 3_600_000, "How long the registry may take to answer.").default("60000"),
-            Key::boolean("auto.register.schemas", "Whether a source registers its schemas.").default("true"),
-            Key::integer("use.schema.id", -1, i32::MAX as i64, "Without auto.register.schemas, a source writes with this schema.").default("-1"),
-            Key::boolean("use.latest.version", "Without auto.register.schemas, a source writes with the subject's latest schema.").default("false"),
-            Key::boolean("latest.compatibility.strict", "Whether JSON is validated against the latest schema. The other formats always are.").default("true"),
-            Key::boolean("id.compatibility.strict", "The same for use.schema.id.").default("true"),
-            Key::boolean("normalize.schemas", "Whether the registry normalises schemas.").default("false"),
-            Key::choice("key.subject.name.strategy", STRATEGIES, "How the subject of keys is named.").default(STRATEGIES[0]),
-            Key::choice("value.subject.name.strategy", STRATEGIES, "How the subject of values is named.").default(STRATEGIES[0]),
-            Key::string("latest.cache.ttl.sec", "The latest schema is looked up when a task starts.").default("-1").only_default(),
-            Key::boolean("generalized.sum.type.support", "Another naming of unions and enums.").default("false").only_default(),
-            Key::ignored("schema.registry.ssl.truststore.type"),
-            Key::ignored("schema.registry.ssl.keystore.type"),
-            Key::ignored("http.connect.timeout.ms"),
-            Key::ignored("max.retries"),
-            Key::ignored("retries.wait.ms"),
-            Key::ignored("retries.max.wait.ms"),
-            Key::ignored("max.schemas.per.subject"),
-            Key::ignored("latest.cache.size"),
-            Key::ignored("schemas.cache.config"),
-            Key::ignored("schemas.cache.size"),
-        ]
-    }};
-}
-pub(crate) use keys;
 
 /// Appends what follows the schema's id.
 pub type Encode = Box<dyn Fn(&Value, &mut Vec<u8>) -> Converted<()> + Send + Sync>;
@@ -239,7 +195,7 @@ impl RegistryConverter {
             Error::data("unknown magic byte: the record doesn't begin with a schema's id, so it needs another converter")
         })?;
         let data = match framed.data() {
-            std::borrow::Cow::Borrowed(rest) => bytes.slice_ref(rest),
+            Cow::Borrowed(rest) => bytes.slice_ref(rest),
             joined => joined.into_owned().into(),
         };
         Ok((framed.schema, data))
@@ -275,7 +231,11 @@ impl RegistryConverter {
             (SchemaIdentifier::Id(id), Some(subject)) => self.client.version_of(&subject, id).await,
             _ => Ok(None),
         };
-        let version = version.map_err(failure)?;
+        // Some registries don't tell the version, or not to this user.
+        let version = match version.map_err(failure) {
+            Err(error) if error.kind() == ErrorKind::Retriable => return Err(error),
+            version => version.unwrap_or_default(),
+        };
         Ok((source, version.and_then(|number| number.try_into().ok())))
     }
 
