@@ -16,13 +16,14 @@ mod time;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use futures_util::{stream, StreamExt, TryStreamExt};
 use klamm_connect::{
     async_trait, ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result,
     Sandbox, Settings, Sink, TaskContext, TopicPartition,
 };
+use tokio::task::spawn_blocking;
 
 use batch::{Batch, Entry, Rotation};
 use format::Formats;
@@ -39,6 +40,10 @@ pub static SINK: Connector = Connector::sink::<S3Sink>(Plugin::new(
 
 /// How many partitions are committed at a time, and how many files of each are uploaded at a time.
 const CONCURRENCY: usize = 4;
+/// A larger batch is compressed on another thread, since the task's own also sends its heartbeats.
+const INLINE_BYTES_MAX: usize = 256 << 10;
+/// The least time between two commits without files. Stores charge for each request.
+const EMPTY_COMMIT_INTERVAL: Duration = Duration::from_secs(30);
 
 struct S3Sink {
     context: TaskContext,
@@ -73,29 +78,49 @@ impl Options {
 struct Partition {
     journal: Journal,
     batch: Batch,
+    /// When the journal got its offset, if that was by a commit without files.
+    empty_commit: Option<Instant>,
 }
 
 impl Partition {
+    fn new(journal: Journal) -> Partition {
+        Partition {
+            journal,
+            batch: Batch::default(),
+            empty_commit: None,
+        }
+    }
+
     async fn commit(&mut self) -> Result<()> {
         let batch = std::mem::take(&mut self.batch);
         let Some(offsets) = batch.offsets() else {
             return Ok(());
         };
-        self.journal.commit(offsets.end, batch.finish()?).await
+        let files = match batch.bytes() <= INLINE_BYTES_MAX {
+            true => batch.finish(),
+            false => (spawn_blocking(|| batch.finish()).await).map_err(Error::fatal)?,
+        };
+        self.empty_commit = None;
+        self.journal.commit(offsets.end, files?).await
     }
 
-    /// Commits the batch if its time has come, or else lowers the position to the batch's start.
+    /// Commits the batch if its time has come, and lowers the position to what is committed.
     async fn flush(&mut self, position: Option<&mut i64>, now: Instant) -> Result<()> {
         if self.batch.deadline().is_some_and(|at| at <= now) {
             self.commit().await?;
         }
-        match (position, self.batch.offsets()) {
-            (Some(position), Some(open)) => *position = open.start,
-            // Otherwise a successor would read the records again that were filtered out or rejected.
-            (Some(&mut position), None) if Some(position) > self.journal.position() => {
-                self.journal.commit(position, Vec::new()).await?;
+        let Some(position) = position else {
+            return Ok(());
+        };
+        let has_to_wait = (self.empty_commit).is_some_and(|at| now < at + EMPTY_COMMIT_INTERVAL);
+        match (self.batch.offsets(), self.journal.position()) {
+            (Some(open), _) => *position = open.start,
+            (None, Some(stored)) if stored == *position || has_to_wait => *position = stored,
+            // Otherwise a successor would look for the records that were filtered out or rejected.
+            (None, _) => {
+                self.empty_commit = Some(now);
+                self.journal.commit(*position, Vec::new()).await?;
             }
-            _ => {}
         }
         Ok(())
     }
@@ -175,8 +200,7 @@ impl Sink for S3Sink {
         let mut positions = Positions::new();
         for (partition, journal) in partitions.iter().zip(journals) {
             positions.extend(journal.position().map(|at| (partition.clone(), at)));
-            let batch = Batch::default();
-            (self.partitions).insert(partition.clone(), Partition { journal, batch });
+            (self.partitions).insert(partition.clone(), Partition::new(journal));
         }
         self.recount();
         Ok(positions)

@@ -76,6 +76,7 @@ impl PostgresSink {
             // Before the commit, so that a crash can't lose a dead letter.
             for (record, refusal) in outcome.refused {
                 self.context.reject(record, self.explain(refusal)).await?;
+                transaction::keep_alive(&mut self.connection).await?;
             }
             if transaction::commit(&mut self.connection).await? {
                 self.offsets.committed(positions);
@@ -137,8 +138,8 @@ impl Sink for PostgresSink {
     /// Stores the progress past records that were filtered out, which a successor would otherwise read again.
     async fn flush(&mut self, positions: &mut Positions) -> Result<()> {
         match self.offsets.not_stored(positions) {
-            ahead if ahead.is_empty() => Ok(()),
-            ahead => self.commit(&Batch::default(), &ahead).await,
+            changed if changed.is_empty() => Ok(()),
+            changed => self.commit(&Batch::default(), &changed).await,
         }
     }
 

@@ -126,13 +126,13 @@ impl Offsets {
         }
     }
 
-    /// Those of the positions that are beyond the stored ones.
+    /// Those of the positions that differ from the stored ones.
     pub fn not_stored(&self, positions: &Positions) -> Positions {
-        let mut ahead = positions.clone();
-        ahead.retain(|partition, offset| {
-            (self.claims.get(partition)).is_some_and(|claim| claim.next_offset < Some(*offset))
+        let mut changed = positions.clone();
+        changed.retain(|partition, offset| {
+            (self.claims.get(partition)).is_some_and(|claim| claim.next_offset != Some(*offset))
         });
-        ahead
+        changed
     }
 
     pub fn release(&mut self, partitions: &[TopicPartition]) {

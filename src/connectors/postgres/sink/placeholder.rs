@@ -4,6 +4,8 @@ use base64::prelude::{Engine, BASE64_STANDARD, BASE64_URL_SAFE};
 use klamm_connect::{Error, Value};
 use md5::{Digest, Md5};
 
+use super::types::Meaning;
+
 /// Recognises the forms that it takes in the various types.
 pub struct Placeholder {
     bytes: Vec<u8>,
@@ -29,15 +31,25 @@ impl Placeholder {
         Placeholder { bytes, texts }
     }
 
+    /// Debezium has only some of these forms, and Klamm's source has all.
     pub fn is(&self, value: &Value) -> bool {
         match value {
             Value::String(text) => self.texts.iter().any(|it| it == &**text),
             Value::Bytes(bytes) => *bytes == self.bytes,
+            Value::Decimal(number) => {
+                let is_as_long = number.unscaled().bits().div_ceil(8) == self.bytes.len() as u64;
+                is_as_long && number.to_bytes() == self.bytes
+            }
+            // A decimal of any scale, or a shape
+            Value::Struct(fields) => {
+                let is_logical = Meaning::of(fields.schema()) != Meaning::Plain;
+                is_logical && fields.values().iter().any(|it| self.is(it))
+            }
             Value::Array(items) => match &items[..] {
-                [item @ (Value::String(_) | Value::Bytes(_))] => self.is(item),
+                [item] if self.is(item) => true,
                 _ => {
-                    let numbers = self.bytes.iter().map(|&byte| Some((byte as i8).into()));
-                    items.iter().map(Value::as_i64).eq(numbers)
+                    let mut pairs = items.iter().zip(&self.bytes);
+                    items.len() == self.bytes.len() && pairs.all(|(it, byte)| is_byte(it, *byte))
                 }
             },
             Value::Map(entries) => {
@@ -45,6 +57,19 @@ impl Placeholder {
             }
             _ => false,
         }
+    }
+}
+
+/// An array of numbers has one for each byte of the placeholder.
+fn is_byte(value: &Value, byte: u8) -> bool {
+    let signed = byte as i8;
+    match *value {
+        Value::Float32(number) => number == f32::from(signed),
+        Value::Float64(number) => number == f64::from(signed),
+        Value::Date(days) => days == i32::from(signed),
+        Value::Time(ms) => ms == i32::from(byte),
+        Value::Timestamp(ms) => ms == i64::from(signed),
+        _ => value.as_i64() == Some(signed.into()),
     }
 }
 

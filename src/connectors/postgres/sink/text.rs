@@ -4,10 +4,7 @@ use jiff::tz::TimeZone;
 use klamm_connect::{java, Data, Decimal, Error, Result, Schema, Text, Type, Value};
 
 use super::time;
-use super::types::{Meaning, Target, TargetKind};
-
-/// A `length` of bits above this is Debezium's way to say that there is none.
-const BITS_MAX: usize = 83_886_080;
+use super::types::{bit_count, Meaning, Target, TargetKind};
 
 /// Encodes the values of one field.
 pub struct Encoder<'a> {
@@ -31,6 +28,12 @@ impl Encoder<'_> {
             (Value::String(text), Meaning::Iso(_), _) => {
                 time::from_iso(text).map_or_else(|| text.clone(), Text::from)
             }
+            // Debezium's decimals as strings
+            (Value::String(text), _, TargetKind::Number) => match &**text {
+                "POSITIVE_INFINITY" => "Infinity".into(),
+                "NEGATIVE_INFINITY" => "-Infinity".into(),
+                _ => text.clone(),
+            },
             (Value::String(text), ..) => text.clone(),
             _ => self.converted(value)?.into(),
         };
@@ -81,15 +84,14 @@ impl Encoder<'_> {
         }
     }
 
-    /// The bytes don't say how many zeros lead, so they fill the length of the column, or else that of the schema.
+    /// The bytes don't say how many zeros lead, so they fill the length of a column of bits, or else that of the schema.
     fn bits(&self, bytes: &[u8]) -> String {
         let digits: String = bytes.iter().rev().map(|it| format!("{it:08b}")).collect();
         let digits = digits.trim_start_matches('0');
         let length = match self.target.kind {
-            TargetKind::Bits(Some(length)) => Some(length),
-            _ => (self.schema.parameter("length")).and_then(|it| it.parse().ok()),
+            TargetKind::Bits(length) => length,
+            _ => bit_count(self.schema),
         };
-        let length = length.filter(|it| *it <= BITS_MAX);
         let length = length.unwrap_or(usize::from(!bytes.is_empty()));
         "0".repeat(length.saturating_sub(digits.len())) + digits
     }

@@ -11,8 +11,10 @@ const DAY_NS: i128 = 86_400 * SECOND_NS;
 /// The calendar repeats after 400 years, which have this many days.
 const CYCLE_DAYS: i64 = 146_097;
 
-/// Debezium's numbers for infinite dates.
-const INFINITE_DAYS: i64 = -2_147_472_692;
+/// PostgreSQL's last year. Debezium has infinity as a date far beyond it.
+const YEAR_MAX: i64 = 5_874_897;
+/// Debezium's numbers for infinite dates. The second is the positive one after an overflow.
+const INFINITE_DAYS: [i64; 2] = [2_146_033_979, -2_147_472_692];
 const MINUS_INFINITE_DAYS: i64 = -2_147_472_691;
 /// Debezium's numbers for infinite timestamps. It has them as they are in any unit, or converted from microseconds.
 const INFINITE: i64 = 9_223_372_036_825_200_000;
@@ -29,7 +31,7 @@ fn nanoseconds(number: i64, unit: Unit) -> i128 {
 
 pub fn day(days: i64) -> String {
     match days {
-        INFINITE_DAYS => "infinity".into(),
+        _ if INFINITE_DAYS.contains(&days) => "infinity".into(),
         MINUS_INFINITE_DAYS => "-infinity".into(),
         _ => dated(days, ""),
     }
@@ -64,7 +66,11 @@ pub fn from_iso(text: &str) -> Option<String> {
         return None;
     }
     let (year, rest) = text.split_at(1 + text[1..].find('-')?);
-    Some(with_era(year.parse::<i32>().ok()?.into(), rest))
+    Some(match i64::from(year.parse::<i32>().ok()?) {
+        year if year > YEAR_MAX => "infinity".into(),
+        year if year < -YEAR_MAX => "-infinity".into(),
+        year => with_era(year, rest),
+    })
 }
 
 fn clock_of(ns: i128) -> String {

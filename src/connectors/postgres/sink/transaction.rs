@@ -56,6 +56,11 @@ pub async fn begin(connection: &mut Connection, constraints: Constraints) -> Res
     Ok(())
 }
 
+/// Shows the server that the task doesn't hang.
+pub async fn keep_alive(connection: &mut Connection) -> Result<()> {
+    Ok(connection.query("SELECT").await.map(drop)?)
+}
+
 /// Checks the deferred constraints. If one is violated, it rolls back and returns false.
 pub async fn check(connection: &mut Connection) -> Result<bool> {
     end(connection, CHECK).await

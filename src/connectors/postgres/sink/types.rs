@@ -92,7 +92,10 @@ impl Meaning {
             Meaning::Time(_) => "time",
             Meaning::Instant(_) | Meaning::LocalTimestamp(_) => "timestamp",
             Meaning::Duration(_) => "interval",
-            Meaning::Bits => "varbit",
+            Meaning::Bits => match bit_count(schema) {
+                Some(count) => return format!("bit({count})"),
+                None => "varbit",
+            },
             Meaning::Point => "point",
             Meaning::Plain => match schema.kind() {
                 Type::Boolean => "boolean",
@@ -115,6 +118,13 @@ impl Meaning {
     }
 }
 
+/// The length of a schema of [`Meaning::Bits`]. For an unlimited one, Debezium has more than PostgreSQL allows.
+pub fn bit_count(schema: &Schema) -> Option<usize> {
+    const BITS_MAX: usize = 83_886_080;
+    let count = schema.parameter("length")?.parse().ok();
+    count.filter(|count| (1..=BITS_MAX).contains(count))
+}
+
 /// What the text of a value depends on in the type of its column.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Target {
@@ -127,7 +137,7 @@ pub struct Target {
 pub enum TargetKind {
     Number,
     Bytes,
-    /// With the length, if it is fixed and known.
+    /// With the length, if it is fixed.
     Bits(Option<usize>),
     Hstore,
     Other,

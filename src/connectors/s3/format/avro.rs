@@ -110,7 +110,7 @@ impl AvroFile {
     }
 
     pub fn discard(&mut self) {
-        self.pending.clear();
+        self.pending = Vec::new();
     }
 
     pub fn bytes(&self) -> usize {

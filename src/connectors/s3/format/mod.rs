@@ -273,7 +273,7 @@ impl Draft {
 
     pub fn discard(&mut self) {
         match &mut self.body {
-            Body::Lines(_, bytes, kept) => bytes.truncate(*kept),
+            Body::Lines(_, bytes, kept) => cut(bytes, *kept),
             Body::Avro(file) => file.discard(),
             Body::Parquet(file) => file.discard(),
         }
@@ -309,4 +309,10 @@ impl Draft {
             Body::Parquet(file) => file.finish(),
         }
     }
+}
+
+/// Also returns the memory of a large record that is discarded, since nothing counts it.
+fn cut<T>(buffer: &mut Vec<T>, length: usize) {
+    buffer.truncate(length);
+    buffer.shrink_to(2 * length);
 }

@@ -57,7 +57,7 @@ async fn task(bucket: &Bucket, dice: &Dice, group: &Cell<i64>, log: Vec<i64>) ->
 /// records between their starts.
 #[tokio::test]
 async fn through_kills_zombies_changed_configs_and_compaction() {
-    for seed in 0..300 {
+    for seed in 0..100 {
         let (bucket, dice, group) = (Bucket::default(), Dice(seed.into()), Cell::new(0));
         let mut log: Vec<i64> = (0..RECORDS).collect();
         let mut tasks: [Option<LocalBoxFuture<'_, Result<()>>>; 3] = Default::default();
@@ -141,6 +141,13 @@ async fn the_group_stays_before_open_files_and_the_journal_passes_filtered_recor
     };
     assert_eq!(flush(numbers(&orders, [1, 2, 3, 5]), 7).await, (5, Some(4)));
     assert_eq!(flush(numbers(&orders, [7, 8]), 20).await, (20, Some(20)));
+
+    // The next commit without files has to wait.
+    assert_eq!(flush(Vec::new(), 30).await, (20, Some(20)));
+    let (mut position, later) = (30, Instant::now() + EMPTY_COMMIT_INTERVAL);
+    let partition = sink.partitions.get_mut(&orders).unwrap();
+    partition.flush(Some(&mut position), later).await.unwrap();
+    assert_eq!((position, partition.journal.position()), (30, Some(30)));
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ use parquet::data_type::DataType;
 use parquet::errors::Result;
 
 use super::schema::Levels;
+use crate::s3::format::cut;
 
 /// What a column and its part of the schema take when they are empty.
 const OVERHEAD_BYTES: usize = 512;
@@ -40,9 +41,9 @@ impl Column {
     }
 
     pub fn discard(&mut self) {
-        self.definitions.truncate(self.kept.0);
-        self.repetitions.truncate(self.kept.0);
-        self.values.truncate(self.kept.1);
+        cut(&mut self.definitions, self.kept.0);
+        cut(&mut self.repetitions, self.kept.0);
+        cut(&mut self.values, self.kept.1);
     }
 
     pub fn bytes(&self) -> usize {
