@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base64::prelude::{Engine, BASE64_STANDARD};
 use jiff::tz::TimeZone;
 use jiff::Timestamp;
 use klamm_connect::{Data, Field, Record, Schema, Struct, Text, Type, Value};
@@ -47,7 +48,8 @@ impl RecordBuilder {
             ("message", string()),
             ("sender", string()),
             ("truncated", Schema::of(Type::Boolean)),
-            ("bytes", Schema::of(Type::Bytes).optional()),
+            // Text, since not every converter can write bytes, and a sender must not be able to fail the task.
+            ("base64", string().optional()),
         ];
         RecordBuilder {
             topic,
@@ -64,7 +66,7 @@ impl RecordBuilder {
             Ok(text) => (text, None),
             Err(_) => (
                 String::from_utf8_lossy(&frame.bytes).into_owned().into(),
-                Some(frame.bytes),
+                Some(BASE64_STANDARD.encode(&frame.bytes)),
             ),
         };
         let message = parse(&text, &self.zone, now);

@@ -5,26 +5,18 @@ use std::cmp::Reverse;
 use std::io;
 use std::time::Duration;
 
-use super::identify::{Candidate, Series};
+use super::candidate::Candidate;
+use super::identify::Series;
 use super::problems::Postponed;
 use super::{CursorId, Loss, State, Tail};
 use crate::logs::content::{Content, Mark};
 use crate::logs::cursor::Cursor;
-use crate::logs::disk::Stat;
 use crate::logs::names;
 
 /// Files that agree in this many bytes don't do so because they begin with the same banner.
 pub const UNMISTAKABLE_BYTES: u64 = 64 * 1024;
 /// How long the original of a finished copy may take to be truncated.
 const COPY_WAIT: Duration = Duration::from_secs(60);
-
-/// What is known of a file without a cursor, as long as it doesn't change.
-pub struct Unidentified {
-    stat: Stat,
-    since: Duration,
-    head: Option<Vec<u8>>,
-    end: Option<Mark>,
-}
 
 /// What a candidate is to the files that are being read.
 #[derive(PartialEq, Eq)]
@@ -49,7 +41,7 @@ impl Tail {
                 other => other?,
             };
             // A deleted file may have been closed to make room for another.
-            if series.cursors.iter().any(|id| self.files[id].is_lost()) {
+            if candidate.is_rotated && series.cursors.iter().any(|id| self.files[id].is_lost()) {
                 return Err(Postponed);
             }
             if kinship != Kinship::Copy {
@@ -98,8 +90,8 @@ impl Tail {
                 Some((index, mark)) => self.continue_in(id, &series.candidates.remove(index), mark),
                 None => self.give_up(id, has_rotations),
             }
-            series.cursors.retain(|id| self.files.contains_key(id));
         }
+        series.cursors.retain(|id| self.files.contains_key(id));
         Ok(())
     }
 
@@ -117,10 +109,11 @@ impl Tail {
         };
         for (index, candidate) in rotated() {
             if self.candidate_contains(candidate, &mark)? {
-                let has_more = self.end_of(candidate)? != Some(mark);
-                if !has_more
-                    || !(cursor.finished
-                        || self.kinship(candidate, &series.cursors)? == Kinship::Copy)
+                // With more content, it may be another file that begins alike.
+                let is_exact = self.end_of(candidate)? == Some(mark);
+                if is_exact
+                    || (!cursor.finished
+                        && self.kinship(candidate, &series.cursors)? != Kinship::Copy)
                 {
                     return Ok(Some((index, mark)));
                 }
@@ -149,12 +142,14 @@ impl Tail {
     fn continue_in(&mut self, id: CursorId, candidate: &Candidate, mark: Mark) {
         self.open.remove(&id);
         self.attach(id, &candidate.path, &candidate.stat);
-        let known = self.unidentified.remove(&candidate.stat.identity());
+        let end = self
+            .unidentified
+            .remove(&candidate.stat.identity())
+            .and_then(|it| it.end);
         let cursor = &mut self.file_mut(id).cursor;
         cursor.move_to(mark);
         (cursor.size, cursor.modified) = (candidate.stat.size, candidate.stat.modified);
-        cursor.finished = names::compression(&candidate.path).is_some()
-            && known.is_some_and(|it| it.end == Some(mark));
+        cursor.finished = names::compression(&candidate.path).is_some() && end == Some(mark);
         self.changed.insert(id);
     }
 
@@ -193,13 +188,18 @@ impl Tail {
         candidate: &Candidate,
         cursors: &[CursorId],
     ) -> Result<Kinship, Postponed> {
-        for &id in cursors.iter().filter(|_| candidate.is_rotated) {
-            let file = &self.files[&id];
-            let is_twin =
-                names::uncompressed(&file.cursor.path) == names::uncompressed(&candidate.path);
+        if !candidate.is_rotated {
+            return Ok(Kinship::Unrelated);
+        }
+        for &id in cursors {
+            let Some(file) = self.files.get(&id) else {
+                continue;
+            };
+            let is_twin = file.state == State::Present
+                && names::uncompressed(&file.cursor.path) == names::uncompressed(&candidate.path);
             let is_original = file.cursor.origin == candidate.origin
                 && (file.state == State::Detached || file.is_current());
-            if !file.is_readable() || !(is_twin || is_original) {
+            if !is_twin && !is_original {
                 continue;
             }
             let (path, size, mark) = (file.cursor.path.clone(), file.stat.size, file.cursor.mark());
@@ -254,75 +254,6 @@ impl Tail {
             },
             _ => Kinship::Unrelated,
         })
-    }
-
-    fn candidate_contains(
-        &mut self,
-        candidate: &Candidate,
-        mark: &Mark,
-    ) -> Result<bool, Postponed> {
-        if !self
-            .head_of(candidate)?
-            .is_some_and(|head| mark.has_head(&head))
-        {
-            return Ok(false);
-        }
-        match self.end_of(candidate)? {
-            Some(end) if end.position > mark.position => {
-                Ok(self.examine(candidate, |it| it.contains(mark))? == Some(true))
-            }
-            end => Ok(end == Some(*mark)),
-        }
-    }
-
-    fn head_of(&mut self, candidate: &Candidate) -> Result<Option<Vec<u8>>, Postponed> {
-        if self.known(candidate).head.is_none() {
-            self.known(candidate).head = self.examine(candidate, Content::head)?;
-        }
-        Ok(self.known(candidate).head.clone())
-    }
-
-    fn end_of(&mut self, candidate: &Candidate) -> Result<Option<Mark>, Postponed> {
-        if self.known(candidate).end.is_none() {
-            self.known(candidate).end = self.examine(candidate, Content::end)?;
-        }
-        Ok(self.known(candidate).end)
-    }
-
-    fn known(&mut self, candidate: &Candidate) -> &mut Unidentified {
-        let fresh = || Unidentified {
-            stat: candidate.stat,
-            since: self.now,
-            head: None,
-            end: None,
-        };
-        let known = self
-            .unidentified
-            .entry(candidate.stat.identity())
-            .or_insert_with(fresh);
-        if known.stat != candidate.stat {
-            *known = fresh();
-        }
-        known
-    }
-
-    /// Reads from a candidate. `None` if it has been reported as unreadable.
-    pub(super) fn examine<T>(
-        &mut self,
-        candidate: &Candidate,
-        read: impl FnOnce(&mut Content) -> io::Result<T>,
-    ) -> Result<Option<T>, Postponed> {
-        let Candidate { path, stat, .. } = candidate;
-        match self
-            .open_listed(path, stat)
-            .and_then(|mut it| read(&mut it))
-        {
-            Ok(value) => Ok(Some(value)),
-            Err(error) => self
-                .problems
-                .unreadable(path, stat.size, &error)
-                .map(|()| None),
-        }
     }
 
     /// Checks something in a cursor's file. `false` if it has been reported as unreadable.

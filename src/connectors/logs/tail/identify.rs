@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
+use super::candidate::Candidate;
 use super::copies::UNMISTAKABLE_BYTES;
 use super::listing::Listing;
 use super::problems::Postponed;
@@ -23,15 +24,6 @@ const UNSETTLED_LISTINGS_MAX: u32 = 20;
 pub const DETACHED_WAIT: Duration = Duration::from_secs(30);
 /// How long a cursor is kept without its file, whose file system may not be mounted yet.
 const GONE_WAIT: Duration = Duration::from_secs(600);
-
-/// A listed file without a cursor.
-pub struct Candidate {
-    pub path: String,
-    pub stat: Stat,
-    pub origin: String,
-    /// Whether its name suggests that it was made from another file.
-    pub is_rotated: bool,
-}
 
 /// The files of one series, while it is being decided.
 #[derive(Default)]

@@ -5,11 +5,14 @@
 //! lost, and looks for those bytes in the new files that have the name of a rotation: the copy of `copytruncate`, or a
 //! compressed file.
 //!
+//! A *series* is a file with its rotations.
+//!
 //! - [`listing`] finds the files.
 //! - [`identify`] follows their inodes, [`copies`] compares the content of the rest, and [`start`] makes new cursors.
 //! - [`read`] reads them in order.
 //! - [`problems`] decides when to report one that can't be read.
 
+mod candidate;
 mod copies;
 mod identify;
 mod listing;
@@ -29,7 +32,7 @@ use super::disk::{Disk, Identity, Stat};
 use super::lines::Format;
 use super::names::{self, Compression};
 use super::selection::Selection;
-use copies::Unidentified;
+use candidate::Unidentified;
 use problems::Problems;
 
 /// How long the first scan is repeated while files are changing their names or can't be read.
@@ -83,6 +86,8 @@ pub struct Tail {
     /// While it is set, nothing is read or committed.
     beginning: Option<Beginning>,
     files: BTreeMap<CursorId, Followed>,
+    /// All ids below it are in use.
+    used_ids_end: CursorId,
     /// At most [`Rules::open_files_max`] between two reads.
     open: BTreeMap<CursorId, Content>,
     changed: BTreeSet<CursorId>,
@@ -155,6 +160,7 @@ impl Tail {
             files: (selected.into_iter())
                 .map(|(id, cursor)| (id, Followed::new(cursor)))
                 .collect(),
+            used_ids_end: 0,
             open: BTreeMap::new(),
             changed: deselected.into_iter().map(|(id, _)| id).collect(),
             listed: HashMap::new(),
@@ -235,6 +241,7 @@ impl Tail {
 
     fn forget(&mut self, id: CursorId) {
         self.files.remove(&id);
+        self.used_ids_end = self.used_ids_end.min(id);
         self.open.remove(&id);
         self.changed.insert(id);
     }

@@ -1,6 +1,6 @@
 //! Decides where reading starts in a new file.
 
-use super::identify::Candidate;
+use super::candidate::Candidate;
 use super::problems::Postponed;
 use super::{CursorId, Followed, Start, Tail};
 use crate::logs::content::{changed, Mark, MARK_BYTES};
@@ -90,13 +90,10 @@ impl Tail {
         id
     }
 
-    fn unused_id(&self) -> CursorId {
-        let count = self.files.len() as CursorId;
-        match self.files.contains_key(&count) {
-            true => (0..count)
-                .find(|id| !self.files.contains_key(id))
-                .expect("one is free"),
-            false => count,
+    fn unused_id(&mut self) -> CursorId {
+        while self.files.contains_key(&self.used_ids_end) {
+            self.used_ids_end += 1;
         }
+        self.used_ids_end
     }
 }

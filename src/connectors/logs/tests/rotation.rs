@@ -125,6 +125,22 @@ fn a_large_file_that_is_replaced_by_a_longer_version_or_backed_up_is_not_repeate
 }
 
 #[test]
+fn a_copy_is_not_taken_for_that_of_a_deleted_file_of_the_same_name() {
+    let (home, banner) = (Home::new(), "banner\n".repeat(200));
+    let mut run = Run::new(&home, &[]);
+    for generation in ["1", "2"] {
+        home.write("a.log", format!("{banner}{generation}\n"));
+        assert_eq!(run.read().len(), 201);
+        home.append("a.log", "last\n");
+        home.write("a.log.1", home.read("a.log"));
+        home.write("a.log", "");
+        assert_eq!(run.read(), ["last"]);
+        home.remove("a.log.1");
+        assert_eq!(run.read(), NOTHING);
+    }
+}
+
+#[test]
 fn decompressing_a_rotation_repeats_nothing() {
     let home = Home::new();
     home.write("a.log.1.gz", gzip(many_lines().as_bytes()));

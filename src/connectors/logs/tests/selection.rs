@@ -92,7 +92,7 @@ fn an_unreadable_file_fails_the_task_or_is_reported() {
 #[test]
 fn thousands_of_files_need_few_descriptors_and_leave_no_offsets() {
     let home = Home::new();
-    let names: Vec<_> = (0..3000).map(|it| format!("f{it}.log")).collect();
+    let names: Vec<_> = (0..3000).map(|it| format!("job-{it:08}.log")).collect();
     names.iter().for_each(|name| home.write(name, "same\n"));
     let mut run = Run::new(&home, &[("max.open.files", "8")]);
     assert_eq!(run.read().len(), 3000);

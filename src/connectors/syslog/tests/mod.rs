@@ -156,7 +156,7 @@ async fn a_message_becomes_the_same_struct_over_tcp_and_udp() {
                 "format": "rfc5424", "facility": "local4", "severity": "notice", "timestamp": 1_735_689_600_123_i64,
                 "timestamp_text": "2025-01-01T00:00:00.123456Z", "hostname": "web", "app_name": "app", "proc_id": "7",
                 "msg_id": "ID", "structured_data": { "origin": { "ip": ["a", "b"] } }, "message": "größe",
-                "sender": "127.0.0.1", "truncated": false, "bytes": null,
+                "sender": "127.0.0.1", "truncated": false, "base64": null,
             })
         );
     }
@@ -172,7 +172,7 @@ async fn unparsable_invalid_and_long_messages_arrive_marked() {
     assert!(texts(&records) == ["hello", "\u{fffd}", &"x".repeat(65_536), ""]);
     let field = |name| Value::from_iter(records.iter().map(|it| to_json(&it.value)[name].clone()));
     assert_eq!(field("format"), json!(["raw", "raw", "raw", "rfc3164"]));
-    assert_eq!(field("bytes"), json!([null, "9g==", null, null]));
+    assert_eq!(field("base64"), json!([null, "9g==", null, null]));
     assert_eq!(field("truncated"), json!([false, false, true, false]));
     assert_eq!(to_json(&records[0].key), "127.0.0.1");
     receiver

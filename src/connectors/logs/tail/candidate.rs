@@ -1,0 +1,97 @@
+//! [`Candidate`]: a file without a cursor. What is read of it is remembered, since it may wait for many scans.
+
+use std::io;
+use std::time::Duration;
+
+use super::problems::Postponed;
+use super::Tail;
+use crate::logs::content::{Content, Mark};
+use crate::logs::disk::Stat;
+
+/// A listed file without a cursor.
+pub struct Candidate {
+    pub path: String,
+    pub stat: Stat,
+    pub origin: String,
+    /// Whether its name suggests that it was made from another file.
+    pub is_rotated: bool,
+}
+
+/// What is known of a file without a cursor, as long as it doesn't change.
+pub struct Unidentified {
+    stat: Stat,
+    pub since: Duration,
+    head: Option<Vec<u8>>,
+    pub end: Option<Mark>,
+}
+
+impl Tail {
+    pub(super) fn candidate_contains(
+        &mut self,
+        candidate: &Candidate,
+        mark: &Mark,
+    ) -> Result<bool, Postponed> {
+        if !self
+            .head_of(candidate)?
+            .is_some_and(|head| mark.has_head(&head))
+        {
+            return Ok(false);
+        }
+        match self.end_of(candidate)? {
+            Some(end) if end.position > mark.position => {
+                Ok(self.examine(candidate, |it| it.contains(mark))? == Some(true))
+            }
+            end => Ok(end == Some(*mark)),
+        }
+    }
+
+    pub(super) fn head_of(&mut self, candidate: &Candidate) -> Result<Option<Vec<u8>>, Postponed> {
+        if self.known(candidate).head.is_none() {
+            self.known(candidate).head = self.examine(candidate, Content::head)?;
+        }
+        Ok(self.known(candidate).head.clone())
+    }
+
+    pub(super) fn end_of(&mut self, candidate: &Candidate) -> Result<Option<Mark>, Postponed> {
+        if self.known(candidate).end.is_none() {
+            self.known(candidate).end = self.examine(candidate, Content::end)?;
+        }
+        Ok(self.known(candidate).end)
+    }
+
+    pub(super) fn known(&mut self, candidate: &Candidate) -> &mut Unidentified {
+        let fresh = || Unidentified {
+            stat: candidate.stat,
+            since: self.now,
+            head: None,
+            end: None,
+        };
+        let known = self
+            .unidentified
+            .entry(candidate.stat.identity())
+            .or_insert_with(fresh);
+        if known.stat != candidate.stat {
+            *known = fresh();
+        }
+        known
+    }
+
+    /// Reads from a candidate. `None` if it has been reported as unreadable.
+    pub(super) fn examine<T>(
+        &mut self,
+        candidate: &Candidate,
+        read: impl FnOnce(&mut Content) -> io::Result<T>,
+    ) -> Result<Option<T>, Postponed> {
+        let Candidate { path, stat, .. } = candidate;
+        match self
+            .open_listed(path, stat)
+            .and_then(|mut it| read(&mut it))
+        {
+            Ok(value) => Ok(Some(value)),
+            Err(error) => self
+                .problems
+                .unreadable(path, stat.size, &error)
+                .map(|()| None),
+        }
+    }
+}
