@@ -2,3 +2,5 @@
 //! `cargo test --test connect -- --ignored`. The scripts in `servers/` install and start those programs.
 
 mod runtime;
+
+mod files;
