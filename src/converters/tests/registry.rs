@@ -6,6 +6,7 @@ use tokio::net::TcpSocket;
 use super::server::Server;
 use super::*;
 use crate::registry::STRATEGIES;
+use klamm_transport::{Authority, ServerTls};
 
 const FORMATS: [&str; 3] = ["Avro", "JsonSchema", "Protobuf"];
 
@@ -226,6 +227,59 @@ async fn the_login_is_sent() {
             .await
             .unwrap();
         assert_eq!(server.authorization().as_deref(), Some(header));
+    }
+}
+
+#[tokio::test]
+async fn https_uses_the_trust_store_and_the_key_store() {
+    let (home, day) = (
+        tempfile::tempdir().unwrap(),
+        std::time::Duration::from_secs(86_400),
+    );
+    let (authority, own) = Authority::create(day).unwrap();
+    let server = authority.server(&["127.0.0.1".into()], day).unwrap();
+    let client = authority.client("ann", day).unwrap();
+    for (name, contents) in [
+        ("ca.pem", own.certificate),
+        ("other.pem", Authority::create(day).unwrap().1.certificate),
+        ("server.pem", server.certificate + &server.key),
+        ("client.pem", client.certificate + &client.key),
+    ] {
+        std::fs::write(home.path().join(name), contents).unwrap();
+    }
+    let sandbox = Sandbox::new(Directories::new(home.path()));
+    let file = |name| sandbox.tls_file(name).unwrap();
+    let tls = ServerTls::from_files(file("server.pem"), file("server.pem"), Some(file("ca.pem")));
+    let url = format!(
+        "https://{}",
+        Server::new().listen_with(Some(tls.unwrap())).await
+    );
+    let environment = Environment {
+        sandbox,
+        registry: None,
+    };
+    for (trusted, identity, works) in [
+        ("ca.pem", "client.pem", true),
+        ("other.pem", "client.pem", false),
+        ("ca.pem", "", false),
+    ] {
+        let config = Config::from([
+            ("schema.registry.url".into(), url.clone()),
+            (
+                "schema.registry.ssl.truststore.location".into(),
+                trusted.into(),
+            ),
+            (
+                "schema.registry.ssl.keystore.location".into(),
+                identity.into(),
+            ),
+        ]);
+        let mut avro = Converter::new("Avro", &config, Part::Value, &environment).unwrap();
+        assert_eq!(
+            encode(&mut avro, &order()).await.is_ok(),
+            works,
+            "{trusted}, {identity}"
+        );
     }
 }
 

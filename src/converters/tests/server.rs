@@ -7,12 +7,13 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 
 use super::{try_converter, TOPIC};
 use crate::{Converter, LocalRegistry, Part};
 use klamm_connect::Result;
 use klamm_registry::{Answer, Registry, Request};
+use klamm_transport::{ServerTls, Stream};
 
 #[derive(Clone, Default)]
 pub struct Server(Arc<Mutex<State>>);
@@ -125,6 +126,11 @@ impl Server {
 
     /// Serves HTTP until the test ends.
     pub async fn listen(&self) -> SocketAddr {
+        self.listen_with(None).await
+    }
+
+    /// With TLS, a client needs a certificate.
+    pub async fn listen_with(&self, tls: Option<ServerTls>) -> SocketAddr {
         let (server, listener) = (
             self.clone(),
             TcpListener::bind("127.0.0.1:0").await.unwrap(),
@@ -132,13 +138,20 @@ impl Server {
         let address = listener.local_addr().unwrap();
         tokio::spawn(async move {
             while let Ok((socket, _)) = listener.accept().await {
-                tokio::spawn(server.clone().serve(BufReader::new(socket)));
+                let stream = match &tls {
+                    Some(tls) => tls.accept_asking(socket, true).await,
+                    None => Ok(Stream::Plain(socket)),
+                };
+                let is_admitted = |it: &Stream| !it.is_tls() || it.peer_subject().is_some();
+                if let Some(stream) = stream.ok().filter(is_admitted) {
+                    tokio::spawn(server.clone().serve(BufReader::new(stream)));
+                }
             }
         });
         address
     }
 
-    async fn serve(self, mut socket: BufReader<TcpStream>) -> std::io::Result<()> {
+    async fn serve(self, mut socket: BufReader<Stream>) -> std::io::Result<()> {
         loop {
             let mut head = String::new();
             while !head.ends_with("\r\n\r\n") {
@@ -163,6 +176,7 @@ impl Server {
                 body.len()
             );
             socket.write_all(&[head.as_bytes(), &body].concat()).await?;
+            socket.flush().await?;
         }
     }
 }
