@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 
-use crate::{ConfigError, Record, Result, Sandbox, Settings, TaskContext};
+use crate::{ConfigError, Error, Record, Result, Sandbox, Settings, TaskContext};
 
 /// A partition of the other system, such as `{"filename": "app.log"}`, or an offset in one, such as `{"position": 81}`.
 pub type Properties = BTreeMap<String, serde_json::Value>;
@@ -74,7 +74,13 @@ pub struct Batch {
     pub offsets: Vec<(Properties, Option<Properties>)>,
     /// Called when this batch and all earlier ones are committed. Dropped if the commit fails or its outcome is unknown.
     pub on_commit: Option<Box<dyn FnOnce() + Send>>,
+    /// Called before the commit for each record that can't be transformed, converted or written. It replaces
+    /// `errors.tolerance`: the record is left out, and the task continues.
+    pub on_refusal: Option<OnRefusal>,
 }
+
+/// Takes a record's position in its batch, and the cause.
+type OnRefusal = Box<dyn FnMut(usize, Error) + Send>;
 
 impl Batch {
     /// A batch of these records.
@@ -95,6 +101,14 @@ impl Batch {
     pub fn on_commit(self, callback: impl FnOnce() + Send + 'static) -> Batch {
         Batch {
             on_commit: Some(Box::new(callback)),
+            ..self
+        }
+    }
+
+    /// Sets what is called for a faulty record, in a source that can hand it back to its sender.
+    pub fn on_refusal(self, callback: impl FnMut(usize, Error) + Send + 'static) -> Batch {
+        Batch {
+            on_refusal: Some(Box::new(callback)),
             ..self
         }
     }

@@ -50,8 +50,8 @@ impl<'a> Encoder<'a> {
         })
     }
 
-    /// Leaves out the records that a transform drops, and those whose errors are tolerated.
-    pub async fn encode(&mut self, batch: Batch) -> Result<Encoded> {
+    /// Leaves out the records that a transform drops, and those whose errors are tolerated or go to their senders.
+    pub async fn encode(&mut self, mut batch: Batch) -> Result<Encoded> {
         let (task, errors) = (self.attempt.task, &self.attempt.errors);
         let image = task.host.image();
         if !image.has_same_topics(&self.image) {
@@ -71,6 +71,11 @@ impl<'a> Encoder<'a> {
         for (index, record) in batch.records.into_iter().enumerate() {
             let original = errors.policy.logs_contents.then(|| record.clone());
             if let Err(fault) = self.add(record, &mut encoded).await {
+                if let (Some(refuse), true) = (&mut batch.on_refusal, fault.is_of_record()) {
+                    errors.count("total_record_failures", 1);
+                    refuse(index, fault.error);
+                    continue;
+                }
                 let place = Place {
                     index,
                     count,
