@@ -1,6 +1,7 @@
 //! The connectors that a broker runs, one folder each. [`klamm_connect`] describes how to write one.
 
 pub mod file;
+pub mod http;
 mod listener_tls;
 pub mod logs;
 pub mod postgres;
@@ -16,6 +17,8 @@ use klamm_connect::Connector;
 pub static CONNECTORS: &[&Connector] = &[
     &file::SOURCE,
     &file::SINK,
+    &http::SOURCE,
+    &http::SINK,
     &logs::SOURCE,
     &postgres::sink::SINK,
     &s3::SINK,

@@ -1,6 +1,7 @@
 //! Connectors on real brokers. Tests that need another program, such as PostgreSQL, are ignored unless asked for:
 //! `cargo test --test connect -- --ignored`. The scripts in `servers/` install and start those programs.
 
+mod http;
 mod runtime;
 
 mod files;

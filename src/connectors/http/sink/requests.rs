@@ -1,0 +1,279 @@
+//! [`Requests`]: what is sent for records.
+
+use std::sync::Arc;
+
+use base64::prelude::{Engine, BASE64_STANDARD};
+use bytes::Bytes;
+use http::header::{
+    ACCEPT, AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HOST, TRANSFER_ENCODING, USER_AGENT,
+};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri};
+use klamm_connect::{ConfigError, Record, Result, Settings, TopicPartition, Value};
+use klamm_converters::write_json;
+use sha2::{Digest, Sha256};
+
+use super::template::Template;
+
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const JSON: &str = "application/json";
+/// A shorter value of a header is taken to be no secret, since hiding it would garble messages.
+const SECRET_BYTES_MIN: usize = 6;
+
+pub struct Requests {
+    method: Method,
+    url: Template,
+    headers: Vec<(HeaderName, Template)>,
+    is_json: bool,
+    records_max: usize,
+    /// What precedes, separates and follows the records.
+    framing: [String; 3],
+    /// What a server might quote, and an error must not.
+    secrets: Vec<String>,
+    connector: Arc<str>,
+}
+
+/// One record's part of a request.
+pub struct Item<'a> {
+    pub record: &'a Record,
+    url: Uri,
+    headers: HeaderMap,
+    /// `None` for a tombstone, which is a DELETE.
+    body: Option<Bytes>,
+}
+
+impl Item<'_> {
+    fn place(&self) -> Option<(&TopicPartition, i64)> {
+        self.record
+            .origin
+            .as_ref()
+            .map(|origin| (&origin.partition, origin.offset))
+    }
+}
+
+impl Requests {
+    pub fn new(settings: &Settings, connector: Arc<str>) -> Result<Requests, ConfigError> {
+        let is_json = settings.text("request.body.format") == "json";
+        let framing = match is_json && settings.boolean("batch.json.as.array") {
+            true => ["[", ",", "]"],
+            // Spaces and line breaks around a value are dropped when a config is read.
+            false => [
+                settings.text("batch.prefix"),
+                settings.get("batch.separator").unwrap_or("\n"),
+                settings.text("batch.suffix"),
+            ],
+        };
+        let mut requests = Requests {
+            method: settings
+                .text("request.method")
+                .parse()
+                .map_err(|error| ConfigError::new("request.method", error))?,
+            url: Template::of_url(settings.text("http.api.url"))
+                .map_err(|cause| ConfigError::new("http.api.url", cause))?,
+            headers: Vec::new(),
+            is_json,
+            records_max: settings.integer("batch.max.size"),
+            framing: framing.map(String::from),
+            secrets: Vec::new(),
+            connector,
+        };
+        let separator = settings.get("header.separator").unwrap_or("\n");
+        for key in ["headers", "sensitive.headers"] {
+            for header in settings
+                .text(key)
+                .split(separator)
+                .filter(|header| !header.trim().is_empty())
+            {
+                requests
+                    .add_header(header)
+                    .map_err(|cause| ConfigError::new(key, cause))?;
+            }
+        }
+        requests.add_credentials(settings)?;
+        Ok(requests)
+    }
+
+    fn add_header(&mut self, header: &str) -> Result<(), &'static str> {
+        let parsed = header.split_once(':').and_then(|(name, value)| {
+            Some((name.trim().parse::<HeaderName>().ok()?, value.trim()))
+        });
+        let (name, value) = parsed.ok_or("each header must have the form Name:value")?;
+        if [HOST, CONTENT_LENGTH, TRANSFER_ENCODING].contains(&name) {
+            return Err("Host, Content-Length and Transfer-Encoding can't be set");
+        }
+        if ![ACCEPT, CONTENT_TYPE].contains(&name) {
+            // The last word, as in `Bearer TOKEN`.
+            self.secrets.extend(
+                value
+                    .rsplit(' ')
+                    .next()
+                    .filter(|word| word.len() >= SECRET_BYTES_MIN)
+                    .map(String::from),
+            );
+        }
+        self.headers.push((name, Template::of_header(value)?));
+        Ok(())
+    }
+
+    fn add_credentials(&mut self, settings: &Settings) -> Result<(), ConfigError> {
+        let (user, password) = (
+            settings.get("connection.user"),
+            settings.get("connection.password"),
+        );
+        let token = Some(settings.text("bearer.token").trim()).filter(|token| !token.is_empty());
+        let (scheme, credentials) = match (settings.text("auth.type"), user, token) {
+            ("NONE", None, None) if password.is_none() => return Ok(()),
+            ("BASIC", Some(user), None) if !user.contains(':') => (
+                "Basic",
+                BASE64_STANDARD.encode(format!("{user}:{}", password.unwrap_or_default())),
+            ),
+            ("BEARER", None, Some(token)) if token.bytes().all(|byte| byte.is_ascii_graphic()) => {
+                ("Bearer", token.into())
+            }
+            ("NONE", ..) => {
+                return Err(ConfigError::new(
+                    "auth.type",
+                    "must be BASIC for connection.user, or BEARER for bearer.token",
+                ))
+            }
+            ("BASIC", ..) => {
+                return Err(ConfigError::new(
+                    "connection.user",
+                    "BASIC requires a user without a colon, and no bearer.token",
+                ))
+            }
+            _ => {
+                return Err(ConfigError::new(
+                    "bearer.token",
+                    "BEARER requires a token of visible ASCII, and no connection.user",
+                ))
+            }
+        };
+        if self.headers.iter().any(|(name, _)| name == AUTHORIZATION) {
+            return Err(ConfigError::new(
+                "auth.type",
+                "must be NONE if the headers include Authorization",
+            ));
+        }
+        self.headers.push((
+            AUTHORIZATION,
+            Template::literal(format!("{scheme} {credentials}")),
+        ));
+        self.secrets
+            .extend([credentials].into_iter().chain(password.map(String::from)));
+        Ok(())
+    }
+
+    pub fn without_secrets(&self, text: &str) -> String {
+        self.secrets
+            .iter()
+            .fold(text.into(), |text: String, secret| {
+                text.replace(secret, "[hidden]")
+            })
+    }
+
+    /// Fails with a data error if the record doesn't fit the URL, a header or the format.
+    pub fn item<'a>(&self, record: &'a Record) -> Result<Item<'a>> {
+        let mut headers = HeaderMap::new();
+        for (name, template) in &self.headers {
+            headers.append(name, template.header(record)?);
+        }
+        let body = match &record.value.value {
+            Value::Null => None,
+            Value::String(text) if !self.is_json => {
+                Some((text.as_bytes().clone(), "text/plain; charset=utf-8"))
+            }
+            Value::Bytes(bytes) if !self.is_json => {
+                Some((bytes.clone(), "application/octet-stream"))
+            }
+            _ => {
+                let mut json = Vec::new();
+                write_json(&record.value, &mut json)?;
+                Some((json.into(), JSON))
+            }
+        };
+        if let Some((_, content_type)) = body {
+            headers
+                .entry(CONTENT_TYPE)
+                .or_insert(HeaderValue::from_static(content_type));
+        }
+        Ok(Item {
+            record,
+            url: self.url.url(record)?,
+            headers,
+            body: body.map(|(bytes, _)| bytes),
+        })
+    }
+
+    /// A batch has consecutive records of one partition with the same URL and headers. A tombstone is always alone.
+    pub fn may_join(&self, batch: &[Item], item: &Item) -> bool {
+        batch.last().is_none_or(|last| {
+            batch.len() < self.records_max
+                && last.body.is_some()
+                && item.body.is_some()
+                && last.place().map(|(partition, _)| partition)
+                    == item.place().map(|(partition, _)| partition)
+                && (&last.url, &last.headers) == (&item.url, &item.headers)
+        })
+    }
+
+    /// The batch must not be empty.
+    pub fn request(&self, batch: &[Item]) -> Request<Bytes> {
+        let first = &batch[0];
+        let mut request = Request::new(Bytes::new());
+        (
+            *request.method_mut(),
+            *request.uri_mut(),
+            *request.headers_mut(),
+        ) = (Method::DELETE, first.url.clone(), first.headers.clone());
+        if first.body.is_some() {
+            let [prefix, separator, suffix] = self.framing.each_ref().map(String::as_bytes);
+            let bodies: Vec<&[u8]> = batch
+                .iter()
+                .filter_map(|item| item.body.as_deref())
+                .collect();
+            (*request.method_mut(), *request.body_mut()) = (
+                self.method.clone(),
+                [prefix, &bodies.join(separator), suffix].concat().into(),
+            );
+        }
+        let headers = request.headers_mut();
+        headers
+            .entry(USER_AGENT)
+            .or_insert(HeaderValue::from_static("klamm"));
+        if let Some(key) = self.idempotency_key(batch) {
+            headers.entry(IDEMPOTENCY_KEY).or_insert(key);
+        }
+        request
+    }
+
+    /// `topic:partition:offsets:digest`. The digest tells apart the same offsets of a topic that was created again, or of
+    /// another connector. A server would otherwise take those records for repetitions, and drop them.
+    fn idempotency_key(&self, batch: &[Item]) -> Option<HeaderValue> {
+        let (
+            (
+                TopicPartition {
+                    topic,
+                    partition,
+                    topic_id,
+                },
+                first,
+            ),
+            (_, last),
+        ) = (batch.first()?.place()?, batch.last()?.place()?);
+        let offsets = if first == last {
+            first.to_string()
+        } else {
+            format!("{first}-{last}")
+        };
+        let digest = Sha256::new()
+            .chain_update(topic_id.to_be_bytes())
+            .chain_update(&*self.connector)
+            .finalize();
+        format!(
+            "{topic}:{partition}:{offsets}:{}",
+            hex::encode(&digest[..8])
+        )
+        .try_into()
+        .ok()
+    }
+}
