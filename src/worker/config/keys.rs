@@ -10,7 +10,6 @@ pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 pub const DEAD_LETTER_REPLICAS: &str = "errors.deadletterqueue.topic.replication.factor";
 pub const GROUP_ID: &str = "consumer.override.group.id";
 
-const TASKS_MAX: i64 = 1_000;
 const INT_MAX: i64 = i32::MAX as i64;
 
 /// Any other setting of a client. It may be a login, so it is never shown.
@@ -28,7 +27,7 @@ pub static COMMON: Plugin = Plugin::new(
         Key::string(NAME, "The connector's name.").required(),
         Key::string(CLASS, "The connector's class, with or without its package.").required(),
         Key::ignored("connector.plugin.version"),
-        Key::integer("tasks.max", 1, TASKS_MAX, "The most tasks that the connector gets.").default("1"),
+        Key::integer("tasks.max", 1, INT_MAX, "The most tasks that the connector gets.").default("1"),
         Key::ignored("tasks.max.enforce"),
         Key::string("klamm.node", "The id of the node that runs the tasks."),
         Key::choice("config.action.reload", &["none", "restart"], "Has no effect, since no config provider reports changes.").default("restart"),

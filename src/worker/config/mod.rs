@@ -5,7 +5,6 @@
 
 mod converters;
 mod keys;
-mod pattern;
 mod plugins;
 mod sink;
 #[cfg(test)]

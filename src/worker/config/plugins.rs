@@ -11,9 +11,6 @@ use super::{
     SourceConfig,
 };
 
-/// The name is part of the ids of groups, members and transactions, which may have 1,024 bytes.
-const NAME_BYTES_MAX: usize = 900;
-
 /// The connectors of a node, and its default converters.
 #[derive(Clone)]
 pub struct Plugins {
@@ -71,7 +68,7 @@ impl Plugins {
         let connector = self.connector_of(config).map_err(|error| vec![error])?;
         let parts = Parts::new(config, connector);
         let mut errors = Vec::new();
-        let common = collect(&mut errors, check_common(&parts.common));
+        let common = collect(&mut errors, check(&COMMON, &parts.common));
         let of_role = collect(&mut errors, check(keys_of_role(connector), &parts.of_role));
         let role = of_role.as_ref().and_then(|keys| {
             let name = config.get(NAME).map_or("", |name| name.trim_ascii());
@@ -172,17 +169,6 @@ fn check(plugin: &Plugin, config: &Config) -> Result<Settings, Vec<ConfigError>>
         }
         errors
     })
-}
-
-fn check_common(config: &Config) -> Result<Settings, Vec<ConfigError>> {
-    let common = check(&COMMON, config)?;
-    match common.text(NAME).len() {
-        0..=NAME_BYTES_MAX => Ok(common),
-        _ => Err(vec![ConfigError::new(
-            NAME,
-            format!("must have at most {NAME_BYTES_MAX} bytes"),
-        )]),
-    }
 }
 
 /// A key that the connector doesn't know may be a misspelled one of Kafka Connect's.

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::pattern::Pattern;
 use klamm_connect::{ConfigError, Settings, SinkFactory};
 use klamm_model::{Isolation, TopicName, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC};
+use klamm_transforms::Pattern;
 
 use super::keys::{DEAD_LETTER_REPLICAS, DEAD_LETTER_TOPIC, GROUP_ID, TOPICS, TOPICS_REGEX};
 use super::{duration_if_set, TopicTemplate};

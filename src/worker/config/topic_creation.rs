@@ -1,8 +1,8 @@
 //! `topic.creation.*`: the settings of the topics that a source creates (KIP-158).
 
-use super::pattern::Pattern;
 use klamm_connect::{Config, ConfigError, Settings};
 use klamm_engine::metadata::ConfigKey;
+use klamm_transforms::Pattern;
 
 const PREFIX: &str = "topic.creation.";
 const DEFAULT_GROUP: &str = "default";
