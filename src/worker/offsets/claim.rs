@@ -170,3 +170,27 @@ async fn commit(
     }
     reader.read_past(&claim.key, delivery.offset).await
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_tasks_of_one_config_are_no_rivals() {
+        let writers = [
+            ("0", None),
+            ("offsets", None),
+            ("0.7", Some(7)),
+            ("1.7", Some(7)),
+            ("0.9", Some(9)),
+        ];
+        let claims = writers.map(|(writer, revision)| Claim::new("c", writer, revision));
+        let peers = claims.each_ref().map(|own| {
+            let peers = claims
+                .iter()
+                .filter(|other| !own.is_rival(&other.transactional_id, other.value));
+            Vec::from_iter(peers.map(|peer| &peer.transactional_id["connect-c-".len()..])).join(" ")
+        });
+        assert_eq!(peers, ["0", "offsets", "0.7 1.7", "0.7 1.7", "0.9"]);
+    }
+}

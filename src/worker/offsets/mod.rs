@@ -90,10 +90,10 @@ pub async fn fence(host: &Host, connector: &str) -> Result<()> {
 }
 
 fn stored(connector: &str, source: &dyn SourceFactory, entry: &Entry) -> Result<StoredOffset> {
-    let mut values = entry.partition.iter().chain(entry.offset.iter().flatten());
+    let mut values = entry.partition.iter();
     if let Some((name, _)) = values.find(|(_, value)| value.is_array() || value.is_object()) {
         return Err(Error::data(format!(
-            "{name:?} must be a string, a number, a boolean or null"
+            "{name:?} of a partition must be a string, a number, a boolean or null"
         )));
     }
     if let Some(offset) = &entry.offset {

@@ -149,10 +149,12 @@ impl ErrorHandler {
             return Err(fault);
         }
         let elapsed = retries.since.get_or_insert_with(Instant::now).elapsed();
-        let left = self
+        // A record is never given up because the cluster is unavailable.
+        let timeout = self
             .policy
             .retry_timeout
-            .map_or(Duration::MAX, |timeout| timeout.saturating_sub(elapsed));
+            .filter(|_| fault.stage != Stage::Produce);
+        let left = timeout.map_or(Duration::MAX, |timeout| timeout.saturating_sub(elapsed));
         if left.is_zero() {
             let error = Error::data(format!(
                 "{}, for longer than errors.retry.timeout",

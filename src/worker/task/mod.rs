@@ -13,11 +13,14 @@ mod sink;
 mod source;
 mod target;
 
+use std::cell::OnceCell;
 use std::sync::Arc;
+use std::time::Duration;
 
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use klamm_client::Client;
+use klamm_client::{Client, Producer};
 use klamm_connect::{Reporter, Result, TaskContext};
 use klamm_transforms::Chain;
 
@@ -33,6 +36,9 @@ pub(crate) use target::check_writable;
 use crate::config::{ConnectorConfig, Role};
 use errors::ErrorHandler;
 use quota::Quota;
+
+/// How long a source that has failed waits for the abort of its transaction, which holds up consumers.
+const ABORT_WAIT: Duration = Duration::from_secs(1);
 
 /// One of the tasks of a connector.
 pub struct Task {
@@ -78,11 +84,15 @@ pub async fn run(task: Task) -> Result<()> {
             Role::Sink(config) => sink::run(&attempt, config).await,
         }
     };
-    tokio::select! {
+    let result = tokio::select! {
         biased;
         error = rights.revoked() => Err(error),
         result = work => result,
+    };
+    if let Some(producer) = attempt.transactional.get() {
+        let _ = timeout(ABORT_WAIT, producer.close()).await;
     }
+    result
 }
 
 /// What sources and sinks both need while they run.
@@ -91,6 +101,8 @@ struct Attempt<'a> {
     rights: &'a Rights,
     /// Its connections live on the task's thread.
     client: Client,
+    /// A source's producer.
+    transactional: OnceCell<Producer>,
     quota: Quota,
     errors: Arc<ErrorHandler>,
 }
@@ -111,6 +123,7 @@ impl<'a> Attempt<'a> {
             task,
             rights,
             client: task.host.new_client(&client_id),
+            transactional: OnceCell::new(),
             quota: Quota::new(&task.host, &task.owner, &client_id),
             errors: Arc::new(ErrorHandler::new(config.errors, task.observer.clone())),
         }

@@ -9,10 +9,12 @@ use klamm_client::ProducerRecord;
 use klamm_connect::{Error, Result};
 use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_engine::metadata::{TimestampType, Topic, TopicConfig};
-use klamm_model::{ErrorCode, Operation, Resource, SchemaRules, Timestamp, TopicName};
+use klamm_model::{ErrorCode, Operation, Resource, Timestamp, TopicName};
 use klamm_protocol::create_topics::{CreatableTopic, CreatableTopicConfig, Request};
+use klamm_protocol::ApiKey;
 use klamm_record::{
-    Batch, BatchBuilder, Codec, KeyRule, Limits, ProducerStamp, RecordError, TimestampRule,
+    Batch, BatchBuilder, BatchHeader, Codec, KeyRule, Limits, ProducerStamp, RecordError,
+    TimestampRule,
 };
 
 use super::{Attempt, Host};
@@ -39,7 +41,7 @@ pub struct Target {
     /// The size of the batches for it, which leaves room for what compression may add.
     pub batch_bytes: usize,
     /// What the broker accepts.
-    batch_bytes_max: usize,
+    pub batch_bytes_max: usize,
     config: TopicConfig,
 }
 
@@ -96,8 +98,7 @@ impl Target {
             TimestampRule::Any => true,
             TimestampRule::Within { earliest, latest } => (earliest..=latest).contains(&timestamp),
         };
-        BatchBuilder::record_size_max(record.key, record.value, record.headers)
-            + klamm_record::BatchHeader::LEN
+        BatchBuilder::record_size_max(record.key, record.value, record.headers) + BatchHeader::LEN
             <= self.batch_bytes
             && (record.key.is_some() || !self.config.cleanup_policy.compacts())
             && record
@@ -136,7 +137,7 @@ impl Target {
                 .map_err(|error| self.refusal(error))?;
         }
         let rules = self.config.schema_rules;
-        if rules != SchemaRules::default() {
+        if !rules.is_empty() {
             let records = batch
                 .records(usize::MAX)
                 .map_err(|error| self.refusal(error))?;
@@ -229,7 +230,7 @@ async fn create(attempt: &Attempt<'_>, name: &str, template: &TopicTemplate) -> 
     let session = attempt
         .quota
         .session()
-        .for_request(klamm_protocol::ApiKey::CreateTopics, i16::MAX);
+        .for_request(ApiKey::CreateTopics, i16::MAX);
     let response = klamm_api::create_topics(attempt.task.host.context(), request, &session).await;
     let mut results = response.topics.into_iter();
     let Some(refused) = results.find(|it| {
@@ -244,11 +245,11 @@ async fn create(attempt: &Attempt<'_>, name: &str, template: &TopicTemplate) -> 
         .error_message
         .unwrap_or_else(|| refused.error_code.to_string());
     let message = format!("can't create topic {name}: {reason}");
-    // There may be too few brokers only while one restarts.
+    let brokers = attempt.task.host.image().brokers().len();
+    let lacks_live_brokers = refused.error_code == ErrorCode::InvalidReplicationFactor
+        && i64::from(template.replication_factor) <= brokers as i64;
     Err(
-        match refused.error_code.is_retriable()
-            || refused.error_code == ErrorCode::InvalidReplicationFactor
-        {
+        match refused.error_code.is_retriable() || lacks_live_brokers {
             true => Error::retriable(message),
             false => Error::fatal(message),
         },

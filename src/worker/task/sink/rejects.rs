@@ -15,6 +15,8 @@ use crate::task::{Attempt, Host, Rights};
 
 /// How long a dead letter is retried. Then the task starts again, which also creates a deleted topic.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The size of the dead letters that are on their way, besides a large one.
+const BUFFER_BYTES: usize = 4 * 1024 * 1024;
 /// What Kafka Connect's converters and transforms throw for a record that they can't handle.
 const EXCEPTION: &str = "org.apache.kafka.connect.errors.DataException";
 
@@ -47,13 +49,12 @@ impl Rejects {
         let task = attempt.task;
         let mut dead_letters = None;
         if let Some(config) = &config.dead_letters {
-            Target::open(attempt, &config.topic, Some(&config.template)).await?;
+            let target = Target::open(attempt, &config.topic, Some(&config.template)).await?;
             dead_letters = Some(DeadLetters {
                 host: task.host.clone(),
                 rights: Rights::new(&task.host, &task.owner),
                 producer: attempt.client.producer(ProducerConfig {
-                    // A poll and the topic set these limits.
-                    buffer_bytes: usize::MAX,
+                    buffer_bytes: BUFFER_BYTES + target.batch_bytes_max,
                     record_bytes_max: usize::MAX,
                     delivery_timeout: DELIVERY_TIMEOUT,
                     ..ProducerConfig::default()

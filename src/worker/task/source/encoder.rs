@@ -1,6 +1,6 @@
 //! [`Encoder`]: transforms, converts and checks the records of a source.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -182,7 +182,13 @@ struct Place<'a> {
 
 impl fmt::Display for Place<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let json = |properties| serde_json::to_string(properties).unwrap_or_default();
+        // Nested values are a connector's bookkeeping, and may be long.
+        let json = |properties: &Properties| {
+            let plain = properties
+                .iter()
+                .filter(|(_, value)| !value.is_object() && !value.is_array());
+            serde_json::to_string(&BTreeMap::from_iter(plain)).unwrap_or_default()
+        };
         match self.end {
             Some((partition, Some(offset))) => write!(
                 f,

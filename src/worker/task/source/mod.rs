@@ -86,8 +86,10 @@ async fn start<'a>(
         delivery_timeout: Duration::MAX,
         ..ProducerConfig::default()
     };
-    let producer = attempt.client.transactional_producer(records, transactions);
-    let offsets = offsets::take_over(&attempt.client, &producer, &claim).await?;
+    let producer = attempt
+        .transactional
+        .get_or_init(|| attempt.client.transactional_producer(records, transactions));
+    let offsets = offsets::take_over(&attempt.client, producer, &claim).await?;
     let reporter = SourceReporter {
         errors: attempt.errors.clone(),
         class: connector.connector().plugin.class,

@@ -1,6 +1,7 @@
 //! [`Writer`]: commits a source's records together with its offsets (KIP-618).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
@@ -24,14 +25,14 @@ const STALL_REPORT_INTERVAL: Duration = Duration::from_secs(30);
 pub struct Writer<'a> {
     attempt: &'a Attempt<'a>,
     config: &'a SourceConfig,
-    producer: Producer,
+    producer: &'a Producer,
 }
 
 impl<'a> Writer<'a> {
     pub fn new(
         attempt: &'a Attempt<'a>,
         config: &'a SourceConfig,
-        producer: Producer,
+        producer: &'a Producer,
     ) -> Writer<'a> {
         Writer {
             attempt,
@@ -69,7 +70,7 @@ impl<'a> Writer<'a> {
         let runs = batches.iter().flat_map(|batch| {
             batch
                 .records
-                .chunk_by(|a, b| std::rc::Rc::ptr_eq(&a.target, &b.target))
+                .chunk_by(|a, b| Rc::ptr_eq(&a.target, &b.target))
         });
         let topics: BTreeSet<&str> = runs.map(|run| run[0].target.name()).collect();
         topics
