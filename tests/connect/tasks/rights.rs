@@ -1,0 +1,210 @@
+//! A task has the rights of its connector's user, as long as that user has them.
+
+use base64::prelude::{Engine, BASE64_STANDARD};
+use klamm_harness::{eventually, http};
+use serde_json::{json, Value};
+
+use super::Site;
+
+const PASSWORD: &str = "correct-horse";
+
+/// The user alice may create connectors. Unauthenticated callers are super users.
+fn secured() -> Site {
+    let site = Site::start_with(&[
+        ("KLAMM__LISTENERS__HTTP__AUTHENTICATION", "none,plain"),
+        ("KLAMM__LISTENERS__HTTP__PLAIN_WITHOUT_TLS", "true"),
+        ("KLAMM__SECURITY__AUTHORIZATION", "acls"),
+        ("KLAMM__SECURITY__SUPER_USERS", "User:ANONYMOUS"),
+        ("KLAMM__AUDIT__ENABLED", "true"),
+    ]);
+    site.admin(async |admin| admin.set_password("alice", PASSWORD).await);
+    site.klamm("acl add --user alice write cluster");
+    site
+}
+
+fn try_apply(site: &Site, config: &Value) -> (u16, String) {
+    let login = format!(
+        "Authorization: Basic {}",
+        BASE64_STANDARD.encode(format!("alice:{PASSWORD}"))
+    );
+    http::request_with(
+        site.brokers.http,
+        "PUT",
+        "/connectors/c/config",
+        &[&login],
+        &config.to_string(),
+    )
+    .unwrap()
+}
+
+/// Configures the connector `c` as alice.
+fn apply(site: &Site, config: &Value) {
+    let (status, body) = try_apply(site, config);
+    assert!(status < 300, "{body}");
+}
+
+fn assert_fails(site: &Site, expected: &str) {
+    let trace = site.connect.await_failure("c");
+    assert!(trace.contains(expected), "{trace}");
+}
+
+fn grant_and_restart(site: &Site, acl: &str) {
+    site.klamm(&format!("acl add {acl}"));
+    site.connect
+        .ok("POST", "/connectors/c/tasks/0/restart", &Value::Null);
+}
+
+fn await_audit(site: &Site, words: &[&str]) {
+    eventually(&format!("the audit has {words:?}"), || {
+        let events = site.klamm("audit --user alice");
+        events
+            .lines()
+            .any(|line| words.iter().all(|word| line.contains(word)))
+    });
+}
+
+#[test]
+fn a_source_needs_the_rights_to_create_and_write_the_topic_that_its_transforms_choose() {
+    let site = secured();
+    site.klamm("acl add --user alice all topic t");
+    site.append("t", &["a"]);
+    let routed = json!({
+        "transforms": "r",
+        "transforms.r.type": "org.apache.kafka.connect.transforms.RegexRouter",
+        "transforms.r.regex": "t",
+        "transforms.r.replacement": "routed",
+        "errors.tolerance": "all",
+    });
+    apply(&site, &site.source("t", routed));
+    assert_fails(&site, "User:alice may not write topic routed");
+    await_audit(
+        &site,
+        &[
+            "denied",
+            "operation=write",
+            "resource_name=routed",
+            "Connector",
+        ],
+    );
+    grant_and_restart(&site, "--role writers write topic routed");
+    assert_fails(&site, "may not write topic routed");
+    site.klamm("role add writers alice");
+    site.connect
+        .ok("POST", "/connectors/c/tasks/0/restart", &Value::Null);
+    assert_fails(&site, "may not create topic routed");
+    grant_and_restart(&site, "--user alice create topic routed");
+    assert_eq!(site.connect.await_texts("routed", 1), ["a"]);
+    await_audit(&site, &["create_topic", "routed"]);
+    await_audit(&site, &["write topic=routed"]);
+
+    site.klamm("role remove writers alice");
+    assert_fails(&site, "may not write topic routed");
+}
+
+#[test]
+fn a_sink_needs_the_rights_on_its_group_its_topics_and_its_dead_letter_topic() {
+    let site = secured();
+    for topic in ["in-own", "in-other", "dead"] {
+        site.create_topic(topic, &[]);
+        site.connect.produce(topic, [topic]);
+    }
+    apply(&site, &site.sink(json!({ "topics": "in-other" })));
+    assert_fails(&site, "may not read group connect-c");
+    grant_and_restart(&site, "--user alice read group connect-c");
+    assert_fails(&site, "may not read topic in-other");
+    apply(
+        &site,
+        &site.sink(json!({ "topics.regex": "in-.*", "errors.deadletterqueue.topic.name": "dead" })),
+    );
+    assert_fails(&site, "may not write topic dead");
+    grant_and_restart(&site, "--user alice write topic dead");
+    site.connect.await_tasks("c", "RUNNING");
+    site.klamm("acl add --user alice read topic in-own");
+    site.await_offset("c", 1);
+    assert_eq!(site.await_output(1), ["in-own"]);
+    await_audit(&site, &["read topic=in-own"]);
+
+    site.klamm("acl remove --user alice read group connect-c");
+    assert_fails(&site, "may not read group connect-c");
+    let (status, body) = try_apply(
+        &site,
+        &site.sink(json!({ "topics": "in-own", "consumer.override.group.id": "theirs" })),
+    );
+    assert!(
+        status == 400 && body.contains("may not read group theirs"),
+        "{body}"
+    );
+}
+
+#[test]
+fn the_registry_checks_the_rights_of_the_user() {
+    let site = secured();
+    site.create_topic("t", &[]);
+    site.klamm("acl add --user alice read topic t");
+    site.klamm("acl add --user alice read group connect-c");
+    let prefix = http::register_schema(site.brokers.http, "other-value", r#""string""#);
+    site.connect
+        .produce("t", [[&prefix, &b"\x02a"[..]].concat()]);
+    let avro =
+        json!({ "topics": "t", "value.converter": "AvroConverter", "errors.tolerance": "all" });
+    apply(&site, &site.sink(avro));
+    assert_fails(&site, "403");
+    grant_and_restart(&site, "--user alice read topic other");
+    assert_eq!(site.await_output(1), ["a"]);
+}
+
+#[test]
+fn a_deleted_user_stops_the_task_even_if_the_name_is_given_to_another() {
+    let site = secured();
+    apply(&site, &site.source("t", json!({})));
+    site.connect.await_tasks("c", "RUNNING");
+    site.admin(async |admin| admin.delete_user("alice").await);
+    assert_fails(&site, "User:alice was deleted");
+    site.admin(async |admin| admin.set_password("alice", PASSWORD).await);
+    site.connect
+        .ok("POST", "/connectors/c/tasks/0/restart", &Value::Null);
+    assert_fails(&site, "User:alice was deleted");
+    apply(&site, &site.source("t", json!({})));
+    site.connect.await_tasks("c", "RUNNING");
+}
+
+#[test]
+fn not_even_a_super_user_writes_an_internal_topic() {
+    let site = secured();
+    for topic in [
+        "_klamm_connect",
+        "_klamm_connect_offsets",
+        klamm::model::AUDIT_TOPIC,
+        "_schemas",
+    ] {
+        site.append(topic, &["a"]);
+        site.connect.apply(
+            "c",
+            &site.source(topic, json!({ "errors.tolerance": "all" })),
+        );
+        assert_fails(
+            &site,
+            &format!("connectors can't write the internal topic {topic}"),
+        );
+    }
+}
+
+#[test]
+fn the_quotas_of_the_user_apply() {
+    let site = Site::start();
+    site.klamm("quota set --user ANONYMOUS --client-id connector-producer-in-0 --produce 20kB");
+    site.klamm("quota set --user ANONYMOUS --client-id connector-consumer-c-0 --consume 20kB");
+    site.append("t", &vec!["x".repeat(1000); 1000]);
+    site.connect
+        .start("in", &site.source("t", json!({ "batch.size": 50 })));
+    site.connect
+        .start("c", &site.sink(json!({ "topics": "t" })));
+    for quota in ["producer_byte_rate", "consumer_byte_rate"] {
+        eventually(&format!("{quota} causes a pause"), || {
+            let (_, metrics) = http::get(site.brokers.http, "/metrics");
+            metrics.lines().any(|line| {
+                line.contains("throttle") && line.contains(quota) && !line.ends_with(" 0")
+            })
+        });
+    }
+}
