@@ -13,7 +13,7 @@ use crate::choices;
 use crate::error::CliError;
 use crate::output::{counted, inform, print_with, warn, Format, Output, Text};
 use crate::signals::stop_signal;
-use args::{Clusters, Copying};
+use args::Clusters;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -23,7 +23,7 @@ pub enum Command {
     /// the cut-over, clients can read the copies, but not write to them.
     Run {
         #[command(flatten)]
-        copying: Copying,
+        clusters: Clusters,
         /// How often to look for new topics, copy offsets, and report
         #[arg(long, default_value = "5s", value_parser = choices::duration)]
         interval: Duration,
@@ -39,7 +39,8 @@ pub enum Command {
     },
     /// Compare the records that are copied so far with the source's
     ///
-    /// The exit code is 0 if they are the same, 3 if they differ, and 1 if they can't be compared.
+    /// For a topic that is cut over, it checks that nothing was written to the source afterwards. The exit code is 0 if
+    /// the records are the same, 3 if they differ, and 1 if they can't be compared.
     Verify {
         #[command(flatten)]
         clusters: Clusters,
@@ -58,7 +59,7 @@ pub enum Command {
 #[derive(Debug, clap::Args)]
 pub struct CutoverArgs {
     #[command(flatten)]
-    copying: Copying,
+    clusters: Clusters,
     /// How long nothing may have been written or committed at the source
     #[arg(long, default_value = "10s", value_name = "DURATION", value_parser = choices::duration)]
     quiet: Duration,
@@ -93,11 +94,11 @@ impl From<DepthArg> for Depth {
 pub async fn run(command: Command) -> Result<(), CliError> {
     match command {
         Command::Run {
-            copying,
+            clusters,
             interval,
             output,
         } => {
-            let mirror = copying.connect().await?;
+            let mirror = clusters.connect().await?;
             tokio::select! {
                 ended = copy(mirror, interval, output) => ended,
                 stopped = stop_signal() => stopped,
@@ -173,7 +174,7 @@ async fn verify(clusters: Clusters, depth: Depth, output: Output) -> Result<(), 
     let value = json!({ "differences": differences, "problems": problems, "lag": lag });
     output.print(&value, || {
         match differences.is_empty() && problems.is_empty() {
-            true => text::verified(&report).into(),
+            true => text::verified(&report),
             false => Text::from_iter(differences.iter().chain(problems).cloned()),
         }
     })?;
@@ -193,7 +194,7 @@ async fn cut_over(args: CutoverArgs) -> Result<(), CliError> {
         wait: args.wait,
         depth: args.depth.into(),
     };
-    let mut cutover = Cutover::new(args.copying.connect().await?, settings);
+    let mut cutover = Cutover::new(args.clusters.connect().await?, settings);
     let mut shown = Messages::default();
     let mut progress = |verdict: &Verdict| {
         let waits = verdict

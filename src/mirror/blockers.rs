@@ -129,7 +129,7 @@ impl Watch {
             blockers.extend(of_group(group, activity, quiet));
         }
         if is_unknown {
-            blockers.push(BlockerKind::Pending.with(format!("watching the source for {quiet:?}")));
+            blockers.push(BlockerKind::Pending.with("watching whether the source is used".into()));
         }
         blockers
     }

@@ -80,6 +80,7 @@ impl Cutover {
                 Some(kind) => kind == BlockerKind::Pending,
             };
             if is_late && !is_pending {
+                (verdict.blockers).retain(|it| it.kind != BlockerKind::Pending);
                 return Ok(self.with_transactional_ids(verdict).await);
             }
             progress(&verdict);

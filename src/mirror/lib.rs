@@ -10,6 +10,7 @@
 //! | `source` | the settings of the connection to the source |
 //! | `cluster`, `log`, `chunk` | read from either cluster |
 //! | `topics`, `configs`, `groups`, `acls`, `schemas` | one kind of state each |
+//! | `lag`, `report` | how far the topics have got |
 //! | `copy` | a task for each partition, which copies its batches |
 //! | `verify` | compares the records of both sides |
 //! | `cutover`, `blockers` | decide whether it is safe to switch |
@@ -23,6 +24,7 @@ mod copy;
 mod cutover;
 mod error;
 mod groups;
+mod lag;
 mod log;
 mod mirror;
 mod report;

@@ -1,20 +1,22 @@
 //! A round: compares the two clusters, changes the target, and reports.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use klamm_client::{Client, ClientError, TopicPartition};
-use klamm_model::{Offset, SCHEMAS_TOPIC};
+use klamm_client::{Client, TopicPartition};
+use klamm_model::SCHEMAS_TOPIC;
 use tokio::time::Instant;
 
 use crate::acls::AclSync;
-use crate::cluster::{Bound, Cluster};
+use crate::cluster::{concurrently, Cluster};
 use crate::configs::ConfigSync;
 use crate::copy::Copiers;
 use crate::groups::{self, Group, OffsetSync};
+use crate::lag;
+use crate::log::Log;
 use crate::topics::{Standing, Survey};
-use crate::verify::Verifier;
-use crate::{Depth, Error, PartitionReport, Registries, Report, Selection, Side};
-use crate::{TopicReport, TopicState};
+use crate::verify::{is_written_after_cut_over, Verifier};
+use crate::{Depth, Error, Registries, Report, Selection, Side};
 
 /// Topics that begin like this belong to the brokers of their cluster.
 const INTERNAL_PREFIXES: [&str; 2] = ["__", "_klamm_"];
@@ -77,7 +79,8 @@ impl Mirror {
 
     /// Compares the clusters, and changes nothing.
     pub async fn status(&self) -> Result<Report, Error> {
-        let mut report = self.measure(&self.survey().await?).await;
+        let mut report = Report::default();
+        self.measure(&self.survey().await?, &mut report).await;
         let groups = self.observe_groups(&mut report).await;
         report.groups = groups.into_iter().map(Group::into_report).collect();
         Ok(report)
@@ -86,7 +89,8 @@ impl Mirror {
     /// Compares the records that have been copied so far. Returns the differences too.
     pub async fn verify(&self, depth: Depth) -> Result<(Report, Vec<String>), Error> {
         let survey = self.survey().await?;
-        let mut report = self.measure(&survey).await;
+        let mut report = Report::default();
+        self.measure(&survey, &mut report).await;
         let (mut verifier, mut differences) = (Verifier::new(depth), Vec::new());
         for ((topic, partition), error) in verifier.advance(self.clusters(), &survey, &report).await
         {
@@ -96,7 +100,45 @@ impl Mirror {
                 error => report.problem(subject, error),
             }
         }
+        for ((topic, partition), is_written) in self.check_cut_over(&survey).await {
+            let subject = format_args!("partition {topic}-{partition}");
+            match is_written {
+                Ok(true) => differences.push(format!(
+                    "{subject}: written to at the source after the cut-over"
+                )),
+                Ok(false) => {}
+                Err(error) => report.problem(subject, error),
+            }
+        }
         Ok((report, differences))
+    }
+
+    /// For each partition that is cut over, whether its source was written to afterwards.
+    async fn check_cut_over(
+        &self,
+        survey: &Survey,
+    ) -> BTreeMap<TopicPartition, Result<bool, Error>> {
+        let topics = survey
+            .topics
+            .values()
+            .filter_map(|standing| match standing {
+                Standing::CutOver(source) => source.as_ref(),
+                _ => None,
+            });
+        let each = topics.flat_map(|topic| {
+            topic.partitions().map(move |partition| async move {
+                let locate = |cluster| {
+                    Log::locate(cluster, &partition, topic.configs.cleanup(), survey.began)
+                };
+                let checked = async {
+                    let (source, target) =
+                        (locate(&self.source).await?, locate(&self.target).await?);
+                    is_written_after_cut_over(&source, &target).await
+                };
+                (partition.clone(), checked.await)
+            })
+        });
+        concurrently(each).await.into_iter().collect()
     }
 
     /// Creates what is new at the source, and copies configs, offsets, ACLs and schemas. Call it every few seconds.
@@ -106,9 +148,11 @@ impl Mirror {
 
     pub(crate) async fn round(&mut self) -> Result<(Survey, Report), Error> {
         let survey = self.prepare_topics().await?;
-        self.copiers.update(&survey);
-        let mut report = self.measure(&survey).await;
+        let mut report = Report::default();
+        // The configs are first, so that the target compacts nothing that the source keeps.
         self.configs.run(&self.target, &survey, &mut report).await;
+        self.copiers.update(&survey);
+        self.measure(&survey, &mut report).await;
         let mut groups = self.observe_groups(&mut report).await;
         self.offsets
             .run(&self.target, &mut groups, &mut report)
@@ -149,73 +193,10 @@ impl Mirror {
         Ok(survey)
     }
 
-    /// The report of the topics, with their offsets.
-    async fn measure(&self, survey: &Survey) -> Report {
-        let all = Vec::from_iter(survey.mirrored().flat_map(|topic| topic.partitions()));
-        // In this order the target is never ahead, and a stable end never beyond the end.
-        let (target, source) = (&self.target, &self.source);
-        let mut found = Vec::new();
-        for (cluster, bound) in [
-            (target, Bound::Start),
-            (target, Bound::End),
-            (source, Bound::Start),
-            (source, Bound::StableEnd),
-            (source, Bound::End),
-        ] {
-            found.push((cluster, cluster.offsets(&all, bound).await));
-        }
-        let offsets = |partition: &TopicPartition| {
-            let get = |index: usize| {
-                let (cluster, offsets) = &found[index];
-                let offset: &Result<Offset, ClientError> = &offsets[partition];
-                offset.clone().map_err(|error| cluster.failed(error))
-            };
-            let (target_end, source_start, source_end) = (get(1)?, get(2)?, get(4)?);
-            Ok::<_, Error>(PartitionReport {
-                partition: partition.1,
-                source_start,
-                source_stable_end: get(3)?,
-                source_end,
-                target_start: get(0)?,
-                target_end,
-                lag: (source_end - target_end.max(source_start)).max(0),
-            })
-        };
-        let mut report = Report::default();
-        for (name, standing) in &survey.topics {
-            let (subject, mut partitions) = (format_args!("topic {name}"), Vec::new());
-            let state = match standing {
-                Standing::Missing(_) | Standing::Unmarked(_) => TopicState::New,
-                Standing::CutOver => TopicState::CutOver,
-                Standing::Failed(reason) => {
-                    report.problem(subject, reason);
-                    TopicState::Failed
-                }
-                Standing::Mirrored(topic) => {
-                    for partition in topic.partitions() {
-                        match offsets(&partition) {
-                            Ok(offsets) => partitions.push(offsets),
-                            Err(error) => report.problem(subject, error),
-                        }
-                    }
-                    match topic.lacks_partitions() {
-                        true => TopicState::New,
-                        false => TopicState::Mirror,
-                    }
-                }
-            };
-            let (name, lag) = (name.clone(), partitions.iter().map(|it| it.lag).sum());
-            report.lag += lag;
-            (report.topics).push(TopicReport {
-                name,
-                state,
-                lag,
-                partitions,
-            });
-        }
-        report.problems.dedup();
-        self.note_omissions(survey, &mut report);
-        report
+    /// Adds the topics to the report.
+    async fn measure(&self, survey: &Survey, report: &mut Report) {
+        lag::measure(self.clusters(), survey, report).await;
+        self.note_omissions(survey, report);
     }
 
     fn note_omissions(&self, survey: &Survey, report: &mut Report) {

@@ -27,6 +27,11 @@ impl Topic {
         partitions.map(|it| it.replicas.len()).min().unwrap_or(1)
     }
 
+    pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> + '_ {
+        let partitions = self.metadata.partitions.iter();
+        partitions.map(|partition| (self.metadata.name.clone(), partition.index))
+    }
+
     fn partition_count(&self) -> usize {
         self.metadata.partitions.len()
     }
@@ -48,8 +53,7 @@ impl Mirrored {
 
     /// Those that both sides have.
     pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> + '_ {
-        let partitions = self.target.metadata.partitions.iter();
-        partitions.map(|partition| (self.name().clone(), partition.index))
+        self.target.partitions()
     }
 
     pub fn lacks_partitions(&self) -> bool {
@@ -64,7 +68,8 @@ pub enum Standing {
     /// An ordinary topic has its name. It can become the mirror if it is empty.
     Unmarked(Topic),
     Mirrored(Mirrored),
-    CutOver,
+    /// With its source, if that still exists.
+    CutOver(Option<Topic>),
     /// It can't be mirrored, for this reason.
     Failed(String),
 }
@@ -86,7 +91,7 @@ fn standing(cluster_id: &str, source: Option<Topic>, target: Option<Topic>) -> O
     let is_of_cluster = (marked.strip_prefix(cluster_id))
         .is_some_and(|rest| !marked.is_empty() && (rest.is_empty() || rest.starts_with('/')));
     if is_of_cluster && target.configs.get(MIRROR_CUT_OVER_CONFIG) == Some("true") {
-        return Some(Standing::CutOver);
+        return Some(Standing::CutOver(source));
     }
     let diverged = |reason: &str| Standing::Failed(Error::Diverged(reason.into()).to_string());
     let Some(source) = source else {

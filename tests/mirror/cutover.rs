@@ -86,6 +86,21 @@ async fn it_waits_for_writers_transactions_and_readers() {
     );
     assert_eq!(at_target.append("orders", &["after"]), end);
     mirror.cut_over();
+
+    mirror.expect(
+        &["verify"],
+        0,
+        "Nothing was written to the source of 1 topic",
+    );
+    // The first of these has an offset that the target has too.
+    for _ in 0..2 {
+        at_source.append("orders", &["forgotten"]);
+        mirror.expect(
+            &["verify"],
+            3,
+            "orders-0: written to at the source after the cut-over",
+        );
+    }
 }
 
 #[test]

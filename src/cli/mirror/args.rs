@@ -6,7 +6,7 @@ use klamm_mirror::{Mirror, Registries, Selection, Settings, SourceConfig};
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::profile::read_password;
+use crate::profile::{read_password, Profile};
 
 const PASSWORD_VARIABLE: &str = "KLAMM_SOURCE_PASSWORD";
 
@@ -30,15 +30,6 @@ pub struct Clusters {
     /// The groups to leave out
     #[arg(long, value_delimiter = ',', value_name = "PATTERN,…")]
     exclude_groups: Vec<String>,
-    #[command(flatten)]
-    source: Source,
-    #[command(flatten)]
-    target: Bootstrap,
-}
-
-/// The options of the subcommands that copy.
-#[derive(Debug, clap::Args)]
-pub struct Copying {
     /// Of the topics that the mirror creates [default: the source's, as far as there are brokers]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
@@ -52,7 +43,9 @@ pub struct Copying {
     #[arg(long, env = "KLAMM_REGISTRY", value_name = "URL")]
     registry: Option<String>,
     #[command(flatten)]
-    clusters: Clusters,
+    source: Source,
+    #[command(flatten)]
+    target: Bootstrap,
 }
 
 /// The options override the file.
@@ -87,7 +80,7 @@ struct Source {
 }
 
 impl Source {
-    fn config(&self, allows_cleartext: bool) -> Result<SourceConfig, CliError> {
+    fn config(&self, profile: &Profile) -> Result<SourceConfig, CliError> {
         let file = self.source_config.as_deref().map(SourceConfig::read);
         let mut config = file.transpose()?.unwrap_or_default();
         let (file_has_tls, file_has_sasl) = config.protocol()?;
@@ -98,6 +91,9 @@ impl Source {
             ("ssl.truststore.location", &self.source_tls_ca),
         ] {
             value.iter().for_each(|value| config.set(key, value));
+        }
+        if self.source_tls_ca.is_some() {
+            config.set("ssl.truststore.certificates", "");
         }
         let has_tls = file_has_tls || self.source_tls || self.source_tls_ca.is_some();
         let has_sasl = file_has_sasl || self.source_username.is_some();
@@ -111,7 +107,7 @@ impl Source {
         }
         let is_plain = (self.source_sasl_mechanism.as_ref())
             .is_some_and(|it| it.eq_ignore_ascii_case("PLAIN"));
-        if is_plain && !has_tls && !allows_cleartext {
+        if is_plain && !has_tls && !profile.plain_without_tls {
             return Err(CliError::Usage(
                 "PLAIN sends the password in cleartext, so it needs --source-tls, or --plain-without-tls".into(),
             ));
@@ -128,50 +124,28 @@ impl Source {
 }
 
 impl Clusters {
-    /// A mirror that only looks.
     pub async fn connect(&self) -> Result<Mirror, CliError> {
-        let settings = self.settings()?;
-        self.mirror(&self.source_config()?, settings).await
-    }
-
-    fn settings(&self) -> Result<Settings, CliError> {
         let select = |included, excluded| {
             Selection::new(included, excluded).map_err(|error| CliError::Usage(error.to_string()))
         };
-        Ok(Settings {
-            topics: select(&self.topics, &self.exclude_topics)?,
-            groups: select(&self.groups, &self.exclude_groups)?,
-            replication_factor: None,
-            copies_acls: false,
-            registries: None,
-        })
-    }
-
-    fn source_config(&self) -> Result<SourceConfig, CliError> {
-        self.source.config(self.target.profile()?.plain_without_tls)
-    }
-
-    async fn mirror(&self, source: &SourceConfig, settings: Settings) -> Result<Mirror, CliError> {
+        let topics = select(&self.topics, &self.exclude_topics)?;
+        let groups = select(&self.groups, &self.exclude_groups)?;
+        let profile = self.target.profile()?;
+        let source = self.source.config(profile)?;
+        let registries = self.source_registry.as_ref().map(|addresses| {
+            let mut source = source.registry(addresses)?;
+            source.plain_without_tls = profile.plain_without_tls;
+            let target = profile.http_endpoint(self.registry.as_deref())?;
+            Ok::<_, CliError>(Registries { source, target })
+        });
+        let settings = Settings {
+            topics,
+            groups,
+            replication_factor: self.replication_factor,
+            copies_acls: !self.no_acls,
+            registries: registries.transpose()?,
+        };
         let source = source.connect().await?;
         Ok(Mirror::new(source, self.target.connect().await?, settings))
-    }
-}
-
-impl Copying {
-    pub async fn connect(&self) -> Result<Mirror, CliError> {
-        let mut settings = self.clusters.settings()?;
-        let source = self.clusters.source_config()?;
-        settings.replication_factor = self.replication_factor;
-        settings.copies_acls = !self.no_acls;
-        if let Some(addresses) = &self.source_registry {
-            let profile = self.clusters.target.profile()?;
-            let mut registries = Registries {
-                source: source.registry(addresses)?,
-                target: profile.http_endpoint(self.registry.as_deref())?,
-            };
-            registries.source.plain_without_tls = profile.plain_without_tls;
-            settings.registries = Some(registries);
-        }
-        self.clusters.mirror(&source, settings).await
     }
 }

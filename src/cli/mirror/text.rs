@@ -63,10 +63,19 @@ fn at_target(group: &GroupReport) -> String {
     }
 }
 
-pub fn verified(report: &Report) -> String {
+pub fn verified(report: &Report) -> Text {
     let topics = topics_in(report, TopicState::Mirror);
     let lag = thousands(report.lag as u64);
-    format!("The copied records of {topics} equal the source's. The lag is {lag}.")
+    let cut_over = topics_in(report, TopicState::CutOver);
+    let mirrors = format!("The copied records of {topics} equal the source's. The lag is {lag}.");
+    let others = format!("Nothing was written to the source of {cut_over} after the cut-over.");
+    let has = |state| report.topics.iter().any(|topic| topic.state == state);
+    let lines = [(TopicState::Mirror, mirrors), (TopicState::CutOver, others)];
+    lines
+        .into_iter()
+        .filter(|it| has(it.0))
+        .map(|it| it.1)
+        .collect()
 }
 
 pub fn verdict(Verdict { blockers, report }: &Verdict) -> Text {

@@ -1,6 +1,7 @@
 //! What a connection does differently in Kafka's encoding, which it uses only for the source of a mirror.
 
 use std::collections::HashMap;
+use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 
@@ -9,6 +10,10 @@ use klamm_protocol::{Answer, Api, ApiKey, EncodeError, Encoding, RequestHeader, 
 
 /// The last versions in Kafka's encoding that name topics. Later ones have only ids, which not every cluster has.
 const BY_NAME: [(ApiKey, i16); 2] = [(ApiKey::Fetch, 12), (ApiKey::OffsetFetch, 9)];
+
+/// The versions of Metadata of Kafka 2.1 to 2.3, whose leader epochs may be outdated for good (KAFKA-9212). The one before
+/// them has none.
+const UNRELIABLE_EPOCHS: RangeInclusive<i16> = 7..=8;
 
 /// The version of ApiVersions with which a connection begins. Every Kafka answers version 0.
 pub(super) fn handshake_version(encoding: Encoding) -> i16 {
@@ -33,7 +38,10 @@ pub(super) fn common_versions(
                 (first, by_name.map_or(last, |(_, version)| *version))
             }
         };
-        let version = theirs.max_version.min(last);
+        let mut version = theirs.max_version.min(last);
+        if key == ApiKey::Metadata && UNRELIABLE_EPOCHS.contains(&version) {
+            version = UNRELIABLE_EPOCHS.start() - 1;
+        }
         (version >= theirs.min_version && version >= first).then_some((key, version))
     });
     common.collect()

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use klamm_client::{TopicMetadata, TopicPartition};
-use klamm_model::{LeaderEpoch, TopicId};
+use klamm_model::{BrokerId, LeaderEpoch, TopicId};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -56,7 +56,7 @@ struct Task {
 struct Basis {
     source_id: TopicId,
     target_id: TopicId,
-    leader_epochs: [Option<LeaderEpoch>; 2],
+    leaders: [Option<(BrokerId, LeaderEpoch)>; 2],
     cleanup: Cleanup,
 }
 
@@ -83,11 +83,14 @@ impl Copiers {
         let mut before = std::mem::take(&mut self.tasks);
         for topic in survey.mirrored() {
             for partition in topic.partitions() {
-                let epoch = |of: &TopicMetadata| Some(of.partition(partition.1)?.leader_epoch);
+                let leader = |of: &TopicMetadata| {
+                    let found = of.partition(partition.1)?;
+                    Some((found.leader?, found.leader_epoch))
+                };
                 let basis = Basis {
                     source_id: topic.source.metadata.id,
                     target_id: topic.target.metadata.id,
-                    leader_epochs: [&topic.source, &topic.target].map(|it| epoch(&it.metadata)),
+                    leaders: [&topic.source, &topic.target].map(|it| leader(&it.metadata)),
                     cleanup: topic.source.configs.cleanup(),
                 };
                 let earlier = before.remove(&partition);

@@ -88,6 +88,20 @@ pub async fn check_tail(source: &Log, target: &Log, offsets: Range<Offset>) -> R
     compare(&mut comparison, source, target, &mut next, offsets.end).await
 }
 
+/// Whether the source of a partition that is cut over ends with records that the target doesn't have.
+pub async fn is_written_after_cut_over(source: &Log, target: &Log) -> Result<bool, Error> {
+    let end = source.offset(Bound::End).await?;
+    if end > target.offset(Bound::End).await? {
+        return Ok(true);
+    }
+    let start = source.offset(Bound::Start).await?;
+    let start = start.max(target.offset(Bound::Start).await?);
+    match check_tail(source, target, start..end).await {
+        Err(Error::Diverged(_)) => Ok(true),
+        checked => checked.map(|()| false),
+    }
+}
+
 /// Compares the logs from `next` to `end`, and moves `next` along.
 async fn compare(
     comparison: &mut Comparison,

@@ -2,7 +2,7 @@
 
 use super::decisions::settings;
 use super::*;
-use crate::metadata::alter_configs::ConfigChange;
+use crate::metadata::alter_configs::{ConfigChange, TopicConfigChanges};
 use crate::metadata::broker_configs::BrokerConfigChanges;
 use crate::metadata::change::{Change, ChangeSettings, Intent};
 use crate::metadata::change_batch::ChangeBatch;
@@ -96,6 +96,20 @@ fn a_change_is_refused_until_all_nodes_are_known_to_support_it() {
         carry_out(&mut image, &set_config(), &voters(&[1, 2, 4])),
         Ok(2)
     );
+}
+
+#[test]
+fn no_topic_becomes_a_mirror_while_a_node_would_let_clients_write_to_it() {
+    let mark = Change::AlterTopicConfigs(vec![TopicConfigChanges {
+        topic: "t".into(),
+        changes: vec![("klamm.mirror.source".into(), ConfigChange::Set("a".into()))],
+    }]);
+    for (known, expected) in [(10, Err(E::UnsupportedVersion)), (11, Ok(2))] {
+        let mut image = speaking(10, &[Some(11), Some(known)]);
+        image.replay(&create("t", 1, &[&[1, 2]]));
+        let marked = carry_out(&mut image, &mark, &voters(&[1, 2]));
+        assert_eq!(marked.map_err(|refusal| refusal.code), expected);
+    }
 }
 
 #[test]

@@ -1,0 +1,80 @@
+//! Asks both clusters where their partitions start and end.
+
+use std::collections::BTreeMap;
+
+use klamm_client::{ClientError, TopicPartition};
+use klamm_model::Offset;
+
+use crate::cluster::{Bound, Cluster};
+use crate::topics::{Standing, Survey};
+use crate::{Error, PartitionReport, Report, TopicReport, TopicState};
+
+/// The same bound of many partitions.
+struct Offsets<'a> {
+    cluster: &'a Cluster,
+    found: BTreeMap<TopicPartition, Result<Offset, ClientError>>,
+}
+
+impl Offsets<'_> {
+    fn of(&self, partition: &TopicPartition) -> Result<Offset, Error> {
+        (self.found[partition].clone()).map_err(|error| self.cluster.failed(error))
+    }
+}
+
+/// Adds the selected topics to the report.
+pub async fn measure([source, target]: [&Cluster; 2], survey: &Survey, report: &mut Report) {
+    let all = &Vec::from_iter(survey.mirrored().flat_map(|topic| topic.partitions()));
+    let list = |cluster, bound| async move {
+        let found = Cluster::offsets(cluster, all, bound).await;
+        Offsets { cluster, found }
+    };
+    // In this order the target is never ahead, and a stable end is never beyond the end.
+    let target_starts = list(target, Bound::Start).await;
+    let target_ends = list(target, Bound::End).await;
+    let source_starts = list(source, Bound::Start).await;
+    let stable_ends = list(source, Bound::StableEnd).await;
+    let source_ends = list(source, Bound::End).await;
+    let offsets = |partition: &TopicPartition| {
+        let (source_start, source_end) = (source_starts.of(partition)?, source_ends.of(partition)?);
+        let target_end = target_ends.of(partition)?;
+        Ok(PartitionReport {
+            partition: partition.1,
+            source_start,
+            source_stable_end: stable_ends.of(partition)?,
+            source_end,
+            target_start: target_starts.of(partition)?,
+            target_end,
+            lag: (source_end - target_end.max(source_start)).max(0),
+        })
+    };
+    for (name, standing) in &survey.topics {
+        let (subject, mut partitions) = (format_args!("topic {name}"), Vec::new());
+        if let Standing::Failed(reason) = standing {
+            report.problem(subject, reason);
+        }
+        for partition in survey.mirror(name).iter().flat_map(|it| it.partitions()) {
+            match offsets(&partition) {
+                Ok(offsets) => partitions.push(offsets),
+                Err::<_, Error>(error) => report.problem(subject, error),
+            }
+        }
+        let lag = partitions.iter().map(|it| it.lag).sum();
+        report.lag += lag;
+        report.topics.push(TopicReport {
+            name: name.clone(),
+            state: state(standing),
+            lag,
+            partitions,
+        });
+    }
+    report.problems.dedup();
+}
+
+fn state(standing: &Standing) -> TopicState {
+    match standing {
+        Standing::Mirrored(topic) if !topic.lacks_partitions() => TopicState::Mirror,
+        Standing::Mirrored(_) | Standing::Missing(_) | Standing::Unmarked(_) => TopicState::New,
+        Standing::CutOver(_) => TopicState::CutOver,
+        Standing::Failed(_) => TopicState::Failed,
+    }
+}
