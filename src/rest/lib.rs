@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use base64::prelude::{Engine, BASE64_STANDARD};
-use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
+use percent_encoding::{utf8_percent_encode, AsciiSet, NON_ALPHANUMERIC};
 use serde::de::DeserializeOwned;
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
@@ -22,6 +22,8 @@ pub use ureq::http::Method;
 
 /// The registry's error code for a missing permission.
 const DENIED: u32 = 40301;
+/// Java's workers don't find `/connector-plugins` if its hyphen is escaped.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// More than a page of large schemas.
 const RESPONSE_BYTES_MAX: u64 = 256 * 1024 * 1024;
@@ -93,7 +95,7 @@ pub struct Request {
 impl Request {
     /// The path's segments are escaped, because names may have any characters.
     pub fn new(method: Method, path: &[&str], query: &str) -> Request {
-        let escaped = |segment| format!("/{}", utf8_percent_encode(segment, NON_ALPHANUMERIC));
+        let escaped = |segment| format!("/{}", utf8_percent_encode(segment, ESCAPED));
         let path = String::from_iter(path.iter().copied().map(escaped));
         let separator = if query.is_empty() { "" } else { "?" };
         Request {
