@@ -1,7 +1,8 @@
 //! Connectors on real brokers. Tests that need another program, such as PostgreSQL, are ignored unless asked for:
 //! `cargo test --test connect -- --ignored`. The scripts in `servers/` install and start those programs.
 
-mod http;
-mod runtime;
-
+mod command_line;
 mod files;
+mod http;
+mod import;
+mod runtime;

@@ -1,0 +1,133 @@
+//! `klamm connect`.
+
+use std::fs;
+use std::process::Output;
+
+use klamm_harness::connect::STRING_CONVERTER;
+use klamm_harness::{Connect, Node};
+use serde_json::{json, Value};
+
+/// Its stdout; it must succeed.
+pub fn stdout(connect: &Connect, args: &[&str]) -> String {
+    let output = run(connect, args);
+    assert!(
+        output.status.success(),
+        "{args:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Its stderr; it must fail.
+pub fn stderr(connect: &Connect, args: &[&str]) -> String {
+    let output = run(connect, args);
+    assert_eq!(output.status.code(), Some(1), "{args:?}: {output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
+fn run(connect: &Connect, args: &[&str]) -> Output {
+    connect
+        .klamm(&[&["connect"], args].concat())
+        .output()
+        .unwrap()
+}
+
+/// A node with the file `in.txt`, and the path of a config that copies it to the topic `lines`.
+fn node_with_config(name: &str) -> (Node, Connect, String) {
+    let node = Node::start();
+    let files = node.data_dir().join("files");
+    fs::create_dir_all(&files).unwrap();
+    fs::write(files.join("in.txt"), "one\ntwo\n").unwrap();
+    let config = json!({"name": name, "config": {
+        "connector.class": "FileStreamSource", "file": "in.txt", "topic": "lines", "value.converter": STRING_CONVERTER,
+    }});
+    let file = files.join("source.json");
+    fs::write(&file, format!("\u{feff}{config:#}").replace('\n', "\r\n")).unwrap();
+    let connect = Connect::of(&node);
+    (node, connect, file.display().to_string())
+}
+
+#[test]
+fn a_connector_is_managed_from_creation_to_deletion() {
+    let name = "logs & more?";
+    let (_node, connect, file) = node_with_config(name);
+    assert_eq!(
+        stdout(&connect, &["apply", &file]),
+        "connector logs & more? is running, with 1 task\n"
+    );
+    assert_eq!(connect.await_texts("lines", 2), ["one", "two"]);
+    let list = stdout(&connect, &["list"]);
+    assert!(
+        list.contains("logs & more?  source  RUNNING      1        1       0"),
+        "{list}"
+    );
+    assert!(stdout(&connect, &["show", name]).contains(r#""file": "in.txt""#));
+
+    assert!(stdout(&connect, &["pause", name]).contains("is paused"));
+    assert!(stderr(&connect, &["offsets", name, "--reset"]).contains("STOPPED"));
+    assert!(stdout(&connect, &["stop", name]).contains("is stopped"));
+    let offsets = stdout(&connect, &["offsets", name, "--output", "json"]);
+    let mut offsets: Value = serde_json::from_str(&offsets).unwrap();
+    assert_eq!(offsets["offsets"][0]["offset"]["position"], 8);
+    offsets["offsets"][0]["offset"] = json!({"position": 4});
+    fs::write(&file, offsets.to_string()).unwrap();
+    stdout(&connect, &["offsets", name, "--alter", &file]);
+    assert!(stdout(&connect, &["resume", name]).contains("is running"));
+    assert_eq!(connect.await_texts("lines", 3), ["one", "two", "two"]);
+
+    assert!(stdout(&connect, &["restart", name]).contains("is running"));
+    stdout(&connect, &["delete", name]);
+    assert!(stderr(&connect, &["status", name]).contains("No status found"));
+}
+
+#[test]
+fn an_invalid_config_changes_nothing_and_each_error_names_its_key() {
+    let (_node, connect, file) = node_with_config("logs");
+    let errors = stderr(
+        &connect,
+        &[
+            "apply",
+            &file,
+            "--set",
+            "batch.size=none",
+            "--unset",
+            "topic",
+        ],
+    );
+    assert!(
+        errors.contains("batch.size: must be an integer") && errors.contains("topic: "),
+        "{errors}"
+    );
+    assert!(stdout(&connect, &["apply", &file, "--dry-run"]).contains("is valid"));
+    assert_eq!(stdout(&connect, &["list", "--output", "json"]), "[]\n");
+}
+
+#[test]
+fn a_failed_task_is_shown_with_its_cause_until_a_restart_succeeds() {
+    let (node, connect, file) = node_with_config("logs");
+    let input = node.data_dir().join("files/in.txt");
+    fs::write(&input, b"caf\xe9\n").unwrap();
+    // Whether it fails before the command has seen it run is a race.
+    run(&connect, &["apply", &file]);
+    connect.await_failure("logs");
+    let status = run(&connect, &["status", "logs"]);
+    assert_eq!(status.status.code(), Some(1));
+    assert!(
+        String::from_utf8_lossy(&status.stdout).contains("in.txt"),
+        "{status:?}"
+    );
+
+    fs::write(&input, "café\n").unwrap();
+    stdout(&connect, &["restart", "logs", "--only-failed"]);
+    assert_eq!(connect.await_texts("lines", 1), ["café"]);
+}
+
+#[test]
+fn plugins_are_listed_with_their_keys() {
+    let node = Node::start();
+    let connect = Connect::of(&node);
+    assert!(
+        stdout(&connect, &["plugins"]).contains("org.apache.kafka.connect.transforms.Cast$Value")
+    );
+    assert!(stdout(&connect, &["plugins", "FileStreamSource"]).contains("batch.size"));
+}
