@@ -109,6 +109,8 @@ pub enum Actor {
     Supervisor,
     /// One of the services that the node lists, chosen by this number.
     Service(usize),
+    /// One of the tasks of connectors on the node, likewise.
+    ConnectorTask(usize),
 }
 
 impl fmt::Display for Fault {
@@ -302,7 +304,7 @@ impl ActorFault {
 
 impl Actor {
     fn random(rng: &mut Rng) -> Actor {
-        match rng.below(10) {
+        match rng.below(12) {
             0 => Actor::Controller,
             1 => Actor::Supervisor,
             2 => Actor::Coordinator(coordinator(rng)),
@@ -310,6 +312,7 @@ impl Actor {
             4 | 5 => Actor::TransactionCoordinator(coordinator(rng)),
             6 => Actor::Replica(STATE_TOPIC, coordinator(rng)),
             7 => Actor::Replica(SOURCE, partition(rng)),
+            8 | 9 => Actor::ConnectorTask(rng.below(100)),
             _ => Actor::Replica(TOPIC, partition(rng)),
         }
     }
@@ -396,21 +399,11 @@ async fn break_actor(client: &Client, node: BrokerId, fault: ActorFault, actor: 
         ),
         Actor::Controller => (&["controller"], "controller".into()),
         Actor::Supervisor => (&["guardian"], "guardian".into()),
-        Actor::Service(number) => {
-            let listed = client
-                .admin()
-                .describe_actors(Some(node), Some("service"))
-                .await;
-            let mut services = listed.unwrap_or_default();
-            services.retain(|service| service.name != VITAL_SERVICE);
-            if services.is_empty() {
-                return;
-            }
-            (
-                &["service"],
-                services.swap_remove(number % services.len()).name,
-            )
-        }
+        Actor::Service(number) => (&["service"], choose(client, node, "service", number).await),
+        Actor::ConnectorTask(number) => (
+            &["connector_task"],
+            choose(client, node, "connector_task", number).await,
+        ),
     };
     let (fault, stall) = match fault {
         ActorFault::Stop => ("stop", Duration::ZERO),
@@ -456,4 +449,15 @@ async fn fill_disk(
     if let Meanwhile::KillAnother = meanwhile {
         testbed.cluster.restart(&[other]);
     }
+}
+
+/// The name of one of the node's actors of this kind, or an empty one if it has none.
+async fn choose(client: &Client, node: BrokerId, kind: &str, number: usize) -> String {
+    let listed = client.admin().describe_actors(Some(node), Some(kind)).await;
+    let names = listed.into_iter().flatten().map(|actor| actor.name);
+    let names = Vec::from_iter(names.filter(|name| name != VITAL_SERVICE));
+    names
+        .get(number % names.len().max(1))
+        .cloned()
+        .unwrap_or_default()
 }

@@ -12,28 +12,33 @@
 //! | `journal` | what a member writes down |
 //! | `group_history` | checks journals and observations, for both group protocols |
 //! | `transactions` | transactional writers and copiers, and the check of their history |
+//! | `connectors` | connectors that copy a file and a table, and the check of the copies |
 //!
 //! The cluster must recover from each fault by itself: writes to every partition are acknowledged again, and every
 //! group commits all that was written. At the end every acknowledged record is at its offset, once and in its writer's
 //! order. The readers have seen the same. Every group has received all records, and its committed offsets have never
 //! gone back. Each transaction is in all of its partitions or in none, none hangs, and the copy of a topic has each of its
-//! committed records once. All replicas have the same bytes.
+//! committed records once. Connectors have lost nothing, and doubled nothing where they promise that. All replicas have the same bytes.
 //!
 //! `KLAMM_CHAOS_SECONDS` sets the duration and `KLAMM_SEED` the faults. `just chaos MINUTES SEED` runs the test with all
 //! faults, in a build that can also break actors, fill disks, step clocks and record what was synced. A seed repeats the
 //! faults, but not their exact times.
 #![cfg(feature = "cli")]
 
+mod connectors;
 mod fault;
 mod group_history;
 mod groups;
 mod journal;
 mod member;
 mod member_fault;
+#[path = "../connect/servers/postgresql.rs"]
+mod postgresql_server;
 mod power_loss;
 mod readers;
 mod transactions;
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use klamm::client::Client;
@@ -44,9 +49,11 @@ use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC}
 use klamm_harness::network::Network;
 use klamm_harness::raw_producer::STATE_PARTITIONS;
 use klamm_harness::rng::Rng;
-use klamm_harness::{env_number, Cluster, NODES, WAIT_MAX};
+use klamm_harness::{env_number, Cluster, Connect, NODES, WAIT_MAX};
+use tokio::task::block_in_place;
 use tokio::time::sleep;
 
+use connectors::Connectors;
 use fault::{Fault, Testbed};
 use groups::Groups;
 use member_fault::MemberFault;
@@ -61,7 +68,8 @@ const SECONDS: u64 = 30;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     let mut rng = Rng::from_environment();
-    let mut testbed = start_testbed().await;
+    let files = tempfile::tempdir().unwrap();
+    let mut testbed = start_testbed(files.path()).await;
     let client = testbed.client.clone();
     let writers = MixedWriters::start(&testbed.cluster, &[ONE_REQUEST]).await;
     let readers = Readers::start(&testbed.cluster, TOPIC).await;
@@ -70,6 +78,8 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     writers.await_all(RECORDS_BETWEEN).await;
     groups.await_committed(&ends(&client).await).await;
     transactions.await_progress();
+    let connect = Connect::of_cluster(&testbed.cluster);
+    let mut connectors = block_in_place(|| Connectors::start(connect, files));
 
     let begun = Instant::now();
     let length = Duration::from_secs(env_number("KLAMM_CHAOS_SECONDS", SECONDS));
@@ -81,6 +91,7 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
         println!("{:6.1} s: {fault}", begun.elapsed().as_secs_f64());
         member_fault.inspect(|fault| fault.begin(&mut groups));
         worker_fault.inspect(|fault| fault.begin(&mut transactions));
+        connectors.begin_round(&mut rng);
         fault.inject(&mut testbed).await;
         let over = Instant::now();
         writers.await_all(RECORDS_BETWEEN).await;
@@ -94,6 +105,7 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
         }
         groups.await_committed(&ends(&client).await).await;
         transactions.await_progress();
+        connectors.await_progress();
         testbed.cluster.assert_running();
         groups.assert_running();
     }
@@ -112,6 +124,7 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     let read = read_and_check(&mut testbed, &sent, &seen).await;
     groups.stop_and_check(&read).await;
     transactions.stop_and_check(&mut testbed.cluster).await;
+    block_in_place(|| connectors.stop_and_check());
     drop(client);
     stop_and_compare(testbed).await;
 }
@@ -132,8 +145,8 @@ async fn read_and_check(testbed: &mut Testbed, sent: &[Vec<Sent>], seen: &[Seen]
     all
 }
 
-/// Three nodes with proxies between them, and the topic of all writers.
-async fn start_testbed() -> Testbed {
+/// Three nodes with proxies between them, and the topic of all writers. Connectors may use `files`.
+async fn start_testbed(files: &Path) -> Testbed {
     let mut network = Network::default();
     let cluster = Cluster::start_with(
         NODES.len(),
@@ -156,6 +169,7 @@ async fn start_testbed() -> Testbed {
                 "KLAMM__GROUPS__OFFSETS_TOPIC_NUM_PARTITIONS",
                 &groups::COORDINATORS.to_string(),
             ),
+            ("KLAMM__CONNECT__WRITE_DIRECTORIES", files.to_str().unwrap()),
             (STATE_PARTITIONS, &groups::COORDINATORS.to_string()),
         ],
     );
