@@ -40,6 +40,10 @@ compare-kafka-cluster:
 compare-transactions:
     benches/write-section.sh docs/PERFORMANCE.md transactions benches/compare-transactions.sh
 
+# Connectors beside the same ones in Kafka Connect, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
+compare-connect:
+    benches/write-section.sh docs/PERFORMANCE.md connect benches/compare-connect.sh
+
 # What TLS costs the broker, beside Kafka, as a table
 compare-tls:
     benches/write-section.sh docs/PERFORMANCE.md tls benches/compare-tls.sh
@@ -83,7 +87,7 @@ chaos-actors:
 
 # Three real nodes under all kinds of faults, for MINUTES; a seed repeats the faults
 chaos MINUTES='60' SEED='1':
-    KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos -- --nocapture
+    KLAMM_CHAOS_POSTGRESQL=1 KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos -- --nocapture
 
 # A .tar.gz and a .deb with the binary, its config, a systemd unit and shell completions, in target/package
 package:
