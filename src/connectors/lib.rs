@@ -20,6 +20,7 @@ pub static CONNECTORS: &[&Connector] = &[
     &http::SOURCE,
     &http::SINK,
     &logs::SOURCE,
+    &postgres::SOURCE,
     &postgres::sink::SINK,
     &s3::SINK,
     &syslog::SOURCE,

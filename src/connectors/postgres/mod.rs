@@ -1,7 +1,10 @@
 //! PostgreSQL as a source of changes and as a sink.
 
+mod changes;
 pub mod connection;
 #[cfg(test)]
 #[path = "../../../tests/connect/servers/postgresql.rs"]
 mod server;
 pub mod sink;
+
+pub use changes::SOURCE;

@@ -10,6 +10,8 @@ mod row;
 pub(super) mod tests;
 mod wire;
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use klamm_connect::{Result, Sandbox};
 use postgres_protocol::message::frontend;
@@ -54,6 +56,11 @@ impl Connection {
     /// The server's major version, such as 15.
     pub fn version(&self) -> u32 {
         self.version
+    }
+
+    /// Replaces [`Endpoint::timeout`].
+    pub fn set_timeout(&mut self, timeout: Duration) {
+        self.wire.timeout = timeout;
     }
 
     /// Runs statements that are separated by semicolons, and returns the rows of all.

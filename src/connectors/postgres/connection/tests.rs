@@ -1,3 +1,5 @@
+//! The client against a real server.
+
 use std::time::Duration;
 
 use klamm_connect::{Directories, ErrorKind, Sandbox};

@@ -40,7 +40,7 @@ pub struct Wire {
     incoming: BytesMut,
     outgoing: BytesMut,
     /// How long the server may be silent.
-    timeout: Duration,
+    pub timeout: Duration,
     /// When the current wait began. It survives the cancellation of [`Wire::exchange`].
     waiting_since: Option<Instant>,
 }

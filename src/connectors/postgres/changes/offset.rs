@@ -1,0 +1,224 @@
+//! [`Offset`]: where to continue. It is stored in Debezium's form, with two more keys: `lsn_resume` and `snapshot_cursor`.
+
+use std::cmp::Ordering;
+use std::fmt;
+use std::str::FromStr;
+
+use klamm_connect::{Error, Properties, Result, Text};
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+const COUNT_PREFIX: &str = "transaction_data_collection_order_";
+
+/// A position in the write-ahead log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Lsn(pub u64);
+
+/// As PostgreSQL writes it: `16/B374D848`.
+impl fmt::Display for Lsn {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:X}/{:X}", self.0 >> 32, self.0 as u32)
+    }
+}
+
+impl FromStr for Lsn {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Lsn, ()> {
+        let (high, low) = text.split_once('/').ok_or(())?;
+        let half = |digits| u32::from_str_radix(digits, 16).map(u64::from).map_err(drop);
+        Ok(Lsn(half(high)? << 32 | half(low)?))
+    }
+}
+
+/// What has been turned into records.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Offset {
+    /// All transactions that were committed before this position.
+    pub lsn: Lsn,
+    /// The beginning of the next one.
+    pub partial: Option<Partial>,
+    /// During a snapshot, only the rows up to here.
+    pub cursor: Option<Cursor>,
+    /// Where the last transaction ended, for the field `sequence` of events.
+    pub last_commit: Option<Lsn>,
+    /// When the current or last transaction was committed, in microseconds since 1970.
+    pub time_us: i64,
+}
+
+/// A transaction of which some changes have been read.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Partial {
+    pub xid: u32,
+    /// The last change.
+    pub place: Place,
+    /// What that change was, by Debezium's name.
+    pub kind: &'static str,
+    /// The number of events for each table, if transactions have events of their own.
+    pub counts: Vec<(Text, i64)>,
+}
+
+/// Orders the changes of a transaction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    pub lsn: Lsn,
+    /// Counts the changes at this position from 1, since `COPY` logs many at once. A logical message has 0: its position is
+    /// its end, where the next change may begin.
+    pub number: u64,
+}
+
+/// How far a snapshot has come. It reads the tables in the order of their OIDs, and each table's rows sorted.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Cursor {
+    /// The OID of the table that was read last.
+    pub table: u32,
+    /// The names of the columns by which it is sorted, with the OIDs of their types.
+    pub columns: Vec<(String, u32)>,
+    /// Whether it is sorted by a hash of those columns, since it has no key.
+    pub hashed: bool,
+    /// The key or hash of the last row.
+    pub key: Vec<String>,
+    /// How many rows with this key or hash are in the topic.
+    pub count: u64,
+}
+
+/// An offset as Klamm or Debezium has stored it.
+#[derive(Debug, PartialEq)]
+pub enum Stored {
+    Resumable(Offset),
+    /// Debezium was stopped during its snapshot, and doesn't record how far it had come.
+    AbandonedSnapshot,
+}
+
+impl Stored {
+    pub fn parse(offset: &Properties) -> Result<Stored> {
+        let number = |key: &str| match offset.get(key) {
+            None | Some(Json::Null) => Ok(None),
+            Some(value) => value
+                .as_u64()
+                .map(Some)
+                .ok_or_else(|| invalid(key, "a number that isn't negative")),
+        };
+        let is_true = |key| offset.get(key) == Some(&Json::Bool(true));
+        if offset.contains_key("incremental_snapshot_collections") {
+            return Err(Error::fatal("the offset is in the middle of an incremental snapshot, which Debezium has to finish"));
+        }
+        let cursor = offset.get("snapshot_cursor").map(|cursor| {
+            let cursor = serde_json::from_str::<Cursor>(cursor.as_str().unwrap_or_default()).ok();
+            let cursor =
+                cursor.filter(|it| it.key.len() == if it.hashed { 1 } else { it.columns.len() });
+            cursor.ok_or_else(|| invalid("snapshot_cursor", "as the connector wrote it"))
+        });
+        let is_in_snapshot = offset
+            .get("snapshot")
+            .is_some_and(|it| it == true || it == "INITIAL" || it == "BLOCKING");
+        if is_in_snapshot
+            && cursor.is_none()
+            && !is_true("snapshot_completed")
+            && !is_true("last_snapshot_record")
+        {
+            return Ok(Stored::AbandonedSnapshot);
+        }
+        let last = number("lsn")?
+            .or(number("lsn_proc")?)
+            .map(Lsn)
+            .ok_or_else(|| invalid("lsn", "set"))?;
+        let last_commit = number("lsn_commit")?.map(Lsn);
+        let kinds = ["BEGIN", "MESSAGE", "INSERT", "UPDATE", "DELETE", "TRUNCATE"];
+        let kind = kinds
+            .into_iter()
+            .find(|kind| offset.get("messageType").is_some_and(|it| it == kind));
+        let number_at_last = match kind {
+            Some("BEGIN" | "MESSAGE") => 0,
+            _ => number("lsn_events_processed")?.unwrap_or(1),
+        };
+        let counts = (offset.iter()).filter_map(|(key, count)| {
+            Some((key.strip_prefix(COUNT_PREFIX)?.into(), count.as_i64()?))
+        });
+        let partial = kind.zip(number("txId")?).map(|(kind, xid)| Partial {
+            xid: xid as u32,
+            place: Place {
+                lsn: last,
+                number: number_at_last,
+            },
+            kind,
+            counts: counts.collect(),
+        });
+        Ok(Stored::Resumable(Offset {
+            // A transaction is committed after its changes, so a stream from one of them still has all of it.
+            lsn: [last_commit, number("lsn_resume")?.map(Lsn)]
+                .into_iter()
+                .flatten()
+                .fold(last, Lsn::max),
+            partial,
+            cursor: cursor.transpose()?,
+            last_commit,
+            time_us: offset.get("ts_usec").and_then(Json::as_i64).unwrap_or(0),
+        }))
+    }
+}
+
+fn invalid(key: &str, expected: &str) -> Error {
+    Error::fatal(format!("the offset's {key} must be {expected}"))
+}
+
+impl Offset {
+    pub fn at(lsn: Lsn) -> Offset {
+        Offset {
+            lsn,
+            ..Offset::default()
+        }
+    }
+
+    pub fn to_properties(&self) -> Properties {
+        let mut properties = Properties::new();
+        let mut put = |key: &str, value: Json| drop(properties.insert(key.into(), value));
+        let last = self.partial.as_ref().map_or(self.lsn, |it| it.place.lsn);
+        put("lsn", last.0.into());
+        put("lsn_proc", last.0.into());
+        put("ts_usec", self.time_us.into());
+        if let Some(last_commit) = self.last_commit {
+            put("lsn_commit", last_commit.0.into());
+        }
+        if self.lsn > last {
+            put("lsn_resume", self.lsn.0.into());
+        }
+        match &self.partial {
+            None => put("messageType", "COMMIT".into()),
+            Some(partial) => {
+                put("messageType", partial.kind.into());
+                put("txId", partial.xid.into());
+                put("lsn_events_processed", partial.place.number.into());
+                for (table, count) in &partial.counts {
+                    put(&format!("{COUNT_PREFIX}{table}"), (*count).into());
+                }
+            }
+        }
+        if let Some(cursor) = &self.cursor {
+            put("snapshot", "INITIAL".into());
+            put("snapshot_completed", false.into());
+            put(
+                "snapshot_cursor",
+                serde_json::to_string(cursor)
+                    .expect("it has no maps")
+                    .into(),
+            );
+        }
+        properties
+    }
+}
+
+impl Cursor {
+    /// Whether a row that is deleted is in the topic, given how it compares with the cursor.
+    pub fn covers_removal(&mut self, ordering: Ordering) -> bool {
+        let is_counted = ordering.is_eq() && self.count > 0;
+        self.count -= u64::from(is_counted);
+        ordering.is_lt() || is_counted
+    }
+
+    /// Whether a row that is inserted belongs in the topic already, given how it compares with the cursor.
+    pub fn covers_addition(&mut self, ordering: Ordering) -> bool {
+        self.count += u64::from(ordering.is_eq());
+        ordering.is_le()
+    }
+}

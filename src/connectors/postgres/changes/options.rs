@@ -1,0 +1,288 @@
+//! [`Options`]: the settings in the form in which they are used.
+
+use std::time::Duration;
+
+use klamm_connect::{ConfigError, Properties, Result, Settings, Text};
+use klamm_transforms::Pattern;
+
+use super::names::{self, Adjustment, Filter};
+use super::types::Modes;
+use crate::postgres::connection::{Endpoint, Tls};
+
+/// Stands for "no limit", and can still be added to the time.
+pub const FOREVER: Duration = Duration::from_secs(10 * 365 * 86_400);
+/// PostgreSQL truncates longer names.
+const NAME_BYTES_MAX: usize = 63;
+/// Larger batches only take more memory, since the runtime commits several at once.
+const BATCH_RECORDS_MAX: usize = 512;
+
+pub struct Options {
+    pub endpoint: Endpoint,
+    pub prefix: Text,
+    delimiter: String,
+    pub heartbeat_topic: Text,
+    pub transaction_topic: Text,
+    pub slot: String,
+    pub slot_fails_over: bool,
+    pub publication: String,
+    pub publication_mode: PublicationMode,
+    pub publishes_via_root: bool,
+    pub status_interval: Duration,
+    schemas: Filter,
+    tables: Filter,
+    snapshot_tables: Filter,
+    pub columns: Filter,
+    pub message_prefixes: Filter,
+    /// For `schema.table.column`, in the order of the key's fields.
+    pub key_columns: Vec<Pattern>,
+    skipped_operations: Vec<String>,
+    pub skips_unchanged: bool,
+    pub snapshot_mode: SnapshotMode,
+    pub modes: Modes,
+    pub schema_names: Adjustment,
+    pub field_names: Adjustment,
+    pub on_bad_value: OnFailure,
+    pub on_bad_key: OnFailure,
+    pub has_tombstones: bool,
+    pub has_transaction_events: bool,
+    pub has_context_headers: bool,
+    pub heartbeat_interval: Option<Duration>,
+    pub heartbeat_query: Option<String>,
+    pub batch_records: usize,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum PublicationMode {
+    AllTables,
+    Filtered,
+    NoTables,
+    Disabled,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum SnapshotMode {
+    Initial,
+    InitialOnly,
+    Always,
+    WhenNeeded,
+    Never,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum OnFailure {
+    Fail,
+    Warn,
+    Skip,
+}
+
+impl Options {
+    pub fn new(settings: &Settings) -> Result<Options, ConfigError> {
+        let (prefix, delimiter) = (
+            topic_part(settings, "topic.prefix")?,
+            topic_part(settings, "topic.delimiter")?,
+        );
+        let heartbeat_topic = match topic_part(settings, "topic.heartbeat.name")? {
+            "" => [topic_part(settings, "topic.heartbeat.prefix")?, prefix].join(delimiter),
+            name => name.into(),
+        };
+        let endpoint = endpoint(settings);
+        Ok(Options {
+            prefix: prefix.into(),
+            delimiter: delimiter.into(),
+            heartbeat_topic: heartbeat_topic.into(),
+            transaction_topic: [prefix, topic_part(settings, "topic.transaction")?]
+                .join(delimiter)
+                .into(),
+            slot: slot(settings)?,
+            slot_fails_over: settings.boolean("slot.failover"),
+            publication: publication(settings)?,
+            publication_mode: match settings.text("publication.autocreate.mode") {
+                "all_tables" => PublicationMode::AllTables,
+                "filtered" => PublicationMode::Filtered,
+                "no_tables" => PublicationMode::NoTables,
+                _ => PublicationMode::Disabled,
+            },
+            publishes_via_root: settings.boolean("publish.via.partition.root"),
+            // Each status update asks for an answer, so that a healthy server is never silent for too long.
+            status_interval: settings
+                .duration_ms("status.update.interval.ms")
+                .min(endpoint.timeout / 3),
+            endpoint,
+            schemas: Filter::of(settings, "schema")?,
+            tables: Filter::of(settings, "table")?,
+            snapshot_tables: Filter::including(settings, "snapshot.include.collection.list")?,
+            columns: Filter::of(settings, "column")?,
+            message_prefixes: Filter::of(settings, "message.prefix")?,
+            key_columns: key_columns(settings)?,
+            skipped_operations: skipped_operations(settings)?,
+            skips_unchanged: settings.boolean("skip.messages.without.change"),
+            snapshot_mode: match settings.text("snapshot.mode") {
+                "initial" => SnapshotMode::Initial,
+                "initial_only" => SnapshotMode::InitialOnly,
+                "always" => SnapshotMode::Always,
+                "when_needed" => SnapshotMode::WhenNeeded,
+                _ => SnapshotMode::Never,
+            },
+            modes: Modes::new(settings)?,
+            schema_names: adjustment(settings.text("schema.name.adjustment.mode")),
+            field_names: adjustment(settings.text("field.name.adjustment.mode")),
+            on_bad_value: on_failure(settings.text("event.converting.failure.handling.mode")),
+            on_bad_key: on_failure(settings.text("event.processing.failure.handling.mode")),
+            has_tombstones: settings.boolean("tombstones.on.delete"),
+            has_transaction_events: settings.boolean("provide.transaction.metadata"),
+            has_context_headers: settings.boolean("extended.headers.enabled"),
+            heartbeat_interval: Some(settings.duration_ms("heartbeat.interval.ms"))
+                .filter(|it| !it.is_zero()),
+            heartbeat_query: settings.get("heartbeat.action.query").map(Into::into),
+            batch_records: BATCH_RECORDS_MAX.min(settings.integer("max.batch.size")),
+        })
+    }
+
+    /// Identifies the connector's only offset.
+    pub fn partition(&self) -> Properties {
+        Properties::from([("server".into(), (*self.prefix).into())])
+    }
+
+    /// Whether changes are read at all.
+    pub fn streams(&self) -> bool {
+        self.snapshot_mode != SnapshotMode::InitialOnly
+    }
+
+    /// Whether events with this `op` are left out.
+    pub fn skips(&self, operation: &str) -> bool {
+        self.skipped_operations.iter().any(|it| it == operation)
+    }
+
+    /// Whether the table's changes are read. PostGIS's table of coordinate systems is a system table too.
+    pub fn captures(&self, schema: &str, table: &str) -> Result<bool> {
+        let is_system = schema.starts_with("pg_")
+            || schema == "information_schema"
+            || table == "spatial_ref_sys";
+        Ok(!is_system
+            && self.schemas.includes(schema)?
+            && self.tables.includes(&format!("{schema}.{table}"))?)
+    }
+
+    /// Whether a snapshot reads the table's rows.
+    pub fn snapshots(&self, schema: &str, table: &str) -> Result<bool> {
+        Ok(self.captures(schema, table)?
+            && self
+                .snapshot_tables
+                .includes(&format!("{schema}.{table}"))?)
+    }
+
+    pub fn topic(&self, schema: &str, table: &str) -> String {
+        names::topic(&[&self.prefix, schema, table].join(&self.delimiter))
+    }
+}
+
+fn endpoint(settings: &Settings) -> Endpoint {
+    let get = |key| settings.get(key).map(String::from);
+    Endpoint {
+        host: settings.text("database.hostname").into(),
+        port: settings.integer("database.port"),
+        database: settings.text("database.dbname").into(),
+        user: settings.text("database.user").into(),
+        password: get("database.password"),
+        tls: Tls {
+            mode: settings
+                .text("database.sslmode")
+                .parse()
+                .expect("the key's choices are the modes"),
+            root_certificate: get("database.sslrootcert"),
+            certificate: get("database.sslcert"),
+            key: get("database.sslkey"),
+            key_password: get("database.sslpassword"),
+        },
+        timeout: Some(settings.duration_ms("database.query.timeout.ms"))
+            .filter(|it| !it.is_zero())
+            .unwrap_or(FOREVER),
+    }
+}
+
+fn topic_part<'a>(settings: &'a Settings, key: &str) -> Result<&'a str, ConfigError> {
+    let part = Some(settings.text(key)).filter(|it| it.chars().all(names::is_topic_character));
+    part.ok_or_else(|| {
+        ConfigError::new(
+            key,
+            "may only contain ASCII letters, digits, '.', '_' and '-'",
+        )
+    })
+}
+
+fn slot(settings: &Settings) -> Result<String, ConfigError> {
+    let name = settings.text("slot.name");
+    let is_valid = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_');
+    match (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_valid) {
+        true => Ok(name.into()),
+        false => Err(ConfigError::new(
+            "slot.name",
+            "must be 1 to 63 lower-case letters, digits and underscores",
+        )),
+    }
+}
+
+fn publication(settings: &Settings) -> Result<String, ConfigError> {
+    let name = settings.text("publication.name");
+    match (1..=NAME_BYTES_MAX).contains(&name.len()) {
+        true => Ok(name.into()),
+        false => Err(ConfigError::new(
+            "publication.name",
+            "must have 1 to 63 bytes",
+        )),
+    }
+}
+
+fn key_columns(settings: &Settings) -> Result<Vec<Pattern>, ConfigError> {
+    const KEY: &str = "message.key.columns";
+    let mut patterns = Vec::new();
+    for entry in settings
+        .text(KEY)
+        .split(';')
+        .filter(|it| !it.trim().is_empty())
+    {
+        let malformed = || ConfigError::new(KEY, "must have the form schema.table:column,column;…");
+        let (table, columns) = entry.split_once(':').ok_or_else(malformed)?;
+        for column in columns.split(',') {
+            patterns.push(names::pattern(
+                KEY,
+                &format!("{}\\.{}", table.trim(), column.trim()),
+            )?);
+        }
+    }
+    Ok(patterns)
+}
+
+fn skipped_operations(settings: &Settings) -> Result<Vec<String>, ConfigError> {
+    let operations: Vec<_> = settings
+        .list("skipped.operations")
+        .map(str::to_lowercase)
+        .collect();
+    match operations == ["none"]
+        || operations
+            .iter()
+            .all(|it| ["c", "u", "d", "t"].contains(&it.as_str()))
+    {
+        true => Ok(operations),
+        false => Err(ConfigError::new(
+            "skipped.operations",
+            "must be none, or a list of c, u, d and t",
+        )),
+    }
+}
+
+fn adjustment(mode: &str) -> Adjustment {
+    match mode {
+        "avro" => Adjustment::Avro,
+        "avro_unicode" => Adjustment::AvroUnicode,
+        _ => Adjustment::None,
+    }
+}
+
+fn on_failure(mode: &str) -> OnFailure {
+    match mode {
+        "fail" => OnFailure::Fail,
+        "warn" => OnFailure::Warn,
+        _ => OnFailure::Skip,
+    }
+}

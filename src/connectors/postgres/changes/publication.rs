@@ -1,0 +1,149 @@
+//! The publication, which names the tables whose changes the server sends.
+
+use std::collections::BTreeSet;
+
+use klamm_connect::{Error, Result};
+
+use super::catalog::{self, Listed};
+use super::options::{Options, PublicationMode};
+use super::server::Server;
+use crate::postgres::connection::{identifier, literal};
+
+/// How many tables a message names.
+const NAMED_TABLES_MAX: usize = 10;
+
+/// Creates or changes the publication as `publication.autocreate.mode` says, and warns of what won't be streamed.
+pub async fn prepare(server: &mut Server) -> Result<()> {
+    let (options, tables) = (
+        server.options.clone(),
+        catalog::list(&mut server.connection).await?,
+    );
+    if let Some(statement) = plan(server, &tables).await? {
+        let outcome = server.connection.query(&statement).await;
+        outcome.map_err(|error| Error::from(error).context("can't set up the publication"))?;
+    }
+    let sql =
+        "SELECT format('%I.%I', schemaname, tablename)::regclass::oid FROM pg_publication_tables
+               WHERE pubname = $1 AND has_schema_privilege(schemaname, 'USAGE')";
+    let rows = server
+        .connection
+        .query_with(sql, &[Some(&options.publication)])
+        .await?;
+    let published = rows
+        .iter()
+        .map(|row| row.parse(0))
+        .collect::<Result<BTreeSet<u32>, _>>()?;
+    let captured = captured(&options, &tables)?;
+    let missing = captured.iter().filter(|it| {
+        !it.is_partitioned && !published.contains(&it.oid) && !published.contains(&it.root)
+    });
+    if let Some(names) = enumerate(missing.copied()) {
+        server.context.warn(&format!(
+            "the publication {} doesn't have {names}, whose changes are not read",
+            options.publication
+        ));
+    } else if captured.is_empty() {
+        server
+            .context
+            .warn("no table matches the connector's include and exclude lists");
+    }
+    Ok(())
+}
+
+/// The statement that sets up the publication, if one is needed.
+pub async fn plan(server: &mut Server, tables: &[Listed]) -> Result<Option<String>> {
+    let (options, name) = (&server.options, identifier(&server.options.publication));
+    let sql = format!(
+        "SELECT puballtables, prrelid FROM pg_publication p LEFT JOIN pg_publication_rel ON prpubid = p.oid WHERE pubname = {}",
+        literal(&options.publication)
+    );
+    let existing = server.connection.query(&sql).await?;
+    let with = with_clause(options);
+    match (options.publication_mode, existing.first()) {
+        (PublicationMode::Filtered, Some(row)) if row.flag(0) => {
+            Err(Error::fatal(format!("the publication {name} is for all tables, so it can't be filtered: choose another publication.name")))
+        }
+        (PublicationMode::Filtered, _) => {
+            let wanted: Vec<_> = captured(options, tables)?.into_iter().filter(|it| it.is_logged).collect();
+            let oids: BTreeSet<u32> = wanted.iter().map(|it| it.oid).collect();
+            if wanted.is_empty() {
+                return Err(Error::fatal("no table matches the include and exclude lists"));
+            } else if oids == existing.iter().filter_map(|row| row.parse(1).ok()).collect() {
+                return Ok(None);
+            }
+            check_identities(options, tables.iter().filter(|it| oids.contains(&it.oid) || oids.contains(&it.root)))?;
+            let list = wanted.iter().map(|it| format!("ONLY {}", it.sql_name())).collect::<Vec<_>>().join(", ");
+            Ok(Some(match existing.is_empty() {
+                true => format!("CREATE PUBLICATION {name} FOR TABLE {list} {with}"),
+                false => format!("ALTER PUBLICATION {name} SET TABLE {list}"),
+            }))
+        }
+        (_, Some(_)) => Ok(None),
+        (PublicationMode::AllTables, None) => {
+            check_identities(options, tables.iter())?;
+            Ok(Some(format!("CREATE PUBLICATION {name} FOR ALL TABLES {with}")))
+        }
+        (PublicationMode::NoTables, None) => Ok(Some(format!("CREATE PUBLICATION {name} {with}"))),
+        (PublicationMode::Disabled, None) => {
+            Err(Error::fatal(format!("the publication {name} doesn't exist, and publication.autocreate.mode is disabled")))
+        }
+    }
+}
+
+fn captured<'a>(options: &Options, tables: &'a [Listed]) -> Result<Vec<&'a Listed>> {
+    let mut captured = Vec::new();
+    for table in tables {
+        captured.extend(
+            options
+                .captures(&table.schema, &table.name)?
+                .then_some(table),
+        );
+    }
+    Ok(captured)
+}
+
+/// Truncates are always published, so that `skipped.operations` can be changed from its default later.
+fn with_clause(options: &Options) -> String {
+    let operations = [("c", "insert"), ("u", "update"), ("d", "delete")]
+        .into_iter()
+        .filter(|(code, _)| !options.skips(code));
+    let operations: Vec<_> = operations
+        .map(|(_, name)| name)
+        .chain(["truncate"])
+        .collect();
+    let via_root = if options.publishes_via_root {
+        ", publish_via_partition_root = true"
+    } else {
+        ""
+    };
+    format!("WITH (publish = '{}'{via_root})", operations.join(","))
+}
+
+/// The server refuses to update or delete the rows of a published table that has no replica identity.
+fn check_identities<'a>(
+    options: &Options,
+    published: impl Iterator<Item = &'a Listed>,
+) -> Result<()> {
+    match enumerate(published.filter(|it| it.is_logged && !it.is_partitioned && !it.has_identity)) {
+        Some(names) if !(options.skips("u") && options.skips("d")) => Err(Error::fatal(format!(
+            "publishing {names} would make the application's UPDATE and DELETE fail for lack of a replica identity: add a \
+             primary key, run ALTER TABLE … REPLICA IDENTITY FULL, leave the table out with \
+             publication.autocreate.mode=filtered, or create the publication yourself"
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// The names of the tables for a message, unless there are none.
+pub fn enumerate<'a>(mut tables: impl Iterator<Item = &'a Listed>) -> Option<String> {
+    let names: Vec<_> = tables
+        .by_ref()
+        .take(NAMED_TABLES_MAX)
+        .map(|it| format!("{}.{}", it.schema, it.name))
+        .collect();
+    match (names.join(", "), tables.count()) {
+        (names, _) if names.is_empty() => None,
+        (names, 0) => Some(names),
+        (names, more) => Some(format!("{names} and {more} more")),
+    }
+}

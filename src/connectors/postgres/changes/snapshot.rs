@@ -1,0 +1,293 @@
+//! [`Snapshot`]: reads the rows of all tables as they were at one position of the log.
+
+use std::collections::VecDeque;
+
+use klamm_connect::{Error, Result, Text};
+
+use super::catalog::{self, Listed};
+use super::events::Events;
+use super::offset::{Cursor, Lsn};
+use super::options::FOREVER;
+use super::order::Order;
+use super::pgoutput::Cell;
+use super::server::{Server, LOG_END};
+use super::slot::{self, Purpose, SlotState};
+use super::table::Table;
+use super::{now_ns, BATCH_BYTES};
+use crate::postgres::connection::{identifier, literal, Connection, Row, SqlError};
+
+/// The states of a query whose table or column has been dropped or renamed.
+const UNDEFINED: [&str; 3] = ["42P01", "42703", "3F000"];
+
+pub struct Snapshot {
+    /// It has the transactions that were committed before this position.
+    pub lsn: Lsn,
+    session: Connection,
+    time_us: i64,
+    /// The first transaction that it doesn't have.
+    xid: i64,
+    /// The tables that are left.
+    tables: VecDeque<Listed>,
+    /// `None` before the first row and after the last.
+    reading: Option<Reading>,
+}
+
+/// A table whose query is running. One row is read ahead, since an event says whether it is the last.
+struct Reading {
+    oid: u32,
+    table: Table,
+    order: Order,
+    next: Row,
+    /// The last row's key or hash, and how many rows had it.
+    key: Vec<Option<Text>>,
+    count: u64,
+    /// The field `snapshot` of the next event, unless it is the last.
+    marker: &'static str,
+}
+
+impl Snapshot {
+    /// Creates the connector's slot too if it is missing.
+    pub async fn take(server: &mut Server, slot: SlotState) -> Result<Snapshot> {
+        let options = server.options.clone();
+        let mut session = server.session().await?;
+        // The server is silent while it waits for a lock or sorts a table.
+        session.set_timeout(FOREVER);
+        session
+            .query("BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ")
+            .await?;
+        let mut lsn = None;
+        if options.streams() {
+            let purpose = if slot == SlotState::Missing {
+                Purpose::ChangesAndSnapshot
+            } else {
+                Purpose::Snapshot
+            };
+            lsn = Some(
+                server
+                    .watch(None, slot::create_in(&mut session, &options, purpose))
+                    .await?,
+            );
+        }
+        let sql = format!(
+            "SAVEPOINT unlocked; SELECT {LOG_END}, txid_snapshot_xmax(txid_current_snapshot())"
+        );
+        let row = session.query(&sql).await?.pop().unwrap_or(Row(Vec::new()));
+        let mut tables = VecDeque::new();
+        for table in catalog::list(&mut session).await? {
+            if options.snapshots(&table.schema, &table.name)? {
+                tables.push_back(table);
+            }
+        }
+        let (lsn, xid) = (lsn.unwrap_or(row.parse(0)?), row.parse(1)?);
+        Ok(Snapshot {
+            lsn,
+            session,
+            time_us: now_ns() / 1000,
+            xid,
+            tables,
+            reading: None,
+        })
+    }
+
+    pub fn is_finished(&self) -> bool {
+        self.reading.is_none() && self.tables.is_empty()
+    }
+
+    /// Makes a batch of events, and moves the cursor after them.
+    pub async fn read(&mut self, events: &mut Events) -> Result<()> {
+        events.now_ns = now_ns();
+        events.position.offset.time_us = self.time_us;
+        let cursor = events.position.offset.cursor.take();
+        if self.reading.is_none() {
+            self.reading = self.begin_next_table(events, cursor.as_ref()).await?;
+            if let (Some(reading), None) = (&mut self.reading, cursor) {
+                reading.marker = "first";
+            }
+        }
+        let mut bytes = 0;
+        while let Some(reading) = &mut self.reading {
+            bytes += reading
+                .next
+                .0
+                .iter()
+                .flatten()
+                .map(|text| text.len())
+                .sum::<usize>();
+            let is_full =
+                bytes >= BATCH_BYTES || events.records.len() + 1 >= events.options.batch_records;
+            if let Some(next) = self.session.next_row().await.map_err(sort_error)? {
+                reading.emit(events, self.xid, next)?;
+                if is_full {
+                    events.position.offset.cursor = Some(reading.cursor());
+                    break;
+                }
+                continue;
+            }
+            let following = self.begin_next_table(events, None).await?;
+            let mut finished =
+                std::mem::replace(&mut self.reading, following).expect("it was read from");
+            finished.marker = match (&self.reading, finished.marker) {
+                (None, _) => "last",
+                (_, "first") => "first",
+                _ => "last_in_data_collection",
+            };
+            finished.emit(events, self.xid, Row(Vec::new()))?;
+            if is_full && self.reading.is_some() {
+                events.position.offset.cursor = Some(finished.cursor());
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Goes to the next table that has a row after the cursor.
+    async fn begin_next_table(
+        &mut self,
+        events: &mut Events,
+        cursor: Option<&Cursor>,
+    ) -> Result<Option<Reading>> {
+        while let Some(listed) = self.tables.pop_front() {
+            if cursor.is_none_or(|cursor| listed.oid >= cursor.table) {
+                let reading = self
+                    .begin_table(events, &listed, cursor.filter(|it| it.table == listed.oid))
+                    .await;
+                match reading.map_err(|error| {
+                    error.context(format_args!("can't read {}.{}", listed.schema, listed.name))
+                })? {
+                    None => {}
+                    reading => return Ok(reading),
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    async fn begin_table(
+        &mut self,
+        events: &mut Events,
+        listed: &Listed,
+        cursor: Option<&Cursor>,
+    ) -> Result<Option<Reading>> {
+        // The rows of a table that inherits from this one have their own topic.
+        let source = format!(
+            "{}{}",
+            if listed.is_partitioned { "" } else { "ONLY " },
+            listed.sql_name()
+        );
+        self.lock(listed, &source).await?;
+        let table = events.table(
+            catalog::describe(&mut self.session, listed.oid, &listed.schema, &listed.name).await?,
+        )?;
+        let (order, condition) = match cursor {
+            None => (Order::choose(&table), "true".into()),
+            Some(cursor) => Order::resume(&table.definition, cursor).map(|order| {
+                let condition = order.after(cursor);
+                (order, condition)
+            })?,
+        };
+        let columns = table.definition.columns.iter().enumerate();
+        let mut selected: Vec<_> = columns
+            .map(|(index, it)| {
+                if table.uses(index) {
+                    identifier(&it.name)
+                } else {
+                    "NULL".into()
+                }
+            })
+            .collect();
+        let first_sorted = selected.len() + 1;
+        selected.extend(order.expressions());
+        let sorted: Vec<_> = (first_sorted..=selected.len())
+            .map(|number| number.to_string())
+            .collect();
+        let sql = format!(
+            "SELECT {} FROM {source} WHERE {condition} ORDER BY {}",
+            selected.join(", "),
+            sorted.join(", ")
+        );
+        self.session.begin_query(&sql)?;
+
+        let key: Vec<_> = cursor
+            .iter()
+            .flat_map(|it| &it.key)
+            .map(|value| Some(value.as_str().into()))
+            .collect();
+        let (count, marker) =
+            cursor.map_or((0, "first_in_data_collection"), |it| (it.count, "true"));
+        let mut repeats = count;
+        while let Some(next) = self.session.next_row().await.map_err(sort_error)? {
+            if repeats == 0 || !next.0.ends_with(&key) {
+                return Ok(Some(Reading {
+                    oid: listed.oid,
+                    table,
+                    order,
+                    next,
+                    key,
+                    count,
+                    marker,
+                }));
+            }
+            repeats -= 1;
+        }
+        Ok(None)
+    }
+
+    /// Locks this table instead of the previous one. After a TRUNCATE, or an ALTER TABLE that has rewritten it, an earlier
+    /// snapshot would find it empty. The task then starts again with a new snapshot.
+    async fn lock(&mut self, listed: &Listed, source: &str) -> Result<()> {
+        let (oid, name) = (listed.oid, literal(&listed.sql_name()));
+        let sql = format!(
+            "ROLLBACK TO unlocked; SELECT FROM {source} LIMIT 0;
+             SELECT FROM pg_class WHERE oid IN (SELECT {oid}::oid UNION SELECT relid FROM pg_partition_tree({oid}::oid))
+                 AND (relfilenode <> pg_relation_filenode(oid) OR {name}::regclass <> {oid}::oid)"
+        );
+        match self
+            .session
+            .query(&sql)
+            .await
+            .map_err(sort_error)?
+            .is_empty()
+        {
+            true => Ok(()),
+            false => Err(Error::retriable(
+                "it has been rewritten or replaced since the snapshot began",
+            )),
+        }
+    }
+}
+
+impl Reading {
+    /// Makes the event of the row that was read ahead.
+    fn emit(&mut self, events: &mut Events, xid: i64, next: Row) -> Result<()> {
+        let Row(mut values) = std::mem::replace(&mut self.next, next);
+        let key = values.split_off(self.table.definition.columns.len().min(values.len()));
+        self.count = if key == self.key { self.count + 1 } else { 1 };
+        self.key = key;
+        let cells: Vec<_> = values
+            .into_iter()
+            .map(|value| value.map_or(Cell::Null, Cell::Text))
+            .collect();
+        events.read(
+            &mut self.table,
+            &cells,
+            std::mem::replace(&mut self.marker, "true"),
+            xid,
+        )
+    }
+
+    fn cursor(&self) -> Cursor {
+        self.order.cursor(
+            self.oid,
+            self.key.iter().flatten().map(ToString::to_string).collect(),
+            self.count,
+        )
+    }
+}
+
+/// The next snapshot will know the table's new name and columns.
+fn sort_error(error: SqlError) -> Error {
+    match UNDEFINED.contains(&error.state.as_str()) {
+        true => Error::retriable(error),
+        false => error.into(),
+    }
+}

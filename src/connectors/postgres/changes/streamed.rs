@@ -1,0 +1,132 @@
+//! [`Streamed`]: a table in the stream, and which of its changes concern the rows that are in its topic.
+
+use klamm_connect::Result;
+
+use super::catalog;
+use super::events::Events;
+use super::offset::{Cursor, Lsn};
+use super::order::{self, Order};
+use super::pgoutput::{Change, Relation};
+use super::server::Server;
+use super::table::Table;
+use crate::postgres::connection::Connection;
+
+pub struct Streamed {
+    relation: Relation,
+    table: Table,
+    coverage: Coverage,
+}
+
+/// Which rows of a table are in its topic. The snapshot will read the others as they are after this stream.
+enum Coverage {
+    All,
+    None,
+    UpToCursor(Order),
+}
+
+impl Streamed {
+    /// `None` if the table isn't captured.
+    pub async fn describe(
+        server: &mut Server,
+        events: &mut Events,
+        relation: Relation,
+    ) -> Result<Option<Streamed>> {
+        let (oid, schema, name) = (relation.oid, &relation.schema, &relation.name);
+        if !server.options.captures(schema, name)? {
+            return Ok(None);
+        }
+        let coverage = match &events.position.offset.cursor {
+            Some(cursor) if oid > cursor.table && server.options.snapshots(schema, name)? => {
+                Coverage::None
+            }
+            Some(cursor) if oid == cursor.table => {
+                match catalog::describe(&mut server.connection, oid, schema, name).await? {
+                    dropped if dropped.columns.is_empty() => Coverage::All,
+                    current => Coverage::UpToCursor(Order::resume(&current, cursor)?),
+                }
+            }
+            _ => Coverage::All,
+        };
+        let table =
+            events.table(catalog::describe_relation(&mut server.connection, &relation).await?)?;
+        Ok(Some(Streamed {
+            relation,
+            table,
+            coverage,
+        }))
+    }
+
+    pub async fn change(
+        &mut self,
+        server: &mut Server,
+        events: &mut Events,
+        lsn: Lsn,
+        change: Change,
+    ) -> Result<()> {
+        // The server doesn't describe a table again when one of its enums gets another label.
+        if change
+            .rows()
+            .1
+            .is_some_and(|new| self.table.lacks_label(new))
+        {
+            let current =
+                catalog::describe_relation(&mut server.connection, &self.relation).await?;
+            self.table.update_labels(&current)?;
+        }
+        let change = match (&self.coverage, &mut events.position.offset.cursor) {
+            (Coverage::None, _) => None,
+            (Coverage::UpToCursor(order), Some(cursor)) => {
+                self.restrict(&mut server.connection, order, cursor, change)
+                    .await?
+            }
+            _ => Some(change),
+        };
+        change.map_or(Ok(()), |change| {
+            events.change(&mut self.table, lsn, &change)
+        })
+    }
+
+    /// What a change means for the rows up to the cursor. An update that crosses it is a delete or an insert for them.
+    async fn restrict(
+        &self,
+        connection: &mut Connection,
+        order: &Order,
+        cursor: &mut Cursor,
+        change: Change,
+    ) -> Result<Option<Change>> {
+        let (definition, (old, new)) = (&self.table.definition, change.rows());
+        let is_insert = matches!(change, Change::Insert(_));
+        if !is_insert && !order.is_by_key() && !old.is_some_and(|old| old.is_full) {
+            return Err(order::changed(definition, "its replica identity"));
+        }
+        let new = match new {
+            Some(new) => Some(order.locate(connection, cursor, definition, new).await?),
+            None => None,
+        };
+        let old = match old {
+            Some(old) => Some(
+                order
+                    .locate(connection, cursor, definition, &old.cells)
+                    .await?,
+            ),
+            None => new.filter(|_| !is_insert),
+        };
+        let was_covered = old.is_some_and(|old| cursor.covers_removal(old));
+        let is_covered = new.is_some_and(|new| cursor.covers_addition(new));
+        Ok(match (change, was_covered, is_covered) {
+            (_, false, false) => None,
+            (Change::Update(_, new), false, true) => Some(Change::Insert(new)),
+            (Change::Update(old, _), true, false) => old.map(Change::Delete),
+            (change, ..) => Some(change),
+        })
+    }
+
+    pub fn truncate(&self, events: &mut Events, lsn: Lsn) {
+        match (&self.coverage, &mut events.position.offset.cursor) {
+            (Coverage::None, _) => return,
+            (Coverage::UpToCursor(_), Some(cursor)) => cursor.count = 0,
+            _ => {}
+        }
+        events.truncate(&self.table, lsn);
+    }
+}

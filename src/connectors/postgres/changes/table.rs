@@ -1,0 +1,324 @@
+//! [`Table`]: the schemas of a table's events, and its rows as values of them.
+
+use std::sync::Arc;
+
+use klamm_connect::{Data, Error, Field, Result, Schema, Struct, Text, Type, Value};
+
+use super::events::schemas::Schemas;
+use super::options::{OnFailure, Options};
+use super::pgoutput::Cell;
+use super::types::{self, Codec, DataType};
+
+/// What the server says of a table.
+#[derive(Clone, Debug)]
+pub struct Definition {
+    pub schema: String,
+    pub name: String,
+    pub columns: Vec<Column>,
+    /// The columns of the primary key, or else of a unique index.
+    pub key: Vec<String>,
+    /// The columns of the replica identity's index, or else of the primary key.
+    pub identity: Vec<String>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Column {
+    pub name: String,
+    pub data_type: DataType,
+    pub is_nullable: bool,
+    /// As an SQL expression.
+    pub default: Option<String>,
+    pub is_generated: bool,
+    /// The type and the collation, for a cast.
+    pub sql_type: String,
+}
+
+impl Definition {
+    pub fn position(&self, column: &str) -> Option<usize> {
+        self.columns.iter().position(|it| it.name == column)
+    }
+}
+
+impl Column {
+    /// A column of which nothing else is known.
+    pub fn new(name: &str, data_type: DataType) -> Column {
+        Column {
+            name: name.into(),
+            data_type,
+            is_nullable: true,
+            default: None,
+            is_generated: false,
+            sql_type: String::new(),
+        }
+    }
+}
+
+pub struct Table {
+    pub definition: Definition,
+    pub schema_name: Text,
+    pub name: Text,
+    /// `schema.table`.
+    pub full_name: Text,
+    pub topic: Text,
+    pub envelope: Schema,
+    /// The full names of the columns that are left out for their types.
+    pub unknown_columns: Vec<String>,
+    value: Layout,
+    key: Layout,
+    options: Arc<Options>,
+    schemas: Arc<Schemas>,
+    /// How many values have been replaced by null.
+    failures: u64,
+}
+
+/// A struct's schema, and for each of its fields the column's position and codec.
+struct Layout {
+    schema: Schema,
+    columns: Vec<(usize, Codec)>,
+}
+
+impl Table {
+    pub fn new(
+        definition: Definition,
+        options: Arc<Options>,
+        schemas: Arc<Schemas>,
+    ) -> Result<Table> {
+        let full_name = format!("{}.{}", definition.schema, definition.name);
+        let topic = options.topic(&definition.schema, &definition.name);
+        let names: Vec<_> = definition
+            .columns
+            .iter()
+            .map(|it| format!("{full_name}.{}", it.name))
+            .collect();
+        let (mut values, mut keys, mut unknown_columns) = (Vec::new(), Vec::new(), Vec::new());
+        for (index, name) in names.iter().enumerate() {
+            if options.columns.includes(name)? {
+                match Codec::of(&definition.columns[index].data_type, &options.modes) {
+                    Some(codec) => values.push((index, codec)),
+                    None => unknown_columns.push(name.clone()),
+                }
+            }
+        }
+        for pattern in &options.key_columns {
+            for (index, name) in names.iter().enumerate() {
+                if pattern.matches(name)? && !keys.contains(&index) {
+                    keys.push(index);
+                }
+            }
+        }
+        if keys.is_empty() {
+            keys.extend(
+                definition
+                    .key
+                    .iter()
+                    .filter_map(|name| definition.position(name)),
+            );
+        }
+        // Different rows would share a key without its columns of unknown types.
+        let keys = keys.into_iter().map(|index| {
+            (
+                index,
+                Codec::of_any(&definition.columns[index].data_type, &options.modes),
+            )
+        });
+        let named = |suffix| options.schema_names.of_schema(&format!("{topic}.{suffix}"));
+        let key = Layout::new(&definition, &options, named("Key"), keys.collect())?;
+        let mut value = Layout::new(&definition, &options, named("Value"), values)?;
+        value.schema = value.schema.optional();
+        Ok(Table {
+            schema_name: definition.schema.as_str().into(),
+            name: definition.name.as_str().into(),
+            full_name: full_name.into(),
+            envelope: schemas.envelope(named("Envelope"), &value.schema),
+            topic: topic.into(),
+            unknown_columns,
+            definition,
+            value,
+            key,
+            options,
+            schemas,
+            failures: 0,
+        })
+    }
+
+    /// Whether events have this column.
+    pub fn uses(&self, column: usize) -> bool {
+        self.value
+            .columns
+            .iter()
+            .chain(&self.key.columns)
+            .any(|(index, _)| *index == column)
+    }
+
+    /// Whether the row has a value of an enum that the schema doesn't list.
+    pub fn lacks_label(&self, cells: &[Cell]) -> bool {
+        self.definition
+            .columns
+            .iter()
+            .zip(cells)
+            .any(|(column, cell)| match cell {
+                Cell::Text(text) => !column.data_type.unknown_labels(text).is_empty(),
+                _ => false,
+            })
+    }
+
+    /// Takes the enums' labels from a newer definition, and keeps those that have been renamed since.
+    pub fn update_labels(&mut self, current: &Definition) -> Result<()> {
+        for (column, current) in self.definition.columns.iter_mut().zip(&current.columns) {
+            if let (Some(labels), Some(current)) =
+                (&mut column.data_type.labels, &current.data_type.labels)
+            {
+                labels.retain(|it| !current.contains(it));
+                labels.splice(0..0, current.iter().cloned());
+            }
+        }
+        self.rebuild()
+    }
+
+    /// Widens the schemas so that they admit this row. The catalog may have constraints that are newer than it.
+    pub fn admit(&mut self, cells: &[Cell]) -> Result<()> {
+        let mut has_changed = false;
+        for (column, cell) in self.definition.columns.iter_mut().zip(cells) {
+            has_changed |= match cell {
+                Cell::Null if !column.is_nullable => {
+                    !std::mem::replace(&mut column.is_nullable, true)
+                }
+                Cell::Text(text) => column.data_type.admit(text),
+                _ => false,
+            };
+        }
+        if has_changed {
+            self.rebuild()?;
+        }
+        Ok(())
+    }
+
+    fn rebuild(&mut self) -> Result<()> {
+        let table = Table::new(
+            self.definition.clone(),
+            self.options.clone(),
+            self.schemas.clone(),
+        )?;
+        *self = Table {
+            failures: self.failures,
+            ..table
+        };
+        Ok(())
+    }
+
+    /// The values of a row's fields. A required column that the row lacks gets its default or zero, as in Debezium.
+    pub fn values(&mut self, cells: &[Cell], warnings: &mut Vec<String>) -> Result<Vec<Value>> {
+        let mut values = Vec::with_capacity(self.value.columns.len());
+        for field in 0..self.value.columns.len() {
+            let ((index, codec), schema) = (
+                &self.value.columns[field],
+                &self.value.schema.fields()[field].schema,
+            );
+            let value = match cells.get(*index) {
+                Some(Cell::Text(text)) => codec.parse(text),
+                Some(Cell::Unchanged) => codec.placeholder(&self.options.modes),
+                _ if self.definition.columns[*index].is_nullable => Some(Value::Null),
+                _ => Some(schema.default().unwrap_or(&codec.zero).clone()),
+            };
+            values.push(match value {
+                Some(value) => value,
+                None => self.unconvertible(*index, warnings)?,
+            });
+        }
+        Ok(values)
+    }
+
+    fn unconvertible(&mut self, index: usize, warnings: &mut Vec<String>) -> Result<Value> {
+        let column = &mut self.definition.columns[index];
+        let problem = format!(
+            "the field of {}.{} can't hold one of its values, such as NaN with decimal.handling.mode=precise or an array of arrays",
+            self.full_name, column.name
+        );
+        self.failures += 1;
+        match self.options.on_bad_value {
+            OnFailure::Fail => return Err(Error::fatal(problem)),
+            OnFailure::Warn if self.failures == 10u64.pow(self.failures.ilog10()) => {
+                warnings.push(format!(
+                    "{problem}; it is replaced by null ({} so far in this table)",
+                    self.failures
+                ));
+            }
+            _ => {}
+        }
+        if !std::mem::replace(&mut column.is_nullable, true) {
+            self.rebuild()?;
+        }
+        Ok(Value::Null)
+    }
+
+    /// For `before` or `after`.
+    pub fn row(&self, values: Option<Vec<Value>>) -> Value {
+        values
+            .map(|values| Struct::new(&self.value.schema, values))
+            .into()
+    }
+
+    /// Compares the text, since NaN wouldn't equal itself.
+    pub fn key_differs(&self, old: &[Cell], new: &[Cell]) -> bool {
+        self.key
+            .columns
+            .iter()
+            .any(|(index, _)| old.get(*index) != new.get(*index))
+    }
+
+    /// A row's key, or `None` if it lacks one of the key's columns or has a value that the key can't hold.
+    pub fn key(&self, cells: &[Cell], is_full: bool) -> Option<Data> {
+        if self.key.columns.is_empty() {
+            return Some(Data::default());
+        }
+        let values = self
+            .key
+            .columns
+            .iter()
+            .map(|(index, codec)| match cells.get(*index)? {
+                Cell::Text(text) => codec.parse(text),
+                Cell::Null if is_full => Some(Value::Null),
+                _ => None,
+            });
+        Some(Struct::new(&self.key.schema, values.collect::<Option<_>>()?).into())
+    }
+}
+
+impl Layout {
+    fn new(
+        definition: &Definition,
+        options: &Options,
+        name: String,
+        columns: Vec<(usize, Codec)>,
+    ) -> Result<Layout> {
+        let mut fields: Vec<Field> = Vec::new();
+        for (index, codec) in &columns {
+            let column = &definition.columns[*index];
+            let name = options.field_names.of_field(&column.name);
+            if fields.iter().any(|it| it.name == name) {
+                return Err(Error::fatal(format!(
+                    "two columns of {}.{} would both be called {name}: set field.name.adjustment.mode to avro_unicode",
+                    definition.schema, definition.name
+                )));
+            }
+            let default = column
+                .default
+                .as_ref()
+                .and_then(|it| types::default(&column.data_type, codec, it));
+            let default = default.filter(|_| !matches!(codec.schema.kind(), Type::Struct(_)));
+            let schema = codec.schema.clone().with_default(default);
+            fields.push(Field::new(
+                name,
+                if column.is_nullable {
+                    schema.optional()
+                } else {
+                    schema
+                },
+            ));
+        }
+        Ok(Layout {
+            schema: Schema::of_struct(fields).with_name(name),
+            columns,
+        })
+    }
+}

@@ -1,0 +1,103 @@
+//! What `validate` reports, and how publications are set up.
+
+use super::*;
+
+async fn problems(task: &Task) -> String {
+    let errors = PostgresSource::validate(&task.settings(), &task.sandbox).await;
+    errors.iter().map(|it| format!("{it}\n")).collect()
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn validation_names_what_is_missing_and_changes_nothing() {
+    let mut server = PostgreSql::start();
+    server.sql(
+        "CREATE USER reader PASSWORD 'secret'; CREATE TABLE items (id int PRIMARY KEY); CREATE TABLE log (line text);
+         CREATE TABLE hidden (id int PRIMARY KEY); GRANT SELECT ON hidden TO reader; ALTER TABLE hidden ENABLE ROW LEVEL SECURITY",
+    );
+    let mut task = Task::new(&server, &[]);
+    assert!(problems(&task)
+        .await
+        .starts_with("publication.autocreate.mode: publishing public.log would make"));
+    task.assert_fails("publishing public.log would make").await;
+    task.set("skipped.operations", "u,d");
+    assert_eq!(problems(&task).await, "");
+    assert_eq!(
+        server
+            .sql("SELECT FROM pg_replication_slots UNION ALL SELECT FROM pg_publication; SELECT 1"),
+        "1"
+    );
+
+    task.set("database.user", "reader");
+    let found = problems(&task).await;
+    for expected in [
+        "SELECT all rows of public.items, public.log, public.hidden",
+        "WAL sender|walsender",
+        "can't set up the publication",
+    ] {
+        assert!(expected.split('|').any(|it| found.contains(it)), "{found}");
+    }
+    task.set("database.password", "wrong");
+    assert!(problems(&task)
+        .await
+        .contains("password authentication failed"));
+
+    server.sql("ALTER SYSTEM SET wal_level = replica");
+    server.restart();
+    assert!(problems(&Task::new(&server, &[]))
+        .await
+        .contains("wal_level is replica"));
+
+    for (key, value) in [
+        ("slot.name", "Upper"),
+        ("topic.prefix", "a b"),
+        ("table.include.list", "("),
+        ("skipped.operations", "x"),
+        ("message.key.columns", "id"),
+    ] {
+        assert!(problems(&Task::new(&server, &[(key, value)]))
+            .await
+            .starts_with(key));
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_filtered_publication_follows_the_config_with_few_rights() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE USER owner REPLICATION PASSWORD 'secret'; GRANT CREATE ON DATABASE postgres TO owner; GRANT CREATE ON SCHEMA public TO owner;
+         CREATE SCHEMA closed; CREATE TABLE closed.log (line text); SET ROLE owner;
+         CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); INSERT INTO a VALUES (1)",
+    );
+    let keys = [
+        ("database.user", "owner"),
+        ("publication.name", "it's \"Odd\" \\, too"),
+        ("publication.autocreate.mode", "filtered"),
+        ("table.include.list", "public.A"),
+        ("heartbeat.interval.ms", "600000"),
+        (
+            "heartbeat.action.query",
+            "INSERT INTO a SELECT max(id) + 1 FROM a",
+        ),
+    ];
+    let mut task = Task::new(&server, &keys);
+    assert_eq!(problems(&task).await, "");
+    task.read(3).await;
+    assert_eq!(task.summary(), ["r 1", "c 2"]);
+    assert_eq!(
+        server.sql("SELECT tablename FROM pg_publication_tables"),
+        "a"
+    );
+
+    task.set("table.include.list", "public.a, public.b");
+    task.set("publication.autocreate.mode", "disabled");
+    task.step().await;
+    assert!(task.has_warned("doesn't have public.b"));
+    task.set("publication.autocreate.mode", "filtered");
+    task.step().await;
+    assert_eq!(
+        server.sql("SELECT tablename FROM pg_publication_tables ORDER BY 1"),
+        "a\nb"
+    );
+}

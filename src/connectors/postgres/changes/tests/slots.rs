@@ -1,0 +1,168 @@
+//! The slot is advanced when it may be, and never leaves a gap.
+
+use super::*;
+
+const SLOT: &str = "FROM pg_replication_slots WHERE slot_name = 'debezium'";
+
+/// A task that has read its snapshot of one row.
+async fn started(server: &PostgreSql, keys: &[(&str, &str)]) -> Task {
+    server.sql("CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1)");
+    let mut task = Task::new(server, keys);
+    task.step().await;
+    task
+}
+
+/// Ends the task, and waits until the server has noticed.
+async fn release_slot(server: &PostgreSql, task: &mut Task) {
+    task.stop();
+    let mut connection = connect(server).await;
+    while !connection
+        .query(&format!("SELECT {SLOT} AND active"))
+        .await
+        .unwrap()
+        .is_empty()
+    {}
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn the_slot_follows_commits_even_if_the_tables_are_quiet() {
+    let server = PostgreSql::start();
+    let keys = [
+        ("status.update.interval.ms", "5"),
+        ("publication.autocreate.mode", "filtered"),
+    ];
+    let mut task = started(&server, &keys).await;
+    let mut connection = connect(&server).await;
+    let end = server.sql("INSERT INTO items VALUES (2); SELECT pg_current_wal_lsn()");
+    let confirms = |end: &str| format!("SELECT {SLOT} AND confirmed_flush_lsn >= '{end}'");
+
+    // Each of these batches follows a status update.
+    let mut uncommitted = Vec::new();
+    while uncommitted.len() < 10 {
+        connection
+            .query("CREATE TABLE other (); DROP TABLE other")
+            .await
+            .unwrap();
+        uncommitted.push(task.poll().await.unwrap());
+    }
+    assert!(connection.query(&confirms(&end)).await.unwrap().is_empty());
+    uncommitted.into_iter().for_each(|batch| task.commit(batch));
+
+    let end = server
+        .sql("CREATE TABLE other AS SELECT generate_series(1, 10000); SELECT pg_current_wal_lsn()");
+    let confirmed = async { while connection.query(&confirms(&end)).await.unwrap().is_empty() {} };
+    let running = async {
+        loop {
+            task.step().await
+        }
+    };
+    tokio::time::timeout(WAIT_MAX, async {
+        tokio::select!(_ = confirmed => {}, _ = running => {})
+    })
+    .await
+    .unwrap();
+    assert_eq!(task.summary(), ["r 1", "c 2"]);
+    let gauges = task.reports.gauges.lock().unwrap();
+    assert!(
+        gauges["lag_bytes"] < 100_000 && gauges["retained_wal_bytes"] > 0,
+        "{gauges:?}"
+    );
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_server_can_shut_down_while_it_streams() {
+    let mut server = PostgreSql::start();
+    let mut task = started(&server, &[("status.update.interval.ms", "600000")]).await;
+    server.sql("INSERT INTO items VALUES (2)");
+    task.read(2).await;
+    let restart = std::thread::spawn(move || {
+        server.restart();
+        server
+    });
+    let error = loop {
+        match task.poll().await {
+            Ok(batch) => task.commit(batch),
+            Err(error) => break error,
+        }
+    };
+    assert_eq!(error.kind(), ErrorKind::Retriable, "{error}");
+    let server = restart.join().unwrap();
+    server.sql("INSERT INTO items VALUES (3)");
+    task.read(3).await;
+    assert_eq!(task.summary(), ["r 1", "c 2", "c 3"]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_slot_that_would_leave_a_gap_is_fatal() {
+    let server = PostgreSql::start();
+    let mut task = started(&server, &[]).await;
+    release_slot(&server, &mut task).await;
+
+    let offsets = task.offsets.clone();
+    task.offsets[0].1.insert("lsn".into(), (1u64 << 40).into());
+    task.assert_fails("restored or replaced").await;
+    task.offsets = offsets;
+
+    server.sql("INSERT INTO items VALUES (2); SELECT pg_replication_slot_advance('debezium', pg_current_wal_lsn())");
+    task.assert_fails("has been advanced").await;
+
+    server.sql("ALTER SYSTEM SET max_slot_wal_keep_size = 0; SELECT pg_reload_conf()");
+    while server.sql(&format!("SELECT wal_status {SLOT}")) != "lost" {
+        server.sql("CREATE TABLE other (); DROP TABLE other; SELECT pg_switch_wal(); CHECKPOINT");
+    }
+    server.sql("ALTER SYSTEM RESET max_slot_wal_keep_size; SELECT pg_reload_conf()");
+    task.assert_fails("has been invalidated").await;
+
+    task.set("snapshot.mode", "when_needed");
+    task.read(3).await;
+    assert!(task.has_warned("taking a new snapshot"));
+    assert_eq!(task.summary(), ["r 1", "r 1", "r 2"]);
+
+    task.set("snapshot.mode", "initial");
+    release_slot(&server, &mut task).await;
+    server.sql("SELECT pg_drop_replication_slot('debezium')");
+    task.assert_fails("doesn't exist").await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn each_snapshot_mode_reads_what_it_promises() {
+    let server = PostgreSql::start();
+    let mut once = started(&server, &[("snapshot.mode", "initial_only")]).await;
+    once.stop();
+    assert!(
+        tokio::time::timeout(Duration::from_millis(500), once.poll())
+            .await
+            .is_err()
+    );
+    assert_eq!(once.summary(), ["r 1"]);
+    assert_eq!(
+        server
+            .sql("SELECT FROM pg_replication_slots UNION ALL SELECT FROM pg_publication; SELECT 1"),
+        "1"
+    );
+
+    let mut never = Task::new(
+        &server,
+        &[
+            ("snapshot.mode", "no_data"),
+            ("slot.name", "never"),
+            ("slot.failover", "true"),
+        ],
+    );
+    let mut always = Task::new(
+        &server,
+        &[("snapshot.mode", "always"), ("slot.failover", "true")],
+    );
+    never.step().await;
+    always.step().await;
+    always.stop();
+    server.sql("INSERT INTO items VALUES (2); DELETE FROM items WHERE id = 1");
+    never.read(3).await;
+    always.read(5).await;
+    assert_eq!(never.summary(), ["c 2", "d 1"]);
+    assert_eq!(always.summary(), ["r 1", "c 2", "d 1", "r 2"]);
+}

@@ -1,0 +1,79 @@
+//! Asks the server whether a config will work, without changing anything.
+
+use std::sync::Arc;
+
+use klamm_connect::{ConfigError, Error, Result, Sandbox, Settings, TaskContext};
+
+use super::options::{Options, SnapshotMode};
+use super::server::Server;
+use super::{catalog, publication, slot};
+
+pub async fn validate(settings: &Settings, sandbox: &Sandbox) -> Vec<ConfigError> {
+    let options = match Options::new(settings) {
+        Ok(options) => Arc::new(options),
+        Err(error) => return vec![error],
+    };
+    let server =
+        &mut match Server::connect(options.clone(), TaskContext::new("", sandbox.clone())).await {
+            Ok(server) => server,
+            Err(error) => return vec![ConfigError::new("database.hostname", error)],
+        };
+    let mut outcomes = Vec::new();
+    if options.snapshot_mode != SnapshotMode::Never {
+        outcomes.push(("database.user", may_read(server).await));
+    }
+    if options.streams() {
+        outcomes.push(("database.hostname", logs_enough(server).await));
+        outcomes.push(("database.user", server.session().await.map(drop)));
+        outcomes.push(("slot.name", slot::state(server).await.map(drop)));
+        outcomes.push(("publication.autocreate.mode", may_publish(server).await));
+    }
+    outcomes
+        .into_iter()
+        .filter_map(|(key, outcome)| Some(ConfigError::new(key, outcome.err()?)))
+        .collect()
+}
+
+async fn may_read(server: &mut Server) -> Result<()> {
+    let mut unreadable = Vec::new();
+    for table in catalog::list(&mut server.connection).await? {
+        if !table.is_readable && server.options.snapshots(&table.schema, &table.name)? {
+            unreadable.push(table);
+        }
+    }
+    let names = publication::enumerate(unreadable.iter());
+    names.map_or(Ok(()), |names| {
+        Err(Error::fatal(format!(
+            "the snapshot needs the right to SELECT all rows of {names}"
+        )))
+    })
+}
+
+async fn logs_enough(server: &mut Server) -> Result<()> {
+    match server.connection.query("SHOW wal_level").await?.first().map(|row| row.text(0)) {
+        Some("logical") | None => Ok(()),
+        Some(level) => Err(Error::fatal(format!(
+            "the server's wal_level is {level}: run ALTER SYSTEM SET wal_level = logical, and restart the server"
+        ))),
+    }
+}
+
+/// Tries it in a transaction that is rolled back, since the rights that it takes differ between versions and hosters.
+async fn may_publish(server: &mut Server) -> Result<()> {
+    let tables = catalog::list(&mut server.connection).await?;
+    let Some(statement) = publication::plan(server, &tables).await? else {
+        return Ok(());
+    };
+    match server
+        .connection
+        .query(&format!(
+            "BEGIN; SET LOCAL lock_timeout = '1s'; {statement}; ROLLBACK"
+        ))
+        .await
+    {
+        Err(error) if !error.is_retriable() => {
+            Err(Error::from(error).context("can't set up the publication"))
+        }
+        _ => Ok(()),
+    }
+}
