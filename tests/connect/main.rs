@@ -5,4 +5,7 @@ mod command_line;
 mod files;
 mod http;
 mod import;
+mod postgres_changes;
+#[path = "servers/postgresql.rs"]
+mod postgresql_server;
 mod runtime;
