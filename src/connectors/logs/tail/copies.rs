@@ -197,8 +197,8 @@ impl Tail {
             };
             let is_twin = file.state == State::Present
                 && names::uncompressed(&file.cursor.path) == names::uncompressed(&candidate.path);
-            let is_original = file.cursor.origin == candidate.origin
-                && (file.state == State::Detached || file.is_current());
+            let is_original = file.state == State::Detached
+                || (file.is_current() && file.cursor.origin == candidate.origin);
             if !is_twin && !is_original {
                 continue;
             }

@@ -141,6 +141,18 @@ fn a_copy_is_not_taken_for_that_of_a_deleted_file_of_the_same_name() {
 }
 
 #[test]
+fn a_rotation_that_was_found_before_its_original_is_not_repeated_when_it_is_compressed() {
+    let home = Home::new();
+    home.write("a.log.1", "1\n");
+    let mut run = Run::new(&home, &[("paths", "a.log*")]);
+    assert_eq!(run.read(), ["1"]);
+    home.write("a.log", "2\n");
+    home.write("a.log.1.gz", gzip(b"1\n"));
+    home.remove("a.log.1");
+    assert_eq!([run.read(), run.read_after(100)].concat(), ["2"]);
+}
+
+#[test]
 fn decompressing_a_rotation_repeats_nothing() {
     let home = Home::new();
     home.write("a.log.1.gz", gzip(many_lines().as_bytes()));
