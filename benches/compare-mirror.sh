@@ -135,5 +135,5 @@ $(machine_line)
 - **Load:** a backlog of $records records of 1 KiB in $partitions partitions, in batches of 256 KiB. MirrorMaker 2 writes them uncompressed.
 - **Figures:** medians of $rounds rounds after one to warm up, with the range in brackets. CPU and memory are the mirror's own.
 
-$(table | sed '1s/|  |$/| MirrorMaker 2 |/')
+$(table)
 T
