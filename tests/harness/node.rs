@@ -167,7 +167,8 @@ fn launch(setup: &Setup, settings: &[(String, String)]) -> Process {
 pub fn free_address() -> String {
     const PORTS: u16 = 12_000;
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    let first = (std::process::id() % u32::from(PORTS)) as u16;
+    // Far apart for test programs that start one after the other.
+    let first = (std::process::id().wrapping_mul(4_583) % u32::from(PORTS)) as u16;
     for _ in 0..PORTS {
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let port = 20_000 + first.wrapping_add(number) % PORTS;
