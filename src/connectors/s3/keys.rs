@@ -87,7 +87,7 @@ pub const KEYS: &[Key] = &[
     Key::choice("avro.codec", &["null", "deflate", "snappy", "zstandard"], "The compression of Avro files.").default("null"),
     Key::boolean("connect.meta.data", "Whether Avro schemas carry Kafka Connect's names and parameters.").default("true"),
     Key::boolean("enhanced.avro.schema.support", "Whether Avro schemas keep their enums and packages.").default("true"),
-    Key::choice("parquet.codec", &["none", "uncompressed", "snappy"], "The compression of Parquet files.").default("snappy"),
+    Key::choice("parquet.codec", &["none", "uncompressed", "snappy", "gzip"], "The compression of Parquet files.").default("snappy"),
     Key::string("format.bytearray.extension", "The extension of byte files.").default(".bin"),
     Key::string("format.bytearray.separator", "What follows each record in a byte file, with escapes such as \\n.").default("\\n"),
     Key::boolean("store.kafka.keys", "Whether each file has a companion with the keys.").default("false"),

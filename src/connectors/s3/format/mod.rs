@@ -133,6 +133,10 @@ impl Part {
                 ".avro".into(),
             ),
             PARQUET => match settings.text("parquet.codec") {
+                "gzip" => (
+                    Format::Parquet(Compression::GZIP(Default::default())),
+                    ".gz.parquet".into(),
+                ),
                 "snappy" => (
                     Format::Parquet(Compression::SNAPPY),
                     ".snappy.parquet".into(),

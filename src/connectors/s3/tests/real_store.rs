@@ -113,6 +113,7 @@ async fn independent_readers_get_the_records_back() {
         (AVRO, "avro.codec=snappy", "avro"),
         (AVRO, "avro.codec=zstandard", "avro"),
         (PARQUET, "parquet.codec=snappy", "snappy.parquet"),
+        (PARQUET, "parquet.codec=gzip", "gz.parquet"),
         (PARQUET, "parquet.codec=none", "parquet"),
     ];
     let server = Minio::start();
