@@ -11,7 +11,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use klamm_client::{
-    Commits, Consumer, ConsumerConfig, GroupConfig, OffsetReset, RebalanceListener, TopicPartition,
+    Assignor, Commits, Consumer, ConsumerConfig, GroupConfig, OffsetReset, RebalanceListener,
+    TopicPartition,
 };
 use klamm_connect::Result;
 use klamm_model::Offset;
@@ -104,6 +105,9 @@ pub(super) fn join(
             heartbeat_interval: HEARTBEAT_INTERVAL.min(session_timeout / 3),
             // However slow the other system is, another task wouldn't be faster.
             max_poll_interval: Duration::MAX,
+            // Cooperatively, a partition moves in two rebalances, and its old owner starts the second. The successor of
+            // a static member wouldn't know that, so a restart between the two would leave the partition to nobody.
+            assignors: vec![Assignor::RoundRobin],
             commits: Commits::Explicit,
             ..GroupConfig::from(&*config.group)
         };
