@@ -109,6 +109,14 @@ example-streams *ARGS:
 example-connect *ARGS:
     examples/connect/run {{ARGS}}
 
+# This machine's logs go into a topic, through files and syslog
+example-logs *ARGS:
+    examples/logs/run {{ARGS}}
+
+# One table of PostgreSQL follows another; --faults kills Klamm and PostgreSQL meanwhile
+example-postgres *ARGS:
+    examples/postgres/run {{ARGS}}
+
 # Random pairs of Avro schemas, judged by Apache Avro for Java too
 avro-java:
     cargo test -p klamm-schema avro::tests::java -- --ignored --nocapture

@@ -5,7 +5,11 @@ mod command_line;
 mod files;
 mod http;
 mod import;
+#[path = "servers/minio.rs"]
+mod minio;
 mod postgres_changes;
+mod postgres_sink;
 #[path = "servers/postgresql.rs"]
 mod postgresql_server;
 mod runtime;
+mod s3;
