@@ -1,6 +1,6 @@
 //! Tests of whole chains.
 
-mod cases;
 mod chain;
+mod java;
 #[path = "../../../tests/connect/java/notation.rs"]
 mod notation;

@@ -28,7 +28,7 @@ import org.apache.kafka.connect.transforms.Transformation;
 import org.apache.kafka.connect.transforms.predicates.Predicate;
 
 /**
- * Oracle FILE SEED ROUNDS: writes a file of cases, which ../cases.rs describes, with the answers of Java's classes. It has
+ * Oracle FILE SEED ROUNDS: writes a file of cases, which ../java.rs describes, with the answers of Java's classes. It has
  * the cases of FILE that have no seed, and then random ones.
  */
 public final class Oracle {
