@@ -127,8 +127,14 @@ impl Admin {
             topics: topics(&partitions),
             ..Default::default()
         };
-        let answer = self.call_broker::<list_offsets::Api>(Some(leader), &request);
-        match answer.await {
+        // A leader that hangs loses all its partitions, so one of them tells.
+        let ((topic, partition), _) = &partitions[0];
+        let answer = tokio::select! {
+            biased;
+            answer = self.call_broker::<list_offsets::Api>(Some(leader), &request) => answer,
+            error = self.client.leader_replaced(topic, *partition, leader, Instant::now()) => Err(error),
+        };
+        match answer {
             Ok(response) => results(leader, &partitions, response),
             Err(error) => {
                 let keys = partitions.into_iter().map(|(key, _)| key);

@@ -10,9 +10,9 @@ use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{sleep, sleep_until, timeout, Instant};
 
-use super::{lock, Client, FIRST_ATTEMPT_TIMEOUT};
+use super::{lock, Client, FIRST_ATTEMPT_TIMEOUT, LATE_AFTER, LEADER_CHECK_INTERVAL};
 use crate::metadata::TopicMetadata;
 use crate::{denial, ClientError};
 use klamm_model::{BrokerId, ErrorCode, Operation};
@@ -85,6 +85,33 @@ impl Client {
         suspect: BrokerId,
     ) -> Result<Arc<TopicMetadata>, ClientError> {
         self.find_topic(name, since, Some(suspect)).await
+    }
+
+    /// Returns when a request that was sent to `sent_to` is late, and another broker leads the partition. The error
+    /// stands for the missing response.
+    pub(crate) async fn leader_replaced(
+        &self,
+        topic: &str,
+        partition: i32,
+        sent_to: BrokerId,
+        since: Instant,
+    ) -> ClientError {
+        let mut check_at = since + LATE_AFTER;
+        loop {
+            sleep_until(check_at).await;
+            // If no broker can tell, the answer may still come.
+            let known = self.topic_from_others(topic, check_at, sent_to).await;
+            let leader = known.and_then(|topic| leader_in(&topic, partition));
+            if leader.is_ok_and(|leader| leader != sent_to) {
+                return ClientError::Partition {
+                    topic: topic.to_owned(),
+                    partition,
+                    code: ErrorCode::NotLeaderOrFollower,
+                    message: format!("can't reach the previous leader, broker {sent_to}; another broker is now the leader"),
+                };
+            }
+            check_at = Instant::now() + LEADER_CHECK_INTERVAL;
+        }
     }
 
     async fn find_topic(

@@ -10,7 +10,7 @@ use super::ProducerRecord;
 use crate::cluster::{is_stale_metadata, leader_in};
 use crate::connection::Purpose;
 use crate::{Client, ClientError};
-use klamm_model::{ErrorCode, Offset, Timestamp};
+use klamm_model::{BrokerId, ErrorCode, Offset, Timestamp};
 use klamm_protocol::{produce, Records};
 use klamm_record::{sequence_after, BatchBuilder, Codec};
 
@@ -132,6 +132,19 @@ impl Appender {
     async fn send(&self, expected: Offset, batch: &Bytes) -> Result<(), ClientError> {
         let topic = self.client.topic(&self.topic).await?;
         let leader = leader_in(&topic, self.partition)?;
+        tokio::select! {
+            biased;
+            sent = self.send_to(leader, expected, batch) => sent,
+            error = self.client.leader_replaced(&self.topic, self.partition, leader, Instant::now()) => Err(error),
+        }
+    }
+
+    async fn send_to(
+        &self,
+        leader: BrokerId,
+        expected: Offset,
+        batch: &Bytes,
+    ) -> Result<(), ClientError> {
         let connection = self.client.broker(leader, Purpose::Produce).await?;
         connection.require::<produce::Api>(VERSION_MIN)?;
         let timeout = self.client.config().request_timeout;

@@ -3,14 +3,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::time::{sleep, sleep_until, Instant};
+use tokio::time::{sleep, Instant};
 
 use super::buffer::{Batch, Partition};
 use super::record::{Appended, Receipt};
 use super::{Acks, Shared};
-use crate::cluster::{
-    is_stale_metadata, leader_in, LATE_AFTER, LEADER_CHECK_INTERVAL, TOPIC_PROPAGATION,
-};
+use crate::cluster::{is_stale_metadata, TOPIC_PROPAGATION};
 use crate::connection::{Call, Purpose};
 use crate::denial::is_failed_login;
 use crate::ClientError;
@@ -147,12 +145,7 @@ pub(super) async fn transmit(
         // Usually the first future is ready at once, and no check is needed.
         biased;
         call = transmit_to(leader, shared, partition, batch, transactional_id) => call.map(|call| (leader, call)),
-        () = await_new_leader(shared, partition, leader, Instant::now()) => Err(ClientError::Partition {
-            topic: partition.topic.to_string(),
-            partition: partition.index,
-            code: ErrorCode::NotLeaderOrFollower,
-            message: format!("can't reach the previous leader, broker {leader}; another broker is now the leader"),
-        }),
+        error = shared.client.leader_replaced(&partition.topic, partition.index, leader, Instant::now()) => Err(error),
     }
 }
 
@@ -194,29 +187,6 @@ async fn transmit_to(
     let timeout = config.replication_timeout;
     let call = connection.begin::<produce::Api>(&request, timeout).await?;
     Ok(Some(call))
-}
-
-/// Returns when a request that was sent to `sent_to` is late, and another broker leads the partition.
-pub(super) async fn await_new_leader(
-    shared: &Shared,
-    partition: &Partition,
-    sent_to: BrokerId,
-    since: Instant,
-) {
-    let mut check_at = since + LATE_AFTER;
-    loop {
-        sleep_until(check_at).await;
-        // If no broker can tell, the answer may still come.
-        let client = &shared.client;
-        let known = client.topic_from_others(&partition.topic, check_at, sent_to);
-        let leader = known
-            .await
-            .and_then(|topic| leader_in(&topic, partition.index));
-        if leader.is_ok_and(|leader| leader != sent_to) {
-            return;
-        }
-        check_at = Instant::now() + LEADER_CHECK_INTERVAL;
-    }
 }
 
 /// Refreshes the topic. If it no longer has this partition, returns how many it has. Repeats the request for a

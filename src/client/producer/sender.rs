@@ -31,7 +31,7 @@ use std::time::Duration;
 use tokio::time::error::Elapsed;
 use tokio::time::{sleep_until, timeout_at, Instant};
 
-use super::attempt::{await_new_leader, outcome, transmit, Failure, SentBatch};
+use super::attempt::{outcome, transmit, Failure, SentBatch};
 use super::buffer::{Batch, Partition, Take};
 use super::record::Appended;
 use super::transaction::Progress;
@@ -290,7 +290,12 @@ async fn leader_replaced(
     sent_to: Option<(BrokerId, Instant)>,
 ) {
     match sent_to.filter(|_| shared.config.is_idempotent()) {
-        Some((sent_to, since)) => await_new_leader(&shared, &partition, sent_to, since).await,
+        Some((sent_to, since)) => {
+            let (client, topic) = (&shared.client, &partition.topic);
+            client
+                .leader_replaced(topic, partition.index, sent_to, since)
+                .await;
+        }
         None => std::future::pending().await,
     }
 }
