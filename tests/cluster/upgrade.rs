@@ -8,7 +8,6 @@
 //! cargo test --test cluster upgrade -- --ignored
 //! ```
 
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use klamm::client::{Client, ClientError, Resource};
@@ -173,19 +172,6 @@ async fn transactions_begin_to_work_when_all_nodes_know_them() {
     end(&mut cluster, writers).await;
 }
 
-/// The path of the binary of a release.
-fn release(version: &str) -> String {
-    let script = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/cluster/build-release.sh"
-    );
-    let mut command = Command::new(script);
-    let built = command.arg(version).stderr(Stdio::inherit()).output();
-    let built = built.expect("the script runs");
-    assert!(built.status.success(), "can't build release {version}");
-    String::from_utf8(built.stdout).unwrap().trim().to_owned()
-}
-
 /// The nodes, ending with the active controller. So upgraded nodes register with a controller of the earlier release.
 async fn controller_last(cluster: &Cluster) -> Vec<BrokerId> {
     let last = cluster.controller(&cluster.client().await).await;
@@ -203,7 +189,7 @@ async fn upgrade(cluster: &mut Cluster, id: BrokerId) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "builds release 0.1.0 from the repository's history"]
 async fn a_cluster_of_release_0_1_gets_transactions_when_its_last_node_is_upgraded() {
-    let (mut cluster, writers) = begin(&[(binary::OVERRIDE, &release("0.1.0"))]).await;
+    let (mut cluster, writers) = begin(&[(binary::OVERRIDE, &binary::release("0.1.0"))]).await;
     for id in controller_last(&cluster).await {
         writers.await_all(RECORDS_BETWEEN).await;
         assert_no_transactions(&cluster).await;
@@ -218,7 +204,7 @@ async fn a_cluster_of_release_0_1_gets_transactions_when_its_last_node_is_upgrad
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "builds release 0.2.0 from the repository's history"]
 async fn a_cluster_of_release_0_2_keeps_its_transactions_offsets_and_schemas_in_an_upgrade() {
-    let release = release("0.2.0");
+    let release = binary::release("0.2.0");
     let earlier = [(binary::OVERRIDE, release.as_str())];
     let mut cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), &earlier);
     let registries = cluster.serve_http();

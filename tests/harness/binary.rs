@@ -2,7 +2,7 @@
 
 use std::env;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 /// Names another binary than the one that was built with the test: in the environment, or among a node's settings.
 pub const OVERRIDE: &str = "KLAMM_BINARY";
@@ -36,4 +36,14 @@ pub fn path() -> PathBuf {
 /// A command that runs it.
 pub fn klamm() -> Command {
     Command::new(path())
+}
+
+/// The path of the binary of a release, which is built from the repository's history at its first use.
+pub fn release(version: &str) -> String {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/build-release.sh");
+    let mut command = Command::new(script);
+    let built = command.arg(version).stderr(Stdio::inherit()).output();
+    let built = built.expect("the script runs");
+    assert!(built.status.success(), "can't build release {version}");
+    String::from_utf8(built.stdout).unwrap().trim().to_owned()
 }

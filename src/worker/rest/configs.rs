@@ -163,8 +163,8 @@ impl Call<'_> {
 
     async fn prepare_cluster(&self) -> Result<(), HttpError> {
         let (worker, store) = (self.worker, &self.worker.store);
-        worker.create_offsets_topic().await?;
         store.create_topic().await?;
+        worker.create_offsets_topic().await?;
         let is_ready = |state: &State| {
             !state.connectors.is_empty() || state.has_all_workers(&worker.membership())
         };

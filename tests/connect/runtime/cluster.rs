@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use klamm::model::BrokerId;
-use klamm_harness::{eventually, Cluster, Connect, NODES};
+use klamm::model::{BrokerId, CONNECT_TOPIC};
+use klamm_harness::{eventually, Connect, NODES};
 use serde_json::{json, Value};
 
-use super::{append, file_source, with};
+use super::{append, file_source, start_cluster, wire, with};
 
 /// The node of each connector whose task is running.
 fn places(connect: &Connect) -> BTreeMap<String, String> {
@@ -31,7 +31,7 @@ fn only_the_tasks_of_a_lost_node_move_and_no_line_is_lost_or_doubled() {
         "KLAMM__CONNECT__READ_DIRECTORIES",
         shared.path().to_str().unwrap(),
     )];
-    let mut cluster = Cluster::start_with(3, |_, _, address| address.into(), &settings);
+    let mut cluster = start_cluster(&settings);
     let (connect, file) = (Connect::of_cluster(&cluster), shared.path().join("input"));
     let names = ["a", "b", "c", "d", "e", "f"];
     let mut lines = Vec::new();
@@ -93,9 +93,46 @@ fn only_the_tasks_of_a_lost_node_move_and_no_line_is_lost_or_doubled() {
     }
 }
 
+/// No request may wait for that leader until it times out.
+#[test]
+fn tasks_move_when_the_leader_of_the_state_hangs_and_it_doubles_nothing_when_it_resumes() {
+    let shared = tempfile::tempdir().unwrap();
+    let mut cluster = start_cluster(&[(
+        "KLAMM__CONNECT__READ_DIRECTORIES",
+        shared.path().to_str().unwrap(),
+    )]);
+    let (connect, file) = (Connect::of_cluster(&cluster), shared.path().join("input"));
+    let names = ["a", "b", "c"];
+    append(&file, "1\n");
+    for name in names {
+        connect.start(name, &with(file_source(&file, name), "klamm.node", "any"));
+        connect.await_records(name, 1);
+    }
+    let homes = places(&connect);
+    let leader = wire(&cluster.nodes()[0]).topic(CONNECT_TOPIC).partitions[0].leader_id;
+    let other = NODES.into_iter().find(|node| *node != leader).unwrap();
+    let connect = Connect::of(cluster.node(other));
+    cluster.node(leader).pause();
+    eventually("all tasks run elsewhere", || {
+        let now = places(&connect);
+        now.len() == names.len() && now.values().all(|it| *it != worker(leader))
+    });
+    append(&file, "2\n");
+    cluster.node(leader).resume();
+    eventually("the tasks have returned", || places(&connect) == homes);
+    append(&file, "3\n");
+    for name in names {
+        connect.read_until(name, |records| records.iter().any(|it| it.text() == "3"));
+        assert_eq!(connect.await_texts(name, 3), ["1", "2", "3"]);
+    }
+    for node in cluster.nodes() {
+        assert!(!node.log().contains("did not answer"), "{}", node.log());
+    }
+}
+
 #[test]
 fn a_local_connector_stays_on_its_node_and_every_node_answers_for_it() {
-    let mut cluster = Cluster::start();
+    let mut cluster = start_cluster(&[]);
     let [first, second, third] = NODES.map(|node| Connect::of(cluster.node(node)));
     for node in NODES {
         append(
@@ -132,7 +169,7 @@ fn a_local_connector_stays_on_its_node_and_every_node_answers_for_it() {
 
 #[test]
 fn of_concurrent_creations_on_all_nodes_one_succeeds() {
-    let mut cluster = Cluster::start();
+    let mut cluster = start_cluster(&[]);
     let nodes = NODES.map(|node| Connect::of(cluster.node(node)));
     for name in ["a", "b", "c"] {
         let body = json!({ "name": name, "config": file_source("input", name), "initial_state": "STOPPED" });

@@ -4,15 +4,32 @@ mod cluster;
 mod rest;
 mod security;
 mod supervision;
+mod upgrade;
 
 use std::fs;
 use std::io::Write;
 use std::path::Path;
 
 use klamm_harness::connect::STRING_CONVERTER;
+use klamm_harness::raw_producer::STATE_PARTITIONS;
 use klamm_harness::wire::Wire;
-use klamm_harness::Node;
+use klamm_harness::{Cluster, Node};
 use serde_json::{json, Value};
+
+/// The first source would have to wait for 50 partitions.
+const FEW_PARTITIONS: (&str, &str) = (STATE_PARTITIONS, "3");
+
+fn start_node(settings: &[(&str, &str)]) -> Node {
+    Node::start_with(&[settings, &[FEW_PARTITIONS]].concat())
+}
+
+fn start_cluster(settings: &[(&str, &str)]) -> Cluster {
+    Cluster::start_with(
+        3,
+        |_, _, address| address.into(),
+        &[settings, &[FEW_PARTITIONS]].concat(),
+    )
+}
 
 /// The config of a connector that copies the lines of a file to a topic.
 fn file_source(file: impl AsRef<Path>, topic: &str) -> Value {

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use klamm_harness::node::free_address;
 use klamm_harness::process::Process;
-use klamm_harness::{http, Connect, Node, WAIT_MAX};
+use klamm_harness::{http, Connect, WAIT_MAX};
 use serde_json::{json, Value};
 
-use super::{append, file_source, wire, with};
+use super::{append, file_source, start_node, wire, with};
 
 const MORE: &str = "…";
 /// The first run downloads it.
@@ -25,7 +25,7 @@ enum Implementation {
 
 #[test]
 fn klamm_passes_the_cases() {
-    let node = Node::start();
+    let node = start_node(&[]);
     run_cases(
         Implementation::Klamm,
         node.http,
@@ -36,7 +36,11 @@ fn klamm_passes_the_cases() {
 #[test]
 #[ignore = "needs Java"]
 fn apache_kafka_passes_the_cases() {
-    let (node, files, address) = (Node::start(), tempfile::tempdir().unwrap(), free_address());
+    let (node, files, address) = (
+        start_node(&[]),
+        tempfile::tempdir().unwrap(),
+        free_address(),
+    );
     let mut command = Command::new("tests/connect/servers/java-worker.sh");
     command.arg(files.path()).args([&node.kafka, &address]);
     let (mut worker, address, began) = (
@@ -148,7 +152,7 @@ fn matches(pattern: &Value, value: &Value) -> bool {
 
 #[test]
 fn a_refusal_names_its_cause_and_creates_no_topic() {
-    let node = Node::start();
+    let node = start_node(&[]);
     let (connect, valid) = (Connect::of(&node), file_source("input", "lines"));
     let long_name = "x".repeat(201);
     for (name, config, status, cause) in [
@@ -196,7 +200,7 @@ fn a_refusal_names_its_cause_and_creates_no_topic() {
 
 #[test]
 fn clients_of_the_registry_get_its_home_page() {
-    let node = Node::start();
+    let node = start_node(&[]);
     let accept = ["Accept: application/vnd.schemaregistry.v1+json"];
     assert_eq!(
         http::request_with(node.http, "GET", "/", &accept, "").unwrap(),
@@ -206,7 +210,7 @@ fn clients_of_the_registry_get_its_home_page() {
 
 #[test]
 fn a_node_without_connectors_says_so() {
-    let node = Node::start_with(&[("KLAMM__CONNECT__ENABLED", "false")]);
+    let node = start_node(&[("KLAMM__CONNECT__ENABLED", "false")]);
     let (status, answer) = http::get(node.http, "/connectors");
     assert!(
         status == 404 && answer.contains("connect.enabled"),

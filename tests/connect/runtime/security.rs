@@ -10,13 +10,13 @@ use klamm_harness::security::create_user;
 use klamm_harness::{batches, eventually, http, Connect, Node};
 use serde_json::{json, Value};
 
-use super::{append, file_source, wire, with};
+use super::{append, file_source, start_node, wire, with};
 
 const PASSWORD: &str = "correct-horse";
 
 /// Unauthenticated callers are super users, which keeps the setup short.
 fn secured(rights: &[(&str, Operation, Resource<'_>)]) -> Node {
-    let node = Node::start_with(&[
+    let node = start_node(&[
         ("KLAMM__LISTENERS__HTTP__AUTHENTICATION", "none,plain"),
         ("KLAMM__LISTENERS__HTTP__PLAIN_WITHOUT_TLS", "true"),
         ("KLAMM__SECURITY__AUTHORIZATION", "acls"),
@@ -107,7 +107,7 @@ fn a_connector_belongs_to_the_user_who_has_configured_it() {
 
 #[test]
 fn a_broker_whose_clients_need_a_login_offers_no_connectors_without_one() {
-    let mut node = Node::start_with(&[
+    let mut node = start_node(&[
         ("KLAMM__LISTENERS__NATIVE__AUTHENTICATION", "scram"),
         ("KLAMM__LISTENERS__KAFKA__AUTHENTICATION", "scram"),
     ]);
@@ -156,7 +156,7 @@ fn not_even_a_super_user_creates_reads_or_writes_the_internal_topics() {
 #[test]
 fn secrets_are_used_but_never_shown() {
     const FROM_VARIABLE: &str = "hidden-host.localhost";
-    let node = Node::start_with(&[
+    let node = start_node(&[
         ("RUST_LOG", "klamm_worker=debug"),
         ("KLAMM__AUDIT__ENABLED", "true"),
         ("KLAMM__CONNECT__SECRET_VARIABLES", "REGISTRY_*"),

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use klamm_harness::{eventually, http, Connect, Node};
 use serde_json::Value;
 
-use super::{append, file_source, wire, with};
+use super::{append, file_source, start_node, wire, with};
 
 /// A node whose connector `a` has copied the line `1` from this file to the topic `a`.
 fn copying() -> (Node, Connect, PathBuf) {
-    let node = Node::start();
+    let node = start_node(&[]);
     let (connect, file) = (Connect::of(&node), node.data_dir().join("files/a"));
     append(&file, "1\n");
     connect.start("a", &file_source("a", "a"));
@@ -49,7 +49,7 @@ fn a_task_continues_at_its_offset_whichever_actor_panics() {
 
 #[test]
 fn a_failed_task_stays_so_until_it_is_restarted() {
-    let node = Node::start();
+    let node = start_node(&[]);
     let (connect, files) = (Connect::of(&node), node.data_dir().join("files"));
     append(&files.join("a"), "1\n");
     append(&files.join("names"), "topic=a\n");

@@ -1,0 +1,52 @@
+//! Clusters that were started with an earlier build.
+
+use klamm::model::CONNECT_TOPIC;
+use klamm_harness::{binary, eventually, http, Connect, Node, NODES};
+
+use super::{file_source, start_cluster, start_node, wire};
+
+const VERSION_MAX: &str = "KLAMM_METADATA_VERSION_MAX";
+
+/// Waits until the node refuses a connector for this cause.
+fn await_refusal(node: &Node, cause: &str) {
+    let config = file_source("input", "lines").to_string();
+    eventually(cause, || {
+        let (status, answer) =
+            http::request(node.http, "PUT", "/connectors/a/config", &config).unwrap();
+        assert_eq!(status, 503, "{answer}");
+        answer.contains(cause)
+    });
+}
+
+#[test]
+fn connectors_wait_for_the_last_node_to_be_upgraded() {
+    let mut cluster = start_cluster(&[(VERSION_MAX, "10")]);
+    for node in NODES {
+        await_refusal(
+            cluster.node(NODES[0]),
+            &format!("broker {node} supports only versions up to 10"),
+        );
+        cluster.node(node).stop();
+        cluster.node(node).configure(&[(VERSION_MAX, "11")]);
+        cluster.restart(&[node]);
+    }
+    Connect::of_cluster(&cluster).start("a", &file_source("input", "lines"));
+}
+
+#[test]
+#[ignore = "builds release 0.2.0 from the repository's history"]
+fn a_cluster_of_release_0_2_keeps_a_users_topic_with_the_name_of_the_state() {
+    let mut node = start_node(&[(binary::OVERRIDE, &binary::release("0.2.0"))]);
+    let connect = Connect::of(&node);
+    connect.create_topic(CONNECT_TOPIC, 1);
+    connect.produce(CONNECT_TOPIC, ["before"]);
+    node.stop();
+    node.configure(&[(binary::OVERRIDE, binary::built().to_str().unwrap())]);
+    node.restart();
+
+    await_refusal(&node, "a user has created a topic with this name");
+    connect.produce(CONNECT_TOPIC, ["after"]);
+    assert_eq!(connect.await_texts(CONNECT_TOPIC, 2), ["before", "after"]);
+    assert!(wire(&node).delete_topic(CONNECT_TOPIC).is_ok());
+    connect.start("a", &file_source("input", "lines"));
+}
