@@ -105,6 +105,10 @@ kafka-tools:
 example-streams *ARGS:
     examples/streams/run {{ARGS}}
 
+# A running Kafka is mirrored while its clients switch to Klamm; --faults kills processes meanwhile
+example-mirror *ARGS:
+    examples/mirror/run {{ARGS}}
+
 # Kafka Connect with an exactly-once source on three nodes; --faults kills the worker and nodes meanwhile
 example-connect *ARGS:
     examples/connect/run {{ARGS}}

@@ -1,5 +1,5 @@
 //! Connectors on real brokers. Tests that need another program, such as PostgreSQL, are ignored unless asked for:
-//! `cargo test --test connect -- --ignored`. The scripts in `servers/` install and start those programs.
+//! `cargo test --test connect -- --ignored`. `install.sh` downloads those programs, and the scripts in `servers/` start them.
 
 mod command_line;
 mod files;
