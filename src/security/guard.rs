@@ -13,6 +13,10 @@ use klamm_model::{
     Caller, ErrorCode, Operation, Refusal, Resource, ResourceType, TopicId, TopicName,
 };
 
+/// What the transactional ids of connectors begin with. Whoever uses one can end a source's transaction, so that takes the
+/// right to manage all connectors, whatever the ACLs on transactional ids say.
+pub const CONNECTOR_TRANSACTION_PREFIX: &str = "_klamm-connect-";
+
 /// A caller on one connection, and what it is doing. Clones share the cached decisions.
 #[derive(Clone)]
 pub struct Guard {
@@ -78,7 +82,18 @@ impl Guard {
     /// Fails if the caller may not do this. A denial is counted and logged.
     #[inline]
     pub fn require(&self, operation: Operation, resource: Resource<'_>) -> Result<(), Refusal> {
-        if !self.checks_acls() || self.is_granted(operation, resource) {
+        if !self.checks_acls() {
+            return Ok(());
+        }
+        let (operation, resource) = match (operation, resource.kind) {
+            (Operation::Write, ResourceType::TransactionalId)
+                if resource.name.starts_with(CONNECTOR_TRANSACTION_PREFIX) =>
+            {
+                (Operation::Alter, Resource::CLUSTER)
+            }
+            _ => (operation, resource),
+        };
+        if self.is_granted(operation, resource) {
             return Ok(());
         }
         (self.security().authorizer).deny(self.caller(), self.action, operation, resource)

@@ -19,7 +19,7 @@ use klamm_engine::access::Access;
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::ClusterId;
 
-pub use guard::Guard;
+pub use guard::{Guard, CONNECTOR_TRANSACTION_PREFIX};
 
 use audit::Audit;
 use authentication::{AuthenticationSettings, Authenticator};

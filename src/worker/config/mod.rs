@@ -15,7 +15,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use klamm_connect::{Config, ConfigError, Connector, Settings, SourceFactory};
-use klamm_model::{Operation, Resource};
 use klamm_record::Codec;
 
 pub use plugins::Plugins;
@@ -24,7 +23,7 @@ pub(crate) use converters::ConverterConfigs;
 pub(crate) use sink::{SinkConfig, StartPolicy, Topics};
 pub(crate) use topic_creation::{TopicCreation, TopicTemplate};
 
-use crate::task::{Host, Owner, Rights};
+use crate::task::{Host, Owner};
 
 /// A config that is known to be valid. Clones are cheap.
 #[derive(Clone)]
@@ -130,7 +129,7 @@ impl ConnectorConfig {
         self.0.tasks
     }
 
-    /// Checks what needs the node or the other system. The rights on topics are left to the tasks, since they may be granted
+    /// Checks what needs the node or the other system. Rights are left to the tasks, since they may be granted
     /// later.
     pub async fn validate(&self, host: &Host, owner: &Owner) -> Vec<ConfigError> {
         let config = &*self.0;
@@ -143,20 +142,6 @@ impl ConnectorConfig {
                 .into_iter()
                 .flatten(),
         );
-        // Whoever may see the connector sees the offsets of its group.
-        if let Role::Sink(SinkConfig {
-            group,
-            has_chosen_group: true,
-            ..
-        }) = &config.role
-        {
-            let allowed = Rights::new(host, owner).require(Operation::Read, Resource::group(group));
-            errors.extend(
-                allowed
-                    .err()
-                    .map(|error| ConfigError::new(keys::GROUP_ID, error)),
-            );
-        }
         errors.extend(
             config
                 .connector

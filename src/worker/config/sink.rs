@@ -15,8 +15,6 @@ pub struct SinkConfig {
     pub factory: &'static dyn SinkFactory,
     pub topics: Topics,
     pub group: String,
-    /// Whether the user has named the group.
-    pub has_chosen_group: bool,
     pub start: StartPolicy,
     pub isolation: Isolation,
     /// The most records in one call of `put`.
@@ -62,7 +60,6 @@ impl SinkConfig {
             dead_letters: DeadLetterConfig::new(keys, &topics)?,
             topics,
             group: chosen_group.map_or_else(|| format!("connect-{name}"), str::to_owned),
-            has_chosen_group: chosen_group.is_some(),
             start: match keys.text("consumer.override.auto.offset.reset") {
                 "earliest" => StartPolicy::Earliest,
                 "latest" => StartPolicy::Latest,

@@ -10,6 +10,7 @@ use std::time::Duration;
 use klamm_client::{Client, Producer, ProducerConfig, TransactionConfig};
 use klamm_connect::{Error, Result, SourceOffsets};
 use klamm_model::Offset;
+use klamm_security::CONNECTOR_TRANSACTION_PREFIX;
 
 use super::ledger::Ledger;
 use super::reader::Reader;
@@ -43,7 +44,7 @@ impl Claim {
     fn new(connector: &str, writer: &str, revision: Option<u64>) -> Claim {
         Claim {
             connector: connector.to_owned(),
-            transactional_id: format!("connect-{connector}-{writer}"),
+            transactional_id: format!("{CONNECTOR_TRANSACTION_PREFIX}{connector}-{writer}"),
             value: ClaimValue { revision },
         }
     }
@@ -189,7 +190,8 @@ mod tests {
             let peers = claims
                 .iter()
                 .filter(|other| !own.is_rival(&other.transactional_id, other.value));
-            Vec::from_iter(peers.map(|peer| &peer.transactional_id["connect-c-".len()..])).join(" ")
+            Vec::from_iter(peers.map(|peer| &peer.transactional_id["_klamm-connect-c-".len()..]))
+                .join(" ")
         });
         assert_eq!(peers, ["0", "offsets", "0.7 1.7", "0.7 1.7", "0.9"]);
     }

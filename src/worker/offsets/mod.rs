@@ -1,6 +1,7 @@
 //! The offsets of connectors: a source's are in an internal topic, and a sink's are those of its group.
 //!
-//! The functions here serve the REST API (KIP-875). They fail with a data error if the request is invalid.
+//! The functions here serve the REST API (KIP-875). They fail with a data error if the request is invalid, or if
+//! the connector's user lacks a right.
 
 mod claim;
 mod ledger;
@@ -29,10 +30,10 @@ pub struct Entry {
     pub offset: Option<Properties>,
 }
 
-/// The committed offsets.
-pub async fn read(host: &Host, config: &ConnectorConfig) -> Result<Vec<Entry>> {
+/// The committed offsets. Of a sink, only those that its user could read as a client.
+pub async fn read(host: &Host, config: &ConnectorConfig, owner: &Owner) -> Result<Vec<Entry>> {
     match &config.0.role {
-        Role::Sink(sink) => sink::read(host, sink).await,
+        Role::Sink(sink) => sink::read(host, sink, owner).await,
         Role::Source(_) => {
             let mut reader = Reader::open(&host.broker.client, config.name()).await?;
             reader.read_to_end().await?;

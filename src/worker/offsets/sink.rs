@@ -19,18 +19,22 @@ const OFFSET: &str = "kafka_offset";
 /// `None` removes an offset.
 type Changes = BTreeMap<(String, i32), Option<Offset>>;
 
-pub async fn read(host: &Host, sink: &SinkConfig) -> Result<Vec<Entry>> {
+pub async fn read(host: &Host, sink: &SinkConfig, owner: &Owner) -> Result<Vec<Entry>> {
+    // As for OffsetFetch.
+    let rights = Rights::new(host, owner);
+    rights
+        .require(Operation::Describe, Resource::group(&sink.group))
+        .map_err(Error::data)?;
     let offsets = host.broker.client.admin().group_offsets(&sink.group).await;
-    let entries = offsets
-        .map_err(client_error)?
-        .into_iter()
-        .map(|((topic, partition), offset)| Entry {
-            partition: Properties::from([
-                (TOPIC.into(), topic.into()),
-                (PARTITION.into(), partition.into()),
-            ]),
-            offset: Some(Properties::from([(OFFSET.into(), offset.0.into())])),
-        });
+    let offsets = offsets.map_err(client_error)?.into_iter();
+    let visible = offsets.filter(|((topic, _), _)| rights.may_describe(topic));
+    let entries = visible.map(|((topic, partition), offset)| Entry {
+        partition: Properties::from([
+            (TOPIC.into(), topic.into()),
+            (PARTITION.into(), partition.into()),
+        ]),
+        offset: Some(Properties::from([(OFFSET.into(), offset.0.into())])),
+    });
     Ok(entries.collect())
 }
 
@@ -42,7 +46,8 @@ pub async fn alter(
     entries: &[Entry],
 ) -> Result<()> {
     let changes: Changes = entries.iter().map(parse).collect::<Result<_>>()?;
-    check_rights(host, sink, owner, &changes).await?;
+    check_group(host, sink, owner).await?;
+    check_topics(host, owner, &changes)?;
     let image = host.image();
     let partitions = changes.keys().map(|(name, partition)| {
         let topic = image
@@ -70,6 +75,7 @@ pub async fn reset(
     owner: &Owner,
 ) -> Result<()> {
     let admin = host.broker.client.admin();
+    check_group(host, sink, owner).await?;
     remove_tasks(&admin, config, sink).await?;
     let committed = admin
         .group_offsets(&sink.group)
@@ -79,24 +85,25 @@ pub async fn reset(
         .into_keys()
         .map(|partition| (partition, None))
         .collect();
-    check_rights(host, sink, owner, &changes).await?;
+    check_topics(host, owner, &changes)?;
     change_group(&admin, &sink.group, changes).await?;
     forget(host, config, sink, None).await
 }
 
-/// As for OffsetCommit.
-async fn check_rights(
-    host: &Host,
-    sink: &SinkConfig,
-    owner: &Owner,
-    changes: &Changes,
-) -> Result<()> {
+/// Removing members and changing offsets both need Read on the group.
+async fn check_group(host: &Host, sink: &SinkConfig, owner: &Owner) -> Result<()> {
     let rights = Rights::new(host, owner);
     rights.check_user().await?;
-    rights.require(Operation::Read, Resource::group(&sink.group))?;
-    changes
-        .keys()
-        .try_for_each(|(topic, _)| rights.require(Operation::Read, Resource::topic(topic)))
+    rights
+        .require(Operation::Read, Resource::group(&sink.group))
+        .map_err(Error::data)
+}
+
+fn check_topics(host: &Host, owner: &Owner, changes: &Changes) -> Result<()> {
+    let rights = Rights::new(host, owner);
+    let require =
+        |(topic, _): &(String, i32)| rights.require(Operation::Read, Resource::topic(topic));
+    changes.keys().try_for_each(require).map_err(Error::data)
 }
 
 /// Stopped tasks remain members until their sessions end.

@@ -20,8 +20,9 @@ struct Offsets {
 
 impl Call<'_> {
     pub(super) async fn show_offsets(&self, name: &str) -> Answer {
-        let (config, redactor) = self.parse(&*self.read(name).await?).await?;
-        let entries = offsets::read(&self.worker.host, &config).await;
+        let connector = self.read(name).await?;
+        let (config, redactor) = self.parse(&connector).await?;
+        let entries = offsets::read(&self.worker.host, &config, &connector.owner).await;
         ok(json!({ "offsets": entries.map_err(|error| failure(&redactor, &error))? }))
     }
 

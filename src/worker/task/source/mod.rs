@@ -14,9 +14,11 @@ use tokio::sync::{mpsc, Semaphore, SemaphorePermit};
 
 use klamm_client::{ProducerConfig, TransactionConfig};
 use klamm_connect::{async_trait, Batch, Error, Record, Reporter, Result, Source};
+use klamm_engine::metadata::MetadataImage;
+use klamm_model::CONNECT_OFFSETS_TOPIC;
 
 use super::errors::{ErrorHandler, Fault, Stage};
-use super::{Attempt, Task};
+use super::{Attempt, Host, Task};
 use crate::config::SourceConfig;
 use crate::offsets::{self, Claim};
 use encoded::Encoded;
@@ -32,6 +34,25 @@ const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(60);
 type Queued<'a> = (Encoded, SemaphorePermit<'a>);
 
 pub(super) async fn run(attempt: &Attempt<'_>, config: &SourceConfig) -> Result<()> {
+    tokio::select! {
+        biased;
+        error = offsets_topic_deleted(&attempt.task.host) => Err(error),
+        result = copy(attempt, config) => result,
+    }
+}
+
+/// A commit would wait for the topic forever, and a new one has neither the task's claim nor its offsets.
+async fn offsets_topic_deleted(host: &Host) -> Error {
+    let id_in = |image: &MetadataImage| Some(image.topic_by_name(CONNECT_OFFSETS_TOPIC)?.id);
+    let mut changes = host.image_changes();
+    let id = id_in(&host.image());
+    while id.is_some() && id_in(&*changes.next().await) == id {}
+    Error::retriable(format!(
+        "the internal topic {CONNECT_OFFSETS_TOPIC} was deleted"
+    ))
+}
+
+async fn copy(attempt: &Attempt<'_>, config: &SourceConfig) -> Result<()> {
     let task = attempt.task;
     let encoder = Encoder::new(attempt, config)?;
     let Some(started) = task.stop.run_until_cancelled(start(attempt, config)).await else {
