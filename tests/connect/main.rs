@@ -13,3 +13,4 @@ mod postgres_sink;
 mod postgresql_server;
 mod runtime;
 mod s3;
+mod tasks;

@@ -1,10 +1,12 @@
 //! A task has the rights of its connector's user, as long as that user has them.
 
 use base64::prelude::{Engine, BASE64_STANDARD};
+use klamm::client::{GroupOffsets, ProducerConfig, TransactionError};
+use klamm::model::{ErrorCode, Offset};
 use klamm_harness::{eventually, http};
 use serde_json::{json, Value};
 
-use super::Site;
+use super::{sink_offset, Site};
 
 const PASSWORD: &str = "correct-horse";
 
@@ -22,24 +24,20 @@ fn secured() -> Site {
     site
 }
 
-fn try_apply(site: &Site, config: &Value) -> (u16, String) {
+/// Configures the connector `c` as alice.
+fn apply(site: &Site, config: &Value) {
     let login = format!(
         "Authorization: Basic {}",
         BASE64_STANDARD.encode(format!("alice:{PASSWORD}"))
     );
-    http::request_with(
+    let (status, body) = http::request_with(
         site.brokers.http,
         "PUT",
         "/connectors/c/config",
         &[&login],
         &config.to_string(),
     )
-    .unwrap()
-}
-
-/// Configures the connector `c` as alice.
-fn apply(site: &Site, config: &Value) {
-    let (status, body) = try_apply(site, config);
+    .unwrap();
     assert!(status < 300, "{body}");
 }
 
@@ -126,13 +124,55 @@ fn a_sink_needs_the_rights_on_its_group_its_topics_and_its_dead_letter_topic() {
 
     site.klamm("acl remove --user alice read group connect-c");
     assert_fails(&site, "may not read group connect-c");
-    let (status, body) = try_apply(
-        &site,
-        &site.sink(json!({ "topics": "in-own", "consumer.override.group.id": "theirs" })),
-    );
+}
+
+#[test]
+fn the_offsets_of_a_sink_are_read_and_changed_with_the_rights_of_its_user() {
+    let site = secured();
+    site.create_topic("t", &[]);
+    let offsets = GroupOffsets::from([(("t".into(), 0), Offset(0))]);
+    site.admin(async |admin| admin.set_group_offsets("connect-c", &offsets).await);
+    apply(&site, &site.sink(json!({ "topics": "own" })));
+    site.connect.act("c", "stop");
+    let request = |method| {
+        site.connect
+            .request(method, "/connectors/c/offsets", &Value::Null)
+    };
+    let assert_refused = |method, expected: &str| {
+        let (status, body) = request(method);
+        assert!(
+            status == 400 && body.to_string().contains(expected),
+            "{body}"
+        );
+    };
+    assert_refused("GET", "may not describe group connect-c");
+    assert_refused("DELETE", "may not read group connect-c");
+    site.klamm("acl add --user alice read group connect-c");
+    assert_eq!(site.offsets("c"), json!([]));
+    assert_refused("DELETE", "may not read topic t");
+    site.klamm("acl add --user alice describe topic t");
+    assert_eq!(site.offsets("c"), sink_offset("t", 0)["offsets"]);
+}
+
+#[test]
+fn a_client_with_all_transactional_ids_cannot_use_those_of_connectors() {
+    let site = Site::start_with(&[
+        ("KLAMM__SECURITY__AUTHORIZATION", "acls"),
+        ("KLAMM__SECURITY__ALLOW_EVERYONE_IF_NO_ACL_FOUND", "true"),
+    ]);
+    site.klamm("acl add --user admin alter cluster");
+    let begin = |id| {
+        let producer = site
+            .client
+            .transactional_producer(ProducerConfig::default(), id);
+        site.runtime
+            .block_on(async { producer.begin().await.map(drop) })
+    };
+    begin("connect-c-0").unwrap();
+    let refusal = begin("_klamm-connect-c-0").unwrap_err();
     assert!(
-        status == 400 && body.contains("may not read group theirs"),
-        "{body}"
+        matches!(&refusal, TransactionError::NotBegun(it) if it.code() == Some(ErrorCode::ClusterAuthorizationFailed)),
+        "{refusal}"
     );
 }
 

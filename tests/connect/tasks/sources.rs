@@ -45,7 +45,7 @@ fn zombie(site: &Site) -> Transaction {
     site.runtime.block_on(async {
         let producer = site
             .client
-            .transactional_producer(ProducerConfig::default(), "connect-c-0");
+            .transactional_producer(ProducerConfig::default(), "_klamm-connect-c-0");
         let transaction = producer.begin().await.unwrap();
         let sent = transaction
             .send(ProducerRecord::to("t").value(b"zombie"))
@@ -107,9 +107,11 @@ fn the_open_transaction_of_one_source_neither_hides_nor_delays_the_offsets_of_an
     site.brokers.node(BrokerId(3)).kill();
     site.append("stuck", &["late"]);
     eventually("a transaction has written its offset", || {
-        let described = site
-            .runtime
-            .block_on(site.client.admin().describe_transaction("connect-stuck-0"));
+        let described = site.runtime.block_on(
+            site.client
+                .admin()
+                .describe_transaction("_klamm-connect-stuck-0"),
+        );
         described.is_ok_and(|it| it.is_some_and(|it| it.is_open()))
     });
     site.append("t", &["b"]);
@@ -126,7 +128,7 @@ fn the_open_transaction_of_one_source_neither_hides_nor_delays_the_offsets_of_an
     );
 
     // The aborted offset must not count.
-    site.klamm("txn abort connect-stuck-0");
+    site.klamm("txn abort _klamm-connect-stuck-0");
     site.brokers.restart(&[BrokerId(3)]);
     assert_eq!(site.connect.await_texts("stuck", 1), ["late"]);
 }
@@ -194,4 +196,14 @@ fn a_missing_topic_is_created_by_the_rules_and_again_after_its_deletion() {
         .connect
         .await_failure("c")
         .contains("can't create topic u"));
+}
+
+#[test]
+fn a_source_starts_over_when_the_offsets_topic_is_deleted() {
+    let site = Site::start();
+    site.append("t", &["a"]);
+    site.connect.start("c", &site.source("t", json!({})));
+    site.connect.await_texts("t", 1);
+    site.klamm("topic delete --force _klamm_connect_offsets");
+    assert_eq!(site.connect.await_texts("t", 2), ["a", "a"]);
 }
