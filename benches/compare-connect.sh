@@ -261,7 +261,7 @@ javac -Xlint:all,-path -Werror -cp "$kafka_lib/*" -d "$work/classes" benches/Com
 mkdir "$work/files"
 export KLAMM__CONNECT__READ_DIRECTORIES=$work/files
 awk -v lines="$lines" 'BEGIN { for (n = 0; n < lines; n++) printf "%09d %089d\n", n, rand() * 1e9 }' >"$work/lines"
-run_rounds
+run_rounds "$rounds"
 
 cat <<T
 - **Systems:** Klamm $(git describe --always --dirty 2>/dev/null || true), and a distributed worker of Kafka Connect $kafka_version (${worker_heap[*]}) with
