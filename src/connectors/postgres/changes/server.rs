@@ -91,6 +91,8 @@ impl Server {
             self.context
                 .gauge("retained_wal_bytes", row.parse(1).unwrap_or(0).max(0));
         }
+        // Otherwise a server that is slower than the interval would leave no time for anything else.
+        self.ticks.reset();
         Ok(())
     }
 

@@ -132,11 +132,12 @@ pub fn sparse_vector() -> Codec {
                 Value::Float64(number.parse().ok()?),
             ))
         };
-        let mut entries = entries
+        let mut entries: Vec<_> = entries
             .split_terminator(',')
             .map(entry)
             .collect::<Option<_>>()?;
-        java::hash_map_order(&mut entries);
+        let capacity = entries.len();
+        java::hash_map_order_with_capacity(&mut entries, capacity);
         Some(
             Struct::new(
                 &schema,
