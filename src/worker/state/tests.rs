@@ -271,6 +271,9 @@ fn the_records_keep_their_format_and_may_grow() {
 }
 
 proptest! {
+    // A directory for regressions in `src` would count as a crate.
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
     #[test]
     fn no_task_runs_twice_and_all_run_in_the_end(steps in prop::collection::vec((0..12u8, 1..=3i32, 0..2u8, 0..4usize), 0..80)) {
         let mut cluster = Cluster::new();
