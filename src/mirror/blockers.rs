@@ -1,6 +1,6 @@
 //! Decides from the reports of successive rounds what keeps the cut-over from being safe.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 use std::ops::Range;
 use std::time::Duration;
@@ -91,11 +91,18 @@ impl<K: Hash + Eq, T: PartialEq + Clone> Values<K, T> {
     }
 }
 
+/// What a group has done at the source since it was first seen to have run at the target.
+struct Moved {
+    source_offsets: BTreeMap<TopicPartition, Offset>,
+    has_returned: bool,
+}
+
 /// Watches the source's ends and committed offsets.
 pub struct Watch {
     quiet: Duration,
     ends: Values<TopicPartition, Offset>,
-    commits: Values<String, Vec<Offset>>,
+    commits: Values<String, BTreeMap<TopicPartition, Offset>>,
+    moved: HashMap<String, Moved>,
 }
 
 impl Watch {
@@ -105,13 +112,20 @@ impl Watch {
             quiet,
             ends: Values(HashMap::new()),
             commits: Values(HashMap::new()),
+            moved: HashMap::new(),
         }
     }
 
     /// Takes the report of the next round, which ran during this time.
     pub fn blockers(&mut self, report: &Report, round: Range<Instant>) -> Vec<Blocker> {
-        let problems = report.problems.iter().cloned();
-        let mut blockers = Vec::from_iter(problems.map(|it| BlockerKind::Problem.with(it)));
+        let problems = report
+            .problems
+            .iter()
+            .map(|it| match report.late_writes.contains(it) {
+                true => BlockerKind::Difference.with(it.clone()),
+                false => BlockerKind::Problem.with(it.clone()),
+            });
+        let mut blockers = Vec::from_iter(problems);
         let (quiet, mut is_unknown) = (self.quiet, false);
         for topic in &report.topics {
             let activity = topic.partitions.iter().map(|it| {
@@ -126,12 +140,31 @@ impl Watch {
             let activity =
                 (self.commits).see(group.name.clone(), &group.source_offsets, &round, quiet);
             is_unknown |= activity == Activity::Unknown;
-            blockers.extend(of_group(group, activity, quiet));
+            blockers.extend(of_group(group, self.has_returned(group), activity, quiet));
         }
         if is_unknown {
             blockers.push(BlockerKind::Pending.with("watching whether the source is used".into()));
         }
         blockers
+    }
+
+    /// Whether the group was seen to use the source after it had run at the target.
+    fn has_returned(&mut self, group: &GroupReport) -> bool {
+        if !group.has_moved {
+            self.moved.remove(&group.name);
+            return false;
+        }
+        let moved = self
+            .moved
+            .entry(group.name.clone())
+            .or_insert_with(|| Moved {
+                source_offsets: group.source_offsets.clone(),
+                has_returned: false,
+            });
+        let has_committed = (group.source_offsets.iter())
+            .any(|(key, now)| moved.source_offsets.get(key).is_some_and(|it| it != now));
+        moved.has_returned |= group.is_active_at_source || has_committed;
+        moved.has_returned
     }
 }
 
@@ -158,7 +191,12 @@ fn of_topic(topic: &TopicReport, activity: Activity, quiet: Duration) -> Option<
     })
 }
 
-fn of_group(group: &GroupReport, activity: Activity, quiet: Duration) -> Option<Blocker> {
+fn of_group(
+    group: &GroupReport,
+    has_returned: bool,
+    activity: Activity,
+    quiet: Duration,
+) -> Option<Blocker> {
     let (kind, text) = if group.is_active_at_source {
         let named = group.members.iter().take(MEMBERS_NAMED_MAX);
         let named = named.map(|it| format!(", {} at {}", it.client_id, it.host));
@@ -176,6 +214,10 @@ fn of_group(group: &GroupReport, activity: Activity, quiet: Duration) -> Option<
         )
     } else {
         let (difference, partitions) = match group.has_moved {
+            true if has_returned && group.partitions_ahead > 0 => (
+                "has continued at the source after it ran at the target, and would skip records there",
+                group.partitions_ahead,
+            ),
             true => (
                 "has run at the target, and is behind there",
                 group.partitions_behind,
@@ -230,6 +272,31 @@ mod tests {
         }
     }
 
+    fn committed(offset: i64) -> BTreeMap<TopicPartition, Offset> {
+        [(("orders".into(), 0), Offset(offset))].into()
+    }
+
+    #[test]
+    fn a_group_that_is_ahead_at_the_target_blocks_if_it_has_returned_to_the_source() {
+        let state = |has_moved, is_active, offset| {
+            report(9, |_, it| {
+                (it.has_moved, it.partitions_ahead) = (has_moved, usize::from(has_moved));
+                (it.is_active_at_source, it.source_offsets) = (is_active, committed(offset));
+            })
+        };
+        for (first, expected) in [
+            (state(false, true, 1), &[][..]),
+            (state(true, false, 3), &[]),
+            (state(true, true, 3), &[GroupOffsets]),
+            (state(true, false, 1), &[GroupOffsets]),
+        ] {
+            let mut round = watch();
+            round(0, 0, first);
+            round(1, 1, state(true, false, 3));
+            assert_eq!(round(20, 20, state(true, false, 3)), expected);
+        }
+    }
+
     /// A watch with a quiet time of 10 s. It takes the first and the last second of a round.
     fn watch() -> impl FnMut(u64, u64, Report) -> Vec<BlockerKind> {
         let (mut watch, zero) = (Watch::new(Duration::from_secs(10)), Instant::now());
@@ -259,7 +326,7 @@ mod tests {
             (|it, _| it.target_end = Offset(3), &[Pending]),
             (|it, _| it.source_start = Offset(3), &[Pending]),
             (|_, it| it.is_active_at_source = true, &[Reads]),
-            (|_, it| it.source_offsets = vec![Offset(3)], &[Reads]),
+            (|_, it| it.source_offsets = committed(3), &[Reads]),
             (|_, it| it.has_pending_offsets = true, &[OpenTransaction]),
             (|_, it| it.partitions_ahead = 1, &[GroupOffsets]),
             (

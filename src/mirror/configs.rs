@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use klamm_client::{ClientError, ConfigChange, Resource};
-use klamm_model::{ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
+use klamm_model::{BrokerId, ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
 use klamm_protocol::describe_configs::{self, ConfigSource, RESOURCE_TOPIC};
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
@@ -50,9 +50,10 @@ struct Entry {
 }
 
 impl Configs {
-    /// Has a result for each topic.
+    /// Has a result for each topic. Without a broker, any is asked.
     pub async fn describe(
         cluster: &Cluster,
+        broker: Option<BrokerId>,
         topics: &[Arc<str>],
     ) -> Result<HashMap<String, Result<Configs, Error>>, Error> {
         let mut all = HashMap::new();
@@ -66,7 +67,9 @@ impl Configs {
                 resources: resources.collect(),
                 ..Default::default()
             };
-            let response = cluster.raw().call::<describe_configs::Api>(None, &request);
+            let response = cluster
+                .raw()
+                .call::<describe_configs::Api>(broker, &request);
             for result in response.await.map_err(|it| cluster.failed(it))?.results {
                 let entries = result.configs.into_iter().filter_map(|config| {
                     let is_own = config.config_source == ConfigSource::DynamicTopicConfig as i8;
@@ -95,6 +98,11 @@ impl Configs {
 
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(|entry| entry.value.trim())
+    }
+
+    /// Reads the config as the brokers do.
+    pub fn is_cut_over(&self) -> bool {
+        (self.get(MIRROR_CUT_OVER_CONFIG)).is_some_and(|it| it.eq_ignore_ascii_case("true"))
     }
 
     pub fn cleanup(&self) -> Cleanup {
@@ -128,6 +136,27 @@ impl Configs {
     }
 }
 
+/// Fails unless the topic still is the mirror of this source. The brokers check that only for appends.
+///
+/// Call it between reading the source and changing the target. Then nothing that happens at the source after the cut-over
+/// reaches the target.
+pub async fn check_still_mirror(
+    target: &Cluster,
+    broker: Option<BrokerId>,
+    topic: &Arc<str>,
+    mirror_source: &str,
+) -> Result<(), Error> {
+    let mut described = Configs::describe(target, broker, std::slice::from_ref(topic)).await?;
+    match described.remove(&**topic).transpose()? {
+        Some(it) if it.get(MIRROR_SOURCE_CONFIG) == Some(mirror_source) && !it.is_cut_over() => {
+            Ok(())
+        }
+        _ => Err(Error::Failed(
+            "it is no longer a mirror of this source".into(),
+        )),
+    }
+}
+
 /// A config of a topic, with its value.
 type Setting = (Arc<str>, String, Option<String>);
 
@@ -157,7 +186,7 @@ impl ConfigSync {
                         refused.insert(setting, reason);
                     }
                 }
-                Err(error) => report.problem(subject, target.failed(error)),
+                Err(error) => report.problem(subject, error),
             }
         }
         self.refused = refused;
@@ -168,7 +197,7 @@ impl ConfigSync {
         &self,
         target: &Cluster,
         topic: &Mirrored,
-    ) -> Result<Vec<(Setting, String)>, ClientError> {
+    ) -> Result<Vec<(Setting, String)>, Error> {
         let setting =
             |(name, _, value): &ConfigChange| (topic.name().clone(), name.clone(), value.clone());
         let mut changes = topic.source.configs.changes_of(&topic.target.configs);
@@ -184,7 +213,11 @@ impl ConfigSync {
             target.client.admin(),
             Resource::Topic(topic.name().to_string()),
         );
-        if changes.is_empty() || admin.alter_configs(&resource, &changes).await.is_ok() {
+        if changes.is_empty() {
+            return Ok(not_taken);
+        }
+        check_still_mirror(target, None, topic.name(), &topic.mirror_source).await?;
+        if admin.alter_configs(&resource, &changes).await.is_ok() {
             return Ok(not_taken);
         }
         for change in changes.chunks(1) {
@@ -194,7 +227,7 @@ impl ConfigSync {
                     message,
                     ..
                 }) => not_taken.push((setting(&change[0]), message)),
-                other => other?,
+                other => other.map_err(|error| target.failed(error))?,
             }
         }
         Ok(not_taken)

@@ -144,17 +144,18 @@ impl Cutover {
     pub async fn finish(self, verdict: &mut Verdict) -> Result<(), Error> {
         assert!(verdict.blockers.is_empty(), "it isn't safe to switch");
         let (mirror, report) = (&self.mirror, &mut verdict.report);
-        if let Some(registries) = mirror
-            .settings
-            .registries
-            .as_ref()
-            .filter(|_| !report.is_cut_over())
-        {
-            registries.copy_configs(&registries.sync().await?).await?;
-            registries.set_mode("READWRITE").await?;
+        let registries = mirror.settings.registries.as_ref();
+        let registries = registries.filter(|_| !report.is_cut_over());
+        if let Some(registries) = registries {
+            let subjects = registries.sync(report.has_cut_over_topics()).await?;
+            registries.copy_configs(&subjects).await?;
+            registries.end_imports(&subjects).await?;
         }
         self.check_unchanged(report, "so nothing was cut over")
             .await?;
+        if let Some(registries) = registries {
+            registries.set_mode(&["mode"], "READWRITE").await?;
+        }
         let mirrors = (report.topics.iter_mut()).filter(|topic| topic.state == TopicState::Mirror);
         let each = mirrors.map(|topic| async {
             set_config(

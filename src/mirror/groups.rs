@@ -1,9 +1,9 @@
 //! Copies the committed offsets of consumer groups, and finds out who still reads at the source.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use klamm_client::TopicPartition;
-use klamm_model::{ErrorCode, LeaderEpoch, Offset};
+use klamm_model::{plural, ErrorCode, LeaderEpoch, Offset};
 use klamm_protocol::list_groups::{self, ListedGroup};
 use klamm_protocol::offset_commit::{self, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use klamm_protocol::offset_fetch;
@@ -22,6 +22,17 @@ type Offsets = BTreeMap<TopicPartition, Committed>;
 /// Where each mirrored partition ends at the target.
 type Ends = BTreeMap<TopicPartition, Offset>;
 
+/// Who has committed an offset at the target.
+enum Origin {
+    /// A mirror. This is the last copy that this process has seen.
+    Copy(Committed),
+    /// Somebody else has replaced a copy.
+    Target,
+}
+
+/// A partition is missing if that isn't known.
+type Origins = BTreeMap<TopicPartition, Origin>;
+
 /// A group in both clusters. Its offsets are those in the mirror topics.
 pub struct Group {
     report: GroupReport,
@@ -31,15 +42,18 @@ pub struct Group {
 }
 
 impl Group {
-    /// The offsets to commit at the target. `copied` are those that this process knows to be copies.
+    /// The offsets to commit at the target.
     ///
-    /// An offset that is ahead at the target may have been committed there, by a consumer that assigns its partitions
-    /// itself. So only a copy is moved back.
-    fn changes(&self, copied: &Offsets) -> Offsets {
+    /// An offset may have been committed there without membership, by an operator or by a consumer that assigns its
+    /// partitions itself. So none is changed that is known to be the target's own, and only a copy is moved back.
+    fn changes(&self, origins: &Origins) -> Offsets {
         let is_due = |(partition, wanted): &(&TopicPartition, &Committed)| {
             self.at_target.get(*partition).is_none_or(|there| {
-                let may_move =
-                    there.offset <= wanted.offset || copied.get(*partition) == Some(there);
+                let may_move = match origins.get(*partition) {
+                    Some(Origin::Target) => false,
+                    Some(Origin::Copy(copy)) if copy == there => true,
+                    _ => there.offset <= wanted.offset,
+                };
                 there != *wanted && !self.report.has_moved && may_move
             })
         };
@@ -47,13 +61,57 @@ impl Group {
         due.map(|(key, it)| (key.clone(), it.clone())).collect()
     }
 
-    pub fn into_report(mut self) -> GroupReport {
-        for (partition, wanted) in &self.wanted {
-            let there = self.at_target.get(partition).map(|it| it.offset);
-            self.report.partitions_behind += usize::from(there < Some(wanted.offset));
-            self.report.partitions_ahead += usize::from(there > Some(wanted.offset));
+    /// The offsets that only the target has, unless the group has moved there.
+    fn extras(&self) -> impl Iterator<Item = (&TopicPartition, &Committed)> {
+        let all = self.at_target.iter();
+        all.filter(|(key, _)| !self.report.has_moved && !self.wanted.contains_key(*key))
+    }
+
+    /// Notes what the target's offsets show about who has committed them.
+    fn trace(&self, origins: &mut Origins) {
+        origins.retain(|key, _| self.at_target.contains_key(key));
+        for (key, there) in &self.at_target {
+            if self.wanted.get(key) == Some(there) {
+                origins.insert(key.clone(), Origin::Copy(there.clone()));
+            } else if let Some(Origin::Copy(copy)) = origins.get(key) {
+                // Another mirror may have copied an offset that the source has passed since.
+                let now = *self.report.source_offsets.get(key).unwrap_or(&copy.offset);
+                let passed = copy.offset.min(now)..=copy.offset.max(now);
+                if !passed.contains(&there.offset) {
+                    origins.insert(key.clone(), Origin::Target);
+                }
+            }
         }
-        self.report
+    }
+}
+
+/// Adds the groups that the source has to the report, and notes about offsets that may surprise.
+pub fn report(groups: Vec<Group>, report: &mut Report) {
+    for group in groups {
+        let extras = group.extras().count();
+        let mut found = group.report;
+        for (partition, wanted) in &group.wanted {
+            let there = group.at_target.get(partition).map(|it| it.offset);
+            found.partitions_behind += usize::from(there < Some(wanted.offset));
+            found.partitions_ahead += usize::from(there > Some(wanted.offset));
+        }
+        let subject = format!("group {}", found.name);
+        if extras > 0 {
+            report.note(&subject, format_args!(
+                "only the target has offsets of it in {}. If the source has deleted them, delete them there too",
+                plural(extras, "partition")
+            ));
+        }
+        if found.has_moved && found.partitions_ahead > 0 {
+            report.note(&subject, format_args!(
+                "has run at the target, and continues ahead of the source in {}. \
+                 If that was only a trial, delete it at the target before the cut-over, or it skips records",
+                plural(found.partitions_ahead, "partition")
+            ));
+        }
+        if !group.wanted.is_empty() || found.is_active_at_source || found.has_pending_offsets {
+            report.groups.push(found);
+        }
     }
 }
 
@@ -67,21 +125,25 @@ pub async fn observe(
     if ends.is_empty() {
         return Ok(Vec::new());
     }
-    let (at_source, at_target) = (list(source).await?, &list(target).await?);
+    let (at_source, at_target) = (&list(source).await?, &list(target).await?);
     let selected = at_source.values().filter(|it| selection.has(&it.group_id));
     let (shared, selected): (Vec<_>, Vec<_>) = selected.partition(|it| it.group_type == "share");
     for group in shared {
         let name = &group.group_id;
         report.note(format_args!("group {name}"), "Klamm has no share groups");
     }
-    let each = selected.into_iter().map(|listed| async move {
-        let observed = observe_one(
-            [source, target],
-            listed,
-            at_target.get(&listed.group_id),
-            ends,
-        );
-        (&listed.group_id, observed.await)
+    let mut names = BTreeSet::from_iter(selected.into_iter().map(|it| &it.group_id));
+    // These may be copies of groups that the source has deleted.
+    names.extend(at_target.iter().filter_map(|(name, group)| {
+        let is_left = group.protocol_type.is_empty() && !at_source.contains_key(name);
+        (is_left && selection.has(name)).then_some(name)
+    }));
+    let each = names.into_iter().map(|name| async move {
+        let listed = [at_source.get(name), at_target.get(name)];
+        (
+            name,
+            observe_one([source, target], name, listed, ends).await,
+        )
     });
     let mut groups = Vec::new();
     for (name, observed) in BTreeMap::from_iter(concurrently(each).await) {
@@ -95,37 +157,53 @@ pub async fn observe(
 
 async fn observe_one(
     [source, target]: [&Cluster; 2],
-    listed: &ListedGroup,
-    at_target: Option<&ListedGroup>,
+    name: &str,
+    [at_source, at_target]: [Option<&ListedGroup>; 2],
     ends: &Ends,
 ) -> Result<Option<Group>, Error> {
-    let name = &listed.group_id;
-    // The members are first: one that has left has made its last commit.
-    let readers = readers(source, listed, ends).await?;
-    let (mut wanted, has_pending_offsets) = committed(source, name, ends).await?;
+    let has_moved = at_target.is_some_and(|group| !group.protocol_type.is_empty());
+    // The target is first, so that it has no copy that is newer than what is known of the source.
+    let at_target = match at_target {
+        Some(_) => committed(target, name, ends).await?.0,
+        None => Offsets::new(),
+    };
+    // The members are before the offsets: one that has left has made its last commit.
+    let readers = match at_source {
+        Some(listed) => readers(source, listed, ends).await?,
+        None if at_target.is_empty() => return Ok(None),
+        None => Readers::Known(Vec::new()),
+    };
+    // Only its coordinator knows that a group is gone. The list lacks those of a broker that has just failed.
+    let (mut wanted, has_pending_offsets) = match committed(source, name, ends).await {
+        Err(error) if at_source.is_none() => match error.code() {
+            Some(ErrorCode::GroupIdNotFound) => Default::default(),
+            Some(ErrorCode::GroupAuthorizationFailed) => return Ok(None),
+            _ => return Err(error),
+        },
+        committed => committed?,
+    };
     let (is_active_at_source, members) = match readers {
         Readers::Known(members) => (!members.is_empty(), members),
         Readers::Unassigned(members) => (!wanted.is_empty(), members),
     };
-    if wanted.is_empty() && !is_active_at_source && !has_pending_offsets {
+    if wanted.is_empty() && at_target.is_empty() && !is_active_at_source && !has_pending_offsets {
         return Ok(None);
     }
     let report = GroupReport {
-        name: name.clone(),
+        name: name.to_owned(),
         is_active_at_source,
         members,
         has_pending_offsets,
-        has_moved: at_target.is_some_and(|group| !group.protocol_type.is_empty()),
-        source_offsets: wanted.values().map(|it| it.offset).collect(),
+        has_moved,
+        source_offsets: wanted
+            .iter()
+            .map(|(key, it)| (key.clone(), it.offset))
+            .collect(),
         ..GroupReport::default()
     };
     for (partition, committed) in &mut wanted {
         committed.offset = committed.offset.min(ends[partition]);
     }
-    let at_target = match at_target {
-        Some(_) => committed(target, name, ends).await?.0,
-        None => Offsets::new(),
-    };
     Ok(Some(Group {
         report,
         wanted,
@@ -244,36 +322,97 @@ async fn fetch_offsets(
 /// Remembers which of the target's offsets are copies.
 #[derive(Default)]
 pub struct OffsetSync {
-    copied: HashMap<String, Offsets>,
+    origins: HashMap<String, Origins>,
+    /// For each group, how many offsets of unknown origin were replaced.
+    replaced: BTreeMap<String, usize>,
 }
 
 impl OffsetSync {
     pub async fn run(&mut self, target: &Cluster, groups: &mut [Group], report: &mut Report) {
-        let none = Offsets::new();
+        self.trace(groups);
         let each = groups.iter_mut().map(|group| {
-            let changes = group.changes(self.copied.get(&group.report.name).unwrap_or(&none));
-            async move {
-                match commit(target, &group.report.name, &changes).await {
-                    Ok(()) => group.at_target.extend(changes),
-                    // It has members there.
-                    Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
-                        group.report.has_moved = true;
-                    }
-                    Err(error) => return Some((group.report.name.clone(), error)),
-                }
-                None
-            }
+            let name = group.report.name.clone();
+            let origins = &self.origins[&name];
+            async move { (name, sync(target, group, origins).await) }
         });
-        for (name, error) in concurrently(each).await.into_iter().flatten() {
-            report.problem(format_args!("group {name}"), error);
+        for (name, synced) in concurrently(each).await {
+            match synced {
+                Ok(0) => {}
+                Ok(count) => *self.replaced.entry(name).or_default() += count,
+                Err(error) => report.problem(format_args!("group {name}"), error),
+            }
         }
-        for group in groups {
-            let copied = self.copied.entry(group.report.name.clone()).or_default();
-            let equal =
-                (group.wanted.iter()).filter(|(key, it)| group.at_target.get(*key) == Some(it));
-            copied.extend(equal.map(|(key, it)| (key.clone(), it.clone())));
+        for (name, count) in &self.replaced {
+            report.note(format_args!("group {name}"), format_args!(
+                "the source's offsets have replaced lower ones in {}, which an earlier mirror or a client committed at the target",
+                plural(*count, "partition")
+            ));
+        }
+        self.trace(groups);
+        for name in groups
+            .iter()
+            .filter(|it| !it.report.has_moved)
+            .map(|it| &it.report.name)
+        {
+            if self.origins[name]
+                .values()
+                .any(|it| matches!(it, Origin::Target))
+            {
+                let text = "was committed to at the target, so the mirror leaves these offsets as they are. \
+                            To keep them, exclude the group from the cut-over";
+                report.note(format_args!("group {name}"), text);
+            }
         }
     }
+
+    fn trace(&mut self, groups: &[Group]) {
+        for group in groups {
+            group.trace(self.origins.entry(group.report.name.clone()).or_default());
+        }
+    }
+}
+
+/// Commits and deletes offsets at the target. Returns how many of unknown origin it has replaced. Those of a group that
+/// is active at the source don't count, since any copy of them is behind.
+async fn sync(target: &Cluster, group: &mut Group, origins: &Origins) -> Result<usize, Error> {
+    let (name, changes) = (group.report.name.clone(), group.changes(origins));
+    match commit(target, &name, &changes).await {
+        // It has members there.
+        Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
+            group.report.has_moved = true;
+            return Ok(0);
+        }
+        committed => committed?,
+    }
+    let unknown = changes.keys().filter(|key| {
+        let is_unknown = group.at_target.contains_key(*key) && !origins.contains_key(*key);
+        is_unknown && !group.report.is_active_at_source
+    });
+    let replaced = unknown.count();
+    group.at_target.extend(changes);
+
+    let copies = group.extras().filter(
+        |(key, there)| matches!(origins.get(*key), Some(Origin::Copy(copy)) if copy == *there),
+    );
+    let (copies, admin) = (
+        Vec::from_iter(copies.map(|it| it.0.clone())),
+        target.client.admin(),
+    );
+    for of_topic in copies.chunk_by(|a, b| a.0 == b.0) {
+        let partitions = Vec::from_iter(of_topic.iter().map(|it| it.1));
+        match admin
+            .delete_group_offsets(&name, &of_topic[0].0, &partitions)
+            .await
+        {
+            // Another mirror was faster.
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
+            deleted => deleted.map_err(|error| target.failed(error))?,
+        }
+        of_topic
+            .iter()
+            .for_each(|key| _ = group.at_target.remove(key));
+    }
+    Ok(replaced)
 }
 
 /// Commits as no member, which the coordinator refuses while the group has any.
@@ -326,10 +465,15 @@ mod tests {
     }
 
     #[test]
-    fn only_a_copy_is_moved_back_and_nothing_of_a_group_that_has_moved() {
+    fn only_a_copy_is_moved_back_and_nothing_that_was_committed_at_the_target() {
         for (at_target, copied, has_moved, is_committed) in [
             (None, None, false, true),
             (Some(5), None, false, true),
+            (Some(5), Some(5), false, true),
+            // Another mirror's copy.
+            (Some(7), Some(5), false, true),
+            (Some(2), Some(5), false, false),
+            (Some(2), Some(10), false, false),
             (Some(10), Some(10), false, false),
             (Some(20), Some(20), false, true),
             (Some(20), Some(10), false, false),
@@ -341,6 +485,7 @@ mod tests {
             let group = Group {
                 report: GroupReport {
                     has_moved,
+                    source_offsets: [(("orders".into(), 0), Offset(10))].into(),
                     ..GroupReport::default()
                 },
                 wanted: offsets(Some(10)),
@@ -348,7 +493,10 @@ mod tests {
             };
             let expected = offsets(is_committed.then_some(10));
             let case = format!("{at_target:?} {copied:?} {has_moved}");
-            assert_eq!(group.changes(&offsets(copied)), expected, "{case}");
+            let copies = offsets(copied).into_iter();
+            let mut origins = Origins::from_iter(copies.map(|(key, it)| (key, Origin::Copy(it))));
+            group.trace(&mut origins);
+            assert_eq!(group.changes(&origins), expected, "{case}");
         }
     }
 }

@@ -1,5 +1,6 @@
 //! A partition's log at its leader, in either cluster.
 
+use std::future::Future;
 use std::time::Duration;
 
 use klamm_client::{ClientError, TopicPartition};
@@ -15,6 +16,8 @@ use crate::Error;
 const READ_BYTES: i32 = 1024 * 1024;
 /// The pause before a read that has returned nothing is repeated.
 const EMPTY_READ_PAUSE: Duration = Duration::from_millis(500);
+/// At how many later offsets a log must return nothing too, before its end is taken for a gap.
+const GAP_PROBES: i64 = 8;
 
 /// Whether a topic's `cleanup.policy` includes `compact`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,22 +88,11 @@ impl Log {
 
     /// Reads this partition alone, without waiting for records. It gets a batch of any size that way.
     pub async fn read(&self, from: Offset) -> Result<Chunk, Error> {
-        let (chunk, is_gap) = self.read_once(from).await?;
-        if !is_gap {
-            return Ok(chunk);
-        }
-        // Kafka may remove the last batches of a compacted log, and then returns nothing for their offsets.
-        sleep(EMPTY_READ_PAUSE).await;
-        let (mut again, is_gap) = self.read_once(from).await?;
-        if is_gap {
-            again.next = again.stable_end.min(chunk.stable_end);
-            again.is_compacted = true;
-        }
-        Ok(again)
+        read_across_gap(from, |offset| self.read_once(offset)).await
     }
 
-    /// Also says whether the log seems to have no batch from there to its stable end. That is believed only of a compacted
-    /// log, which has no remote storage: a read from there may return nothing because it is slow.
+    /// Also says whether the log seems to have no batch from there to its stable end. That is considered only for a
+    /// compacted log.
     async fn read_once(&self, from: Offset) -> Result<(Chunk, bool), Error> {
         let topic = FetchTopic {
             topic: self.partition.0.to_string(),
@@ -134,6 +126,35 @@ impl Log {
     }
 }
 
+/// Kafka may remove the last batches of a compacted log, and then returns nothing for their offsets. But a slow read from
+/// remote storage may return nothing too. So if a later offset has a batch, the chunk is empty, and the
+/// read must be repeated.
+async fn read_across_gap<F: Future<Output = Result<(Chunk, bool), Error>>>(
+    from: Offset,
+    read_once: impl Fn(Offset) -> F,
+) -> Result<Chunk, Error> {
+    let (chunk, is_gap) = read_once(from).await?;
+    if !is_gap {
+        return Ok(chunk);
+    }
+    sleep(EMPTY_READ_PAUSE).await;
+    let (mut again, is_gap) = read_once(from).await?;
+    if !is_gap {
+        return Ok(again);
+    }
+    let end = again.stable_end.min(chunk.stable_end);
+    let step = ((end - from) / GAP_PROBES).max(1);
+    let probes = (0..GAP_PROBES).map(|index| end + (-1 - index * step));
+    for offset in Vec::from_iter(probes.filter(|offset| *offset > from)) {
+        let (_, is_gap) = read_once(offset).await?;
+        if !is_gap {
+            return Ok(again);
+        }
+    }
+    (again.next, again.is_compacted) = (end, true);
+    Ok(again)
+}
+
 /// A Fetch of committed records, without a session.
 pub fn fetch_request(topics: Vec<FetchTopic>, bytes_max: i32, wait: Duration) -> fetch::Request {
     fetch::Request {
@@ -158,4 +179,33 @@ fn refused(
         code,
         message: message.unwrap_or_default(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use super::*;
+
+    /// Where a read from 10 continues, in a log that ends at 100 and answers only for these offsets.
+    async fn next(answered: Range<i64>) -> i64 {
+        let read_once = |from: Offset| {
+            let is_empty = !answered.contains(&from.0);
+            let chunk = Chunk {
+                batches: Vec::new(),
+                next: from + i64::from(!is_empty),
+                is_compacted: false,
+                log_start: Offset::ZERO,
+                stable_end: Offset(100),
+            };
+            std::future::ready(Ok((chunk, is_empty)))
+        };
+        read_across_gap(Offset(10), read_once).await.unwrap().next.0
+    }
+
+    #[tokio::test]
+    async fn empty_reads_are_a_gap_only_if_later_offsets_have_nothing_either() {
+        let found = tokio::join!(next(0..100), next(99..100), next(50..70), next(0..0));
+        assert_eq!(found, (11, 10, 10, 100));
+    }
 }

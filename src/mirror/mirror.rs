@@ -1,21 +1,19 @@
 //! A round: compares the two clusters, changes the target, and reports.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use klamm_client::{Client, TopicPartition};
+use klamm_client::Client;
 use klamm_model::SCHEMAS_TOPIC;
 use tokio::time::Instant;
 
 use crate::acls::AclSync;
-use crate::cluster::{concurrently, Cluster};
+use crate::cluster::Cluster;
 use crate::configs::ConfigSync;
 use crate::copy::Copiers;
 use crate::groups::{self, Group, OffsetSync};
 use crate::lag;
-use crate::log::Log;
 use crate::topics::{Standing, Survey};
-use crate::verify::{is_written_after_cut_over, Verifier};
+use crate::verify::{LateWrites, Verifier};
 use crate::{Depth, Error, Registries, Report, Selection, Side};
 
 /// Topics that begin like this belong to the brokers of their cluster.
@@ -56,6 +54,7 @@ pub struct Mirror {
     configs: ConfigSync,
     offsets: OffsetSync,
     acls: AclSync,
+    late_writes: LateWrites,
     /// When schemas were last copied without an error.
     schemas_copied: Option<Instant>,
 }
@@ -73,6 +72,7 @@ impl Mirror {
             configs: ConfigSync::default(),
             offsets: OffsetSync::default(),
             acls: AclSync::default(),
+            late_writes: LateWrites::default(),
             schemas_copied: None,
         }
     }
@@ -80,9 +80,15 @@ impl Mirror {
     /// Compares the clusters, and changes nothing.
     pub async fn status(&self) -> Result<Report, Error> {
         let mut report = Report::default();
-        self.measure(&self.survey().await?, &mut report).await;
+        let survey = self.survey().await?;
+        self.measure(&survey, &mut report).await;
+        let mut late_writes = LateWrites::default();
+        let not_compared = late_writes
+            .check(self.clusters(), &survey, &mut report)
+            .await;
+        report.notes.extend(not_compared);
         let groups = self.observe_groups(&mut report).await;
-        report.groups = groups.into_iter().map(Group::into_report).collect();
+        groups::report(groups, &mut report);
         Ok(report)
     }
 
@@ -100,45 +106,16 @@ impl Mirror {
                 error => report.problem(subject, error),
             }
         }
-        for ((topic, partition), is_written) in self.check_cut_over(&survey).await {
-            let subject = format_args!("partition {topic}-{partition}");
-            match is_written {
-                Ok(true) => differences.push(format!(
-                    "{subject}: written to at the source after the cut-over"
-                )),
-                Ok(false) => {}
-                Err(error) => report.problem(subject, error),
-            }
-        }
+        let mut late_writes = LateWrites::default();
+        let not_compared = late_writes
+            .check(self.clusters(), &survey, &mut report)
+            .await;
+        report
+            .problems
+            .retain(|it| !report.late_writes.contains(it));
+        report.problems.extend(not_compared);
+        differences.append(&mut report.late_writes);
         Ok((report, differences))
-    }
-
-    /// For each partition that is cut over, whether its source was written to afterwards.
-    async fn check_cut_over(
-        &self,
-        survey: &Survey,
-    ) -> BTreeMap<TopicPartition, Result<bool, Error>> {
-        let topics = survey
-            .topics
-            .values()
-            .filter_map(|standing| match standing {
-                Standing::CutOver(source) => source.as_ref(),
-                _ => None,
-            });
-        let each = topics.flat_map(|topic| {
-            topic.partitions().map(move |partition| async move {
-                let locate = |cluster| {
-                    Log::locate(cluster, &partition, topic.configs.cleanup(), survey.began)
-                };
-                let checked = async {
-                    let (source, target) =
-                        (locate(&self.source).await?, locate(&self.target).await?);
-                    is_written_after_cut_over(&source, &target).await
-                };
-                (partition.clone(), checked.await)
-            })
-        });
-        concurrently(each).await.into_iter().collect()
     }
 
     /// Creates what is new at the source, and copies configs, offsets, ACLs and schemas. Call it every few seconds.
@@ -153,11 +130,14 @@ impl Mirror {
         self.configs.run(&self.target, &survey, &mut report).await;
         self.copiers.update(&survey);
         self.measure(&survey, &mut report).await;
+        let clusters = [&self.source, &self.target];
+        let not_compared = self.late_writes.check(clusters, &survey, &mut report).await;
+        report.notes.extend(not_compared);
         let mut groups = self.observe_groups(&mut report).await;
         self.offsets
             .run(&self.target, &mut groups, &mut report)
             .await;
-        report.groups = groups.into_iter().map(Group::into_report).collect();
+        groups::report(groups, &mut report);
         if survey.mirrored().next().is_some() {
             self.sync_acls(&mut report).await;
             self.sync_schemas(&mut report).await;
@@ -236,7 +216,7 @@ impl Mirror {
     async fn sync_schemas(&mut self, report: &mut Report) {
         let is_due = (self.schemas_copied).is_none_or(|at| at.elapsed() > SCHEMAS_INTERVAL);
         if let Some(registries) = self.settings.registries.as_ref().filter(|_| is_due) {
-            match registries.sync().await {
+            match registries.sync(report.has_cut_over_topics()).await {
                 Ok(_) => self.schemas_copied = Some(Instant::now()),
                 Err(error) => report.problem("schemas", error),
             }

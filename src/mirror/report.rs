@@ -23,6 +23,9 @@ pub struct Report {
     pub problems: Vec<String>,
     /// What was left out, and doesn't prevent the cut-over.
     pub notes: Vec<String>,
+    /// Those of the problems that name a partition whose source was written to after its cut-over.
+    #[serde(skip)]
+    pub late_writes: Vec<String>,
 }
 
 /// A selected topic.
@@ -89,7 +92,7 @@ pub struct GroupReport {
     /// The number of partitions in which the target has a higher offset than the source.
     pub partitions_ahead: usize,
     #[serde(skip)]
-    pub(crate) source_offsets: Vec<Offset>,
+    pub(crate) source_offsets: BTreeMap<TopicPartition, Offset>,
 }
 
 /// A member of a group.
@@ -106,6 +109,10 @@ impl Report {
     pub fn is_cut_over(&self) -> bool {
         let is_cut_over = |topic: &TopicReport| topic.state == TopicState::CutOver;
         !self.topics.is_empty() && self.topics.iter().all(is_cut_over)
+    }
+
+    pub(crate) fn has_cut_over_topics(&self) -> bool {
+        self.topics.iter().any(|it| it.state == TopicState::CutOver)
     }
 
     pub(crate) fn problem(&mut self, subject: impl Display, reason: impl Display) {

@@ -51,7 +51,9 @@ type Versions = BTreeMap<(String, u32), Version>;
 
 impl Registries {
     /// Imports the versions that the target lacks, and deletes softly what the source has. Returns the subjects.
-    pub(crate) async fn sync(&self) -> Result<BTreeSet<String>, Error> {
+    ///
+    /// After a first cut-over, clients register schemas at the target. Then only one subject at a time is in the mode IMPORT.
+    pub(crate) async fn sync(&self, has_cut_over_topics: bool) -> Result<BTreeSet<String>, Error> {
         let source = versions(&self.source).await.map_err(at(Side::Source))?;
         let target = versions(&self.target).await.map_err(at(Side::Target))?;
         check_same_ids(&source, &target)?;
@@ -59,15 +61,19 @@ impl Registries {
         let mut by_age = Vec::from_iter(source.iter().map(|(key, it)| (it, target.get(key))));
         by_age.sort_by_key(|(version, _)| version.id);
         let missing = Vec::from_iter(by_age.iter().filter(|(_, there)| there.is_none()));
-        if !missing.is_empty() {
-            self.set_mode("IMPORT").await?;
+        let is_writable = !missing.is_empty() && !self.is_importing(&["mode"]).await?;
+        // Only a cut-over makes a registry with copies writable, maybe that of topics that aren't selected now.
+        let is_in_use = has_cut_over_topics || missing.len() < source.len();
+        if is_writable && !is_in_use {
+            self.set_mode(&["mode"], "IMPORT").await?;
         }
         let mut imported = Ok(());
         for (version, _) in missing {
-            let path = ["subjects", &version.subject, "versions"];
-            let request = Request::post(&path, "", json!(version).to_string());
             // One that fails doesn't hold up the others, of which it may need one.
-            imported = imported.and(self.change(&version.subject, request).await);
+            imported = imported.and(match is_writable && is_in_use {
+                true => self.import_alone(version).await,
+                false => self.import(version).await,
+            });
         }
         imported?;
         for (version, there) in by_age.iter().rev() {
@@ -79,6 +85,42 @@ impl Registries {
             }
         }
         Ok(source.into_keys().map(|(subject, _)| subject).collect())
+    }
+
+    async fn import(&self, version: &Version) -> Result<(), Error> {
+        let path = ["subjects", &version.subject, "versions"];
+        let request = Request::post(&path, "", json!(version).to_string());
+        self.change(&version.subject, request).await
+    }
+
+    /// Imports into a writable registry.
+    async fn import_alone(&self, version: &Version) -> Result<(), Error> {
+        self.set_mode(&["mode", &version.subject], "IMPORT").await?;
+        let imported = self.import(version).await;
+        imported.and(self.end_import(&version.subject).await)
+    }
+
+    /// Cleans up after a mirror that was killed during [`Registries::import_alone`].
+    pub(crate) async fn end_imports(&self, subjects: &BTreeSet<String>) -> Result<(), Error> {
+        for subject in subjects {
+            self.end_import(subject).await?;
+        }
+        Ok(())
+    }
+
+    async fn end_import(&self, subject: &str) -> Result<(), Error> {
+        let path = ["mode", subject];
+        match self.is_importing(&path).await? {
+            true => self.change(subject, Request::delete(&path, "")).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Whether the target's mode at this path, the global one or a subject's own, is IMPORT.
+    async fn is_importing(&self, path: &[&str]) -> Result<bool, Error> {
+        let response = self.target.send(Request::get(path, "")).await;
+        let found = response.and_then(|it| it.found::<Value>());
+        Ok((found.map_err(at(Side::Target))?).is_some_and(|it| it["mode"] == "IMPORT"))
     }
 
     /// Copies the global config and those of the subjects, which decide about new schemas.
@@ -98,8 +140,8 @@ impl Registries {
         Ok(())
     }
 
-    pub(crate) async fn set_mode(&self, mode: &str) -> Result<(), Error> {
-        let request = Request::new(Method::PUT, &["mode"], "force=true");
+    pub(crate) async fn set_mode(&self, path: &[&str], mode: &str) -> Result<(), Error> {
+        let request = Request::new(Method::PUT, path, "force=true");
         self.change("mode", request.with_body(json!({ "mode": mode })))
             .await
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use klamm_client::{ClientError, NewTopic, Resource, TopicMetadata, TopicPartition};
 use klamm_model::{ErrorCode, Offset, TopicId};
-use klamm_model::{MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG, SCHEMAS_TOPIC};
+use klamm_model::{MIRROR_SOURCE_CONFIG, SCHEMAS_TOPIC};
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use tokio::time::Instant;
@@ -90,7 +90,7 @@ fn standing(cluster_id: &str, source: Option<Topic>, target: Option<Topic>) -> O
     let marked = target.configs.get(MIRROR_SOURCE_CONFIG).unwrap_or_default();
     let is_of_cluster = (marked.strip_prefix(cluster_id))
         .is_some_and(|rest| !marked.is_empty() && (rest.is_empty() || rest.starts_with('/')));
-    if is_of_cluster && target.configs.get(MIRROR_CUT_OVER_CONFIG) == Some("true") {
+    if is_of_cluster && target.configs.is_cut_over() {
         return Some(Standing::CutOver(source));
     }
     let diverged = |reason: &str| Standing::Failed(Error::Diverged(reason.into()).to_string());
@@ -290,7 +290,7 @@ impl Listing {
         let has_schemas_topic = all.iter().any(|topic| &*topic.name == SCHEMAS_TOPIC);
         all.retain(|topic| !topic.is_internal && is_selected(&topic.name));
         let names = Vec::from_iter(all.iter().map(|topic| topic.name.clone()));
-        let mut configs = Configs::describe(cluster, &names).await?;
+        let mut configs = Configs::describe(cluster, None, &names).await?;
         let mut topics = BTreeMap::new();
         for metadata in all {
             let missing = || {
@@ -320,6 +320,8 @@ impl Listing {
 
 #[cfg(test)]
 mod tests {
+    use klamm_model::MIRROR_CUT_OVER_CONFIG;
+
     use super::*;
 
     fn topic(id: TopicId, configs: &[(&str, &str)]) -> Option<Topic> {
@@ -340,6 +342,7 @@ mod tests {
         for (source_id, marked, cut_over, expected) in [
             (Some(id), &*own, "false", "Mirrored"),
             (Some(id), &own, "true", "CutOver"),
+            (Some(id), &own, "True", "CutOver"),
             (Some(id), "", "false", "Unmarked"),
             (Some(other), &own, "false", "created it again"),
             (Some(id), "abcd", "false", "another cluster"),

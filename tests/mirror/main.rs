@@ -2,11 +2,14 @@
 
 #![cfg(feature = "cli")]
 
+mod acls;
 mod broker;
 mod cutover;
 mod faults;
+mod groups;
 mod kafka;
 mod records;
+mod stages;
 mod state;
 
 use std::process::{Command, Stdio};

@@ -194,7 +194,7 @@ async fn the_acls_of_the_selected_topics_follow() {
     await_value(copied, acls).await;
 }
 
-fn record_schema(name: &str) -> String {
+pub fn record_schema(name: &str) -> String {
     json!({ "type": "record", "name": name, "fields": [] }).to_string()
 }
 

@@ -15,6 +15,7 @@ use super::fetcher::Lease;
 use super::Shared;
 use crate::chunk::Chunk;
 use crate::cluster::Bound;
+use crate::configs::check_still_mirror;
 use crate::log::{Cleanup, Log};
 use crate::verify::{self, Depth, Verification};
 use crate::Error;
@@ -164,6 +165,8 @@ impl Copier {
         let (topic, partition) = &self.partition;
         if start > target.start && &**topic != SCHEMAS_TOPIC {
             let cluster = &target.log.cluster;
+            check_still_mirror(cluster, Some(target.log.leader), topic, &self.mirror_source)
+                .await?;
             let admin = cluster.client.admin();
             let deleted = admin.delete_records(topic, *partition, start).await;
             target.start = deleted.map_err(|error| cluster.failed(error))?;

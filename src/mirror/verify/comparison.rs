@@ -1,7 +1,8 @@
 //! Compares the records of two logs, stretch by stretch.
 //!
 //! Each side compacts at its own time, so in a compacted topic a record may be on one side only. That is a difference
-//! only if it is the last value of its key.
+//! only if it is the last value of its key, or a tombstone whose key the other side still has. Finding these keys takes a
+//! second pass, since the first would have to remember all of them.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -18,12 +19,24 @@ pub struct Comparison {
     cleanup: Cleanup,
     /// For each side, the keys whose last value so far is only there, with its offset.
     unmatched: [HashMap<Box<[u8]>, Offset>; 2],
+    /// For each side, the keys whose tombstones it lacks.
+    deletions: [HashMap<Box<[u8]>, Deletion>; 2],
+}
+
+/// A tombstone that one side lacks. Compaction removes it only after the values that it deletes.
+struct Deletion {
+    offset: Offset,
+    /// Whether that side ends with a value from before the tombstone.
+    is_missed: bool,
 }
 
 impl Comparison {
     pub fn new(cleanup: Cleanup) -> Comparison {
-        let unmatched = Default::default();
-        Comparison { cleanup, unmatched }
+        Comparison {
+            cleanup,
+            unmatched: Default::default(),
+            deletions: Default::default(),
+        }
     }
 
     /// Compares the next stretch. The batches are all that have offsets in it, and may have others too.
@@ -67,7 +80,14 @@ impl Comparison {
                 )))
             }
             (_, Some(key), Some(_)) => _ = unmatched.insert(key.into(), offset),
-            (_, Some(key), None) => _ = unmatched.remove(key),
+            (_, Some(key), None) => {
+                unmatched.remove(key);
+                let deletion = Deletion {
+                    offset,
+                    is_missed: false,
+                };
+                self.deletions[1 - side as usize].insert(key.into(), deletion);
+            }
             // Compaction removes all records without a key.
             (_, None, _) => {}
         }
@@ -85,6 +105,38 @@ impl Comparison {
         let batches = decompress(source)?;
         let later = records(&batches, &(Offset::ZERO..Offset(i64::MAX)))?;
         later.iter().for_each(|record| self.supersede(record));
+        Ok(())
+    }
+
+    /// Whether this side's log must be read again, for [`Comparison::add_again`].
+    pub fn lacks_tombstones(&self, side: Side) -> bool {
+        !self.deletions[side as usize].is_empty()
+    }
+
+    /// Takes the next batches of the second pass over a side.
+    pub fn add_again(&mut self, side: Side, batches: &[Batch]) -> Result<(), Error> {
+        let (batches, deletions) = (decompress(batches)?, &mut self.deletions[side as usize]);
+        for record in records(&batches, &(Offset::ZERO..Offset(i64::MAX)))? {
+            if let Some(deletion) = record.key.and_then(|key| deletions.get_mut(key)) {
+                deletion.is_missed = record.value.is_some() && record.offset < deletion.offset;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the second pass. Fails if a side has a key that the other has deleted.
+    pub fn check_deletions(&mut self) -> Result<(), Error> {
+        for side in [Side::Source, Side::Target] {
+            let missed = self.deletions[side as usize]
+                .values()
+                .filter(|it| it.is_missed);
+            if let Some(offset) = missed.map(|it| it.offset).min() {
+                return Err(Error::Diverged(format!(
+                    "the {side} lacks the tombstone at offset {offset}, and still has its key"
+                )));
+            }
+        }
+        self.deletions = Default::default();
         Ok(())
     }
 
@@ -179,7 +231,10 @@ mod tests {
         let mut comparison = Comparison::new(cleanup);
         let compared = (comparison.add(Offset(0)..Offset(9), &log(source), &log(target)))
             .and_then(|()| comparison.add_later(&log(later)))
-            .and_then(|()| comparison.check_last_values(Offset(0)));
+            .and_then(|()| comparison.check_last_values(Offset(0)))
+            .and_then(|()| comparison.add_again(Side::Source, &log(source)))
+            .and_then(|()| comparison.add_again(Side::Target, &log(target)))
+            .and_then(|()| comparison.check_deletions());
         compared.map_or_else(|error| error.to_string(), |()| "none".into())
     }
 
@@ -218,6 +273,9 @@ mod tests {
             ("0:a=1 2:a", "", "", "none"),
             ("", "0:a=1", "12:a=2", "none"),
             ("3:b=1", "0:a=1 3:b=1", "12:b=2", "still has 1 key"),
+            ("0:a=1 2:a", "0:a=1", "", "the target lacks the tombstone"),
+            ("0:a=1", "0:a=1 2:a", "", "the source lacks the tombstone"),
+            ("0:a=1 2:a 3:a=2", "0:a=1 3:a=2", "", "none"),
             ("2:a", "0:a=1", "", "still has 1 key"),
             ("0:a=1 2:a=2", "0:a=1", "", "lacks the last value of 1 key"),
             (

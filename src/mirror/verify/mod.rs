@@ -1,6 +1,7 @@
 //! Reads a partition from both clusters, and compares its records.
 
 mod comparison;
+mod late_writes;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,6 +15,7 @@ use crate::log::{Cleanup, Log};
 use crate::topics::Survey;
 use crate::{Error, Report};
 use comparison::Comparison;
+pub use late_writes::LateWrites;
 
 /// How many offsets at the end of a log are compared to find out whether the source has replaced records. It can replace
 /// only all records from some offset on.
@@ -76,6 +78,15 @@ impl Verification {
             later = advanced(source, later, chunk.next)?;
         }
         self.comparison.check_last_values(start)?;
+        for log in [source, target] {
+            let (side, mut from) = (log.cluster.side, start);
+            while from < end && self.comparison.lacks_tombstones(side) {
+                let chunk = log.read(from).await?;
+                self.comparison.add_again(side, &chunk.batches)?;
+                from = advanced(log, from, chunk.next)?;
+            }
+        }
+        self.comparison.check_deletions()?;
         self.verified_to = Some(end);
         Ok(())
     }
@@ -86,20 +97,6 @@ pub async fn check_tail(source: &Log, target: &Log, offsets: Range<Offset>) -> R
     let mut next = offsets.start.max(offsets.end + -TAIL_OFFSETS);
     let mut comparison = Comparison::new(source.cleanup);
     compare(&mut comparison, source, target, &mut next, offsets.end).await
-}
-
-/// Whether the source of a partition that is cut over ends with records that the target doesn't have.
-pub async fn is_written_after_cut_over(source: &Log, target: &Log) -> Result<bool, Error> {
-    let end = source.offset(Bound::End).await?;
-    if end > target.offset(Bound::End).await? {
-        return Ok(true);
-    }
-    let start = source.offset(Bound::Start).await?;
-    let start = start.max(target.offset(Bound::Start).await?);
-    match check_tail(source, target, start..end).await {
-        Err(Error::Diverged(_)) => Ok(true),
-        checked => checked.map(|()| false),
-    }
 }
 
 /// Compares the logs from `next` to `end`, and moves `next` along.
