@@ -44,10 +44,12 @@ struct PostgresSink {
 }
 
 impl PostgresSink {
-    async fn put_batch(&mut self, records: &[Record]) -> Result<()> {
+    /// Writes the first records, and returns how many.
+    async fn put_batch(&mut self, records: &[Record]) -> Result<usize> {
         let mut planner = Planner::new(&self.options, self.offsets.table_id());
-        let mut positions = Positions::new();
-        for record in records {
+        let (mut positions, mut count) = (Positions::new(), 0);
+        while let Some(record) = records.get(count).filter(|_| !planner.is_full()) {
+            count += 1;
             match planner.add(record, &mut self.connection).await {
                 Err(error) if error.kind() == ErrorKind::Data => {
                     self.context.reject(record, error).await?;
@@ -58,7 +60,8 @@ impl PostgresSink {
                 positions.insert(origin.partition.clone(), origin.offset + 1);
             }
         }
-        self.commit(&planner.finish(), &positions).await
+        self.commit(&planner.finish(), &positions).await?;
+        Ok(count)
     }
 
     /// A deferred constraint fails only at the end, and doesn't say for which row. Then the batch is written again, with
@@ -69,12 +72,13 @@ impl PostgresSink {
             self.offsets
                 .advance(&mut self.connection, positions)
                 .await?;
-            let outcome = transaction::apply(&mut self.connection, batch).await?;
+            let outcome = transaction::apply(&mut self.connection, batch, constraints).await?;
             if !outcome.refused.is_empty() && !transaction::check(&mut self.connection).await? {
                 continue;
             }
             // Before the commit, so that a crash can't lose a dead letter.
-            for (record, refusal) in outcome.refused {
+            for (index, refusal) in outcome.refused {
+                let record = batch.changes[index].record;
                 self.context.reject(record, self.explain(refusal)).await?;
                 transaction::keep_alive(&mut self.connection).await?;
             }
@@ -129,8 +133,12 @@ impl Sink for PostgresSink {
     }
 
     async fn put(&mut self, records: Vec<Record>) -> Result<()> {
-        for batch in records.chunks(self.options.batch_size) {
-            self.put_batch(batch).await?;
+        let mut rest = &records[..];
+        while !rest.is_empty() {
+            let count = self
+                .put_batch(&rest[..rest.len().min(self.options.batch_size)])
+                .await?;
+            rest = &rest[count..];
         }
         Ok(())
     }

@@ -11,8 +11,11 @@ use super::keys::{InsertMode, Options};
 use super::names::TableName;
 use super::placeholder;
 use super::table::{self, Column, Table};
-use super::text::Encoder;
+use super::text::{count_bytes, Encoder};
 use crate::postgres::connection::Connection;
+
+/// A batch ends once its parameters have so many bytes.
+const BATCH_BYTES: usize = 8 * 1024 * 1024;
 
 /// What a batch does to the tables.
 #[derive(Default)]
@@ -20,13 +23,25 @@ pub struct Batch<'r> {
     pub statements: Vec<(Action, String)>,
     /// In the order of the records.
     pub changes: Vec<Change<'r>>,
+    /// Of all parameters.
+    bytes: usize,
 }
 
 pub struct Change<'r> {
     pub record: &'r Record,
     /// An index into [`Batch::statements`].
     pub statement: usize,
+    /// Those of the key come first.
     pub parameters: Vec<Option<Text>>,
+    table_id: u32,
+    key_length: usize,
+}
+
+impl Change<'_> {
+    /// The table's OID and the key, if the records have one.
+    pub fn row(&self) -> Option<(u32, &[Option<Text>])> {
+        (self.key_length > 0).then(|| (self.table_id, &self.parameters[..self.key_length]))
+    }
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -84,6 +99,10 @@ impl<'a, 'r> Planner<'a, 'r> {
             Ok(None) => Ok(()),
             Err(error) => Err(error.clone()),
         }
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.batch.bytes >= BATCH_BYTES
     }
 
     pub fn finish(self) -> Batch<'r> {
@@ -174,8 +193,9 @@ impl<'a, 'r> Planner<'a, 'r> {
 /// How the records of one [`Shape`] are written.
 struct Plan {
     table: TableName,
+    table_id: u32,
     columns: Vec<(Field, Column)>,
-    /// By the indices of the columns that they leave out.
+    /// By the indices of the columns with placeholders.
     statements: HashMap<Vec<usize>, usize>,
 }
 
@@ -191,6 +211,7 @@ impl Plan {
         }
         Ok(Plan {
             table: name.clone(),
+            table_id: table.id,
             columns,
             statements: HashMap::new(),
         })
@@ -202,15 +223,11 @@ impl Plan {
         options: &Options,
         batch: &mut Batch<'r>,
     ) -> Result<()> {
-        let (mut parameters, mut unchanged) = (Vec::with_capacity(self.columns.len()), Vec::new());
-        for (index, (field, column)) in self.columns.iter().enumerate() {
+        let mut unchanged = Vec::new();
+        for (index, (field, _)) in self.columns.iter().enumerate() {
             let value = field.value(record)?;
             if !field.is_key && options.placeholder.as_ref().is_some_and(|it| it.is(&value)) {
                 unchanged.push(index);
-            } else {
-                let text = parameter(field, column, &value, options);
-                parameters
-                    .push(text.map_err(|it| it.context(format_args!("column {}", field.column)))?);
             }
         }
         let action = match options.mode {
@@ -221,22 +238,39 @@ impl Plan {
             InsertMode::Upsert if !unchanged.is_empty() => Action::Patch,
             mode => Action::Write(mode),
         };
-        let statement = *self
-            .statements
-            .entry(unchanged)
-            .or_insert_with_key(|unchanged| {
-                let columns = self.columns.iter().enumerate();
-                let written = columns.filter(|(index, _)| !unchanged.contains(index));
-                let fields: Vec<_> = written.map(|(_, (field, _))| field).collect();
-                batch
-                    .statements
-                    .push((action, sql(action, &self.table, &fields)));
-                batch.statements.len() - 1
+        let inserts = matches!(
+            action,
+            Action::Write(InsertMode::Insert | InsertMode::Upsert)
+        );
+        let written = self
+            .columns
+            .iter()
+            .enumerate()
+            .filter(|(index, (field, column))| {
+                !unchanged.contains(index)
+                    && (inserts || field.is_key || !column.is_always_identity)
             });
+        let written: Vec<_> = written.map(|(_, it)| it).collect();
+        let (mut parameters, mut bytes) = (Vec::with_capacity(written.len()), 0);
+        for (field, column) in &written {
+            let text = parameter(field, column, &*field.value(record)?, options);
+            let text = text.map_err(|it| it.context(format_args!("column {}", field.column)))?;
+            count_bytes(&mut bytes, text.as_deref())?;
+            parameters.push(text);
+        }
+        let statement = *self.statements.entry(unchanged).or_insert_with(|| {
+            batch
+                .statements
+                .push((action, sql(action, &self.table, &written)));
+            batch.statements.len() - 1
+        });
+        batch.bytes += bytes;
         batch.changes.push(Change {
             record,
             statement,
             parameters,
+            table_id: self.table_id,
+            key_length: written.iter().take_while(|(field, _)| field.is_key).count(),
         });
         Ok(())
     }
@@ -260,29 +294,36 @@ fn parameter(
 }
 
 /// A statement with one parameter for each field. They have no casts, which would silently cut a text that is too long.
-fn sql(action: Action, table: &TableName, fields: &[&Field]) -> String {
-    let list = |is_key: Option<bool>, separator, item: fn(&Field, usize) -> String| {
-        let chosen =
-            (fields.iter().zip(1..)).filter(|(it, _)| is_key.is_none_or(|key| key == it.is_key));
-        let items: Vec<_> = chosen.map(|(field, number)| item(field, number)).collect();
+fn sql(action: Action, table: &TableName, columns: &[&(Field, Column)]) -> String {
+    type Choice = fn(&Field, &Column) -> bool;
+    let (all, keys): (Choice, Choice) = (|_, _| true, |field, _| field.is_key);
+    let assignable: Choice = |field, column| !field.is_key && !column.is_always_identity;
+    let list = |is_chosen: Choice, separator, item: fn(&Field, usize) -> String| {
+        let chosen = columns
+            .iter()
+            .zip(1..)
+            .filter(|((field, column), _)| is_chosen(field, column));
+        let items: Vec<_> = chosen
+            .map(|((field, _), number)| item(field, number))
+            .collect();
         items.join(separator)
     };
     let name = |field: &Field, _| field.column.to_string();
     let equation = |field: &Field, number| format!("{} = ${number}", field.column);
     let (condition, assignments) = (
-        list(Some(true), " AND ", equation),
-        list(Some(false), ", ", equation),
+        list(keys, " AND ", equation),
+        list(assignable, ", ", equation),
     );
     let insert = format!(
         "INSERT INTO {table} AS target ({}) OVERRIDING SYSTEM VALUE VALUES ({})",
-        list(None, ", ", name),
-        list(None, ", ", |_, number| format!("${number}")),
+        list(all, ", ", name),
+        list(all, ", ", |_, number| format!("${number}")),
     );
     match action {
         Action::Write(InsertMode::Insert) => insert,
         Action::Write(InsertMode::Upsert) => {
-            let key = list(Some(true), ", ", name);
-            match list(Some(false), ", ", |it, _| {
+            let key = list(keys, ", ", name);
+            match list(assignable, ", ", |it, _| {
                 format!("{0} = excluded.{0}", it.column)
             }) {
                 none if none.is_empty() => format!("{insert} ON CONFLICT ({key}) DO NOTHING"),

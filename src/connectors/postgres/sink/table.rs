@@ -16,7 +16,7 @@ use crate::postgres::connection::{literal, Connection, Row};
 const DESCRIBE: &str = "
     SELECT c.oid, c.relkind IN ('r', 'p', 'v', 'f') AND c.oid >= 16384,
         a.attname, a.attnotnull, a.attgenerated <> '', t.typcategory = 'A', e.typcategory, p.proname,
-        greatest(a.atttypmod, t.typtypmod)
+        greatest(a.atttypmod, t.typtypmod), a.attidentity = 'a'
     FROM pg_catalog.pg_class c
     LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
     LEFT JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
@@ -47,6 +47,8 @@ pub struct Column {
     pub target: Target,
     pub is_required: bool,
     pub is_generated: bool,
+    /// `GENERATED ALWAYS AS IDENTITY`: an insert can set it, but no update.
+    pub is_always_identity: bool,
 }
 
 impl Table {
@@ -97,6 +99,7 @@ fn column(row: &Row) -> Column {
         },
         is_required: row.flag(3),
         is_generated: row.flag(4),
+        is_always_identity: row.flag(9),
     }
 }
 

@@ -6,6 +6,23 @@ use klamm_connect::{java, Data, Decimal, Error, Result, Schema, Text, Type, Valu
 use super::time;
 use super::types::{bit_count, Meaning, Target, TargetKind};
 
+/// A schema can claim a length of millions of bits for a value without any bytes.
+const PADDING_MAX: usize = 65_536;
+/// A row's text can be many times as large as its record.
+const ROW_BYTES_MAX: usize = 256 * 1024 * 1024;
+
+/// Adds a text to the size of a row or of a part of it, and fails if that is too large.
+pub fn count_bytes(total: &mut usize, text: Option<&str>) -> Result<()> {
+    *total += text.map_or(0, str::len);
+    match *total <= ROW_BYTES_MAX {
+        true => Ok(()),
+        false => Err(Error::data(format!(
+            "the row has more than {} MiB as text",
+            ROW_BYTES_MAX >> 20
+        ))),
+    }
+}
+
 /// Encodes the values of one field.
 pub struct Encoder<'a> {
     pub schema: &'a Schema,
@@ -57,7 +74,7 @@ impl Encoder<'_> {
             (Value::Float64(number), _) if number.is_finite() => number.to_string(),
             (Value::Decimal(number), _) => number.to_string(),
             (Value::Bytes(bytes), _) if kind == TargetKind::Bytes => bytea(bytes),
-            (Value::Bytes(bytes), Meaning::Bits) => self.bits(bytes),
+            (Value::Bytes(bytes), Meaning::Bits) => self.bits(bytes)?,
             // Debezium has the text of types that it doesn't know as bytes.
             (Value::Bytes(bytes), _) => String::from_utf8(bytes.to_vec())
                 .map_err(|_| Error::data("the bytes aren't UTF-8, and the column isn't bytea"))?,
@@ -85,7 +102,7 @@ impl Encoder<'_> {
     }
 
     /// The bytes don't say how many zeros lead, so they fill the length of a column of bits, or else that of the schema.
-    fn bits(&self, bytes: &[u8]) -> String {
+    fn bits(&self, bytes: &[u8]) -> Result<String> {
         let digits: String = bytes.iter().rev().map(|it| format!("{it:08b}")).collect();
         let digits = digits.trim_start_matches('0');
         let length = match self.target.kind {
@@ -93,7 +110,12 @@ impl Encoder<'_> {
             _ => bit_count(self.schema),
         };
         let length = length.unwrap_or(usize::from(!bytes.is_empty()));
-        "0".repeat(length.saturating_sub(digits.len())) + digits
+        match length.saturating_sub(digits.len()) {
+            zeros @ ..=PADDING_MAX => Ok("0".repeat(zeros) + digits),
+            _ => Err(Error::data(format!(
+                "the bits would need more than {PADDING_MAX} leading zeros"
+            ))),
+        }
     }
 
     fn array(&self, items: &[Value]) -> Result<String> {
@@ -110,11 +132,15 @@ impl Encoder<'_> {
             },
             zone: self.zone,
         };
-        let elements = items.iter().map(|item| match encoder.text(item)? {
-            Some(inner) if is_nested => Ok(inner.into()),
-            text => Ok(quoted(text.as_deref())),
-        });
-        let elements: Vec<String> = elements.collect::<Result<_>>()?;
+        let (mut elements, mut bytes) = (Vec::<String>::new(), 0);
+        for item in items {
+            let text = encoder.text(item)?;
+            count_bytes(&mut bytes, text.as_deref())?;
+            elements.push(match text {
+                Some(inner) if is_nested => inner.into(),
+                text => quoted(text.as_deref()),
+            });
+        }
         Ok(format!("{{{}}}", elements.join(",")))
     }
 

@@ -1,9 +1,11 @@
 //! Runs a [`Batch`] in a transaction, without the rows that the database refuses.
 
+use std::collections::HashMap;
+
 use klamm_connect::{Error, Record, Result};
 
 use super::keys::InsertMode;
-use super::plan::{Action, Batch, Change};
+use super::plan::{Action, Batch};
 use crate::postgres::connection::{Connection, Pipeline, SqlError};
 
 /// A task that hangs in a transaction holds up its successor until the server ends it, after the first timeout. The
@@ -38,7 +40,8 @@ pub enum Refusal {
 
 #[derive(Default)]
 pub struct Outcome<'r> {
-    pub refused: Vec<(&'r Record, Refusal)>,
+    /// With their indices in [`Batch::changes`].
+    pub refused: Vec<(usize, Refusal)>,
     /// An update that has found no row.
     pub missed: Option<&'r Record>,
 }
@@ -82,16 +85,67 @@ async fn end(connection: &mut Connection, sql: &str) -> Result<bool> {
 }
 
 /// Makes the changes in their order. If none is refused, that takes one round trip.
-pub async fn apply<'r>(connection: &mut Connection, batch: &Batch<'r>) -> Result<Outcome<'r>> {
-    let (mut rest, mut window) = (&batch.changes[..], batch.changes.len());
-    let mut outcome = Outcome::default();
+pub async fn apply<'r>(
+    connection: &mut Connection,
+    batch: &Batch<'r>,
+    constraints: Constraints,
+) -> Result<Outcome<'r>> {
+    let (all, mut outcome) = (Vec::from_iter(0..batch.changes.len()), Outcome::default());
+    apply_some(connection, batch, &all, &mut outcome).await?;
+    if constraints == Constraints::Immediate {
+        retry(connection, batch, &mut outcome).await?;
+    }
+    Ok(outcome)
+}
+
+/// A change that was checked too early may have lacked only a later one, as a child lacks its parent. So refused changes
+/// are tried again for as long as that helps, except those that would undo a later change of their row.
+async fn retry<'r>(
+    connection: &mut Connection,
+    batch: &Batch<'r>,
+    outcome: &mut Outcome<'r>,
+) -> Result<()> {
+    let changes = batch.changes.iter().enumerate();
+    let last: HashMap<_, _> = changes
+        .filter_map(|(index, it)| Some((it.row()?, index)))
+        .collect();
+    let is_last = |index: usize| {
+        batch.changes[index]
+            .row()
+            .is_none_or(|row| last[&row] == index)
+    };
+    loop {
+        let count = outcome.refused.len();
+        // Backwards, which writes a chain of descendants in one round.
+        let mut again = Vec::new();
+        outcome.refused.retain(|(index, refusal)| {
+            let is_retried = matches!(refusal, Refusal::Database(_)) && is_last(*index);
+            again.extend(is_retried.then_some(*index));
+            !is_retried
+        });
+        again.reverse();
+        apply_some(connection, batch, &again, outcome).await?;
+        if outcome.refused.len() == count {
+            outcome.refused.sort_by_key(|(index, _)| *index);
+            return Ok(());
+        }
+    }
+}
+
+async fn apply_some<'r>(
+    connection: &mut Connection,
+    batch: &Batch<'r>,
+    indices: &[usize],
+    outcome: &mut Outcome<'r>,
+) -> Result<()> {
+    let (mut rest, mut window) = (indices, indices.len());
     while !rest.is_empty() {
         let attempt = &rest[..window.min(rest.len())];
         match connection.run(pipeline(batch, attempt)?).await {
             Ok(answer) => {
                 let counts = attempt.iter().zip(answer.counts.into_iter().skip(1));
-                for (change, _) in counts.filter(|(_, count)| *count == 0) {
-                    outcome.note_no_row(batch, change);
+                for (&index, _) in counts.filter(|(_, count)| *count == 0) {
+                    outcome.note_no_row(batch, index);
                 }
                 (rest, window) = (&rest[attempt.len()..], attempt.len() * 2);
             }
@@ -102,26 +156,25 @@ pub async fn apply<'r>(connection: &mut Connection, batch: &Batch<'r>) -> Result
                 // The changes before the refused one have been undone too. They are made again first.
                 window = error.completed - 1;
                 if window == 0 {
-                    outcome
-                        .refused
-                        .push((rest[0].record, Refusal::Database(error)));
+                    outcome.refused.push((rest[0], Refusal::Database(error)));
                     (rest, window) = (&rest[1..], WINDOW_AFTER_REFUSAL);
                 }
             }
             Err(error) => {
-                let failed = &attempt[error.completed.clamp(1, attempt.len()) - 1];
+                let failed = &batch.changes[attempt[error.completed.clamp(1, attempt.len()) - 1]];
                 let context = format!("can't write a record of {}", failed.record.topic);
                 return Err(Error::from(error).context(context));
             }
         }
     }
-    Ok(outcome)
+    Ok(())
 }
 
 impl<'r> Outcome<'r> {
-    fn note_no_row(&mut self, batch: &Batch<'r>, change: &Change<'r>) {
+    fn note_no_row(&mut self, batch: &Batch<'r>, index: usize) {
+        let change = &batch.changes[index];
         match batch.statements[change.statement].0 {
-            Action::Patch => self.refused.push((change.record, Refusal::NoRow)),
+            Action::Patch => self.refused.push((index, Refusal::NoRow)),
             Action::Write(InsertMode::Update) => self.missed = Some(change.record),
             _ => {}
         }
@@ -130,7 +183,7 @@ impl<'r> Outcome<'r> {
 
 /// A savepoint, the changes, and its release. Nothing relies on what an earlier transaction has prepared, so a pooler may
 /// give each one another session.
-fn pipeline(batch: &Batch<'_>, changes: &[Change<'_>]) -> Result<Pipeline, SqlError> {
+fn pipeline(batch: &Batch<'_>, indices: &[usize]) -> Result<Pipeline, SqlError> {
     let mut pipeline = Pipeline::default();
     let command = |pipeline: &mut Pipeline, sql| {
         pipeline.prepare("", sql)?;
@@ -138,7 +191,7 @@ fn pipeline(batch: &Batch<'_>, changes: &[Change<'_>]) -> Result<Pipeline, SqlEr
     };
     command(&mut pipeline, "SAVEPOINT attempt")?;
     let mut names = vec![String::new(); batch.statements.len()];
-    for change in changes {
+    for change in indices.iter().map(|&index| &batch.changes[index]) {
         let name = &mut names[change.statement];
         if name.is_empty() {
             *name = format!("klamm_{}", change.statement);

@@ -217,3 +217,87 @@ async fn names_and_values_stay_text() {
     reports.assert_rejected(&[(1, "two fields")]);
     assert_eq!(rows(&server, "sales.orders"), format!("1|x |{odd}"));
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn an_orphan_doesnt_take_children_that_precede_their_parents_with_it() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE a (id int PRIMARY KEY, note int REFERENCES a DEFERRABLE INITIALLY DEFERRED)",
+    );
+    let links = [
+        (2, "3"),
+        (1, "2"),
+        (5, "3"),
+        (9, "99"),
+        (3, "4"),
+        (4, "4"),
+        (5, "4"),
+    ];
+    let reports = write(
+        &server,
+        UPSERT,
+        links.map(|(id, parent)| note("a", id, parent)),
+    )
+    .await;
+    // The first record of row 5 must not overwrite the second.
+    assert_eq!(rows(&server, "a"), "1|2 2|3 3|4 4|4 5|4");
+    reports.assert_rejected(&[(2, "foreign key"), (3, "foreign key")]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn small_records_dont_become_huge_batches() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE a (bits text)");
+    let zeros = |id, length: &str| {
+        let schema = Schema::of(Type::Bytes).with_name("io.debezium.data.Bits");
+        let schema = schema.with_parameter("length", length);
+        to(
+            "a",
+            id,
+            row([("bits", schema, Value::Bytes(Default::default()))]),
+        )
+    };
+    let records = (0..200).map(|id| zeros(id, if id == 0 { "1000000" } else { "65536" }));
+    let reports = write(&server, "", records).await;
+    assert_eq!(
+        server.sql("SELECT count(*), count(DISTINCT xmin::text) FROM a"),
+        "199|2"
+    );
+    reports.assert_rejected(&[(0, "leading zeros")]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn an_identity_column_is_inserted_but_not_updated() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE a (id int PRIMARY KEY, serial int GENERATED ALWAYS AS IDENTITY, note text)",
+    );
+    let record = |serial: i32, note: &str| {
+        to(
+            "a",
+            1,
+            row([
+                ("serial", Schema::of(Type::Int32), serial.into()),
+                ("note", text(), note.into()),
+            ]),
+        )
+    };
+    let records = [
+        record(7, "a"),
+        record(8, "b"),
+        record(9, "__debezium_unavailable_value"),
+    ];
+    write(&server, UPSERT, records).await.assert_rejected(&[]);
+    assert_eq!(rows(&server, "a"), "1|7|b");
+    write(
+        &server,
+        &format!("{UPSERT} insert.mode=update"),
+        [record(8, "c")],
+    )
+    .await
+    .assert_rejected(&[]);
+    assert_eq!(rows(&server, "a"), "1|7|c");
+}
