@@ -2,6 +2,7 @@
 
 use klamm_connect::Result;
 
+use super::offset::Version;
 use super::pgoutput::Relation;
 use super::table::{Column, Definition};
 use super::types::DataType;
@@ -11,12 +12,13 @@ use crate::postgres::connection::{identifier, Connection, Row};
 const FIRST_USER_OID: u32 = 16_384;
 
 /// A table, as far as choosing among them needs.
+#[derive(Clone)]
 pub struct Listed {
     pub oid: u32,
     pub schema: String,
     pub name: String,
-    /// The table of which it is a partition, or itself.
-    pub root: u32,
+    /// The tables of which it is a partition, at any depth.
+    pub ancestors: Vec<u32>,
     /// Whether its rows are in partitions.
     pub is_partitioned: bool,
     pub is_logged: bool,
@@ -33,7 +35,8 @@ impl Listed {
 /// All tables of users, in the order of their OIDs.
 pub async fn list(connection: &mut Connection) -> Result<Vec<Listed>> {
     let sql = format!(
-        "SELECT c.oid, nspname, relname, coalesce(pg_partition_root(c.oid)::oid, c.oid), relkind = 'p', relpersistence = 'p',
+        "SELECT c.oid, nspname, relname, relkind = 'p', relpersistence = 'p',
+             (SELECT string_agg(relid::oid::text, ' ') FROM pg_partition_ancestors(c.oid) WHERE relid::oid <> c.oid),
              relreplident = 'f' OR EXISTS (
                  SELECT FROM pg_index WHERE indrelid = c.oid AND indimmediate
                      AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END),
@@ -46,9 +49,13 @@ pub async fn list(connection: &mut Connection) -> Result<Vec<Listed>> {
             oid: row.parse(0)?,
             schema: row.text(1).into(),
             name: row.text(2).into(),
-            root: row.parse(3)?,
-            is_partitioned: row.flag(4),
-            is_logged: row.flag(5),
+            is_partitioned: row.flag(3),
+            is_logged: row.flag(4),
+            ancestors: row
+                .text(5)
+                .split(' ')
+                .filter_map(|oid| oid.parse().ok())
+                .collect(),
             has_identity: row.flag(6),
             is_readable: row.flag(7),
         })
@@ -66,8 +73,9 @@ pub async fn describe(
     let sql = format!(
         "SELECT attname, atttypid, atttypmod, NOT (attnotnull OR typnotnull), pg_get_expr(adbin, adrelid), attgenerated <> '',
              format_type(atttypid, atttypmod) || coalesce(
-                 (SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname) FROM pg_collation WHERE oid = attcollation), '')
-         FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
+                 (SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname) FROM pg_collation WHERE oid = attcollation), ''),
+             a.xmin, (SELECT relfilenode FROM pg_class WHERE oid = {oid})
+         FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
          WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
     );
     let mut columns: Vec<Column> = Vec::new();
@@ -77,7 +85,11 @@ pub async fn describe(
             is_nullable: row.flag(3),
             default: row.get(4).map(Into::into),
             is_generated: row.flag(5),
-            sql_type: row.text(6).into(),
+            version: Version {
+                sql_type: row.text(6).into(),
+                xmin: row.parse(7)?,
+                file: row.parse(8)?,
+            },
             ..Column::new(row.text(0), data_type)
         });
     }

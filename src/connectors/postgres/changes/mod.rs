@@ -10,6 +10,7 @@
 
 mod catalog;
 mod events;
+mod history;
 mod keys;
 mod names;
 mod offset;
@@ -18,6 +19,7 @@ mod order;
 mod pgoutput;
 mod position;
 mod publication;
+mod published;
 mod server;
 mod slot;
 mod snapshot;
@@ -38,6 +40,7 @@ use klamm_connect::{
 };
 
 use events::Events;
+use history::History;
 use offset::{Offset, Stored};
 use options::{Options, SnapshotMode};
 use server::Server;
@@ -74,10 +77,12 @@ impl Source for PostgresSource {
         let options = Arc::new(Options::new(settings)?);
         let mut server = Server::connect(options.clone(), context).await?;
         let mut stored = stored_offset(&server, offsets)?;
-        let mut slot = SlotState::Missing;
+        let (mut slot, mut timeline) = (SlotState::Missing, None);
         if options.streams() {
             publication::prepare(&mut server).await?;
-            slot = slot::prepare(&mut server, &mut stored).await?;
+            let history = History::read(&server).await?;
+            slot = slot::prepare(&mut server, &history, &mut stored).await?;
+            timeline = Some(history.current);
         }
         let needs_snapshot = match (options.snapshot_mode, &stored) {
             (SnapshotMode::Never, _) => false,
@@ -102,6 +107,7 @@ impl Source for PostgresSource {
             (None, None, SlotState::At(lsn)) => Offset::at(lsn),
             (None, None, _) => Offset::at(slot::create(&mut server).await?),
         };
+        let offset = Offset { timeline, ..offset };
         let events = Events::new(options, offset, &uuid::Uuid::new_v4().to_string());
         Ok(PostgresSource {
             server,

@@ -1,4 +1,5 @@
-//! [`Offset`]: where to continue. It is stored in Debezium's form, with two more keys: `lsn_resume` and `snapshot_cursor`.
+//! [`Offset`]: where to continue. It is stored in Debezium's form, with more keys: `lsn_resume`, `snapshot_cursor`,
+//! `system_id` and `timeline`.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -44,6 +45,17 @@ pub struct Offset {
     pub last_commit: Option<Lsn>,
     /// When the current or last transaction was committed, in microseconds since 1970.
     pub time_us: i64,
+    /// Debezium doesn't store it.
+    pub timeline: Option<Timeline>,
+}
+
+/// The log that a position belongs to.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Timeline {
+    /// Chosen by `initdb`, and shared by standbys and physical backups.
+    pub system: u64,
+    /// A promotion or a recovery from an archive begins a new timeline.
+    pub number: u64,
 }
 
 /// A transaction of which some changes have been read.
@@ -74,6 +86,9 @@ pub struct Cursor {
     pub table: u32,
     /// The names of the columns by which it is sorted, with the OIDs of their types.
     pub columns: Vec<(String, u32)>,
+    /// One for each of those columns, if it is known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub versions: Vec<Version>,
     /// Whether it is sorted by a hash of those columns, since it has no key.
     pub hashed: bool,
     /// The key or hash of the last row.
@@ -82,8 +97,28 @@ pub struct Cursor {
     pub count: u64,
 }
 
+/// Shows whether a column's values or their order may have changed without a trace in the log.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Version {
+    /// The type and the collation, as in a cast.
+    pub sql_type: String,
+    /// The transaction that last altered the column.
+    pub xmin: u32,
+    /// The table's file, which a rewrite replaces. A partitioned table has 0.
+    pub file: u32,
+}
+
+impl Version {
+    /// `ALTER … TYPE … USING` both alters the column and rewrites the table. Either alone leaves the values as they are.
+    pub fn continues(&self, earlier: &Version) -> bool {
+        let has_same_file = self.file == earlier.file && self.file != 0;
+        self.sql_type == earlier.sql_type && (self.xmin == earlier.xmin || has_same_file)
+    }
+}
+
 /// An offset as Klamm or Debezium has stored it.
 #[derive(Debug, PartialEq)]
+#[expect(clippy::large_enum_variant, reason = "a task parses only one")]
 pub enum Stored {
     Resumable(Offset),
     /// Debezium was stopped during its snapshot, and doesn't record how far it had come.
@@ -144,6 +179,11 @@ impl Stored {
             kind,
             counts: counts.collect(),
         });
+        let system = offset.get("system_id").map(|id| {
+            let id = id.as_str().and_then(|it| it.parse().ok());
+            id.ok_or_else(|| invalid("system_id", "a string of digits"))
+        });
+        let timeline = system.transpose()?.zip(number("timeline")?);
         Ok(Stored::Resumable(Offset {
             // A transaction is committed after its changes, so a stream from one of them still has all of it.
             lsn: [last_commit, number("lsn_resume")?.map(Lsn)]
@@ -154,6 +194,7 @@ impl Stored {
             cursor: cursor.transpose()?,
             last_commit,
             time_us: offset.get("ts_usec").and_then(Json::as_i64).unwrap_or(0),
+            timeline: timeline.map(|(system, number)| Timeline { system, number }),
         }))
     }
 }
@@ -179,6 +220,11 @@ impl Offset {
         put("ts_usec", self.time_us.into());
         if let Some(last_commit) = self.last_commit {
             put("lsn_commit", last_commit.0.into());
+        }
+        if let Some(timeline) = self.timeline {
+            // As a number it would be rounded by many readers of JSON.
+            put("system_id", timeline.system.to_string().into());
+            put("timeline", timeline.number.into());
         }
         if self.lsn > last {
             put("lsn_resume", self.lsn.0.into());

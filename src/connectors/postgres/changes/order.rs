@@ -47,17 +47,24 @@ impl Order {
 
     /// For the table in which a snapshot was interrupted.
     pub fn resume(definition: &Definition, cursor: &Cursor) -> Result<Order> {
-        let column = |(name, type_oid): &(String, u32)| {
+        let column = |(index, (name, type_oid)): (usize, &(String, u32))| {
+            let earlier = cursor.versions.get(index);
             let column = definition
                 .columns
                 .iter()
                 .find(|it| it.name == *name && it.data_type.declared.0 == *type_oid);
             column
+                .filter(|it| earlier.is_none_or(|earlier| it.version.continues(earlier)))
                 .cloned()
                 .ok_or_else(|| changed(definition, &format!("its column {name}")))
         };
         Ok(Order {
-            columns: cursor.columns.iter().map(column).collect::<Result<_>>()?,
+            columns: cursor
+                .columns
+                .iter()
+                .enumerate()
+                .map(column)
+                .collect::<Result<_>>()?,
             is_hashed: cursor.hashed,
         })
     }
@@ -71,6 +78,7 @@ impl Order {
         Cursor {
             table,
             columns,
+            versions: self.columns.iter().map(|it| it.version.clone()).collect(),
             hashed: self.is_hashed,
             key,
             count,
@@ -161,7 +169,7 @@ impl Order {
 }
 
 fn cast(value: &str, column: &Column) -> String {
-    format!("{value}::{}", column.sql_type)
+    format!("{value}::{}", column.version.sql_type)
 }
 
 /// The error for a table whose rows can no longer be compared with the cursor.

@@ -66,7 +66,8 @@ impl Position {
     fn advance(&mut self, place: Place, kind: &'static str) -> bool {
         self.received = Some(place);
         match &mut self.offset.partial {
-            Some(partial) if place <= partial.place => return false,
+            // A transaction that opens with a logical message begins at that message's place.
+            Some(partial) if place <= partial.place && partial.kind != "BEGIN" => return false,
             Some(partial) => (partial.place, partial.kind) = (place, kind),
             None => {}
         }

@@ -5,39 +5,49 @@ use std::collections::BTreeSet;
 use klamm_connect::{Error, Result};
 
 use super::catalog::{self, Listed};
-use super::options::{Options, PublicationMode};
+use super::options::{Options, PublicationMode, SnapshotMode};
+use super::published::Published;
 use super::server::Server;
 use crate::postgres::connection::{identifier, literal};
 
 /// How many tables a message names.
 const NAMED_TABLES_MAX: usize = 10;
 
-/// Creates or changes the publication as `publication.autocreate.mode` says, and warns of what won't be streamed.
+/// By their codes in `skipped.operations`, in the order of the columns of `pg_publication`.
+const OPERATIONS: [(&str, &str); 4] = [
+    ("c", "insert"),
+    ("u", "update"),
+    ("d", "delete"),
+    ("t", "truncate"),
+];
+
+/// Creates or changes the publication as `publication.autocreate.mode` says. One that is refused isn't left behind.
 pub async fn prepare(server: &mut Server) -> Result<()> {
-    let (options, tables) = (
-        server.options.clone(),
-        catalog::list(&mut server.connection).await?,
-    );
+    server.connection.query("BEGIN").await?;
+    set_up(server).await?;
+    Ok(server.connection.query("COMMIT").await.map(drop)?)
+}
+
+/// Does that in the caller's transaction, and warns of the tables that won't be streamed.
+pub async fn set_up(server: &mut Server) -> Result<()> {
+    let options = server.options.clone();
+    let tables = catalog::list(&mut server.connection).await?;
     if let Some(statement) = plan(server, &tables).await? {
         let outcome = server.connection.query(&statement).await;
         outcome.map_err(|error| Error::from(error).context("can't set up the publication"))?;
     }
-    let sql =
-        "SELECT format('%I.%I', schemaname, tablename)::regclass::oid FROM pg_publication_tables
-               WHERE pubname = $1 AND has_schema_privilege(schemaname, 'USAGE')";
-    let rows = server
-        .connection
-        .query_with(sql, &[Some(&options.publication)])
-        .await?;
-    let published = rows
-        .iter()
-        .map(|row| row.parse(0))
-        .collect::<Result<BTreeSet<u32>, _>>()?;
+    check_operations(server).await?;
+    let published = Published::read(&mut server.connection, &options).await?;
     let captured = captured(&options, &tables)?;
-    let missing = captured.iter().filter(|it| {
-        !it.is_partitioned && !published.contains(&it.oid) && !published.contains(&it.root)
-    });
-    if let Some(names) = enumerate(missing.copied()) {
+    let mut missing = Vec::new();
+    for &table in &captured {
+        let carriers = published.carriers(table, &tables);
+        check_carriers(&options, table, &carriers)?;
+        if carriers.is_empty() {
+            missing.push(table);
+        }
+    }
+    if let Some(names) = enumerate(missing.into_iter()) {
         server.context.warn(&format!(
             "the publication {} doesn't have {names}, whose changes are not read",
             options.publication
@@ -50,8 +60,62 @@ pub async fn prepare(server: &mut Server) -> Result<()> {
     Ok(())
 }
 
+/// The server silently leaves out the operations that a publication lacks.
+async fn check_operations(server: &mut Server) -> Result<()> {
+    let options = &server.options;
+    let sql = "SELECT pubinsert, pubupdate, pubdelete, pubtruncate FROM pg_publication WHERE pubname = $1";
+    let (mut lacking, mut wanted) = (Vec::new(), Vec::new());
+    for row in server
+        .connection
+        .query_with(sql, &[Some(&options.publication)])
+        .await?
+    {
+        for (column, (code, name)) in OPERATIONS.into_iter().enumerate() {
+            let (is_published, is_needed) = (row.flag(column), !options.skips(code));
+            lacking.extend((is_needed && !is_published).then_some(code));
+            wanted.extend((is_needed || is_published).then_some(name));
+        }
+    }
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    Err(Error::fatal(format!(
+        "the publication lacks operations that aren't skipped: run ALTER PUBLICATION {} SET (publish = '{}'), \
+         or add {} to skipped.operations",
+        identifier(&options.publication),
+        wanted.join(","),
+        lacking.join(",")
+    )))
+}
+
+/// The tables under whose names a table's changes come must be read if it is.
+fn check_carriers(options: &Options, table: &Listed, carriers: &[&Listed]) -> Result<()> {
+    let has_snapshot = options.snapshot_mode != SnapshotMode::Never
+        && options.snapshots(&table.schema, &table.name)?;
+    let mut unread = Vec::new();
+    for &carrier in carriers {
+        let is_read = match has_snapshot {
+            true => options.snapshots(&carrier.schema, &carrier.name)?,
+            false => options.captures(&carrier.schema, &carrier.name)?,
+        };
+        unread.extend((!is_read).then_some(carrier));
+    }
+    let Some(names) = enumerate(unread.iter().copied()) else {
+        return Ok(());
+    };
+    let via_root = !table.ancestors.contains(&unread[0].oid);
+    Err(Error::fatal(format!(
+        "the server sends the changes of {}.{} as those of {names}, which the connector's lists leave out: change the lists, \
+         or set publish.via.partition.root={via_root} and, if the publication exists, run ALTER PUBLICATION {} SET \
+         (publish_via_partition_root = {via_root})",
+        table.schema,
+        table.name,
+        identifier(&options.publication)
+    )))
+}
+
 /// The statement that sets up the publication, if one is needed.
-pub async fn plan(server: &mut Server, tables: &[Listed]) -> Result<Option<String>> {
+async fn plan(server: &mut Server, tables: &[Listed]) -> Result<Option<String>> {
     let (options, name) = (&server.options, identifier(&server.options.publication));
     let sql = format!(
         "SELECT puballtables, prrelid FROM pg_publication p LEFT JOIN pg_publication_rel ON prpubid = p.oid WHERE pubname = {}",
@@ -71,7 +135,7 @@ pub async fn plan(server: &mut Server, tables: &[Listed]) -> Result<Option<Strin
             } else if oids == existing.iter().filter_map(|row| row.parse(1).ok()).collect() {
                 return Ok(None);
             }
-            check_identities(options, tables.iter().filter(|it| oids.contains(&it.oid) || oids.contains(&it.root)))?;
+            check_identities(options, tables.iter().filter(|it| oids.contains(&it.oid) || it.ancestors.iter().any(|oid| oids.contains(oid))))?;
             let list = wanted.iter().map(|it| format!("ONLY {}", it.sql_name())).collect::<Vec<_>>().join(", ");
             Ok(Some(match existing.is_empty() {
                 true => format!("CREATE PUBLICATION {name} FOR TABLE {list} {with}"),
@@ -104,13 +168,10 @@ fn captured<'a>(options: &Options, tables: &'a [Listed]) -> Result<Vec<&'a Liste
 
 /// Truncates are always published, so that `skipped.operations` can be changed from its default later.
 fn with_clause(options: &Options) -> String {
-    let operations = [("c", "insert"), ("u", "update"), ("d", "delete")]
+    let operations = OPERATIONS
         .into_iter()
-        .filter(|(code, _)| !options.skips(code));
-    let operations: Vec<_> = operations
-        .map(|(_, name)| name)
-        .chain(["truncate"])
-        .collect();
+        .filter(|&(code, _)| code == "t" || !options.skips(code));
+    let operations: Vec<_> = operations.map(|(_, name)| name).collect();
     let via_root = if options.publishes_via_root {
         ", publish_via_partition_root = true"
     } else {

@@ -2,6 +2,7 @@
 
 use klamm_connect::{Error, Result};
 
+use super::history::History;
 use super::offset::{Lsn, Offset};
 use super::options::{Options, SnapshotMode, FOREVER};
 use super::server::{Server, LOG_END};
@@ -41,9 +42,15 @@ pub async fn state(server: &mut Server) -> Result<SlotState> {
 
 /// Checks that the slot continues at the offset. If it doesn't, `snapshot.mode` may allow forgetting the offset. Without an
 /// offset nothing can be missed, so an invalidated slot is dropped.
-pub async fn prepare(server: &mut Server, offset: &mut Option<Offset>) -> Result<SlotState> {
+pub async fn prepare(
+    server: &mut Server,
+    history: &History,
+    offset: &mut Option<Offset>,
+) -> Result<SlotState> {
     let gap = match offset {
-        Some(offset) => gap(server, offset.lsn).await?,
+        Some(offset) => history
+            .divergence(offset)
+            .or(gap(server, offset.lsn).await?),
         None => None,
     };
     if let Some(gap) = gap {

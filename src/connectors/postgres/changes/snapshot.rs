@@ -10,6 +10,7 @@ use super::offset::{Cursor, Lsn};
 use super::options::FOREVER;
 use super::order::Order;
 use super::pgoutput::Cell;
+use super::published::Published;
 use super::server::{Server, LOG_END};
 use super::slot::{self, Purpose, SlotState};
 use super::table::Table;
@@ -28,6 +29,7 @@ pub struct Snapshot {
     xid: i64,
     /// The tables that are left.
     tables: VecDeque<Listed>,
+    published: Published,
     /// `None` before the first row and after the last.
     reading: Option<Reading>,
 }
@@ -72,12 +74,10 @@ impl Snapshot {
             "SAVEPOINT unlocked; SELECT {LOG_END}, txid_snapshot_xmax(txid_current_snapshot())"
         );
         let row = session.query(&sql).await?.pop().unwrap_or(Row(Vec::new()));
-        let mut tables = VecDeque::new();
-        for table in catalog::list(&mut session).await? {
-            if options.snapshots(&table.schema, &table.name)? {
-                tables.push_back(table);
-            }
-        }
+        let published = Published::read(&mut session, &options).await?;
+        let tables = published
+            .snapshot_tables(&options, &catalog::list(&mut session).await?)?
+            .into();
         let (lsn, xid) = (lsn.unwrap_or(row.parse(0)?), row.parse(1)?);
         Ok(Snapshot {
             lsn,
@@ -85,6 +85,7 @@ impl Snapshot {
             time_us: now_ns() / 1000,
             xid,
             tables,
+            published,
             reading: None,
         })
     }
@@ -175,9 +176,10 @@ impl Snapshot {
             listed.sql_name()
         );
         self.lock(listed, &source).await?;
-        let table = events.table(
-            catalog::describe(&mut self.session, listed.oid, &listed.schema, &listed.name).await?,
-        )?;
+        let mut definition =
+            catalog::describe(&mut self.session, listed.oid, &listed.schema, &listed.name).await?;
+        self.published.narrow(listed.oid, &mut definition);
+        let table = events.table(definition)?;
         let (order, condition) = match cursor {
             None => (Order::choose(&table), "true".into()),
             Some(cursor) => Order::resume(&table.definition, cursor).map(|order| {
@@ -201,8 +203,9 @@ impl Snapshot {
             .map(|number| number.to_string())
             .collect();
         let sql = format!(
-            "SELECT {} FROM {source} WHERE {condition} ORDER BY {}",
+            "SELECT {} FROM {source} WHERE {condition} AND ({}) ORDER BY {}",
             selected.join(", "),
+            self.published.row_filter(listed.oid),
             sorted.join(", ")
         );
         self.session.begin_query(&sql)?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use klamm_connect::{Data, Error, Field, Result, Schema, Struct, Text, Type, Value};
 
 use super::events::schemas::Schemas;
+use super::offset::Version;
 use super::options::{OnFailure, Options};
 use super::pgoutput::Cell;
 use super::types::{self, Codec, DataType};
@@ -29,8 +30,7 @@ pub struct Column {
     /// As an SQL expression.
     pub default: Option<String>,
     pub is_generated: bool,
-    /// The type and the collation, for a cast.
-    pub sql_type: String,
+    pub version: Version,
 }
 
 impl Definition {
@@ -48,7 +48,7 @@ impl Column {
             is_nullable: true,
             default: None,
             is_generated: false,
-            sql_type: String::new(),
+            version: Version::default(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use klamm_connect::{ConfigError, Error, Result, Sandbox, Settings, TaskContext};
+use klamm_connect::{ConfigError, Error, ErrorKind, Result, Sandbox, Settings, TaskContext};
 
 use super::options::{Options, SnapshotMode};
 use super::server::Server;
@@ -60,20 +60,14 @@ async fn logs_enough(server: &mut Server) -> Result<()> {
 
 /// Tries it in a transaction that is rolled back, since the rights that it takes differ between versions and hosters.
 async fn may_publish(server: &mut Server) -> Result<()> {
-    let tables = catalog::list(&mut server.connection).await?;
-    let Some(statement) = publication::plan(server, &tables).await? else {
-        return Ok(());
-    };
-    match server
+    server
         .connection
-        .query(&format!(
-            "BEGIN; SET LOCAL lock_timeout = '1s'; {statement}; ROLLBACK"
-        ))
-        .await
-    {
-        Err(error) if !error.is_retriable() => {
-            Err(Error::from(error).context("can't set up the publication"))
-        }
-        _ => Ok(()),
+        .query("BEGIN; SET LOCAL lock_timeout = '1s'")
+        .await?;
+    let outcome = publication::set_up(server).await;
+    server.connection.query("ROLLBACK").await?;
+    match outcome {
+        Err(error) if error.kind() == ErrorKind::Retriable => Ok(()),
+        outcome => outcome,
     }
 }

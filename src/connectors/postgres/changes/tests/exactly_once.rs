@@ -269,3 +269,44 @@ async fn a_snapshot_whose_key_has_changed_refuses_to_continue() {
     server.sql("ALTER TABLE items ALTER id TYPE text");
     task.assert_fails("its column id has changed").await;
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_snapshot_continues_only_if_its_rows_have_the_same_order() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE items (id text PRIMARY KEY); INSERT INTO items SELECT generate_series(1, 99)",
+    );
+    for change in [
+        r#"text COLLATE "en-x-icu""#,
+        r#"text COLLATE "en-x-icu" USING reverse(id)"#,
+    ] {
+        let mut task = Task::new(&server, &[("max.batch.size", "3")]);
+        for harmless in [
+            "VACUUM FULL items",
+            "ALTER TABLE items ALTER id SET STATISTICS 5",
+            "SELECT",
+        ] {
+            task.read(task.records.len() + 1).await;
+            task.stop();
+            server.sql(harmless);
+        }
+        server.sql(&format!("ALTER TABLE items ALTER id TYPE {change}"));
+        task.assert_fails("its column id has changed").await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_message_that_opens_a_transaction_is_written_once() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE items (id int PRIMARY KEY)");
+    let mut task = Task::new(&server, &[("max.batch.size", "1")]);
+    task.step().await;
+    server.sql("SELECT pg_logical_emit_message(true, 'outbox', 'x'); INSERT INTO items VALUES (1)");
+    for (index, expected) in ["m", "c"].into_iter().enumerate() {
+        task.read(index + 1).await;
+        assert_eq!(operation(&task.records[index]), Some(expected));
+        task.stop();
+    }
+}

@@ -68,6 +68,7 @@ fn an_offset_within_a_snapshot_keeps_its_form() {
     let cursor = Cursor {
         table: 16390,
         columns: vec![("id".into(), 23)],
+        versions: Vec::new(),
         hashed: false,
         key: vec!["7".into()],
         count: 1,

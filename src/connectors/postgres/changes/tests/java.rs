@@ -23,8 +23,11 @@ const UNLIKE: (&str, &str) = (
     r"public\.large\.(blobs?|dates), public.keys.SECRET",
 );
 
+/// Debezium's snapshot has the rows of a partitioned table twice: as its own, and as those of its partitions.
+const ONLY_PARTITIONS: (&str, &str) = ("table.exclude.list", "public.parts");
+
 const CONFIGS: [&[(&str, &str)]; 5] = [
-    &[],
+    &[ONLY_PARTITIONS],
     &[
         ("decimal.handling.mode", "string"),
         ("time.precision.mode", "connect"),
@@ -39,6 +42,7 @@ const CONFIGS: [&[(&str, &str)]; 5] = [
         // Debezium counts a message under a name that has the address of a Java object.
         ("message.prefix.exclude.list", "out.*"),
         UNLIKE,
+        ONLY_PARTITIONS,
     ],
     &[
         ("decimal.handling.mode", "double"),
@@ -51,6 +55,7 @@ const CONFIGS: [&[(&str, &str)]; 5] = [
         ("topic.delimiter", "-"),
         ("schema.exclude.list", "later"),
         UNLIKE,
+        ONLY_PARTITIONS,
     ],
     &[
         ("time.precision.mode", "nanoseconds"),

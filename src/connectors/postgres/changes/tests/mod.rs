@@ -3,6 +3,7 @@
 mod exactly_once;
 mod formats;
 mod java;
+mod publications;
 mod setup;
 mod slots;
 mod values;

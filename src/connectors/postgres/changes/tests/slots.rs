@@ -166,3 +166,33 @@ async fn each_snapshot_mode_reads_what_it_promises() {
     assert_eq!(never.summary(), ["c 2", "d 1"]);
     assert_eq!(always.summary(), ["r 1", "c 2", "d 1", "r 2"]);
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_server_with_another_history_is_fatal() {
+    let mut server = PostgreSql::start();
+    let mut task = started(&server, &[]).await;
+    release_slot(&server, &mut task).await;
+    // A recovery begins a new timeline, here after the offset.
+    server.sql("ALTER SYSTEM SET restore_command = 'false'");
+    server.write("recovery.signal", "");
+    server.restart();
+    server.sql("INSERT INTO items VALUES (2)");
+    task.read(2).await;
+    task.stop();
+    server.sql("INSERT INTO items VALUES (3)");
+
+    // As if the task had read as far on the old timeline, on a sibling, or on another server.
+    let offsets = task.offsets.clone();
+    for (key, value, cause) in [
+        ("timeline", serde_json::json!(1), "left timeline 1"),
+        ("timeline", 3.into(), "doesn't descend from"),
+        ("system_id", "1".into(), "system identifier"),
+    ] {
+        task.offsets[0].1.insert(key.into(), value);
+        task.assert_fails(cause).await;
+        task.offsets = offsets.clone();
+    }
+    task.read(3).await;
+    assert_eq!(task.summary(), ["r 1", "c 2", "c 3"]);
+}

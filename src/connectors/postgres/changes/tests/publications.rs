@@ -1,0 +1,102 @@
+//! The snapshot reads what the publication has, and a publication that would lose changes is refused.
+
+use super::*;
+
+const PARTITIONED: &str = "
+    CREATE TABLE o (id int PRIMARY KEY) PARTITION BY RANGE (id);
+    CREATE TABLE low PARTITION OF o FOR VALUES FROM (0) TO (10);
+    CREATE TABLE high PARTITION OF o FOR VALUES FROM (10) TO (99) PARTITION BY RANGE (id);
+    CREATE TABLE teens PARTITION OF high FOR VALUES FROM (10) TO (20);
+    INSERT INTO o VALUES (1), (11)";
+
+fn tables(task: &Task) -> Vec<&str> {
+    let topics = task.records.iter().map(|it| &*it.topic);
+    topics
+        .map(|it| it.trim_start_matches("db.public."))
+        .collect()
+}
+
+async fn assert_refused(task: &mut Task, cause: &str) {
+    let errors = PostgresSource::validate(&task.settings(), &task.sandbox).await;
+    assert!(
+        errors.iter().any(|it| it.to_string().contains(cause)),
+        "{errors:?}"
+    );
+    task.assert_fails(cause).await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_partitioned_table_is_read_at_one_level() {
+    let server = PostgreSql::start();
+    server.sql(PARTITIONED);
+    for (via_root, expected) in [("true", ["o"; 3]), ("false", ["low", "teens", "low"])] {
+        let keys = [
+            ("publish.via.partition.root", via_root),
+            ("publication.name", via_root),
+            ("slot.name", via_root),
+        ];
+        let mut once = Task::new(&server, &keys);
+        once.set("snapshot.mode", "initial_only");
+        once.step().await;
+        assert_eq!(tables(&once), expected[..2]);
+
+        let mut task = Task::new(&server, &keys);
+        task.step().await;
+        server.sql("INSERT INTO o VALUES (2); DELETE FROM o WHERE id = 2");
+        task.read(3).await;
+        assert_eq!(tables(&task)[..3], expected);
+        assert_eq!(task.summary()[..3], ["r 1", "r 11", "c 2"]);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn changes_under_a_name_that_isnt_captured_are_refused() {
+    let server = PostgreSql::start();
+    server.sql(PARTITIONED);
+    let mut task = Task::new(&server, &[("table.include.list", "public.o")]);
+    assert_refused(&mut task, "public.o as those of public.low, public.teens").await;
+    // No publication has been left behind that would ignore the key.
+    task.set("publish.via.partition.root", "true");
+    task.step().await;
+    assert_eq!(tables(&task), ["o", "o"]);
+    task.set("table.include.list", "public.teens");
+    assert_refused(&mut task, "public.teens as those of public.o").await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_publication_that_lacks_an_operation_is_refused() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1)");
+    let mut task = Task::new(&server, &[("skipped.operations", "u,d")]);
+    task.step().await;
+    task.set("skipped.operations", "t");
+    let remedy =
+        r#"ALTER PUBLICATION "dbz_publication" SET (publish = 'insert,update,delete,truncate')"#;
+    assert_refused(&mut task, remedy).await;
+    server.sql(&format!("{remedy}; DELETE FROM items"));
+    task.read(2).await;
+    assert_eq!(task.summary(), ["r 1", "d 1"]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_snapshot_has_only_the_published_rows_and_columns() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE t (withheld text, id int PRIMARY KEY); INSERT INTO t SELECT 'x', unnest('{1,2,3,4,50}'::int[]);
+         CREATE PUBLICATION dbz_publication FOR TABLE t (id) WHERE (id < 3 OR id < 10)",
+    );
+    let mut task = Task::new(&server, &[("max.batch.size", "2")]);
+    while task.is_in_snapshot() {
+        task.stop();
+        task.read(task.records.len() + 1).await;
+    }
+    server.sql("INSERT INTO t VALUES ('x', 51), ('x', 5)");
+    task.read(5).await;
+    assert_eq!(task.summary(), ["r 1", "r 2", "r 3", "r 4", "c 5"]);
+    let schema = &task.records[4].value.schema;
+    assert!(task.records.iter().all(|it| it.value.schema == *schema));
+}
