@@ -70,9 +70,9 @@ impl Snapshot {
                     .await?,
             );
         }
-        let sql = format!(
-            "SAVEPOINT unlocked; SELECT {LOG_END}, txid_snapshot_xmax(txid_current_snapshot())"
-        );
+        // Early releases of PostgreSQL 12 take only one statement at a time in a replication session.
+        session.query("SAVEPOINT unlocked").await?;
+        let sql = format!("SELECT {LOG_END}, txid_snapshot_xmax(txid_current_snapshot())");
         let row = session.query(&sql).await?.pop().unwrap_or(Row(Vec::new()));
         let published = Published::read(&mut session, &options).await?;
         let tables = published
@@ -239,9 +239,11 @@ impl Snapshot {
     /// snapshot would find it empty. The task then starts again with a new snapshot.
     async fn lock(&mut self, listed: &Listed, source: &str) -> Result<()> {
         let (oid, name) = (listed.oid, literal(&listed.sql_name()));
+        self.session.query("ROLLBACK TO unlocked").await?;
+        let locking = format!("SELECT FROM {source} LIMIT 0");
+        self.session.query(&locking).await.map_err(sort_error)?;
         let sql = format!(
-            "ROLLBACK TO unlocked; SELECT FROM {source} LIMIT 0;
-             SELECT FROM pg_class WHERE oid IN (SELECT {oid}::oid UNION SELECT relid FROM pg_partition_tree({oid}::oid))
+            "SELECT FROM pg_class WHERE oid IN (SELECT {oid}::oid UNION SELECT relid FROM pg_partition_tree({oid}::oid))
                  AND (relfilenode <> pg_relation_filenode(oid) OR {name}::regclass <> {oid}::oid)"
         );
         match self
