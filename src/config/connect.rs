@@ -23,7 +23,7 @@ section! {
         listen: List = List::from("127.0.0.0/8, ::1".to_owned()),
         /// The hosts that they may connect to.
         hosts: List = List::from("*".to_owned()),
-        /// Directories for `${file:…}` and `${directory:…}`, besides `files` in the data directory.
+        /// Directories for `${file:…}` and `${directory:…}`, besides `secrets` in the data directory.
         secret_directories: List = List::default(),
         /// Environment variables for `${env:…}`. A name that ends with `*` is a prefix.
         secret_variables: List = List::default(),

@@ -8,6 +8,9 @@ pub const TASKS_PER_CONNECTOR_MAX: usize = 128;
 pub const NAME_BYTES_MAX: usize = 200;
 /// Of a config as JSON.
 pub const CONFIG_BYTES_MAX: usize = 128 << 10;
+pub const CONFIG_KEYS_MAX: usize = 1_000;
+/// The transforms and predicates of a connector.
+pub const TRANSFORMS_MAX: usize = 100;
 /// A longer cause of a failure is cut off in the status.
 pub const TRACE_BYTES_MAX: usize = 2 << 10;
 /// The topics that are tracked for a connector. It may use more.

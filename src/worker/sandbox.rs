@@ -8,6 +8,8 @@ use klamm_connect::{Access, AddressRules, Directories, Sandbox};
 
 /// In the data directory. Relative paths begin there.
 const HOME: &str = "files";
+/// The same for placeholders. It isn't `files`, where every connector may write.
+const SECRETS_HOME: &str = "secrets";
 
 /// The sandbox of tasks, and the sources of placeholders. It creates nothing.
 pub fn from_config(config: &Config) -> Result<(Sandbox, Providers), ConfigError> {
@@ -16,6 +18,10 @@ pub fn from_config(config: &Config) -> Result<(Sandbox, Providers), ConfigError>
     for (key, directory) in connect.directories() {
         check_harmless(config, &home, directory)
             .map_err(|reason| ConfigError::value(key, reason))?;
+    }
+    for directory in &connect.secret_directories.0 {
+        check_unwritable(config, &home, Path::new(directory))
+            .map_err(|reason| ConfigError::value("connect.secret_directories", reason))?;
     }
     let allow = |all: Directories, list: &List, access| {
         list.0.iter().fold(all, |all, path| all.with(path, access))
@@ -30,7 +36,7 @@ pub fn from_config(config: &Config) -> Result<(Sandbox, Providers), ConfigError>
         .dialing(rules("connect.hosts", &connect.hosts)?);
     let providers = Providers {
         files: Sandbox::new(allow(
-            Directories::new(home),
+            Directories::new(home.with_file_name(SECRETS_HOME)),
             &connect.secret_directories,
             Access::Read,
         )),
@@ -70,6 +76,26 @@ fn check_harmless(config: &Config, home: &Path, directory: &Path) -> Result<(), 
         .into_iter()
         .find(|(_, file)| file.is_some_and(is_inside));
     exposed.map_or(Ok(()), |(what, _)| exposes(what))
+}
+
+/// One user's sink could otherwise change the values in another's config, such as the host that gets a password.
+fn check_unwritable(config: &Config, home: &Path, secrets: &Path) -> Result<(), String> {
+    let resolved = resolve(secrets);
+    let writable = config
+        .connect
+        .write_directories
+        .0
+        .iter()
+        .map(|it| resolve(Path::new(it)));
+    let overlaps = |other: &PathBuf| other.starts_with(&resolved) || resolved.starts_with(other);
+    match writable.chain([home.to_owned()]).find(overlaps) {
+        Some(other) => Err(format!(
+            "has {}, but connectors may write to {}",
+            secrets.display(),
+            other.display()
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Resolves the links in as much of the path as exists.
@@ -117,5 +143,24 @@ mod tests {
         for directory in ["node/data/files/in", "node/database", "elsewhere"] {
             assert_eq!(refusal(directory), None);
         }
+    }
+
+    #[test]
+    fn no_connector_may_write_where_placeholders_read() {
+        let is_refused = |secrets: &str| {
+            let mut config = Config::default();
+            config.node.data_dir = "/klamm/data".into();
+            config.connect.write_directories = "/klamm/shared/out".to_owned().into();
+            config.connect.secret_directories = secrets.to_owned().into();
+            from_config(&config).is_err()
+        };
+        assert!([
+            "/klamm/shared",
+            "/klamm/shared/out/keys",
+            "/klamm/data/files"
+        ]
+        .into_iter()
+        .all(is_refused));
+        assert!(!is_refused("/klamm/shared/keys"));
     }
 }

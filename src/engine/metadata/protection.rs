@@ -4,7 +4,7 @@ use super::alter_configs::Configs;
 use super::config_catalogue::{CLEANUP_POLICY, MAX_MESSAGE_BYTES};
 use super::internal_topics::{is_private_name, InternalTopic, Partitions};
 use super::{BrokerDefaults, CleanupPolicy, Refusal, Topic, TopicConfig};
-use klamm_model::{ErrorCode, SchemaRules, TopicId};
+use klamm_model::{ErrorCode, SchemaRules, TopicId, SCHEMAS_TOPIC};
 
 /// The least time that tombstones are kept, and that the clocks of two nodes may differ: an hour.
 const MARGIN_MS_MIN: i64 = 60 * 60 * 1000;
@@ -78,6 +78,10 @@ pub(super) fn check_configs(
         [&Configs::new(), now, wanted].map(|configs| TopicConfig::resolve(configs, defaults));
     if wanted.schema_rules != now.schema_rules && wanted.schema_rules != SchemaRules::default() {
         return refuse("no schema validation, since its records name no schema".into());
+    }
+    // Schemas move with the records that need them.
+    if wanted.mirror_source.is_some() && name != SCHEMAS_TOPIC {
+        return refuse("to stay writable for the brokers, so it can't be a mirror".into());
     }
     let mut minimums = minimums(&default).into_iter();
     match minimums.find(|it| (it.value)(&wanted) < it.least.min((it.value)(&now))) {

@@ -89,7 +89,7 @@ impl Call<'_> {
     }
 
     fn owns(&self, connector: &Connector) -> bool {
-        connector.owner.principal == self.caller.principal
+        connector.owner.is(&self.caller, &self.worker.host.broker)
     }
 
     fn rights_to_read(&self, connector: &Connector) -> &'static [Operation] {

@@ -13,7 +13,7 @@ use serde_json::json;
 use super::body::{self, Entries, NewConnector};
 use super::call::{event, no_connector};
 use super::{bad_request, conflict, ok, Answer, Call};
-use crate::limits::{CONFIG_BYTES_MAX, NAME_BYTES_MAX};
+use crate::limits::{CONFIG_BYTES_MAX, CONFIG_KEYS_MAX, NAME_BYTES_MAX, TRANSFORMS_MAX};
 use crate::state::{Connector, Definition, Kind, Pin, State, Target};
 use crate::task::Owner;
 use crate::Worker;
@@ -126,11 +126,7 @@ impl Call<'_> {
         config: Config,
         old: Option<&Connector>,
     ) -> Result<Checked, HttpError> {
-        if json!(config).to_string().len() > CONFIG_BYTES_MAX {
-            return Err(bad_request(format!(
-                "The config is larger than {CONFIG_BYTES_MAX} bytes"
-            )));
-        }
+        check_size(&config).map_err(bad_request)?;
         let connector = self.class_of(&config)?;
         let stored = old.map(|old| old.config.clone()).unwrap_or_default();
         let prepared = check_name(&config).and_then(|()| {
@@ -190,10 +186,29 @@ async fn complete(worker: Arc<Worker>, definition: Definition, runs_here: bool) 
     }
 }
 
+fn check_size(config: &Config) -> Result<(), String> {
+    let aliases = |key| config.get(key).map_or(0, |list| list.split(',').count());
+    if json!(config).to_string().len() > CONFIG_BYTES_MAX {
+        Err(format!(
+            "The config is larger than {CONFIG_BYTES_MAX} bytes"
+        ))
+    } else if config.len() > CONFIG_KEYS_MAX {
+        Err(format!("The config has more than {CONFIG_KEYS_MAX} keys"))
+    } else if aliases("transforms") + aliases("predicates") > TRANSFORMS_MAX {
+        Err(format!(
+            "The config has more than {TRANSFORMS_MAX} transforms and predicates"
+        ))
+    } else {
+        Ok(())
+    }
+}
+
 fn check_name(config: &Config) -> Result<(), Vec<ConfigError>> {
     let refuse = |message: &str| Err(vec![ConfigError::new("name", message)]);
     match config.get("name") {
         Some(name) if name.trim().is_empty() => refuse("must not be empty"),
+        // The parsed config is trimmed, so it would share the offsets of another connector.
+        Some(name) if name.trim() != name => refuse("must not begin or end with a space"),
         Some(name) if name.contains(char::is_control) => {
             refuse("must not contain control characters")
         }

@@ -48,9 +48,16 @@ impl Redactor {
         Redactor { secrets }
     }
 
-    pub fn text(&self, text: &str) -> String {
-        let hide = |text: String, secret: &String| text.replace(secret, HIDDEN);
-        self.secrets.iter().fold(text.to_owned(), hide)
+    /// Searches only the original text, since a secret may be part of `[hidden]` itself.
+    pub fn text(&self, mut text: &str) -> String {
+        let mut shown = String::new();
+        while let Some(first) = text.chars().next() {
+            let secret = self.secrets.iter().find(|it| text.starts_with(*it));
+            let (part, rest) = text.split_at(secret.map_or(first.len_utf8(), String::len));
+            shown.push_str(if secret.is_some() { HIDDEN } else { part });
+            text = rest;
+        }
+        shown
     }
 
     pub fn error(&self, error: &Error) -> Error {

@@ -186,3 +186,9 @@ fn messages_lose_their_secrets_but_do_not_reveal_that_one_equals_a_visible_value
         r#"postgres [hidden] "[hidden]" [hidden]"#
     );
 }
+
+#[test]
+fn the_replacement_of_a_secret_is_not_searched_again() {
+    let redactor = Redactor::new(["[hid", "den]"].map(String::from), &config(&[]));
+    assert_eq!(redactor.text("é [hid"), "é [hidden]");
+}

@@ -111,7 +111,8 @@ impl Gauges for LocalTask {
     fn detail(&self) -> String {
         let values = values_in_words(&self.values());
         match &lock(&self.report).status {
-            Some((_, _, Some(trace))) => format!("{values} last failure: {trace}")
+            // The cause may name topics and files, which not everybody who lists actors may know.
+            Some((_, _, Some(_))) => format!("{values} has failed; see its status")
                 .trim_start()
                 .to_owned(),
             Some((_, Activity::Paused, _)) => "paused".to_owned(),

@@ -225,3 +225,70 @@ fn secrets_are_used_but_never_shown() {
         "{seen}"
     );
 }
+
+#[test]
+fn a_later_user_of_the_same_name_owns_nothing() {
+    let node = secured(&[
+        ("alice", Operation::Write, Resource::CLUSTER),
+        ("alice", Operation::All, Resource::topic("lines")),
+    ]);
+    let status = |method| {
+        request_as(
+            &node,
+            "alice",
+            method,
+            "/connectors/a/config",
+            &file_source("input", "lines"),
+        )
+        .0
+    };
+    assert_eq!(status("PUT"), 201);
+    assert!(Connect::of(&node)
+        .klamm(&["user", "delete", "alice", "--keep-acls"])
+        .status()
+        .unwrap()
+        .success());
+    create_user(&mut wire(&node), "alice", PASSWORD);
+    assert_eq!(
+        request_as(&node, "alice", "GET", "/connectors", &Value::Null),
+        (200, "[]".into())
+    );
+    assert_eq!(status("PATCH"), 403);
+}
+
+#[test]
+fn configs_that_would_reach_others_or_stall_the_node_are_refused() {
+    let node = start_node(&[]);
+    let (connect, config) = (Connect::of(&node), file_source("input", "lines"));
+    let refusal = |name: &str, config: &Value| {
+        let (status, answer) =
+            connect.request("PUT", &format!("/connectors/{name}/config"), config);
+        assert_eq!(status, 400, "{answer}");
+        answer.to_string()
+    };
+    assert!(refusal("a%20", &config).contains("end with a space"));
+    let many_keys = (0..1_000).fold(config.clone(), |all, key| with(all, &key.to_string(), 1));
+    assert!(refusal("a", &many_keys).contains("more than 1000 keys"));
+    assert!(
+        refusal("a", &with(config.clone(), "transforms", "t,".repeat(100)))
+            .contains("more than 100 transforms")
+    );
+    append(&node.data_dir().join("files/names"), "topic=lines\n");
+    assert!(refusal("a", &with(config.clone(), "topic", "${file:names:topic}")).contains("names"));
+
+    connect.apply("a", &config);
+    let mirror = connect
+        .klamm(&[
+            "topic",
+            "alter",
+            CONNECT_TOPIC,
+            "--config",
+            "klamm.mirror.source=x",
+        ])
+        .output()
+        .unwrap();
+    assert!(
+        String::from_utf8_lossy(&mirror.stderr).contains("can't be a mirror"),
+        "{mirror:?}"
+    );
+}

@@ -52,19 +52,20 @@ fn a_failed_task_stays_so_until_it_is_restarted() {
     let node = start_node(&[]);
     let (connect, files) = (Connect::of(&node), node.data_dir().join("files"));
     append(&files.join("a"), "1\n");
-    append(&files.join("names"), "topic=a\n");
+    let names = node.data_dir().join("secrets/names");
+    append(&names, "topic=a\n");
     connect.start(
         "a",
         &with(file_source("a", ""), "topic", "${file:names:topic}"),
     );
-    std::fs::remove_file(files.join("names")).unwrap();
+    std::fs::remove_file(&names).unwrap();
     connect.ok("POST", "/connectors/a/tasks/0/restart", &Value::Null);
     assert!(connect
         .await_failure("a")
         .starts_with("topic: can't read names"));
     assert_eq!(wire(&node).actor("connector_task", "a-0").state, "offline");
 
-    append(&files.join("names"), "topic=b\n");
+    append(&names, "topic=b\n");
     connect.act("a", "pause");
     connect.act("a", "resume");
     connect.start("other", &file_source("a", "other"));
