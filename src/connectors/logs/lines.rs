@@ -11,6 +11,9 @@ use regex::Regex;
 
 use super::charset::{Charset, CR, LF};
 
+/// Fewer NUL bytes at the beginning of a file are data, such as the id of a schema.
+const HOLE_BYTES_MIN: usize = 8;
+
 /// The longest character of any encoding, in bytes.
 const CHARACTER_BYTES_MAX: usize = 4;
 
@@ -156,11 +159,14 @@ impl Splitter<'_> {
         if bytes[..self.index].iter().all(|byte| is_zero(&byte)) {
             // A program that writes without O_APPEND keeps its position when its file is truncated.
             let hole = bytes[self.index..].iter().take_while(is_zero).count();
-            self.skip(self.index + hole - hole % charset.width());
+            let text = self.index + hole - hole % charset.width();
+            if text >= HOLE_BYTES_MIN {
+                self.skip(text);
+            }
             if self.index == 0 {
                 self.index = Encoding::for_bom(bytes).map_or(0, |(_, len)| len);
             }
-            return match (charset.width(), &bytes[self.split.end..]) {
+            return match (charset.width(), &bytes[text..]) {
                 (1, [1..=255, 0, _, 0, ..]) | (_, [0xff, 0xfe, 0, 0, ..]) => {
                     Err(Flaw::WideEncoding)
                 }

@@ -161,6 +161,14 @@ fn the_hole_that_a_truncation_leaves_is_skipped() {
 }
 
 #[test]
+fn a_few_nul_bytes_at_the_beginning_are_data() {
+    assert_eq!(
+        read_all(b"\0\0\0\0\x01one\n".to_vec(), &[]),
+        ["\0\0\0\0\x01one"]
+    );
+}
+
+#[test]
 fn an_entry_ends_at_the_next_start_or_after_the_timeout() {
     let home = Home::new();
     home.append(
