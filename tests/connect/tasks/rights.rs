@@ -204,6 +204,7 @@ fn a_deleted_user_stops_the_task_even_if_the_name_is_given_to_another() {
     site.connect
         .ok("POST", "/connectors/c/tasks/0/restart", &Value::Null);
     assert_fails(&site, "User:alice was deleted");
+    site.connect.ok("DELETE", "/connectors/c", &Value::Null);
     apply(&site, &site.source("t", json!({})));
     site.connect.await_tasks("c", "RUNNING");
 }
