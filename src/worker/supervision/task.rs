@@ -208,7 +208,7 @@ struct Attempt {
 }
 
 impl Attempt {
-    /// Placeholders are resolved anew, so that a restart picks up a changed password. The error contains no secret.
+    /// Placeholders are resolved at each start, so that a restart picks up a changed password. The error contains no secret.
     async fn run(self) -> Result<()> {
         let (worker, connector) = (self.worker.clone(), self.order.connector.clone());
         let (config, redactor) = worker.parse(&connector.config)?;

@@ -73,7 +73,7 @@ pub const KEYS: &[Key] = &[
     Key::boolean("extended.headers.enabled", "Whether records have the headers __debezium.context.*.").default("true"),
     Key::integer("heartbeat.interval.ms", 0, INT_MAX, "How often a heartbeat is written. 0 is never.").default("0"),
     Key::string("heartbeat.action.query", "A statement to run with each heartbeat."),
-    Key::integer("max.batch.size", 1, INT_MAX, "A batch ends once it has so many records, or 512.").default("2048"),
+    Key::integer("max.batch.size", 1, INT_MAX, "A batch ends once it has this many records, or 512.").default("2048"),
 
     Key::choice("lsn.flush.mode", &["connector", "connector_and_driver"], "Both advance the slot, also while the tables are quiet."),
     Key::boolean("flush.lsn.source", UNSUPPORTED).default("true").only_default(),

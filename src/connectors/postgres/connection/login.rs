@@ -20,7 +20,7 @@ use super::{Connection, Reader, SqlError};
 
 /// How long a login may take in all.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
-/// A host that answers none of so many TCP probes at this interval is gone.
+/// A host that answers none of this many TCP probes at this interval is gone.
 const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 const PROBES: u32 = 3;
 /// `pg_hba.conf` has no entry for this kind of connection.

@@ -1,6 +1,6 @@
 //! [`Planner`]: turns the records of one batch into statements with parameters.
 //!
-//! It looks up the tables anew for each batch, so it follows what others do to them.
+//! It looks up the tables again for each batch, so it follows what others do to them.
 
 use std::collections::HashMap;
 
@@ -14,7 +14,7 @@ use super::table::{self, Column, Table};
 use super::text::{count_bytes, Encoder};
 use crate::postgres::connection::Connection;
 
-/// A batch ends once its parameters have so many bytes.
+/// A batch ends once its parameters have this many bytes.
 const BATCH_BYTES: usize = 8 * 1024 * 1024;
 
 /// What a batch does to the tables.

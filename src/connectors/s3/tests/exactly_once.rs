@@ -103,7 +103,7 @@ async fn through_kills_zombies_changed_configs_and_compaction() {
 }
 
 #[tokio::test]
-async fn a_recreated_topic_starts_anew_and_replaces_no_file() {
+async fn a_recreated_topic_starts_over_and_replaces_no_file() {
     let (bucket, old) = (Bucket::default(), partition("orders", 0));
     let new = TopicPartition {
         topic_id: 2,

@@ -1,3 +1,5 @@
+//! The sink, called directly, with a bucket in memory and with MinIO.
+
 mod bucket;
 mod exactly_once;
 mod files;

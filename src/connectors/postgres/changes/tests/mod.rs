@@ -116,7 +116,7 @@ impl Task {
         self.commit(batch);
     }
 
-    /// Runs until there are so many records.
+    /// Runs until there are this many records.
     async fn read(&mut self, count: usize) {
         let began = std::time::Instant::now();
         while self.records.len() < count {

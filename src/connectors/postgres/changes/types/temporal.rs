@@ -7,7 +7,7 @@ use super::{semantic, Codec};
 const MICROS_PER_SECOND: i64 = 1_000_000;
 const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
 const DIGITS_MAX: usize = 6;
-/// The Gregorian calendar repeats after 400 years. Its cycles begin on 1 March of year 0, so many days before 1970.
+/// The Gregorian calendar repeats after 400 years. Its cycles begin on 1 March of year 0, this many days before 1970.
 const DAYS_PER_CYCLE: i64 = 146_097;
 const DAYS_BEFORE_1970: i64 = 719_468;
 const DAYS_PER_MONTH: f64 = 365.25 / 12.0;

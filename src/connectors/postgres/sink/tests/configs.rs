@@ -1,3 +1,5 @@
+//! JDBC URLs, and the configs that are refused.
+
 use super::*;
 use crate::postgres::connection::SslMode;
 

@@ -1,3 +1,5 @@
+//! The sink, called directly, with a real PostgreSQL.
+
 mod configs;
 mod exactly_once;
 mod rows;
