@@ -1,7 +1,7 @@
 //! `klamm.LogSource`, and the reading of files that it shares with [`crate::file`].
 //!
-//! [`tail`] makes all decisions: which file is which after a rotation, and what to read next. [`lines`] splits what was read.
-//! [`reader`] gives them a clock and real files.
+//! `tail` makes all decisions: which file is which after a rotation, and what to read next. `lines` splits what was read.
+//! `reader` gives them a clock and real files.
 
 mod charset;
 pub(crate) mod config;

@@ -1,7 +1,7 @@
 //! The S3 sink: writes each record to exactly one file in a bucket.
 //!
-//! A task collects the records of each partition in a [`Batch`] of open files, at the paths that the [`Layout`] gives
-//! them. When the batch is complete, the partition's [`Journal`] commits all of its files at once, and publishes them.
+//! A task collects the records of each partition in a `Batch` of open files, at the paths that the `Layout` gives
+//! them. When the batch is complete, the partition's `Journal` commits all of its files at once, and publishes them.
 
 mod batch;
 mod format;

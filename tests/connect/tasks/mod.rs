@@ -41,10 +41,13 @@ impl Site {
 
 impl Site<Cluster> {
     fn start_cluster() -> Site<Cluster> {
-        Site::new(|common| {
+        let site = Site::new(|common| {
             let cluster = Cluster::start_with(3, |_, _, address| address.to_owned(), common);
             (Connect::of_cluster(&cluster), cluster.bootstrap(), cluster)
-        })
+        });
+        site.runtime
+            .block_on(site.brokers.await_all_active(&site.client));
+        site
     }
 }
 

@@ -143,7 +143,7 @@ impl Cluster {
     }
 
     /// Waits until no node is fenced.
-    async fn await_all_active(&self, client: &Client) {
+    pub async fn await_all_active(&self, client: &Client) {
         let count = self.nodes.len();
         let are_active = |known: &[DescribeClusterBroker]| {
             known.iter().filter(|broker| !broker.is_fenced).count() == count

@@ -1,7 +1,7 @@
 //! The PostgreSQL sink: writes each record to a table exactly once.
 //!
-//! The [`Planner`] turns each record into one statement with parameters. A batch of them is sent in one round trip and
-//! in the order of the records, in a transaction that also advances the [`Offsets`].
+//! The `Planner` turns each record into one statement with parameters. A batch of them is sent in one round trip and
+//! in the order of the records, in a transaction that also advances the `Offsets`.
 
 mod fields;
 mod keys;
