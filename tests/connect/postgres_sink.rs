@@ -34,7 +34,7 @@ fn produce(connect: &Connect, round: i32) {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn each_record_is_one_row_or_a_dead_letter_through_kills() {
-    let (mut cluster, mut database) = (Cluster::start(), PostgreSql::start());
+    let (mut cluster, mut database) = (Cluster::start().when_active(), PostgreSql::start());
     // The default slows the tasks down, so that the faults strike while they write.
     database
         .sql("CREATE TABLE numbers (n int CHECK (n <> 700), pause text DEFAULT pg_sleep(0.001))");

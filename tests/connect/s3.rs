@@ -42,7 +42,7 @@ fn busy_node(connect: &Connect) -> BrokerId {
 #[test]
 #[ignore = "needs MinIO"]
 fn each_record_is_in_one_file_through_kills_and_changes() {
-    let (mut cluster, mut store) = (Cluster::start(), Minio::start());
+    let (mut cluster, mut store) = (Cluster::start().when_active(), Minio::start());
     let connect = Connect::of_cluster(&cluster);
     connect.create_topic("orders", PARTITIONS);
     let mut config = json!({

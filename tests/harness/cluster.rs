@@ -90,6 +90,17 @@ impl Cluster {
         addresses.iter().map(|it| it.parse().unwrap()).collect()
     }
 
+    /// Blocks until no node is fenced. A node listens a moment before that.
+    pub fn when_active(self) -> Cluster {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build();
+        runtime
+            .unwrap()
+            .block_on(async { self.await_all_active(&self.client().await).await });
+        self
+    }
+
     pub fn nodes(&self) -> &[Node] {
         &self.nodes
     }

@@ -11,6 +11,8 @@ async fn nothing_is_lost_or_doubled() {
     const PARTITIONS: i32 = 3;
     let (mut sources, mut targets) = (Cluster::start(), Cluster::start());
     let (source, target) = (sources.client().await, targets.client().await);
+    sources.await_all_active(&source).await;
+    targets.await_all_active(&target).await;
     create(&source, "orders", PARTITIONS, &[]).await;
     let mirror = Mirror::new(&sources.kafka_bootstrap(), &targets.bootstrap(), "orders");
     let faults = spawn_blocking(move || {

@@ -29,6 +29,7 @@ fn start_cluster(settings: &[(&str, &str)]) -> Cluster {
         |_, _, address| address.into(),
         &[settings, &[FEW_PARTITIONS]].concat(),
     )
+    .when_active()
 }
 
 /// The config of a connector that copies the lines of a file to a topic.

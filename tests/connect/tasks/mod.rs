@@ -41,13 +41,11 @@ impl Site {
 
 impl Site<Cluster> {
     fn start_cluster() -> Site<Cluster> {
-        let site = Site::new(|common| {
-            let cluster = Cluster::start_with(3, |_, _, address| address.to_owned(), common);
+        Site::new(|common| {
+            let cluster =
+                Cluster::start_with(3, |_, _, address| address.to_owned(), common).when_active();
             (Connect::of_cluster(&cluster), cluster.bootstrap(), cluster)
-        });
-        site.runtime
-            .block_on(site.brokers.await_all_active(&site.client));
-        site
+        })
     }
 }
 
