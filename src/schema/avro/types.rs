@@ -43,7 +43,7 @@ pub enum Kind {
     Record(Record),
 }
 
-/// In the order of [`PRIMITIVES`].
+/// In the order of `PRIMITIVES`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Primitive {
     Null,

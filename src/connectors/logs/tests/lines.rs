@@ -162,10 +162,7 @@ fn the_hole_that_a_truncation_leaves_is_skipped() {
 
 #[test]
 fn a_few_nul_bytes_at_the_beginning_are_data() {
-    assert_eq!(
-        read_all(b"\0\0\0\0\x01one\n".to_vec(), &[]),
-        ["\0\0\0\0\x01one"]
-    );
+    assert_eq!(read_all(b"\0\0\0\0\x01one\n", &[]), ["\0\0\0\0\x01one"]);
 }
 
 #[test]
