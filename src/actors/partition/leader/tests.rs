@@ -42,6 +42,9 @@ pub(super) const WAIT_MAX: Duration = Duration::from_secs(10);
 /// Leaders that share an arbiter.
 const LEADERS: i32 = 4;
 
+/// More than any test sends at once, so that no leader refuses a message as overloaded.
+const MAILBOX_CAPACITY: usize = 64;
+
 pub(crate) const NODE: BrokerId = BrokerId(1);
 const NOW: Timestamp = Timestamp(1);
 
@@ -183,7 +186,7 @@ fn lead_among(
     let handle = PartitionHandle::new(
         id,
         &"orders".parse().unwrap(),
-        16,
+        MAILBOX_CAPACITY,
         &registry,
         &LogLeases::default(),
         &Arc::default(),
