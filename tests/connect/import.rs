@@ -1,20 +1,12 @@
 //! `klamm connect import`, from a real worker of Kafka Connect.
 
-use std::fs::{self, OpenOptions};
-use std::io::Write;
-use std::net::SocketAddr;
-use std::path::Path;
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::fs;
 
-use klamm_harness::node::free_address;
-use klamm_harness::process::Process;
-use klamm_harness::{eventually, http, Connect, Node};
+use klamm_harness::connect::{append, start_java_worker};
+use klamm_harness::{eventually, Connect, Node};
 use serde_json::json;
 
 use crate::command_line::{stderr, stdout};
-
-const JAVA_START_MAX: Duration = Duration::from_secs(180);
 
 #[test]
 #[ignore = "needs Java"]
@@ -22,8 +14,8 @@ fn connectors_of_apache_kafka_continue_at_their_positions() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name).display().to_string();
     let node = Node::start_with(&[("KLAMM__CONNECT__WRITE_DIRECTORIES", &path(""))]);
-    let (connect, java) = (Connect::of(&node), free_address());
-    let mut worker = start_worker(directory.path(), &node, java.parse().unwrap());
+    let (mut worker, java) = start_java_worker(directory.path(), &node);
+    let (connect, java) = (Connect::of(&node), java.to_string());
     let at_java = |args: &[&str]| stdout(&connect, &[args, &["--url", &java]].concat());
     let create = |name: &str, config: serde_json::Value| {
         fs::write(
@@ -34,7 +26,7 @@ fn connectors_of_apache_kafka_continue_at_their_positions() {
         at_java(&["apply", &path("config.json")]);
     };
     for name in ["a", "b"] {
-        append(&path(name), "one\n");
+        append(path(name), "one\n");
         connect.create_topic(name, 1);
         create(
             name,
@@ -75,7 +67,7 @@ fn connectors_of_apache_kafka_continue_at_their_positions() {
     stdout(&connect, &import("b"));
 
     for name in ["a", "b"] {
-        append(&path(name), "two\n");
+        append(path(name), "two\n");
         let values = Vec::from_iter(
             connect
                 .await_records(name, 2)
@@ -85,27 +77,4 @@ fn connectors_of_apache_kafka_continue_at_their_positions() {
         assert_eq!(values, ["one", "two"]);
     }
     await_copy("one\ntwo\n");
-}
-
-fn start_worker(directory: &Path, node: &Node, address: SocketAddr) -> Process {
-    let mut command = Command::new("tests/connect/servers/java-worker.sh");
-    command
-        .arg(directory)
-        .arg(&node.kafka)
-        .arg(address.to_string());
-    let (mut worker, began) = (Process::start(command, true), Instant::now());
-    while !matches!(http::request(address, "GET", "/health", ""), Ok((200, _))) {
-        assert!(
-            worker.is_running() && began.elapsed() < JAVA_START_MAX,
-            "{}",
-            worker.log()
-        );
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    worker
-}
-
-fn append(path: &str, text: &str) {
-    let file = OpenOptions::new().create(true).append(true).open(path);
-    file.unwrap().write_all(text.as_bytes()).unwrap();
 }

@@ -1,6 +1,9 @@
 //! Manages connectors through the REST API, and reads and writes their topics. All of it blocks.
 
+use std::fs::{self, File};
+use std::io::Write;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -10,10 +13,14 @@ use klamm_client::{
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use serde_json::{json, Value};
 
+use crate::node::free_address;
+use crate::process::Process;
 use crate::{binary, http, Cluster, Node, WAIT_MAX};
 
 pub const STRING_CONVERTER: &str = "org.apache.kafka.connect.storage.StringConverter";
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The first start downloads Kafka.
+const JAVA_START_MAX: Duration = Duration::from_secs(300);
 
 /// The addresses of a node or a cluster, which stay valid while nodes are killed and restarted.
 #[derive(Clone)]
@@ -215,6 +222,31 @@ impl Connect {
             .expect("a runtime starts")
             .block_on(async { work(&Client::connect(&*self.bootstrap).await?).await })
     }
+}
+
+/// Appends to a file. Creates it and its directory if they are missing.
+pub fn append(file: impl AsRef<Path>, contents: impl AsRef<[u8]>) {
+    let directory = file.as_ref().parent().expect("it is in a directory");
+    fs::create_dir_all(directory).expect("the directory is created");
+    let file = File::options().append(true).create(true).open(file);
+    let written = file.and_then(|mut file| file.write_all(contents.as_ref()));
+    written.expect("the file is written");
+}
+
+/// Starts a worker of Kafka Connect that uses this node, and returns it with the address of its REST API. Its config is
+/// `worker.properties` in the directory.
+pub fn start_java_worker(directory: &Path, node: &Node) -> (Process, SocketAddr) {
+    let address = free_address();
+    let mut command = Command::new("tests/connect/servers/java-worker.sh");
+    command.arg(directory).args([&node.kafka, &address]);
+    let (mut worker, began) = (Process::start(command, true), Instant::now());
+    let address = address.parse().expect("it is an address");
+    while !matches!(http::request(address, "GET", "/health", ""), Ok((200, _))) {
+        let may_start = worker.is_running() && began.elapsed() < JAVA_START_MAX;
+        assert!(may_start, "{}", worker.log());
+        std::thread::sleep(5 * POLL_INTERVAL);
+    }
+    (worker, address)
 }
 
 /// Continues to the end when it has enough, so that a test sees duplicates.

@@ -12,7 +12,7 @@
 //! | [`small_disks`] | disks that are full or fail |
 //! | [`security`] | certificates, users and logins |
 //! | [`http`] | a client of the HTTP listener |
-//! | [`connect`] | manages connectors, and reads and writes their topics |
+//! | [`connect`] | manages connectors and their topics and files, and starts Java's worker |
 //! | [`wire`], [`requests`], [`batches`] | a client that sees every byte |
 //! | [`raw_cluster`], [`raw_producer`] | that client for several nodes, and for transactions |
 //! | [`transaction_log`] | a partition with transactions, as its markers and its leader describe it |

@@ -1,12 +1,12 @@
 //! The connectors for files and syslog.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use klamm_harness::connect::STRING_CONVERTER;
+use klamm_harness::connect::{append, STRING_CONVERTER};
 use klamm_harness::node::free_address;
 use klamm_harness::{binary, Connect, Node};
 use serde_json::{json, Value};
@@ -16,15 +16,6 @@ fn files_of(node: &Node) -> PathBuf {
     let directory = node.data_dir().join("files");
     fs::create_dir_all(&directory).unwrap();
     directory
-}
-
-fn append(path: &Path, text: impl AsRef<[u8]>) {
-    let mut file = OpenOptions::new()
-        .create(true)
-        .append(true)
-        .open(path)
-        .unwrap();
-    file.write_all(text.as_ref()).unwrap();
 }
 
 fn with_strings(mut config: Value) -> Value {
@@ -65,10 +56,7 @@ fn each_line_of_rotating_logs_arrives_once_although_the_node_is_killed() {
             "scan.interval.ms": "5", "batch.size": "100",
         })),
     );
-    append(
-        &files.join("first.log"),
-        "the start position is committed\n",
-    );
+    append(files.join("first.log"), "the start position is committed\n");
     connect.await_records("logs", 1);
 
     let mut written = Vec::new();
@@ -107,7 +95,7 @@ fn each_line_of_rotating_logs_arrives_once_although_the_node_is_killed() {
 fn a_task_that_has_failed_at_a_line_continues_there_with_a_corrected_config() {
     let node = Node::start();
     let connect = Connect::of(&node);
-    append(&files_of(&node).join("in.txt"), b"one\r\ngr\xf6\xdfe\r\n");
+    append(files_of(&node).join("in.txt"), b"one\r\ngr\xf6\xdfe\r\n");
     connect.create_topic("lines", 1);
     let mut config = with_strings(
         json!({ "connector.class": "FileStreamSource", "file": "in.txt", "topic": "lines" }),
@@ -197,7 +185,7 @@ fn the_file_source_gives_the_lines_of_java_and_continues_at_its_offset() {
 #[ignore = "needs util-linux"]
 fn the_example_sends_logs_through_files_and_syslog() {
     let logs = tempfile::tempdir().unwrap();
-    append(&logs.path().join("a b.log"), b"one\r\n\r\ntwo\xff\nthree\n");
+    append(logs.path().join("a b.log"), b"one\r\n\r\ntwo\xff\nthree\n");
     let mut example = Command::new("examples/logs/run");
     let output = example
         .arg(logs.path())

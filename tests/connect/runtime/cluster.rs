@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use klamm::model::{BrokerId, CONNECT_TOPIC};
+use klamm_harness::connect::append;
 use klamm_harness::{eventually, Connect, NODES};
 use serde_json::{json, Value};
 
-use super::{append, file_source, start_cluster, wire, with};
+use super::{file_source, start_cluster, wire, with};
 
 /// The node of each connector whose task is running.
 fn places(connect: &Connect) -> BTreeMap<String, String> {
@@ -37,7 +38,7 @@ fn only_the_tasks_of_a_lost_node_move_and_no_line_is_lost_or_doubled() {
     let mut lines = Vec::new();
     let mut write_lines = || {
         let new = Vec::from_iter((lines.len()..lines.len() + 1_000).map(|it| it.to_string()));
-        append(&file, &(new.join("\n") + "\n"));
+        append(&file, new.join("\n") + "\n");
         lines.extend(new);
     };
     write_lines();
@@ -136,8 +137,8 @@ fn a_local_connector_stays_on_its_node_and_every_node_answers_for_it() {
     let [first, second, third] = NODES.map(|node| Connect::of(cluster.node(node)));
     for node in NODES {
         append(
-            &cluster.node(node).data_dir().join("files/input"),
-            &format!("{node}\n"),
+            cluster.node(node).data_dir().join("files/input"),
+            format!("{node}\n"),
         );
     }
     let config = file_source("input", "lines");

@@ -6,8 +6,6 @@ mod security;
 mod supervision;
 mod upgrade;
 
-use std::fs;
-use std::io::Write;
 use std::path::Path;
 
 use klamm_harness::connect::STRING_CONVERTER;
@@ -40,13 +38,6 @@ fn file_source(file: impl AsRef<Path>, topic: &str) -> Value {
 fn with(mut config: Value, key: &str, value: impl Into<Value>) -> Value {
     config[key] = value.into();
     config
-}
-
-/// Creates the file and its directory if they are missing.
-fn append(file: &Path, text: &str) {
-    fs::create_dir_all(file.parent().unwrap()).unwrap();
-    let file = fs::File::options().append(true).create(true).open(file);
-    file.unwrap().write_all(text.as_bytes()).unwrap();
 }
 
 fn wire(node: &Node) -> Wire {

@@ -2,19 +2,15 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
-use klamm_harness::node::free_address;
-use klamm_harness::process::Process;
+use klamm_harness::connect::{append, start_java_worker};
 use klamm_harness::{http, Connect, WAIT_MAX};
 use serde_json::{json, Value};
 
-use super::{append, file_source, start_node, wire, with};
+use super::{file_source, start_node, wire, with};
 
 const MORE: &str = "…";
-/// The first run downloads it.
-const JAVA_START_MAX: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Copy, PartialEq)]
@@ -36,26 +32,8 @@ fn klamm_passes_the_cases() {
 #[test]
 #[ignore = "needs Java"]
 fn apache_kafka_passes_the_cases() {
-    let (node, files, address) = (
-        start_node(&[]),
-        tempfile::tempdir().unwrap(),
-        free_address(),
-    );
-    let mut command = Command::new("tests/connect/servers/java-worker.sh");
-    command.arg(files.path()).args([&node.kafka, &address]);
-    let (mut worker, address, began) = (
-        Process::start(command, true),
-        address.parse().unwrap(),
-        Instant::now(),
-    );
-    while !matches!(http::request(address, "GET", "/health", ""), Ok((200, _))) {
-        assert!(
-            worker.is_running() && began.elapsed() < JAVA_START_MAX,
-            "{}",
-            worker.log()
-        );
-        std::thread::sleep(POLL_INTERVAL);
-    }
+    let (node, files) = (start_node(&[]), tempfile::tempdir().unwrap());
+    let (_worker, address) = start_java_worker(files.path(), &node);
     run_cases(Implementation::Java, address, files.path());
 }
 

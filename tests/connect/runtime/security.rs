@@ -5,12 +5,13 @@ use klamm::model::{
     Acl, ErrorCode, Operation, Principal, Resource, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC,
 };
 use klamm::protocol::create_acls;
+use klamm_harness::connect::append;
 use klamm_harness::node::free_address;
 use klamm_harness::security::create_user;
 use klamm_harness::{batches, eventually, http, Connect, Node};
 use serde_json::{json, Value};
 
-use super::{append, file_source, start_node, wire, with};
+use super::{file_source, start_node, wire, with};
 
 const PASSWORD: &str = "correct-horse";
 
@@ -53,7 +54,7 @@ fn a_connector_belongs_to_the_user_who_has_configured_it() {
         ("admin", Operation::Alter, Resource::CLUSTER),
         ("app", Operation::All, Resource::topic("*")),
     ]);
-    append(&node.data_dir().join("files/input"), "1\n");
+    append(node.data_dir().join("files/input"), "1\n");
     let config = file_source("input", "lines");
     let status = |user, method, path: &str| request_as(&node, user, method, path, &config).0;
     assert_eq!(
@@ -100,7 +101,7 @@ fn a_connector_belongs_to_the_user_who_has_configured_it() {
         status("admin", "POST", "/connectors/a/tasks/0/restart"),
         204
     );
-    append(&node.data_dir().join("files/input"), "2\n");
+    append(node.data_dir().join("files/input"), "2\n");
     assert_eq!(Connect::of(&node).await_texts("lines", 2), ["1", "2"]);
     assert_eq!(status("admin", "DELETE", "/connectors/a"), 204);
 }
@@ -137,7 +138,7 @@ fn not_even_a_super_user_creates_reads_or_writes_the_internal_topics() {
             ErrorCode::InvalidTopicException
         );
     }
-    append(&node.data_dir().join("files/input"), "1\n");
+    append(node.data_dir().join("files/input"), "1\n");
     Connect::of(&node).start("a", &file_source("input", "lines"));
     for topic in topics {
         assert!(wire.topic(topic).is_internal);
@@ -164,7 +165,7 @@ fn secrets_are_used_but_never_shown() {
         ("REGISTRY_HOST", FROM_VARIABLE),
     ]);
     let connect = Connect::of(&node);
-    append(&node.data_dir().join("files/input"), "1\n");
+    append(node.data_dir().join("files/input"), "1\n");
     let port = free_address().rsplit(':').next().unwrap().to_owned();
     let config = json!({
         "connector.class": "FileStreamSource", "file": "input", "topic": "lines",
@@ -273,7 +274,7 @@ fn configs_that_would_reach_others_or_stall_the_node_are_refused() {
         refusal("a", &with(config.clone(), "transforms", "t,".repeat(100)))
             .contains("more than 100 transforms")
     );
-    append(&node.data_dir().join("files/names"), "topic=lines\n");
+    append(node.data_dir().join("files/names"), "topic=lines\n");
     assert!(refusal("a", &with(config.clone(), "topic", "${file:names:topic}")).contains("names"));
 
     connect.apply("a", &config);

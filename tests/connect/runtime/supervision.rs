@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use klamm_harness::connect::append;
 use klamm_harness::{eventually, http, Connect, Node};
 use serde_json::Value;
 
-use super::{append, file_source, start_node, wire, with};
+use super::{file_source, start_node, wire, with};
 
 /// A node whose connector `a` has copied the line `1` from this file to the topic `a`.
 fn copying() -> (Node, Connect, PathBuf) {
@@ -32,7 +33,7 @@ fn a_task_continues_at_its_offset_whichever_actor_panics() {
             wire.inject(kind, name, "panic", 0).is_ok()
         });
         eventually("it is restarted", || wire.actor(kind, name).restarts > 0);
-        append(&file, &format!("{line}\n"));
+        append(&file, format!("{line}\n"));
         connect.await_records("a", line);
     }
     assert_eq!(connect.await_texts("a", 5), ["1", "2", "3", "4", "5"]);
@@ -51,7 +52,7 @@ fn a_task_continues_at_its_offset_whichever_actor_panics() {
 fn a_failed_task_stays_so_until_it_is_restarted() {
     let node = start_node(&[]);
     let (connect, files) = (Connect::of(&node), node.data_dir().join("files"));
-    append(&files.join("a"), "1\n");
+    append(files.join("a"), "1\n");
     let names = node.data_dir().join("secrets/names");
     append(&names, "topic=a\n");
     connect.start(
@@ -75,7 +76,7 @@ fn a_failed_task_stays_so_until_it_is_restarted() {
         "/connectors/a/restart?includeTasks=true&onlyFailed=true",
         &Value::Null,
     );
-    append(&files.join("a"), "2\n");
+    append(files.join("a"), "2\n");
     connect.read_until("b", |records| records.iter().any(|it| it.text() == "2"));
 }
 

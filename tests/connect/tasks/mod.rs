@@ -6,12 +6,11 @@ mod sinks;
 mod sources;
 
 use std::fs;
-use std::io::Write;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use klamm::client::{Admin, Client, NewTopic};
-use klamm_harness::connect::STRING_CONVERTER;
+use klamm_harness::connect::{append, STRING_CONVERTER};
 use klamm_harness::{eventually, Cluster, Connect, Node};
 use serde_json::{json, Value};
 use tempfile::TempDir;
@@ -129,7 +128,7 @@ impl<Brokers> Site<Brokers> {
     }
 
     fn append(&self, file: &str, lines: &[impl AsRef<str>]) {
-        append(&self.file(file), lines);
+        append(self.file(file), text_of(lines));
     }
 
     /// Waits until the sink has written at least this many lines, and returns all.
@@ -162,13 +161,12 @@ impl<Brokers> Site<Brokers> {
     }
 }
 
-fn append(file: &Path, lines: &[impl AsRef<str>]) {
-    let text: String = lines
+/// The text of a file with these lines.
+fn text_of(lines: &[impl AsRef<str>]) -> String {
+    lines
         .iter()
         .flat_map(|line| [line.as_ref(), "\n"])
-        .collect();
-    let file = fs::File::options().append(true).create(true).open(file);
-    file.unwrap().write_all(text.as_bytes()).unwrap();
+        .collect()
 }
 
 fn numbers(range: Range<usize>) -> Vec<String> {

@@ -8,10 +8,11 @@ use klamm::client::{
     NewTopic, ProducerConfig, ProducerRecord, Resource, Transaction, TransactionError,
 };
 use klamm::model::BrokerId;
+use klamm_harness::connect::append;
 use klamm_harness::eventually;
 use serde_json::{json, Value};
 
-use super::{append, numbers, Site};
+use super::{numbers, text_of, Site};
 
 #[test]
 fn no_line_is_lost_or_doubled_when_the_node_is_killed_in_the_middle_of_a_stream() {
@@ -23,7 +24,7 @@ fn no_line_is_lost_or_doubled_when_the_node_is_killed_in_the_middle_of_a_stream(
         let writer = scope.spawn(|| {
             let mut written = 0;
             while !is_done.load(Ordering::Relaxed) && written < 200_000 {
-                append(&file, &numbers(written..written + 10));
+                append(&file, text_of(&numbers(written..written + 10)));
                 written += 10;
                 thread::sleep(Duration::from_millis(5));
             }
