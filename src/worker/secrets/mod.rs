@@ -10,8 +10,6 @@ mod placeholders;
 #[cfg(test)]
 mod tests;
 
-use std::cmp::Reverse;
-
 use klamm_connect::{Config, ConfigError, Error, ErrorKind};
 
 pub use passwords::{declaration, Passwords};
@@ -26,7 +24,6 @@ const REDACTED_BYTES_MIN: usize = 4;
 /// Removes secrets from messages. Connectors don't quote passwords, but other systems may, and a connector can't know
 /// which of its settings came from a placeholder.
 pub struct Redactor {
-    /// The longest first, since one may contain another.
     secrets: Vec<String>,
 }
 
@@ -44,18 +41,21 @@ impl Redactor {
         secrets.retain(|it| {
             it.len() >= REDACTED_BYTES_MIN && !visible.values().any(|value| value.contains(it))
         });
-        secrets.sort_by_key(|it| Reverse(it.len()));
         Redactor { secrets }
     }
 
-    /// Searches only the original text, since a secret may be part of `[hidden]` itself.
-    pub fn text(&self, mut text: &str) -> String {
-        let mut shown = String::new();
-        while let Some(first) = text.chars().next() {
-            let secret = self.secrets.iter().find(|it| text.starts_with(*it));
-            let (part, rest) = text.split_at(secret.map_or(first.len_utf8(), String::len));
-            shown.push_str(if secret.is_some() { HIDDEN } else { part });
-            text = rest;
+    /// Hides every character that belongs to a secret. Secrets that overlap become one `[hidden]`.
+    pub fn text(&self, text: &str) -> String {
+        let (mut shown, mut hidden_until) = (String::new(), 0);
+        for (at, char) in text.char_indices() {
+            let found = self.secrets.iter().filter(|it| text[at..].starts_with(*it));
+            let length = found.map(String::len).max();
+            match length {
+                _ if at < hidden_until => {}
+                Some(_) => shown.push_str(HIDDEN),
+                None => shown.push(char),
+            }
+            hidden_until = hidden_until.max(at + length.unwrap_or(0));
         }
         shown
     }

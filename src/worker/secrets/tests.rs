@@ -192,3 +192,13 @@ fn the_replacement_of_a_secret_is_not_searched_again() {
     let redactor = Redactor::new(["[hid", "den]"].map(String::from), &config(&[]));
     assert_eq!(redactor.text("é [hid"), "é [hidden]");
 }
+
+#[test]
+fn nothing_remains_of_secrets_that_overlap() {
+    let secrets = ["top-größe", "größe-end", "op-g", "abab"].map(String::from);
+    let redactor = Redactor::new(secrets, &config(&[]));
+    assert_eq!(
+        redactor.text("(top-größe-end) (top-größe) (ababab)"),
+        "([hidden]) ([hidden]) ([hidden])"
+    );
+}
