@@ -23,7 +23,7 @@ use klamm_actors::partition::{
 };
 use klamm_engine::metadata::internal_topics::is_coordinator_topic;
 use klamm_engine::replica::Acks;
-use klamm_model::{ErrorCode, Offset, Operation, Refusal, Timestamp, TopicId, TopicName, Uptime};
+use klamm_model::{ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName, Uptime};
 use klamm_protocol::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, Request, Response,
     TopicProduceData, TopicProduceResponse,
@@ -122,12 +122,8 @@ pub fn begin(
         (request.transactional_id).map(|id| transactions.verifier_for(id.into(), version));
     let directory = context.replicas.partitions.current();
     for topic in request.topic_data {
-        let name = of_transaction.clone().and_then(|()| {
-            session
-                .guard
-                .require_topic(Operation::Write, &topic.name, topic.topic_id)
-        });
-        let name = name.and_then(|name| context.cluster.audit_write(session, &topic.name, name));
+        let name = of_transaction.clone();
+        let name = name.and_then(|()| rights::check_topic(&context.cluster, session, &topic));
         let name = name.and_then(|name| mirrors::check_right(session, &topic, name));
         let target = name.and_then(|name| Target::find(context, &directory, &topic, name, now));
         pending.begin_topic(topic.name, topic.topic_id, topic.partition_data.len());

@@ -8,7 +8,7 @@ use klamm_engine::metadata::alter_configs::{ConfigChange, TopicConfigChanges};
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::delete_topics::TopicRef;
 use klamm_engine::metadata::{internal_topics, Topic};
-use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicName, AUDIT_TOPIC};
+use klamm_model::{ErrorCode, Operation, Refusal, Resource, AUDIT_TOPIC};
 
 const RETENTION_MS: &str = "retention.ms";
 /// The only configs that requests may change. Tools set them while they move replicas.
@@ -56,27 +56,22 @@ impl Cluster {
         }
     }
 
-    /// For a caller with the right to write the topic: fails if it is private or the audit topic and the caller is no
-    /// node, and records the access. Takes and returns the result of `Guard::require_topic`.
+    /// Fails if the topic is the audit topic and the caller is no node. The audit records that denial.
     #[inline]
-    pub(crate) fn audit_write(
+    pub(crate) fn check_not_writing_audit(
         &self,
         session: &Session,
-        requested: &str,
-        of_id: Option<TopicName>,
-    ) -> Result<Option<TopicName>, Refusal> {
-        let name = of_id.as_ref().map_or(requested, TopicName::as_str);
-        self.check_not_private(session, Operation::Write, name)?;
-        if name == AUDIT_TOPIC && !session.caller().principal.is_node() {
-            let checked = self.check_not_audit_topic(session, name, "write to");
-            checked.inspect_err(|_| {
-                let (caller, topic) = (session.caller(), Resource::topic(name));
-                let (audit, action) = (&session.guard.security().audit, session.guard.action);
-                audit.denial(caller, action, Operation::Write, topic, true);
-            })?;
+        name: &str,
+    ) -> Result<(), Refusal> {
+        if name != AUDIT_TOPIC || session.caller().principal.is_node() {
+            return Ok(());
         }
-        session.guard.audit_access(Operation::Write, name);
-        Ok(of_id)
+        let checked = self.check_not_audit_topic(session, name, "write to");
+        checked.inspect_err(|_| {
+            let (caller, topic) = (session.caller(), Resource::topic(name));
+            let (audit, action) = (&session.guard.security().audit, session.guard.action);
+            audit.denial(caller, action, Operation::Write, topic, true);
+        })
     }
 }
 

@@ -1,9 +1,26 @@
-//! The right that transactional batches need.
+//! The rights that a producer needs: on its topics, and on its transactional id.
 
-use crate::Session;
-use klamm_model::{ErrorCode, Operation, Refusal, Resource};
-use klamm_protocol::produce::Request;
+use crate::{Cluster, Session};
+use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicName};
+use klamm_protocol::produce::{Request, TopicProduceData};
 use klamm_record::BatchHeader;
+
+/// Fails unless the caller may write the topic, and records the access in the audit. Returns the name that belongs to the
+/// topic's id, if the request has one.
+#[inline]
+pub(super) fn check_topic(
+    cluster: &Cluster,
+    session: &Session,
+    topic: &TopicProduceData,
+) -> Result<Option<TopicName>, Refusal> {
+    let guard = &session.guard;
+    let name_of_id = guard.require_topic(Operation::Write, &topic.name, topic.topic_id)?;
+    let name = name_of_id.as_ref().map_or(&*topic.name, TopicName::as_str);
+    cluster.check_not_private(session, Operation::Write, name)?;
+    cluster.check_not_writing_audit(session, name)?;
+    guard.audit_access(Operation::Write, name);
+    Ok(name_of_id)
+}
 
 /// Fails if a batch belongs to a transaction that the caller may not write. The batches decide whether there is one,
 /// since a partition looks at them, and not at the request's transactional id.
