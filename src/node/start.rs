@@ -148,13 +148,13 @@ impl Member {
             routes: &mut routes,
             services: &services,
             front: &front,
-            metrics: Vec::new(),
+            metrics: Default::default(),
             node: &handle,
             arbiters: &handles(&arbiters),
             certificate: security.tls().map(|(certificate, _)| certificate),
         };
-        klamm_worker::install(&mut setup)?;
         let schemas = klamm_services::install(&mut setup);
+        klamm_worker::install(&mut setup)?;
         let web = Web::start(
             &config,
             routes,

@@ -20,7 +20,7 @@ use klamm_config::Config;
 use klamm_transport::ServerTls;
 use klamm_web::Routes;
 
-pub use metrics::{Labels, MetricSource, Series};
+pub use metrics::{Labels, MetricSources, Series};
 pub use node::{Broker, NodeHandle};
 pub use registry::SchemaRegistry;
 pub use state_topic::{Position, Replica, StateTopic, StateTopicError};
@@ -35,8 +35,8 @@ pub struct Setup<'a> {
     pub services: &'a Services,
     /// Supervises the tasks that need the cluster in order to stop. They stop first.
     pub front: &'a Services,
-    /// What other crates add to `/metrics`, before they call [`install`].
-    pub metrics: Vec<MetricSource>,
+    /// What other crates add to `/metrics`.
+    pub metrics: MetricSources,
     /// Leads to the broker once it has started.
     pub node: &'a NodeHandle,
     /// The threads for connections and partitions.

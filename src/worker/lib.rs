@@ -75,6 +75,6 @@ pub fn install(setup: &mut Setup<'_>) -> Result<(), ConfigError> {
             .map(|it| metrics::series(it))
             .unwrap_or_default()
     };
-    setup.metrics.push(Box::new(series));
+    setup.metrics.add(Box::new(series));
     Ok(())
 }

@@ -20,7 +20,7 @@ mod threads;
 mod topics;
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use axum::extract::State;
 use axum::http::{header::CONTENT_TYPE, StatusCode};
@@ -42,7 +42,24 @@ use threads::ThreadLoad;
 pub use series::{Labels, Series};
 
 /// Returns further metrics as of now.
-pub type MetricSource = Box<dyn Fn() -> Vec<Series> + Send + Sync>;
+type MetricSource = Box<dyn Fn() -> Vec<Series> + Send + Sync>;
+
+/// What other crates add to `/metrics`. Clones share the list.
+#[derive(Clone, Default)]
+pub struct MetricSources(Arc<RwLock<Vec<MetricSource>>>);
+
+impl MetricSources {
+    /// Each scrape from now on calls the source.
+    pub fn add(&self, source: MetricSource) {
+        let mut sources = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        sources.push(source);
+    }
+
+    fn series(&self) -> Vec<Series> {
+        let sources = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        sources.iter().flat_map(|source| source()).collect()
+    }
+}
 
 /// Shared by all scrapes.
 struct Metrics {
@@ -52,7 +69,7 @@ struct Metrics {
     needs: Option<Operation>,
     detail: Detail,
     threads: ThreadLoad,
-    others: Vec<MetricSource>,
+    others: MetricSources,
     /// One scrape at a time, so that scrapes can't fill the coordinators' mailboxes.
     turn: Mutex<()>,
     writer: BlockingJobs,
@@ -76,7 +93,7 @@ pub fn install(setup: &mut Setup<'_>) {
             false => Detail::Topics,
         },
         threads: ThreadLoad::new(setup.arbiters),
-        others: std::mem::take(&mut setup.metrics),
+        others: setup.metrics.clone(),
         turn: Mutex::default(),
         writer: BlockingJobs::new(1),
     });
@@ -101,7 +118,7 @@ impl Metrics {
         all.extend(audit::series(&context.security.audit));
         all.extend(node::quotas(&context.security.quotas));
         all.extend(self.certificate.as_deref().and_then(node::certificate));
-        all.extend(self.others.iter().flat_map(|source| source()));
+        all.extend(self.others.series());
         let mut text = String::new();
         for series in all {
             series.write_to(&mut text);
