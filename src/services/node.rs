@@ -41,7 +41,8 @@ impl Broker {
         }
     }
 
-    /// Sends a request to this node's schema registry, with the rights of `caller`. It works on any runtime.
+    /// Sends a connector's request to this node's schema registry, with the rights of `caller`. The roles of its token can
+    /// only deny it something. It works on any runtime.
     pub async fn call_registry(&self, caller: Caller, request: Request<Bytes>) -> Response<Bytes> {
         let (registry, security) = (self.registry.clone(), self.context.security.clone());
         let call = async move { registry.call(caller, security, &request).await };

@@ -16,6 +16,8 @@ const ACTION: &str = "the schema registry";
 pub struct Query {
     pub request: Request,
     caller: Caller,
+    /// The same caller without the roles of its token, if it needs each right in that form too.
+    without_token: Option<Caller>,
     security: Arc<Security>,
     /// A denial is logged and counted only once.
     reported: Once,
@@ -25,13 +27,22 @@ pub struct Query {
 struct Acls<'a> {
     access: Arc<Access>,
     policy: &'a Policy,
-    caller: &'a Caller,
+    callers: [Option<&'a Caller>; 2],
+}
+
+impl Acls<'_> {
+    fn denied_caller(&self, operation: Operation, resource: Resource<'_>) -> Option<&Caller> {
+        let decide = |caller| self.access.decide(self.policy, caller, operation, resource);
+        self.callers
+            .into_iter()
+            .flatten()
+            .find(|it| !decide(it).is_allowed())
+    }
 }
 
 impl Rights for Acls<'_> {
     fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
-        let decision = (self.access).decide(self.policy, self.caller, operation, resource);
-        decision.is_allowed()
+        self.denied_caller(operation, resource).is_none()
     }
 }
 
@@ -40,8 +51,18 @@ impl Query {
         Query {
             request,
             caller,
+            without_token: None,
             security,
             reported: Once::new(),
+        }
+    }
+
+    /// For a caller that outlasts its token: the token's roles can deny it something, but allow it nothing.
+    pub fn outlasting_token(self) -> Query {
+        let without_token = Some(self.caller.clone().with_roles([]));
+        Query {
+            without_token,
+            ..self
         }
     }
 
@@ -88,7 +109,7 @@ impl Query {
         (authorizer.mode() != Authorization::Off).then(|| Acls {
             access: self.security.access(),
             policy: authorizer.policy(),
-            caller: &self.caller,
+            callers: [Some(&self.caller), self.without_token.as_ref()],
         })
     }
 
@@ -105,8 +126,11 @@ impl Query {
             }
             Some((operation, resource)) => {
                 let authorizer = &self.security.authorizer;
+                let caller = acls
+                    .denied_caller(operation, resource)
+                    .unwrap_or(&self.caller);
                 // The caller gets the denial's own message, which names nothing that is hidden from it.
-                let _ = authorizer.require(&acls.access, &self.caller, ACTION, operation, resource);
+                let _ = authorizer.require(&acls.access, caller, ACTION, operation, resource);
             }
         }
     }

@@ -98,7 +98,7 @@ async fn answer(
 }
 
 impl SchemaRegistry {
-    /// Answers a request that comes from within the process.
+    /// Answers the request of a connector.
     pub(crate) async fn call(
         &self,
         caller: Caller,
@@ -112,7 +112,8 @@ impl SchemaRegistry {
             uri.query().unwrap_or(""),
             request.body(),
         )?;
-        self.answer(Query::new(request, caller, security)).await
+        self.answer(Query::new(request, caller, security).outlasting_token())
+            .await
     }
 }
 

@@ -1,5 +1,8 @@
 //! The rights of a connector's user, checked by the same [`Guard`] as those of a client
 //! (`docs/adr/0042-connector-rights.md`).
+//!
+//! A task outlasts the token with which its user has logged in, so the roles of that token give it no rights. ACLs that deny
+//! something to those roles still apply. Hence each right is checked twice: with the roles, and without them.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -10,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use klamm_api::Session;
 use klamm_connect::{Error, Result};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{Authentication, Caller, Operation, Principal, Resource, ResourceType};
+use klamm_model::{Authentication, Caller, Operation, Principal, Refusal, Resource, ResourceType};
 use klamm_protocol::Encoding;
 use klamm_security::authentication::{Identity, ListenerSettings};
 use klamm_security::Guard;
@@ -28,7 +31,7 @@ pub struct Owner {
     pub principal: Principal,
     /// Where the request came from, for ACLs with a host.
     address: IpAddr,
-    /// The roles that the user's token named.
+    /// The roles that the user's token named. They only restrict the tasks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     roles: Vec<Principal>,
     /// For a user with a password, the version of the metadata that created it. A later user of the same name has another.
@@ -57,13 +60,7 @@ impl Owner {
         Caller::new(self.principal.clone(), self.address).with_roles(self.roles.iter().cloned())
     }
 
-    fn identity(&self) -> Identity {
-        let mut identity = Identity::from(self.principal.clone());
-        identity.roles = self.roles.clone();
-        identity
-    }
-
-    /// For calling the broker's handlers as this user.
+    /// A session in which the broker's handlers see this user, without the roles of its token.
     pub(super) fn session(&self, host: &Host, client_id: &str) -> Session {
         let listener = Arc::new(ListenerSettings {
             name: "connect",
@@ -72,7 +69,7 @@ impl Owner {
             plain_without_tls: false,
         });
         let mut session = Session::new(host.context(), listener, self.address, false, 0, 0);
-        session.set_principal(self.identity());
+        session.set_principal(Identity::from(self.principal.clone()));
         session.set_client_id(Some(client_id.to_owned()));
         session
     }
@@ -98,9 +95,27 @@ impl Rights {
         }
     }
 
-    fn guard(&self) -> Guard {
+    fn guard(&self, token_roles: &[Principal]) -> Guard {
+        let mut identity = Identity::from(self.owner.principal.clone());
+        identity.roles = token_roles.to_vec();
         let security = self.host.context().security.clone();
-        Guard::new(security, self.owner.identity(), self.owner.address, ACTION)
+        Guard::new(security, identity, self.owner.address, ACTION)
+    }
+
+    /// Succeeds if the check does both with the roles of the user's token and without them.
+    fn check(&self, check: &dyn Fn(&Guard) -> Result<(), Refusal>) -> Result<()> {
+        let roles = &self.owner.roles;
+        check(&self.guard(roles)).map_err(Error::fatal)?;
+        if roles.is_empty() {
+            return Ok(());
+        }
+        check(&self.guard(&[])).map_err(|refusal| {
+            let denial = refusal.to_string();
+            Error::fatal(format!(
+                "{}. The roles of a token give connectors no rights; `klamm role add` makes the user a member",
+                denial.trim_end_matches('.')
+            ))
+        })
     }
 
     fn used(&self) -> MutexGuard<'_, BTreeSet<(Operation, ResourceType, String)>> {
@@ -109,29 +124,34 @@ impl Rights {
 
     /// Fails if the user may not do this. A denial is counted, logged and audited.
     pub fn require(&self, operation: Operation, resource: Resource<'_>) -> Result<()> {
-        let guard = self.guard();
-        guard.require(operation, resource).map_err(Error::fatal)?;
-        if guard.enforces_acls() {
+        self.check(&|guard| guard.require(operation, resource))?;
+        if self.guard(&[]).enforces_acls() {
             self.used()
                 .insert((operation, resource.kind, resource.name.to_owned()));
         }
         Ok(())
     }
 
+    /// Fails if the user may not create this topic.
+    pub fn require_creation(&self, topic: &str) -> Result<()> {
+        let (create, topic) = (Operation::Create, Resource::topic(topic));
+        self.check(&|guard| guard.require_unless(create, create, topic))
+    }
+
     /// Like [`Rights::require`], right before records are written or read. The audit records the access.
     pub fn access(&self, operation: Operation, topic: &str) -> Result<()> {
-        let guard = self.guard();
-        guard
-            .require(operation, Resource::topic(topic))
-            .map_err(Error::fatal)?;
-        guard.audit_access(operation, topic);
+        self.check(&|guard| guard.require(operation, Resource::topic(topic)))?;
+        self.guard(&[]).audit_access(operation, topic);
         Ok(())
     }
 
-    /// Whether a client of the user would find this topic in a listing.
+    /// Whether the user would find this topic in a listing.
     pub fn may_describe(&self, topic: &str) -> bool {
-        self.guard()
-            .allows(Operation::Describe, Resource::topic(topic))
+        let allows = |roles| {
+            self.guard(roles)
+                .allows(Operation::Describe, Resource::topic(topic))
+        };
+        allows(&[]) && allows(&self.owner.roles)
     }
 
     /// Fails if the user was deleted. Afterwards this node knows all users, ACLs and topics that existed before the call.
@@ -171,13 +191,13 @@ impl Rights {
 
     /// The ACLs of a deleted topic may be deleted too.
     fn check_used(&self, image: &MetadataImage) -> Result<()> {
-        let (guard, mut used) = (self.guard(), self.used());
+        let mut used = self.used();
         used.retain(|(_, kind, name)| {
             *kind != ResourceType::Topic || image.topic_by_name(name).is_some()
         });
         used.iter().try_for_each(|(operation, kind, name)| {
             let resource = Resource { kind: *kind, name };
-            guard.require(*operation, resource).map_err(Error::fatal)
+            self.check(&|guard| guard.require(*operation, resource))
         })
     }
 }

@@ -209,8 +209,9 @@ impl Target {
     }
 }
 
-/// The broker's handler checks the user's rights and quota, and audits the change.
+/// The broker's handler checks the user's quota, and audits the change.
 async fn create(attempt: &Attempt<'_>, name: &str, template: &TopicTemplate) -> Result<()> {
+    attempt.rights.require_creation(name)?;
     let configs = template.configs.iter();
     let configs = configs.map(|(name, value)| CreatableTopicConfig {
         name: name.clone(),

@@ -3,6 +3,7 @@
 use base64::prelude::{Engine, BASE64_STANDARD};
 use klamm::client::{GroupOffsets, ProducerConfig, TransactionError};
 use klamm::model::{ErrorCode, Offset};
+use klamm_harness::security::Certificates;
 use klamm_harness::{eventually, http};
 use serde_json::{json, Value};
 
@@ -12,13 +13,18 @@ const PASSWORD: &str = "correct-horse";
 
 /// The user alice may create connectors. Unauthenticated callers are super users.
 fn secured() -> Site {
-    let site = Site::start_with(&[
+    secured_with(&[])
+}
+
+fn secured_with(settings: &[(&str, &str)]) -> Site {
+    let common = [
         ("KLAMM__LISTENERS__HTTP__AUTHENTICATION", "none,plain"),
         ("KLAMM__LISTENERS__HTTP__PLAIN_WITHOUT_TLS", "true"),
         ("KLAMM__SECURITY__AUTHORIZATION", "acls"),
         ("KLAMM__SECURITY__SUPER_USERS", "User:ANONYMOUS"),
         ("KLAMM__AUDIT__ENABLED", "true"),
-    ]);
+    ];
+    let site = Site::start_with(&[&common, settings].concat());
     site.admin(async |admin| admin.set_password("alice", PASSWORD).await);
     site.klamm("acl add --user alice write cluster");
     site
@@ -41,6 +47,38 @@ fn apply(site: &Site, config: &Value) {
     assert!(status < 300, "{body}");
 }
 
+/// Starts a node, and configures the connector `c` with a token of alice that names the roles `staff` and `guests`.
+fn configured_by_token(prepare: fn(&Site) -> Value) -> (Site, Certificates) {
+    let certificates = Certificates::new();
+    let [ca, certificate, key] =
+        ["ca.crt", "node.crt", "node.key"].map(|it| certificates.file(it).display().to_string());
+    let site = secured_with(&[
+        ("KLAMM__TLS__CERTIFICATE_FILE", &certificate),
+        ("KLAMM__TLS__KEY_FILE", &key),
+        ("KLAMM__LISTENERS__NATIVE__TLS", "optional"),
+        ("KLAMM__LISTENERS__HTTP__TLS", "optional"),
+        ("KLAMM__LISTENERS__HTTP__AUTHENTICATION", "none,plain,token"),
+    ]);
+    let token = site.klamm(&format!(
+        "token create --user alice --role staff --role guests --tls-ca {ca}"
+    ));
+    // The command would wait for a running task.
+    let connector = json!({ "name": "c", "config": prepare(&site), "initial_state": "STOPPED" });
+    site.append("token", &[token.trim()]);
+    site.append("config", &[connector.to_string()]);
+    let [token, config] = ["token", "config"].map(|it| site.file(it).display().to_string());
+    site.klamm(&format!(
+        "connect apply {config} --token-file {token} --tls-ca {ca}"
+    ));
+    site.connect.act("c", "resume");
+    (site, certificates)
+}
+
+fn restart(site: &Site) {
+    site.connect
+        .ok("POST", "/connectors/c/tasks/0/restart", &Value::Null);
+}
+
 fn assert_fails(site: &Site, expected: &str) {
     let trace = site.connect.await_failure("c");
     assert!(trace.contains(expected), "{trace}");
@@ -48,8 +86,7 @@ fn assert_fails(site: &Site, expected: &str) {
 
 fn grant_and_restart(site: &Site, acl: &str) {
     site.klamm(&format!("acl add {acl}"));
-    site.connect
-        .ok("POST", "/connectors/c/tasks/0/restart", &Value::Null);
+    restart(site);
 }
 
 fn await_audit(site: &Site, words: &[&str]) {
@@ -87,8 +124,7 @@ fn a_source_needs_the_rights_to_create_and_write_the_topic_that_its_transforms_c
     grant_and_restart(&site, "--role writers write topic routed");
     assert_fails(&site, "may not write topic routed");
     site.klamm("role add writers alice");
-    site.connect
-        .ok("POST", "/connectors/c/tasks/0/restart", &Value::Null);
+    restart(&site);
     assert_fails(&site, "may not create topic routed");
     grant_and_restart(&site, "--user alice create topic routed");
     assert_eq!(site.connect.await_texts("routed", 1), ["a"]);
@@ -194,6 +230,63 @@ fn the_registry_checks_the_rights_of_the_user() {
 }
 
 #[test]
+fn the_roles_of_a_token_allow_a_task_nothing_but_can_deny_it_something() {
+    let (site, _certificates) = configured_by_token(|site| {
+        site.klamm("acl add --role staff all topic t");
+        site.klamm("acl add --role guests --deny create topic t");
+        site.append("t", &["a"]);
+        site.source("t", json!({}))
+    });
+    assert_fails(&site, "may not write topic t");
+    assert_fails(&site, "klamm role add");
+    site.klamm("role add staff alice");
+    restart(&site);
+    assert_fails(&site, "may not create topic t");
+    site.create_topic("t", &[]);
+    restart(&site);
+    assert_eq!(site.connect.await_texts("t", 1), ["a"]);
+
+    site.klamm("role remove staff alice");
+    assert_fails(&site, "may not write topic t");
+    grant_and_restart(&site, "--user alice write topic t");
+    site.append("t", &["b"]);
+    assert_eq!(site.connect.await_texts("t", 2), ["a", "b"]);
+    site.klamm("acl add --role guests --deny write topic t");
+    assert_fails(&site, "may not write topic t");
+}
+
+#[test]
+fn the_same_holds_for_patterns_and_in_the_registry() {
+    let (site, _certificates) = configured_by_token(|site| {
+        let prefix = http::register_schema(site.brokers.http, "other-value", r#""string""#);
+        for topic in ["in-own", "in-staff", "in-denied"] {
+            site.create_topic(topic, &[]);
+            site.connect
+                .produce(topic, [[&prefix, &b"\x02a"[..]].concat()]);
+        }
+        for acl in [
+            "--user alice read group connect-c",
+            "--user alice read topic in-own",
+            "--user alice read topic in-denied",
+            "--role guests --deny all topic in-denied",
+            "--role staff read topic in-staff",
+            "--role staff read topic other",
+        ] {
+            site.klamm(&format!("acl add {acl}"));
+        }
+        site.sink(json!({ "topics.regex": "in-.*", "value.converter": "AvroConverter" }))
+    });
+    assert_fails(&site, "403");
+    site.klamm("acl add --role guests --deny all topic other");
+    grant_and_restart(&site, "--user alice read topic other");
+    assert_fails(&site, "403");
+    site.klamm("acl remove --role guests --deny all topic other");
+    restart(&site);
+    site.await_offset("c", 1);
+    assert_eq!(site.offsets("c"), sink_offset("in-own", 1)["offsets"]);
+}
+
+#[test]
 fn a_deleted_user_stops_the_task_even_if_the_name_is_given_to_another() {
     let site = secured();
     apply(&site, &site.source("t", json!({})));
@@ -201,8 +294,7 @@ fn a_deleted_user_stops_the_task_even_if_the_name_is_given_to_another() {
     site.admin(async |admin| admin.delete_user("alice").await);
     assert_fails(&site, "User:alice was deleted");
     site.admin(async |admin| admin.set_password("alice", PASSWORD).await);
-    site.connect
-        .ok("POST", "/connectors/c/tasks/0/restart", &Value::Null);
+    restart(&site);
     assert_fails(&site, "User:alice was deleted");
     site.connect.ok("DELETE", "/connectors/c", &Value::Null);
     apply(&site, &site.source("t", json!({})));
