@@ -280,8 +280,12 @@ impl Observer for Progress {
         log::warn!(
             "task {}: {}",
             self.attempt.id,
-            one_line(&self.redactor.text(message))
+            one_line(&self.redact(message))
         );
+    }
+
+    fn redact(&self, message: &str) -> String {
+        self.redactor.text(message)
     }
 }
 

@@ -136,10 +136,8 @@ impl ErrorHandler {
         total
     }
 
-    /// The message may contain a user's text.
     pub fn warn(&self, message: impl Display) {
-        let escaped = message.to_string().replace(char::is_control, "\u{FFFD}");
-        self.observer.warn(&escaped);
+        self.observer.warn(&message.to_string());
     }
 
     /// Waits for the next attempt if the fault is temporary, and returns it otherwise. After `errors.retry.timeout` it becomes

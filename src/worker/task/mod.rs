@@ -69,8 +69,11 @@ pub trait Observer: Send + Sync {
     /// The task writes or reads this topic. It is repeated as long as that lasts, since a user can reset the list.
     fn topic_used(&self, topic: &str);
 
-    /// Logs a message, which may contain a secret of the config.
+    /// Logs a message, which may contain control characters and the config's secrets.
     fn warn(&self, message: &str);
+
+    /// The message without the config's secrets.
+    fn redact(&self, message: &str) -> String;
 }
 
 /// Runs a task until it is stopped or fails. After a retriable error, another attempt may succeed.

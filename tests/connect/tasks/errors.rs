@@ -173,3 +173,33 @@ fn a_record_waits_for_an_unreachable_registry_until_the_retry_timeout() {
         "{trace}"
     );
 }
+
+#[test]
+fn neither_a_dead_letter_nor_the_log_has_a_secret_that_the_error_quotes() {
+    let site = Site::start_with(&[
+        ("KLAMM__CONNECT__SECRET_VARIABLES", "FIELD"),
+        ("FIELD", "correct\nhorse"),
+    ]);
+    site.create_topic("t", &[]);
+    site.connect.produce("t", ["a"]);
+    let config = json!({
+        "topics": "t",
+        "transforms": "h,k",
+        "transforms.h.type": "org.apache.kafka.connect.transforms.HoistField$Value",
+        "transforms.h.field": "line",
+        "transforms.k.type": "org.apache.kafka.connect.transforms.ValueToKey",
+        "transforms.k.fields": "${env:FIELD}",
+        "errors.tolerance": "all",
+        "errors.deadletterqueue.topic.name": "dead",
+        "errors.deadletterqueue.context.headers.enable": true,
+    });
+    site.connect.start("c", &site.sink(config));
+    let letter = &site.connect.await_records("dead", 1)[0];
+    let logged = site.brokers.wait_for_log("can't be transformed");
+    for message in [
+        letter.header("__connect.errors.exception.message").unwrap(),
+        &logged,
+    ] {
+        assert!(message.contains("there is no field [hidden]"), "{message}");
+    }
+}

@@ -91,9 +91,9 @@ impl Rejects {
             read.offset, partition.topic, partition.partition
         );
         if let Some(dead_letters) = self.dead_letters.as_ref().filter(|_| fault.is_of_record()) {
-            let sent = dead_letters
-                .send(read, &dead_letters.context(partition, read, fault))
-                .await;
+            let message = self.errors.observer.redact(&fault.error.to_string());
+            let context = dead_letters.context(partition, read, fault, &message);
+            let sent = dead_letters.send(read, &context).await;
             sent.map_err(|error| {
                 error.context(format_args!(
                     "{place} has failed ({}), and can't become a dead letter",
@@ -127,12 +127,12 @@ impl DeadLetters {
         partition: &TopicPartition,
         read: &RecordView<'_>,
         fault: &Fault,
+        message: &str,
     ) -> Vec<(&'static str, String)> {
         if !self.has_context_headers {
             return Vec::new();
         }
-        let message = fault.error.to_string();
-        let message = cut_message(&message);
+        let message = cut_message(message);
         vec![
             ("__connect.errors.topic", partition.topic.to_string()),
             (
