@@ -123,6 +123,7 @@ mod tests {
             let mut config = Config::default();
             config.node.data_dir = path("node/data");
             config.cluster.secret_file = Some(path("etc/secret"));
+            config.tls.key_file = Some(path("tls/node.key"));
             config.connect.read_directories = path(directory).display().to_string().into();
             from_config(&config).err().map(|error| error.to_string())
         };
@@ -140,9 +141,45 @@ mod tests {
             );
         }
         assert!(refusal("etc").is_some_and(|it| it.contains("cluster.secret_file")));
+        assert!(refusal("tls").is_some_and(|it| it.contains("the key of [tls]")));
         for directory in ["node/data/files/in", "node/database", "elsewhere"] {
             assert_eq!(refusal(directory), None);
         }
+    }
+
+    #[test]
+    fn each_list_of_the_config_allows_only_what_it_names() {
+        let top = tempfile::tempdir().unwrap();
+        let directories = ["in", "out", "keys"].map(|name| top.path().join(name));
+        let mut config = Config::default();
+        config.node.data_dir = top.path().join("data");
+        let connect = &mut config.connect;
+        [
+            connect.read_directories,
+            connect.write_directories,
+            connect.secret_directories,
+        ] = directories.each_ref().map(|it| {
+            std::fs::create_dir(it).unwrap();
+            it.display().to_string().into()
+        });
+        connect.listen = "192.0.2.1:514".to_owned().into();
+        let (sandbox, providers) = from_config(&config).unwrap();
+        let allowed = |sandbox: &Sandbox, access| {
+            directories
+                .each_ref()
+                .map(|it| sandbox.locate(it, access).is_ok())
+        };
+        assert_eq!(allowed(&sandbox, Access::Read), [true, true, false]);
+        assert_eq!(allowed(&sandbox, Access::Write), [false, true, false]);
+        assert_eq!(
+            allowed(&providers.files, Access::Read),
+            [false, false, true]
+        );
+        let may_listen = |address: &str| sandbox.check_listen(address.parse().unwrap()).is_ok();
+        assert_eq!(
+            ["192.0.2.1:514", "127.0.0.1:514"].map(may_listen),
+            [true, false]
+        );
     }
 
     #[test]

@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Output;
 
-use klamm_harness::connect::STRING_CONVERTER;
-use klamm_harness::{Connect, Node};
+use klamm_harness::connect::{append, STRING_CONVERTER};
+use klamm_harness::{eventually, http, Connect, Node};
 use serde_json::{json, Value};
 
 /// Its stdout; it must succeed.
@@ -76,6 +76,9 @@ fn a_connector_is_managed_from_creation_to_deletion() {
     assert_eq!(connect.await_texts("lines", 3), ["one", "two", "two"]);
 
     assert!(stdout(&connect, &["restart", name]).contains("is running"));
+    stdout(&connect, &["stop", name]);
+    stdout(&connect, &["offsets", name, "--reset"]);
+    assert!(!stdout(&connect, &["offsets", name]).contains("in.txt"));
     stdout(&connect, &["delete", name]);
     assert!(stderr(&connect, &["status", name]).contains("No status found"));
 }
@@ -98,6 +101,9 @@ fn an_invalid_config_changes_nothing_and_each_error_names_its_key() {
         errors.contains("batch.size: must be an integer") && errors.contains("topic: "),
         "{errors}"
     );
+    let invalid = format!("{file}.properties");
+    fs::write(&invalid, "name=other\nconnector.class=FileStreamSource").unwrap();
+    assert!(stderr(&connect, &["apply", &file, &invalid]).contains("connector other has"));
     assert!(stdout(&connect, &["apply", &file, "--dry-run"]).contains("is valid"));
     assert_eq!(stdout(&connect, &["list", "--output", "json"]), "[]\n");
 }
@@ -117,9 +123,37 @@ fn a_failed_task_is_shown_with_its_cause_until_a_restart_succeeds() {
         "{status:?}"
     );
 
+    let restarted = stderr(&connect, &["restart", "logs", "--task", "1"]);
+    assert!(restarted.contains("Unknown task: logs-1"), "{restarted}");
+    assert!(stderr(&connect, &["resume", "logs"]).contains("task 0 of connector logs has failed"));
+
     fs::write(&input, "café\n").unwrap();
     stdout(&connect, &["restart", "logs", "--only-failed"]);
     assert_eq!(connect.await_texts("lines", 1), ["café"]);
+}
+
+#[test]
+fn restarting_only_failed_tasks_leaves_a_running_one_alone() {
+    let (node, connect, file) = node_with_config("logs");
+    stdout(&connect, &["apply", &file]);
+    connect.await_records("lines", 2);
+    // The task's counters begin again with each start.
+    let written = |count: usize| {
+        let series =
+            format!(r#"klamm_connector_task_records_written{{connector="logs",task="0"}} {count}"#);
+        eventually(&series, || {
+            http::get(node.http, "/metrics")
+                .1
+                .lines()
+                .any(|it| it == series)
+        });
+    };
+    stdout(&connect, &["restart", "logs", "--only-failed"]);
+    append(node.data_dir().join("files/in.txt"), "three\n");
+    written(3);
+    stdout(&connect, &["restart", "logs"]);
+    append(node.data_dir().join("files/in.txt"), "four\n");
+    written(1);
 }
 
 #[test]

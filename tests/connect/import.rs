@@ -1,4 +1,4 @@
-//! `klamm connect import`, from a real worker of Kafka Connect.
+//! `klamm connect import`, from a real worker of Kafka Connect, and from another cluster with its API.
 
 use std::fs;
 
@@ -7,6 +7,56 @@ use klamm_harness::{eventually, Connect, Node};
 use serde_json::json;
 
 use crate::command_line::{stderr, stdout};
+
+#[test]
+fn only_a_stopped_connector_is_taken_over_and_only_at_its_position() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name).display().to_string();
+    let nodes =
+        [(); 2].map(|()| Node::start_with(&[("KLAMM__CONNECT__WRITE_DIRECTORIES", &path(""))]));
+    let [old, new] = nodes.each_ref().map(Connect::of);
+    let (from, worker_config) = (nodes[0].http.to_string(), path("worker.properties"));
+    let import = |name| {
+        [
+            "import",
+            name,
+            "--worker-config",
+            &worker_config,
+            "--from",
+            &from,
+        ]
+    };
+    append(&worker_config, "value.converter=StringConverter");
+    append(path("in"), "one\n");
+    old.start(
+        "source",
+        &json!({"connector.class": "FileStreamSource", "file": path("in"), "topic": "t"}),
+    );
+    old.await_records("t", 1);
+    assert!(stderr(&new, &import("source")).contains("isn't stopped"));
+    old.act("source", "stop");
+    append(path("in"), "two\n");
+    stdout(&new, &import("source"));
+    assert_eq!(new.await_texts("t", 1), ["two"]);
+
+    let config = json!({"connector.class": "FileStreamSink", "file": path("out"), "topics": "t"});
+    old.ok(
+        "POST",
+        "/connectors",
+        &json!({"name": "sink", "config": config, "initial_state": "STOPPED"}),
+    );
+    let offset = json!({"partition": {"kafka_topic": "t", "kafka_partition": 0}, "offset": {"kafka_offset": 1}});
+    old.ok(
+        "PATCH",
+        "/connectors/sink/offsets",
+        &json!({"offsets": [offset]}),
+    );
+    assert!(stderr(&new, &import("sink")).contains("has other offsets in this cluster"));
+    assert_eq!(
+        new.ok("GET", "/connectors", &json!(null)),
+        json!(["source"])
+    );
+}
 
 #[test]
 #[ignore = "needs Java"]

@@ -184,6 +184,14 @@ mod tests {
     }
 
     #[test]
+    fn a_name_that_no_rule_can_allow_is_not_looked_up() {
+        let may_allow =
+            |rule: &str| AddressRules(vec![rule.parse().unwrap()]).may_allow("db.example", 80);
+        let rules = ["db.example", "192.0.2.0/24", "b.example", "db.example:443"];
+        assert_eq!(rules.map(may_allow), [true, true, false, false]);
+    }
+
+    #[test]
     fn link_local_addresses_need_a_rule_of_their_own() {
         let addresses = [
             "169.254.1.1:80",

@@ -74,6 +74,31 @@ fn a_link_that_appears_after_the_check_is_not_followed() {
     assert!(place.open().is_err());
 }
 
+#[test]
+fn only_regular_files_are_opened() {
+    let (_top, sandbox) = sandbox();
+    let error = sandbox
+        .locate(".", Access::Read)
+        .unwrap()
+        .open()
+        .unwrap_err();
+    assert_eq!(error.to_string(), "it isn't a regular file");
+}
+
+#[tokio::test]
+async fn only_allowed_addresses_are_listened_on() {
+    let (_top, sandbox) = sandbox();
+    assert!(sandbox.check_listen(([0, 0, 0, 0], 0).into()).is_err());
+    let sandbox = sandbox.listening_on(["::1".parse().unwrap()].into_iter().collect());
+    let address = ([127, 0, 0, 1], 0).into();
+    for refusal in [
+        sandbox.listen_tcp(address).await.unwrap_err(),
+        sandbox.listen_udp(address).await.unwrap_err(),
+    ] {
+        assert!(refusal.to_string().contains("connect.listen"), "{refusal}");
+    }
+}
+
 #[tokio::test]
 async fn only_allowed_hosts_are_dialled() {
     let (_top, sandbox) = sandbox();

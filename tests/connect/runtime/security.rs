@@ -96,6 +96,16 @@ fn a_connector_belongs_to_the_user_who_has_configured_it() {
         assert_eq!(statuses, [403; 3], "{method} {path}");
     }
 
+    // A validation would use her stored passwords.
+    let (path, named) = (
+        "/connector-plugins/FileStreamSource/config/validate",
+        with(config.clone(), "name", "a"),
+    );
+    assert_eq!(
+        ["bob", "alice"].map(|user| request_as(&node, user, "PUT", path, &named).0),
+        [403, 200]
+    );
+
     // The tasks keep Alice's rights, which the administrator lacks.
     assert_eq!(
         status("admin", "POST", "/connectors/a/tasks/0/restart"),
@@ -200,9 +210,14 @@ fn secrets_are_used_but_never_shown() {
         "{refusal}"
     );
 
+    let misplaced = json!({ "transforms": "t", "transforms.t.type": "org.apache.kafka.connect.transforms.Cast$Value", "transforms.t.spec": "${env:REGISTRY_HOST}" });
+    let (_, refusal) = connect.request("PATCH", "/connectors/a/config", &misplaced);
+    assert!(refusal.to_string().contains("[hidden]"), "{refusal}");
+
     connect.await_failure("a");
     for path in [
         "/connectors?expand=info&expand=status",
+        "/connectors/a",
         "/connectors/a/tasks",
     ] {
         seen.push(connect.ok("GET", path, &Value::Null));

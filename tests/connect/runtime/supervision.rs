@@ -66,11 +66,19 @@ fn a_failed_task_stays_so_until_it_is_restarted() {
         .starts_with("topic: can't read names"));
     assert_eq!(wire(&node).actor("connector_task", "a-0").state, "offline");
 
+    // A node handles changes in order, so it has acted on the earlier ones when a new connector runs.
+    let assert_still_failed = |step| {
+        connect.start(step, &file_source("a", step));
+        assert_eq!(connect.status("a")["tasks"][0]["state"], "FAILED", "{step}");
+        assert_eq!(node.log().matches("task a-0 failed").count(), 1, "{step}");
+    };
+    node.wait_for_log("task a-0 failed");
+    assert_still_failed("waiting");
     append(&names, "topic=b\n");
-    connect.act("a", "pause");
-    connect.act("a", "resume");
-    connect.start("other", &file_source("a", "other"));
-    assert_eq!(connect.status("a")["tasks"][0]["state"], "FAILED");
+    for action in ["pause", "resume"] {
+        connect.act("a", action);
+        assert_still_failed(action);
+    }
     connect.ok(
         "POST",
         "/connectors/a/restart?includeTasks=true&onlyFailed=true",

@@ -186,6 +186,13 @@ fn the_offsets_of_a_sink_are_read_and_changed_with_the_rights_of_its_user() {
     site.klamm("acl add --user alice read group connect-c");
     assert_eq!(site.offsets("c"), json!([]));
     assert_refused("DELETE", "may not read topic t");
+    let (status, body) =
+        site.connect
+            .request("PATCH", "/connectors/c/offsets", &sink_offset("t", 5));
+    assert!(
+        status == 400 && body.to_string().contains("may not read topic t"),
+        "{body}"
+    );
     site.klamm("acl add --user alice describe topic t");
     assert_eq!(site.offsets("c"), sink_offset("t", 0)["offsets"]);
 }
@@ -320,6 +327,18 @@ fn not_even_a_super_user_writes_an_internal_topic() {
             &format!("connectors can't write the internal topic {topic}"),
         );
     }
+}
+
+#[test]
+fn a_pattern_matches_no_internal_topic() {
+    let site = Site::start();
+    site.create_topic("t", &[]);
+    site.connect.produce("t", ["a"]);
+    site.connect
+        .start("c", &site.sink(json!({ "topics.regex": ".*" })));
+
+    site.await_offset("c", 1);
+    assert_eq!(site.offsets("c"), sink_offset("t", 1)["offsets"]);
 }
 
 #[test]
