@@ -9,6 +9,7 @@ mod names;
 mod offsets;
 mod placeholder;
 mod plan;
+mod suspects;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -18,15 +19,18 @@ mod transaction;
 mod types;
 mod url;
 
+use std::collections::BTreeSet;
+
 use klamm_connect::{
     async_trait, ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result,
     Sandbox, Settings, Sink, TaskContext, TopicPartition,
 };
 
-use super::connection::Connection;
+use super::connection::{Connection, SqlError};
 use keys::Options;
 use offsets::Offsets;
 use plan::{Batch, Planner};
+use suspects::Suspects;
 use transaction::{Constraints, Refusal};
 
 /// Takes the configs of Confluent's JDBC sink, if their URL is one of PostgreSQL.
@@ -64,31 +68,57 @@ impl PostgresSink {
         Ok(count)
     }
 
-    /// A deferred constraint fails only at the end, and doesn't say for which row. Then the batch is written again, with
-    /// a check after each row.
+    /// A deferred constraint fails only at the end. Then the batch is written again, without the changes that are to blame.
     async fn commit(&mut self, batch: &Batch<'_>, positions: &Positions) -> Result<()> {
-        for constraints in [Constraints::AsDeclared, Constraints::Immediate] {
-            transaction::begin(&mut self.connection, constraints).await?;
-            self.offsets
-                .advance(&mut self.connection, positions)
-                .await?;
-            let outcome = transaction::apply(&mut self.connection, batch, constraints).await?;
-            if !outcome.refused.is_empty() && !transaction::check(&mut self.connection).await? {
-                continue;
+        let (mut rejected, mut suspects) = (BTreeSet::new(), Suspects::default());
+        while let Some(violation) = self.try_to_commit(batch, &rejected, positions).await? {
+            let culprits =
+                (suspects.blame(&mut self.connection, batch, &rejected, &violation)).await?;
+            let error = self.explain(Refusal::Database(violation));
+            if culprits.is_empty() {
+                return Err(Error::fatal(format!(
+                    "no single record of a batch is to blame for a violation; batch.size=1 checks each by itself: {error}"
+                )));
             }
-            // Before the commit, so that a crash can't lose a dead letter.
-            for (index, refusal) in outcome.refused {
-                let record = batch.changes[index].record;
-                self.context.reject(record, self.explain(refusal)).await?;
-                transaction::keep_alive(&mut self.connection).await?;
-            }
-            if transaction::commit(&mut self.connection).await? {
-                self.offsets.committed(positions);
-                self.warn_of_missing_rows(outcome.missed);
-                return Ok(());
+            for index in culprits {
+                self.context
+                    .reject(batch.changes[index].record, error.clone())
+                    .await?;
+                rejected.insert(index);
             }
         }
-        Err(Error::fatal("the database refuses to commit a batch"))
+        Ok(())
+    }
+
+    /// Returns the violation of a deferred constraint, if one has prevented it.
+    async fn try_to_commit(
+        &mut self,
+        batch: &Batch<'_>,
+        rejected: &BTreeSet<usize>,
+        positions: &Positions,
+    ) -> Result<Option<SqlError>> {
+        transaction::begin(&mut self.connection, Constraints::AsDeclared).await?;
+        self.offsets
+            .advance(&mut self.connection, positions)
+            .await?;
+        let outcome = transaction::apply(&mut self.connection, batch, rejected).await?;
+        if !outcome.refused.is_empty() {
+            if let Some(violation) = transaction::check(&mut self.connection).await? {
+                return Ok(Some(violation));
+            }
+        }
+        // Before the commit, so that a crash can't lose a dead letter.
+        for (index, refusal) in outcome.refused {
+            let record = batch.changes[index].record;
+            self.context.reject(record, self.explain(refusal)).await?;
+            transaction::keep_alive(&mut self.connection).await?;
+        }
+        let violation = transaction::commit(&mut self.connection).await?;
+        if violation.is_none() {
+            self.offsets.committed(positions);
+            self.warn_of_missing_rows(outcome.missed);
+        }
+        Ok(violation)
     }
 
     fn explain(&self, refusal: Refusal) -> Error {

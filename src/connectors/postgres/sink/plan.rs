@@ -23,7 +23,7 @@ pub struct Batch<'r> {
     pub statements: Vec<(Action, String)>,
     /// In the order of the records.
     pub changes: Vec<Change<'r>>,
-    /// Of all parameters.
+    /// The size of all parameters.
     bytes: usize,
 }
 
@@ -31,17 +31,7 @@ pub struct Change<'r> {
     pub record: &'r Record,
     /// An index into [`Batch::statements`].
     pub statement: usize,
-    /// Those of the key come first.
     pub parameters: Vec<Option<Text>>,
-    table_id: u32,
-    key_length: usize,
-}
-
-impl Change<'_> {
-    /// The table's OID and the key, if the records have one.
-    pub fn row(&self) -> Option<(u32, &[Option<Text>])> {
-        (self.key_length > 0).then(|| (self.table_id, &self.parameters[..self.key_length]))
-    }
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -193,7 +183,6 @@ impl<'a, 'r> Planner<'a, 'r> {
 /// How the records of one [`Shape`] are written.
 struct Plan {
     table: TableName,
-    table_id: u32,
     columns: Vec<(Field, Column)>,
     /// By the indices of the columns with placeholders.
     statements: HashMap<Vec<usize>, usize>,
@@ -211,7 +200,6 @@ impl Plan {
         }
         Ok(Plan {
             table: name.clone(),
-            table_id: table.id,
             columns,
             statements: HashMap::new(),
         })
@@ -269,8 +257,6 @@ impl Plan {
             record,
             statement,
             parameters,
-            table_id: self.table_id,
-            key_length: written.iter().take_while(|(field, _)| field.is_key).count(),
         });
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Runs a [`Batch`] in a transaction, without the rows that the database refuses.
 
-use std::collections::HashMap;
+use std::collections::BTreeSet;
 
 use klamm_connect::{Error, Record, Result};
 
@@ -64,81 +64,36 @@ pub async fn keep_alive(connection: &mut Connection) -> Result<()> {
     Ok(connection.query("SELECT").await.map(drop)?)
 }
 
-/// Checks the deferred constraints. If one is violated, it rolls back and returns false.
-pub async fn check(connection: &mut Connection) -> Result<bool> {
+/// Checks the deferred constraints. If one is violated, it rolls back and returns the server's error.
+pub async fn check(connection: &mut Connection) -> Result<Option<SqlError>> {
     end(connection, CHECK).await
 }
 
 /// Like [`check`], but commits.
-pub async fn commit(connection: &mut Connection) -> Result<bool> {
+pub async fn commit(connection: &mut Connection) -> Result<Option<SqlError>> {
     end(connection, "COMMIT").await
 }
 
-async fn end(connection: &mut Connection, sql: &str) -> Result<bool> {
+async fn end(connection: &mut Connection, sql: &str) -> Result<Option<SqlError>> {
     match connection.query(sql).await {
-        Ok(_) => Ok(true),
+        Ok(_) => Ok(None),
         Err(error) if is_refusal(&error) => {
-            Ok(connection.query("ROLLBACK").await.map(|_| false)?)
+            connection.query("ROLLBACK").await?;
+            Ok(Some(error))
         }
         Err(error) => Err(error.into()),
     }
 }
 
-/// Makes the changes in their order. If none is refused, that takes one round trip.
+/// Makes the changes in their order, except those with the indices `left_out`. If none is refused, that takes one round trip.
 pub async fn apply<'r>(
     connection: &mut Connection,
     batch: &Batch<'r>,
-    constraints: Constraints,
+    left_out: &BTreeSet<usize>,
 ) -> Result<Outcome<'r>> {
-    let (all, mut outcome) = (Vec::from_iter(0..batch.changes.len()), Outcome::default());
-    apply_some(connection, batch, &all, &mut outcome).await?;
-    if constraints == Constraints::Immediate {
-        retry(connection, batch, &mut outcome).await?;
-    }
-    Ok(outcome)
-}
-
-/// A change that was checked too early may have lacked only a later one, as a child lacks its parent. So refused changes
-/// are tried again for as long as that helps, except those that would undo a later change of their row.
-async fn retry<'r>(
-    connection: &mut Connection,
-    batch: &Batch<'r>,
-    outcome: &mut Outcome<'r>,
-) -> Result<()> {
-    let changes = batch.changes.iter().enumerate();
-    let last: HashMap<_, _> = changes
-        .filter_map(|(index, it)| Some((it.row()?, index)))
-        .collect();
-    let is_last = |index: usize| {
-        batch.changes[index]
-            .row()
-            .is_none_or(|row| last[&row] == index)
-    };
-    loop {
-        let count = outcome.refused.len();
-        // Backwards, which writes a chain of descendants in one round.
-        let mut again = Vec::new();
-        outcome.refused.retain(|(index, refusal)| {
-            let is_retried = matches!(refusal, Refusal::Database(_)) && is_last(*index);
-            again.extend(is_retried.then_some(*index));
-            !is_retried
-        });
-        again.reverse();
-        apply_some(connection, batch, &again, outcome).await?;
-        if outcome.refused.len() == count {
-            outcome.refused.sort_by_key(|(index, _)| *index);
-            return Ok(());
-        }
-    }
-}
-
-async fn apply_some<'r>(
-    connection: &mut Connection,
-    batch: &Batch<'r>,
-    indices: &[usize],
-    outcome: &mut Outcome<'r>,
-) -> Result<()> {
-    let (mut rest, mut window) = (indices, indices.len());
+    let indices = Vec::from_iter((0..batch.changes.len()).filter(|it| !left_out.contains(it)));
+    let mut outcome = Outcome::default();
+    let (mut rest, mut window) = (&indices[..], indices.len());
     while !rest.is_empty() {
         let attempt = &rest[..window.min(rest.len())];
         match connection.run(pipeline(batch, attempt)?).await {
@@ -167,7 +122,7 @@ async fn apply_some<'r>(
             }
         }
     }
-    Ok(())
+    Ok(outcome)
 }
 
 impl<'r> Outcome<'r> {

@@ -128,7 +128,7 @@ pub fn bit_count(schema: &Schema) -> Option<usize> {
 /// What the text of a value depends on in the type of its column.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Target {
-    /// Of the column, or of its elements.
+    /// What the column holds, or its elements if it is an array.
     pub kind: TargetKind,
     pub is_array: bool,
 }

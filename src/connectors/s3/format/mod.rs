@@ -217,7 +217,7 @@ impl HeaderSchemas {
 /// companion, leaves no trace.
 pub struct Draft {
     part: &'static str,
-    /// Of all its records, unless they are lines.
+    /// The schema that all its records share, unless they are lines.
     schema: Option<Schema>,
     body: Body,
 }

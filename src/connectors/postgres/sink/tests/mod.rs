@@ -1,6 +1,7 @@
 //! The sink, called directly, with a real PostgreSQL.
 
 mod configs;
+mod deferred;
 mod exactly_once;
 mod rows;
 mod values;

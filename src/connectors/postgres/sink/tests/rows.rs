@@ -220,33 +220,6 @@ async fn names_and_values_stay_text() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
-async fn an_orphan_doesnt_take_children_that_precede_their_parents_with_it() {
-    let server = PostgreSql::start();
-    server.sql(
-        "CREATE TABLE a (id int PRIMARY KEY, note int REFERENCES a DEFERRABLE INITIALLY DEFERRED)",
-    );
-    let links = [
-        (2, "3"),
-        (1, "2"),
-        (5, "3"),
-        (9, "99"),
-        (3, "4"),
-        (4, "4"),
-        (5, "4"),
-    ];
-    let reports = write(
-        &server,
-        UPSERT,
-        links.map(|(id, parent)| note("a", id, parent)),
-    )
-    .await;
-    // The first record of row 5 must not overwrite the second.
-    assert_eq!(rows(&server, "a"), "1|2 2|3 3|4 4|4 5|4");
-    reports.assert_rejected(&[(2, "foreign key"), (3, "foreign key")]);
-}
-
-#[tokio::test]
-#[ignore = "needs PostgreSQL"]
 async fn small_records_dont_become_huge_batches() {
     let server = PostgreSql::start();
     server.sql("CREATE TABLE a (bits text)");
