@@ -122,6 +122,23 @@ impl PostgreSql {
         self.launch(|| port);
     }
 
+    /// Copies the data directory while the server is shut down.
+    pub fn back_up(&mut self) -> TempDir {
+        let backup = tempfile::tempdir().unwrap();
+        self.stop("INT");
+        copy(self.directory(), backup.path());
+        self.restart();
+        backup
+    }
+
+    /// Starts from such a copy, which keeps its timeline and its replication slots.
+    pub fn restore(&mut self, backup: &TempDir) {
+        self.stop("QUIT");
+        fs::remove_dir_all(self.directory()).unwrap();
+        copy(backup.path(), self.directory());
+        self.restart();
+    }
+
     fn stop(&mut self, how: &str) {
         if let Some(mut process) = self.process.take() {
             signal(how, &process.id().to_string());
@@ -181,6 +198,11 @@ pub fn repository_file(path: &str) -> PathBuf {
 
 fn script() -> Command {
     Command::new(repository_file("tests/connect/servers/postgresql.sh"))
+}
+
+fn copy(from: &Path, to: &Path) {
+    let status = Command::new("cp").arg("-RT").args([from, to]).status();
+    assert!(status.unwrap().success());
 }
 
 /// Some of the processes may have ended already.

@@ -10,14 +10,17 @@ use crate::postgres::connection::{identifier, Connection, Row};
 
 /// Smaller OIDs are those of PostgreSQL's own objects.
 const FIRST_USER_OID: u32 = 16_384;
+/// How many tables a message names.
+const NAMED_TABLES_MAX: usize = 10;
 
 /// A table, as far as choosing among them needs.
 #[derive(Clone)]
 pub struct Listed {
     pub oid: u32,
+    pub schema_oid: u32,
     pub schema: String,
     pub name: String,
-    /// The tables of which it is a partition, at any depth.
+    /// The tables of which it is a partition, from its parent to the root.
     pub ancestors: Vec<u32>,
     /// Whether its rows are in partitions.
     pub is_partitioned: bool,
@@ -30,6 +33,31 @@ impl Listed {
     pub fn sql_name(&self) -> String {
         format!("{}.{}", identifier(&self.schema), identifier(&self.name))
     }
+
+    /// For `FROM`. The rows of a table that inherits from this one have their own topic.
+    pub fn sql_source(&self) -> String {
+        let only = if self.is_partitioned { "" } else { "ONLY " };
+        format!("{only}{}", self.sql_name())
+    }
+
+    /// The OID of the topmost table of which it is a partition, or else its own.
+    pub fn root(&self) -> u32 {
+        *self.ancestors.last().unwrap_or(&self.oid)
+    }
+}
+
+/// The names of the tables for a message, unless there are none.
+pub fn enumerate<'a>(mut tables: impl Iterator<Item = &'a Listed>) -> Option<String> {
+    let names: Vec<_> = tables
+        .by_ref()
+        .take(NAMED_TABLES_MAX)
+        .map(|it| format!("{}.{}", it.schema, it.name))
+        .collect();
+    match (names.join(", "), tables.count()) {
+        (names, _) if names.is_empty() => None,
+        (names, 0) => Some(names),
+        (names, more) => Some(format!("{names} and {more} more")),
+    }
 }
 
 /// All tables of users, in the order of their OIDs.
@@ -40,7 +68,8 @@ pub async fn list(connection: &mut Connection) -> Result<Vec<Listed>> {
              relreplident = 'f' OR EXISTS (
                  SELECT FROM pg_index WHERE indrelid = c.oid AND indimmediate
                      AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END),
-             has_schema_privilege(n.oid, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid)
+             has_schema_privilege(n.oid, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid),
+             n.oid
          FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
          WHERE relkind IN ('r', 'p') AND relpersistence <> 't' AND c.oid >= {FIRST_USER_OID} ORDER BY c.oid"
     );
@@ -58,6 +87,7 @@ pub async fn list(connection: &mut Connection) -> Result<Vec<Listed>> {
                 .collect(),
             has_identity: row.flag(6),
             is_readable: row.flag(7),
+            schema_oid: row.parse(8)?,
         })
     };
     connection.query(&sql).await?.iter().map(listed).collect()

@@ -10,6 +10,7 @@
 
 mod catalog;
 mod events;
+mod gap;
 mod history;
 mod keys;
 mod names;
@@ -20,6 +21,7 @@ mod pgoutput;
 mod position;
 mod publication;
 mod published;
+mod revision;
 mod server;
 mod slot;
 mod snapshot;
@@ -30,6 +32,7 @@ mod table;
 mod tests;
 mod types;
 mod validate;
+mod witness;
 
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -44,7 +47,7 @@ use history::History;
 use offset::{Offset, Stored};
 use options::{Options, SnapshotMode};
 use server::Server;
-use slot::SlotState;
+use slot::{Purpose, SlotState};
 use snapshot::Snapshot;
 use stream::Stream;
 
@@ -76,38 +79,11 @@ impl Source for PostgresSource {
     ) -> Result<PostgresSource> {
         let options = Arc::new(Options::new(settings)?);
         let mut server = Server::connect(options.clone(), context).await?;
-        let mut stored = stored_offset(&server, offsets)?;
-        let (mut slot, mut timeline) = (SlotState::Missing, None);
-        if options.streams() {
-            publication::prepare(&mut server).await?;
-            let history = History::read(&server).await?;
-            slot = slot::prepare(&mut server, &history, &mut stored).await?;
-            timeline = Some(history.current);
-        }
-        let needs_snapshot = match (options.snapshot_mode, &stored) {
-            (SnapshotMode::Never, _) => false,
-            (SnapshotMode::Always, _) | (_, None) => true,
-            (_, Some(offset)) => offset.cursor.is_some(),
+        let stored = stored_offset(&server, offsets)?;
+        let (offset, snapshot) = match options.streams() {
+            true => begin_with_changes(&mut server, stored).await?,
+            false => begin_without_changes(&mut server, stored).await?,
         };
-        let snapshot = match needs_snapshot {
-            true => Some(Snapshot::take(&mut server, slot).await?),
-            false => None,
-        };
-        let offset = match (stored, &snapshot, slot) {
-            (Some(offset), Some(_), _) if options.streams() => offset,
-            (Some(offset), Some(snapshot), _) => Offset {
-                lsn: snapshot.lsn,
-                ..offset
-            },
-            (Some(offset), None, _) => Offset {
-                cursor: None,
-                ..offset
-            },
-            (None, Some(snapshot), _) => Offset::at(snapshot.lsn),
-            (None, None, SlotState::At(lsn)) => Offset::at(lsn),
-            (None, None, _) => Offset::at(slot::create(&mut server).await?),
-        };
-        let offset = Offset { timeline, ..offset };
         let events = Events::new(options, offset, &uuid::Uuid::new_v4().to_string());
         Ok(PostgresSource {
             server,
@@ -131,7 +107,12 @@ impl Source for PostgresSource {
                 let stream = match &mut self.stream {
                     Some(stream) => stream,
                     closed => closed.insert(
-                        Stream::open(server, lsn, snapshot.as_ref().map(|it| it.lsn)).await?,
+                        Stream::open(
+                            server,
+                            &events.position.offset,
+                            snapshot.as_ref().map(|it| it.lsn),
+                        )
+                        .await?,
                     ),
                 };
                 stream.read(server, events).await?;
@@ -160,6 +141,79 @@ impl Source for PostgresSource {
         }
         Stored::parse(offset).map(drop)
     }
+}
+
+/// Sets up the publication and the slot. Returns where the task begins, and the snapshot if it needs one.
+async fn begin_with_changes(
+    server: &mut Server,
+    mut stored: Option<Offset>,
+) -> Result<(Offset, Option<Snapshot>)> {
+    let mode = server.options.snapshot_mode;
+    let publication = publication::prepare(server).await?;
+    let history = History::read(server).await?;
+    if let Some(offset) = &stored {
+        if let Some(gap) = gap::find(server, &history, &publication, offset).await? {
+            if mode != SnapshotMode::WhenNeeded {
+                return Err(gap::error(&server.options, &gap));
+            }
+            server.context.warn(&format!(
+                "{gap}; taking a new snapshot, which doesn't report the rows deleted meanwhile"
+            ));
+            stored = None;
+        }
+    }
+    let (mut offset, snapshot) = match (stored, mode) {
+        (Some(offset), SnapshotMode::Never) => (
+            Offset {
+                cursor: None,
+                ..offset
+            },
+            None,
+        ),
+        (Some(offset), _) if offset.cursor.is_none() && mode != SnapshotMode::Always => {
+            (offset, None)
+        }
+        (Some(offset), _) => (
+            offset,
+            Some(Snapshot::take(server, Some(Purpose::Snapshot)).await?),
+        ),
+        (None, SnapshotMode::Never) => match slot::state(server).await? {
+            SlotState::At(lsn) => (Offset::at(lsn), None),
+            _ => (Offset::of_new_slot(slot::create(server).await?), None),
+        },
+        (None, _) => {
+            // With a new slot, an earlier one can only be that of a restored server.
+            slot::remove(server).await?;
+            let snapshot = Snapshot::take(server, Some(Purpose::ChangesAndSnapshot)).await?;
+            (Offset::of_new_slot(snapshot.lsn), Some(snapshot))
+        }
+    };
+    (offset.timeline, offset.publication) = (Some(history.current), Some(publication));
+    Ok((offset, snapshot))
+}
+
+/// The same for `snapshot.mode=initial_only`, which needs neither.
+async fn begin_without_changes(
+    server: &mut Server,
+    stored: Option<Offset>,
+) -> Result<(Offset, Option<Snapshot>)> {
+    let cursor = match stored {
+        Some(offset) if offset.cursor.is_none() => return Ok((offset, None)),
+        stored => stored.and_then(|it| it.cursor),
+    };
+    let mut snapshot = Snapshot::take(server, None).await?;
+    if let Some(cursor) = &cursor {
+        server
+            .watch(None, snapshot.check_that_no_row_has_moved(cursor))
+            .await?;
+    }
+    Ok((
+        Offset {
+            cursor,
+            ..Offset::at(snapshot.lsn)
+        },
+        Some(snapshot),
+    ))
 }
 
 fn stored_offset(server: &Server, offsets: SourceOffsets) -> Result<Option<Offset>> {

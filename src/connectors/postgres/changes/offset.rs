@@ -1,5 +1,5 @@
 //! [`Offset`]: where to continue. It is stored in Debezium's form, with more keys: `lsn_resume`, `snapshot_cursor`,
-//! `system_id` and `timeline`.
+//! `system_id`, `timeline`, `publication`, `witness_lsn` and `witness`.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -8,6 +8,9 @@ use std::str::FromStr;
 use klamm_connect::{Error, Properties, Result, Text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+
+use super::revision::Revision;
+use super::witness::Witness;
 
 const COUNT_PREFIX: &str = "transaction_data_collection_order_";
 
@@ -45,8 +48,11 @@ pub struct Offset {
     pub last_commit: Option<Lsn>,
     /// When the current or last transaction was committed, in microseconds since 1970.
     pub time_us: i64,
-    /// Debezium doesn't store it.
+    /// Debezium stores neither this nor the following.
     pub timeline: Option<Timeline>,
+    pub publication: Option<Revision>,
+    /// Stored only together with `publication`, since another one wouldn't repeat it.
+    pub witness: Witness,
 }
 
 /// The log that a position belongs to.
@@ -95,6 +101,9 @@ pub struct Cursor {
     pub key: Vec<String>,
     /// How many rows with this key or hash are in the topic.
     pub count: u64,
+    /// The snapshot that read the last row had all transactions with lower ids.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub horizon: Option<u64>,
 }
 
 /// Shows whether a column's values or their order may have changed without a trace in the log.
@@ -184,17 +193,26 @@ impl Stored {
             id.ok_or_else(|| invalid("system_id", "a string of digits"))
         });
         let timeline = system.transpose()?.zip(number("timeline")?);
+        // A transaction is committed after its changes, so a stream from one of them still has all of it.
+        let later = [last_commit, number("lsn_resume")?.map(Lsn)];
+        let lsn = later.into_iter().flatten().fold(last, Lsn::max);
+        let publication = offset.get("publication").and_then(Json::as_str);
+        let witness = match publication.and(number("witness_lsn")?) {
+            Some(from) => Witness {
+                from: Lsn(from),
+                stamp: number("witness")?,
+            },
+            None => Witness::none_since(lsn),
+        };
         Ok(Stored::Resumable(Offset {
-            // A transaction is committed after its changes, so a stream from one of them still has all of it.
-            lsn: [last_commit, number("lsn_resume")?.map(Lsn)]
-                .into_iter()
-                .flatten()
-                .fold(last, Lsn::max),
+            lsn,
             partial,
             cursor: cursor.transpose()?,
             last_commit,
             time_us: offset.get("ts_usec").and_then(Json::as_i64).unwrap_or(0),
             timeline: timeline.map(|(system, number)| Timeline { system, number }),
+            publication: publication.map(|it| Revision(it.into())),
+            witness,
         }))
     }
 }
@@ -207,7 +225,24 @@ impl Offset {
     pub fn at(lsn: Lsn) -> Offset {
         Offset {
             lsn,
+            witness: Witness::none_since(lsn),
             ..Offset::default()
+        }
+    }
+
+    /// At the beginning of a slot that has just been created.
+    pub fn of_new_slot(lsn: Lsn) -> Offset {
+        Offset {
+            witness: Witness::of_new_slot(lsn),
+            ..Offset::at(lsn)
+        }
+    }
+
+    /// How far the server's log has been seen, which includes the commit of a half-read transaction.
+    pub fn end(&self) -> Lsn {
+        match self.witness.stamp {
+            Some(_) => self.lsn.max(Lsn(self.witness.from.0.saturating_add(1))),
+            None => self.lsn,
         }
     }
 
@@ -225,6 +260,11 @@ impl Offset {
             // As a number it would be rounded by many readers of JSON.
             put("system_id", timeline.system.to_string().into());
             put("timeline", timeline.number.into());
+        }
+        if let Some(Revision(revision)) = &self.publication {
+            put("publication", (**revision).into());
+            put("witness_lsn", self.witness.from.0.into());
+            put("witness", self.witness.stamp.into());
         }
         if self.lsn > last {
             put("lsn_resume", self.lsn.0.into());

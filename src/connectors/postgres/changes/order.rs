@@ -69,7 +69,7 @@ impl Order {
         })
     }
 
-    pub fn cursor(&self, table: u32, key: Vec<String>, count: u64) -> Cursor {
+    pub fn cursor(&self, table: u32, key: Vec<String>, count: u64, horizon: u64) -> Cursor {
         let columns = self
             .columns
             .iter()
@@ -82,6 +82,7 @@ impl Order {
             hashed: self.is_hashed,
             key,
             count,
+            horizon: Some(horizon),
         }
     }
 

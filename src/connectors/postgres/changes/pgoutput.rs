@@ -88,6 +88,20 @@ pub enum Cell {
     Text(Text),
 }
 
+impl Message {
+    /// Whether this message, at the position `lsn`, shows that everything before `end` has been sent.
+    pub fn is_past(&self, lsn: Lsn, end: Lsn) -> bool {
+        match *self {
+            Message::Begin { commit, .. } => commit >= end,
+            Message::KeepAlive { .. } => lsn >= end,
+            Message::Logical {
+                is_transactional, ..
+            } => !is_transactional && lsn > end,
+            _ => false,
+        }
+    }
+}
+
 impl Change {
     /// Debezium's name for it in offsets.
     pub fn kind(&self) -> &'static str {

@@ -4,14 +4,12 @@ use std::collections::BTreeSet;
 
 use klamm_connect::{Error, Result};
 
-use super::catalog::{self, Listed};
+use super::catalog::{self, enumerate, Listed};
 use super::options::{Options, PublicationMode, SnapshotMode};
 use super::published::Published;
+use super::revision::Revision;
 use super::server::Server;
 use crate::postgres::connection::{identifier, literal};
-
-/// How many tables a message names.
-const NAMED_TABLES_MAX: usize = 10;
 
 /// By their codes in `skipped.operations`, in the order of the columns of `pg_publication`.
 const OPERATIONS: [(&str, &str); 4] = [
@@ -22,20 +20,29 @@ const OPERATIONS: [(&str, &str); 4] = [
 ];
 
 /// Creates or changes the publication as `publication.autocreate.mode` says. One that is refused isn't left behind.
-pub async fn prepare(server: &mut Server) -> Result<()> {
+pub async fn prepare(server: &mut Server) -> Result<Revision> {
     server.connection.query("BEGIN").await?;
-    set_up(server).await?;
-    Ok(server.connection.query("COMMIT").await.map(drop)?)
+    let revision = set_up(server).await?;
+    server.connection.query("COMMIT").await?;
+    Ok(revision)
 }
 
-/// Does that in the caller's transaction, and warns of the tables that won't be streamed.
-pub async fn set_up(server: &mut Server) -> Result<()> {
-    let options = server.options.clone();
-    let tables = catalog::list(&mut server.connection).await?;
-    if let Some(statement) = plan(server, &tables).await? {
+/// Does that in the caller's transaction.
+pub async fn set_up(server: &mut Server) -> Result<Revision> {
+    if let Some(statement) = plan(server).await? {
         let outcome = server.connection.query(&statement).await;
         outcome.map_err(|error| Error::from(error).context("can't set up the publication"))?;
     }
+    // Before the check, so that no change can slip in between.
+    let revision = Revision::read(server).await?;
+    check(server).await?;
+    Ok(revision)
+}
+
+/// Fails if the publication would lose changes of its tables, and warns of the tables that it lacks.
+pub async fn check(server: &mut Server) -> Result<()> {
+    let options = server.options.clone();
+    let tables = catalog::list(&mut server.connection).await?;
     check_operations(server).await?;
     let published = Published::read(&mut server.connection, &options).await?;
     let captured = captured(&options, &tables)?;
@@ -115,7 +122,8 @@ fn check_carriers(options: &Options, table: &Listed, carriers: &[&Listed]) -> Re
 }
 
 /// The statement that sets up the publication, if one is needed.
-async fn plan(server: &mut Server, tables: &[Listed]) -> Result<Option<String>> {
+async fn plan(server: &mut Server) -> Result<Option<String>> {
+    let tables = &catalog::list(&mut server.connection).await?;
     let (options, name) = (&server.options, identifier(&server.options.publication));
     let sql = format!(
         "SELECT puballtables, prrelid FROM pg_publication p LEFT JOIN pg_publication_rel ON prpubid = p.oid WHERE pubname = {}",
@@ -154,7 +162,8 @@ async fn plan(server: &mut Server, tables: &[Listed]) -> Result<Option<String>> 
     }
 }
 
-fn captured<'a>(options: &Options, tables: &'a [Listed]) -> Result<Vec<&'a Listed>> {
+/// The tables whose changes are read.
+pub fn captured<'a>(options: &Options, tables: &'a [Listed]) -> Result<Vec<&'a Listed>> {
     let mut captured = Vec::new();
     for table in tables {
         captured.extend(
@@ -192,19 +201,5 @@ fn check_identities<'a>(
              publication.autocreate.mode=filtered, or create the publication yourself"
         ))),
         _ => Ok(()),
-    }
-}
-
-/// The names of the tables for a message, unless there are none.
-pub fn enumerate<'a>(mut tables: impl Iterator<Item = &'a Listed>) -> Option<String> {
-    let names: Vec<_> = tables
-        .by_ref()
-        .take(NAMED_TABLES_MAX)
-        .map(|it| format!("{}.{}", it.schema, it.name))
-        .collect();
-    match (names.join(", "), tables.count()) {
-        (names, _) if names.is_empty() => None,
-        (names, 0) => Some(names),
-        (names, more) => Some(format!("{names} and {more} more")),
     }
 }

@@ -11,6 +11,7 @@ use tokio::time::{interval, Interval, MissedTickBehavior};
 
 use super::offset::Lsn;
 use super::options::Options;
+use super::{now_ns, pgoutput};
 use crate::postgres::connection::{literal, Connection};
 
 const VERSION_MIN: u32 = 12;
@@ -74,9 +75,10 @@ impl Server {
         move || _ = committed.fetch_max(lsn.0, Ordering::Relaxed)
     }
 
-    /// How far the slot may be advanced. The server ignores position 0.
-    pub fn committed(&self) -> Lsn {
-        Lsn(self.committed.load(Ordering::Relaxed))
+    /// Lets the slot advance to the last committed offset. The server ignores position 0.
+    pub fn status_update(&self, wants_reply: bool) -> Vec<u8> {
+        let committed = Lsn(self.committed.load(Ordering::Relaxed));
+        pgoutput::status_update(committed, now_ns() / 1000, wants_reply)
     }
 
     /// Sets the gauges: how much of the log is yet to be read, and how much the server keeps for the slot.
@@ -105,12 +107,13 @@ impl Server {
         let mut work = pin!(work);
         loop {
             tokio::select! {
-                            outcome = &mut work => return outcome,
-                            _ = self.ticks.tick() => match read {
-            Some(read) => self.measure(read).await?,
-            None => drop(self.connection.query("SELECT").await?),
-            },
-                        }
+                outcome = &mut work => return outcome,
+                _ = self.ticks.tick() => {}
+            }
+            match read {
+                Some(read) => self.measure(read).await?,
+                None => drop(self.connection.query("SELECT").await?),
+            }
         }
     }
 }

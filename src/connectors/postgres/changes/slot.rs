@@ -1,13 +1,20 @@
 //! The replication slot, which makes the server keep the changes that haven't been confirmed.
 
+use std::time::Duration;
+
 use klamm_connect::{Error, Result};
+use tokio::time::{sleep, Instant};
 
-use super::history::History;
-use super::offset::{Lsn, Offset};
-use super::options::{Options, SnapshotMode, FOREVER};
-use super::server::{Server, LOG_END};
-use crate::postgres::connection::{identifier, literal, Connection};
+use super::offset::Lsn;
+use super::options::{Options, FOREVER};
+use super::server::Server;
+use crate::postgres::connection::{identifier, literal, Connection, SqlError};
 
+/// The session that last used the slot may take a moment to end.
+const IN_USE_WAIT: Duration = Duration::from_secs(5);
+const IN_USE_RETRY_INTERVAL: Duration = Duration::from_millis(20);
+const OBJECT_IN_USE: &str = "55006";
+const MESSAGES_VERSION_MIN: u32 = 14;
 const FAILOVER_VERSION_MIN: u32 = 17;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -40,79 +47,52 @@ pub async fn state(server: &mut Server) -> Result<SlotState> {
     }
 }
 
-/// Checks that the slot continues at the offset. If it doesn't, `snapshot.mode` may allow forgetting the offset. Without an
-/// offset nothing can be missed, so an invalidated slot is dropped.
-pub async fn prepare(
-    server: &mut Server,
-    history: &History,
-    offset: &mut Option<Offset>,
-) -> Result<SlotState> {
-    let gap = match offset {
-        Some(offset) => history
-            .divergence(offset)
-            .or(gap(server, offset.lsn).await?),
-        None => None,
+/// Opens a session that streams from this position, or from the slot's if that is later.
+pub async fn start(server: &Server, from: Lsn) -> Result<Connection> {
+    let mut session = server.session().await?;
+    // Replication commands know no escapes with backslashes.
+    let publication = identifier(&server.options.publication).replace('\'', "''");
+    let messages = match session.version() >= MESSAGES_VERSION_MIN {
+        true => ", messages 'true'",
+        false => "",
     };
-    if let Some(gap) = gap {
-        if server.options.snapshot_mode != SnapshotMode::WhenNeeded {
-            return Err(gap_error(&gap));
+    let command = format!(
+        "START_REPLICATION SLOT {} LOGICAL {from} (proto_version '1', publication_names '{publication}'{messages})",
+        identifier(&server.options.slot)
+    );
+    let began = Instant::now();
+    while let Err(error) = session.begin_copy(&command).await {
+        wait_if_in_use(error, began).await?;
+    }
+    Ok(session)
+}
+
+/// Drops the slot if it exists.
+pub async fn remove(server: &mut Server) -> Result<()> {
+    if state(server).await? != SlotState::Missing {
+        let sql = format!(
+            "SELECT pg_drop_replication_slot({})",
+            literal(&server.options.slot)
+        );
+        let began = Instant::now();
+        while let Err(error) = server.connection.query(&sql).await {
+            wait_if_in_use(error, began).await?;
         }
-        server.context.warn(&format!(
-            "{gap}; taking a new snapshot, which doesn't report the rows deleted meanwhile"
-        ));
-        *offset = None;
     }
-    match state(server).await? {
-        SlotState::Invalidated if offset.is_none() => {
-            server
-                .connection
-                .query_with(
-                    "SELECT pg_drop_replication_slot($1)",
-                    &[Some(&server.options.slot)],
-                )
-                .await?;
-            Ok(SlotState::Missing)
-        }
-        state => Ok(state),
+    Ok(())
+}
+
+async fn wait_if_in_use(error: SqlError, began: Instant) -> Result<()> {
+    if error.state != OBJECT_IN_USE || began.elapsed() >= IN_USE_WAIT {
+        return Err(error.into());
     }
+    sleep(IN_USE_RETRY_INTERVAL).await;
+    Ok(())
 }
 
-/// Fails unless a stream from this position is complete. The server would silently begin later.
-pub async fn check(server: &mut Server, lsn: Lsn) -> Result<()> {
-    gap(server, lsn)
-        .await?
-        .map_or(Ok(()), |gap| Err(gap_error(&gap)))
-}
-
-async fn gap(server: &mut Server, lsn: Lsn) -> Result<Option<String>> {
-    // A standby that has just started may still be on its way to the offset.
-    let sql = format!("SELECT 1 WHERE ({LOG_END}) < '{lsn}' AND NOT pg_is_in_recovery()");
-    if !server.connection.query(&sql).await?.is_empty() {
-        return Ok(Some(format!("the server's log ends before the connector's offset {lsn}, so it has been restored or replaced")));
-    }
-    let problem = match state(server).await? {
-        SlotState::At(confirmed) if confirmed <= lsn => return Ok(None),
-        SlotState::At(confirmed) => format!(
-            "has been advanced to {confirmed} ({}), past the connector's offset {lsn}",
-            confirmed.0
-        ),
-        SlotState::Missing => "doesn't exist".into(),
-        SlotState::Invalidated => "has been invalidated by the server".into(),
-    };
-    Ok(Some(format!(
-        "the replication slot {} {problem}",
-        server.options.slot
-    )))
-}
-
-fn gap_error(gap: &str) -> Error {
-    Error::fatal(format!(
-        "{gap}, and changes may be missing: reset the connector's offsets to take a new snapshot"
-    ))
-}
-
-/// Creates the connector's slot without a snapshot, and returns where it begins.
+/// Replaces the connector's slot without taking a snapshot, and returns where the new one begins.
 pub async fn create(server: &mut Server) -> Result<Lsn> {
+    remove(server).await?;
     let mut session = server.session().await?;
     session.set_timeout(FOREVER);
     let options = server.options.clone();

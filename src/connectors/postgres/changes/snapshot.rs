@@ -1,6 +1,6 @@
 //! [`Snapshot`]: reads the rows of all tables as they were at one position of the log.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 
 use klamm_connect::{Error, Result, Text};
 
@@ -12,7 +12,7 @@ use super::order::Order;
 use super::pgoutput::Cell;
 use super::published::Published;
 use super::server::{Server, LOG_END};
-use super::slot::{self, Purpose, SlotState};
+use super::slot::{self, Purpose};
 use super::table::Table;
 use super::{now_ns, BATCH_BYTES};
 use crate::postgres::connection::{identifier, literal, Connection, Row, SqlError};
@@ -27,6 +27,8 @@ pub struct Snapshot {
     time_us: i64,
     /// The first transaction that it doesn't have.
     xid: i64,
+    /// It has all transactions with lower ids.
+    horizon: u64,
     /// The tables that are left.
     tables: VecDeque<Listed>,
     published: Published,
@@ -48,8 +50,8 @@ struct Reading {
 }
 
 impl Snapshot {
-    /// Creates the connector's slot too if it is missing.
-    pub async fn take(server: &mut Server, slot: SlotState) -> Result<Snapshot> {
+    /// Only with a new slot is its position exact.
+    pub async fn take(server: &mut Server, slot: Option<Purpose>) -> Result<Snapshot> {
         let options = server.options.clone();
         let mut session = server.session().await?;
         // The server is silent while it waits for a lock or sorts a table.
@@ -58,21 +60,13 @@ impl Snapshot {
             .query("BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ")
             .await?;
         let mut lsn = None;
-        if options.streams() {
-            let purpose = if slot == SlotState::Missing {
-                Purpose::ChangesAndSnapshot
-            } else {
-                Purpose::Snapshot
-            };
-            lsn = Some(
-                server
-                    .watch(None, slot::create_in(&mut session, &options, purpose))
-                    .await?,
-            );
+        if let Some(purpose) = slot {
+            let creation = slot::create_in(&mut session, &options, purpose);
+            lsn = Some(server.watch(None, creation).await?);
         }
         // Early releases of PostgreSQL 12 take only one statement at a time in a replication session.
         session.query("SAVEPOINT unlocked").await?;
-        let sql = format!("SELECT {LOG_END}, txid_snapshot_xmax(txid_current_snapshot())");
+        let sql = format!("SELECT {LOG_END}, txid_snapshot_xmax(s), txid_snapshot_xmin(s) FROM txid_current_snapshot() s");
         let row = session.query(&sql).await?.pop().unwrap_or(Row(Vec::new()));
         let published = Published::read(&mut session, &options).await?;
         let tables = published
@@ -84,10 +78,49 @@ impl Snapshot {
             session,
             time_us: now_ns() / 1000,
             xid,
+            horizon: row.parse(2)?,
             tables,
             published,
             reading: None,
         })
+    }
+
+    /// Without the log, a row whose key has moved it across the cursor looks like any other that has been written since. So
+    /// there may be none in the half-read table, nor in any partition of a table whose partitions are half read.
+    pub async fn check_that_no_row_has_moved(&mut self, cursor: &Cursor) -> Result<()> {
+        let roots = |is_chosen: fn(&u32, &u32) -> bool| -> HashSet<u32> {
+            let chosen = self
+                .tables
+                .iter()
+                .filter(|it| is_chosen(&it.oid, &cursor.table));
+            chosen.map(Listed::root).collect()
+        };
+        let half_read = &roots(u32::le) & &roots(u32::ge);
+        let (horizon, next) = (cursor.horizon.unwrap_or(0), self.xid);
+        let mut tables = self.tables.clone();
+        tables.retain(|it| half_read.contains(&it.root()));
+        for table in &tables {
+            self.lock(table).await?;
+            // A row has only the lower 32 bits of its transaction's id.
+            let sql = format!(
+                "SELECT FROM {} WHERE (xmin::text::bigint - {horizon}) & 4294967295 < {next} - {horizon} OR {next} < {horizon} LIMIT 1",
+                table.sql_source()
+            );
+            if !self
+                .session
+                .query(&sql)
+                .await
+                .map_err(retry_if_undefined)?
+                .is_empty()
+            {
+                return Err(Error::fatal(format!(
+                    "the interrupted snapshot could miss or double rows, because {}.{} has been written to: reset the connector's \
+                     offsets to take a new one, which with snapshot.mode=initial survives interruptions",
+                    table.schema, table.name
+                )));
+            }
+        }
+        Ok(())
     }
 
     pub fn is_finished(&self) -> bool {
@@ -116,10 +149,10 @@ impl Snapshot {
                 .sum::<usize>();
             let is_full =
                 bytes >= BATCH_BYTES || events.records.len() + 1 >= events.options.batch_records;
-            if let Some(next) = self.session.next_row().await.map_err(sort_error)? {
+            if let Some(next) = self.session.next_row().await.map_err(retry_if_undefined)? {
                 reading.emit(events, self.xid, next)?;
                 if is_full {
-                    events.position.offset.cursor = Some(reading.cursor());
+                    events.position.offset.cursor = Some(reading.cursor(self.horizon));
                     break;
                 }
                 continue;
@@ -134,7 +167,7 @@ impl Snapshot {
             };
             finished.emit(events, self.xid, Row(Vec::new()))?;
             if is_full && self.reading.is_some() {
-                events.position.offset.cursor = Some(finished.cursor());
+                events.position.offset.cursor = Some(finished.cursor(self.horizon));
                 break;
             }
         }
@@ -169,13 +202,7 @@ impl Snapshot {
         listed: &Listed,
         cursor: Option<&Cursor>,
     ) -> Result<Option<Reading>> {
-        // The rows of a table that inherits from this one have their own topic.
-        let source = format!(
-            "{}{}",
-            if listed.is_partitioned { "" } else { "ONLY " },
-            listed.sql_name()
-        );
-        self.lock(listed, &source).await?;
+        self.lock(listed).await?;
         let mut definition =
             catalog::describe(&mut self.session, listed.oid, &listed.schema, &listed.name).await?;
         self.published.narrow(listed.oid, &mut definition);
@@ -203,8 +230,9 @@ impl Snapshot {
             .map(|number| number.to_string())
             .collect();
         let sql = format!(
-            "SELECT {} FROM {source} WHERE {condition} AND ({}) ORDER BY {}",
+            "SELECT {} FROM {} WHERE {condition} AND ({}) ORDER BY {}",
             selected.join(", "),
+            listed.sql_source(),
             self.published.row_filter(listed.oid),
             sorted.join(", ")
         );
@@ -218,7 +246,7 @@ impl Snapshot {
         let (count, marker) =
             cursor.map_or((0, "first_in_data_collection"), |it| (it.count, "true"));
         let mut repeats = count;
-        while let Some(next) = self.session.next_row().await.map_err(sort_error)? {
+        while let Some(next) = self.session.next_row().await.map_err(retry_if_undefined)? {
             if repeats == 0 || !next.0.ends_with(&key) {
                 return Ok(Some(Reading {
                     oid: listed.oid,
@@ -237,11 +265,14 @@ impl Snapshot {
 
     /// Locks this table instead of the previous one. After a TRUNCATE, or an ALTER TABLE that has rewritten it, an earlier
     /// snapshot would find it empty. The task then starts again with a new snapshot.
-    async fn lock(&mut self, listed: &Listed, source: &str) -> Result<()> {
+    async fn lock(&mut self, listed: &Listed) -> Result<()> {
         let (oid, name) = (listed.oid, literal(&listed.sql_name()));
         self.session.query("ROLLBACK TO unlocked").await?;
-        let locking = format!("SELECT FROM {source} LIMIT 0");
-        self.session.query(&locking).await.map_err(sort_error)?;
+        let locking = format!("SELECT FROM {} LIMIT 0", listed.sql_source());
+        self.session
+            .query(&locking)
+            .await
+            .map_err(retry_if_undefined)?;
         let sql = format!(
             "SELECT FROM pg_class WHERE oid IN (SELECT {oid}::oid UNION SELECT relid FROM pg_partition_tree({oid}::oid))
                  AND (relfilenode <> pg_relation_filenode(oid) OR {name}::regclass <> {oid}::oid)"
@@ -250,7 +281,7 @@ impl Snapshot {
             .session
             .query(&sql)
             .await
-            .map_err(sort_error)?
+            .map_err(retry_if_undefined)?
             .is_empty()
         {
             true => Ok(()),
@@ -280,17 +311,18 @@ impl Reading {
         )
     }
 
-    fn cursor(&self) -> Cursor {
+    fn cursor(&self, horizon: u64) -> Cursor {
         self.order.cursor(
             self.oid,
             self.key.iter().flatten().map(ToString::to_string).collect(),
             self.count,
+            horizon,
         )
     }
 }
 
 /// The next snapshot will know the table's new name and columns.
-fn sort_error(error: SqlError) -> Error {
+fn retry_if_undefined(error: SqlError) -> Error {
     match UNDEFINED.contains(&error.state.as_str()) {
         true => Error::retriable(error),
         false => error.into(),

@@ -1,26 +1,21 @@
 //! [`Stream`]: reads the changes from the slot, and confirms those that are committed.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use futures_util::FutureExt;
 use klamm_connect::{Error, Result};
-use tokio::time::{sleep, Instant, Interval};
+use tokio::time::Interval;
 
 use super::events::Events;
-use super::offset::Lsn;
+use super::offset::{Lsn, Offset};
 use super::options::FOREVER;
 use super::pgoutput::{self, Message};
+use super::revision::Revision;
 use super::server::{ticks, Server};
 use super::streamed::Streamed;
-use super::{now_ns, slot, BATCH_BYTES};
-use crate::postgres::connection::{identifier, Connection, SqlError};
-
-/// The session that last used the slot may take a moment to end.
-const SLOT_WAIT: Duration = Duration::from_secs(5);
-const SLOT_RETRY_INTERVAL: Duration = Duration::from_millis(20);
-const OBJECT_IN_USE: &str = "55006";
-const MESSAGES_VERSION_MIN: u32 = 14;
+use super::witness::Witness;
+use super::{gap, now_ns, publication, slot, BATCH_BYTES};
+use crate::postgres::connection::{Connection, SqlError};
 
 pub struct Stream {
     session: Connection,
@@ -36,34 +31,15 @@ pub struct Stream {
 }
 
 impl Stream {
-    pub async fn open(server: &mut Server, from: Lsn, until: Option<Lsn>) -> Result<Stream> {
-        let mut session = server.session().await?;
-        // Replication commands know no escapes with backslashes.
-        let publication = identifier(&server.options.publication).replace('\'', "''");
-        let messages = if session.version() >= MESSAGES_VERSION_MIN {
-            ", messages 'true'"
-        } else {
-            ""
-        };
-        let command = format!(
-            "START_REPLICATION SLOT {} LOGICAL {from} (proto_version '1', publication_names '{publication}'{messages})",
-            identifier(&server.options.slot)
-        );
-        let deadline = Instant::now() + SLOT_WAIT;
-        let begun = loop {
-            match session.begin_copy(&command).await {
-                Err(error) if error.state == OBJECT_IN_USE && Instant::now() < deadline => {
-                    sleep(SLOT_RETRY_INTERVAL).await
-                }
-                outcome => break outcome,
-            }
-        };
+    pub async fn open(server: &mut Server, from: &Offset, until: Option<Lsn>) -> Result<Stream> {
+        let session = slot::start(server, from.lsn).await;
         // Only now that the slot is ours can nobody else advance it.
-        slot::check(server, from).await?;
-        begun?;
+        if let Some(gap) = gap::in_slot(server, from).await? {
+            return Err(gap::error(&server.options, &gap));
+        }
         let heartbeats = ticks(server.options.heartbeat_interval.unwrap_or(FOREVER));
         Ok(Stream {
-            session,
+            session: session?,
             until,
             tables: HashMap::new(),
             heartbeats,
@@ -81,10 +57,9 @@ impl Stream {
             while let Some(data) = self.session.buffered_copy_data()? {
                 let (length, records) = (data.len(), events.records.len());
                 let (lsn, message) = pgoutput::decode(data)?;
-                if let Some(until) = self
-                    .until
-                    .filter(|&until| is_past(until, lsn, &message, events))
-                {
+                if let Some(until) = self.until.filter(|&until| {
+                    message.is_past(lsn, until) && !events.position.is_in_transaction()
+                }) {
                     events.position.skip_to(until);
                     return Ok(());
                 }
@@ -135,13 +110,10 @@ impl Stream {
         }
     }
 
-    async fn tick(&mut self, server: &mut Server, events: &Events) -> Result<()> {
+    async fn tick(&mut self, server: &mut Server, events: &mut Events) -> Result<()> {
         self.is_report_due = true;
-        self.session.queue_copy_data(&pgoutput::status_update(
-            server.committed(),
-            now_ns() / 1000,
-            true,
-        ))?;
+        self.session.queue_copy_data(&server.status_update(true))?;
+        follow_publication(server, &mut events.position.offset).await?;
         server.measure(events.position.offset.lsn).await
     }
 
@@ -152,23 +124,25 @@ impl Stream {
         lsn: Lsn,
         message: Message,
     ) -> Result<()> {
+        let offset = &mut events.position.offset;
+        if let Some(witness) = Witness::of(&message, lsn, offset.lsn) {
+            offset.witness = witness;
+        }
         match message {
             Message::KeepAlive { wants_reply } => {
                 events.position.keep_alive(lsn);
                 if wants_reply {
                     // A server that is shutting down asks until everything is confirmed.
                     self.is_report_due = true;
-                    self.session.queue_copy_data(&pgoutput::status_update(
-                        server.committed(),
-                        now_ns() / 1000,
-                        false,
-                    ))?;
+                    self.session.queue_copy_data(&server.status_update(false))?;
                 }
             }
             Message::Begin { xid, time_us, .. } => events.begin(xid, lsn, time_us),
             Message::Commit => events.commit(lsn),
             Message::Origin { name, lsn } => events.position.origin = Some((name.into(), lsn)),
             Message::Relation(relation) => {
+                // The table may be new to the publication.
+                follow_publication(server, &mut events.position.offset).await?;
                 let oid = relation.oid;
                 self.tables
                     .insert(oid, Streamed::describe(server, events, relation).await?);
@@ -204,17 +178,17 @@ impl Stream {
     }
 }
 
-/// Whether a message shows that everything before this position has been read.
-fn is_past(until: Lsn, lsn: Lsn, message: &Message, events: &Events) -> bool {
-    match message {
-        Message::Begin { commit, .. } => *commit >= until,
-        Message::KeepAlive { .. } => lsn >= until && !events.position.is_in_transaction(),
-        Message::Logical {
-            is_transactional: false,
-            ..
-        } => lsn > until,
-        _ => false,
+/// Fails if the publication has been changed so that it may withhold changes. Otherwise the offset gets its current revision.
+async fn follow_publication(server: &mut Server, offset: &mut Offset) -> Result<()> {
+    let current = Revision::read(server).await?;
+    if offset.publication.as_ref() != Some(&current) {
+        if let Some(gap) = current.gap_since(offset, server).await? {
+            return Err(gap::error(&server.options, &gap));
+        }
+        publication::check(server).await?;
+        offset.publication = Some(current);
     }
+    Ok(())
 }
 
 async fn heartbeat(server: &mut Server, events: &mut Events) -> Result<()> {

@@ -6,7 +6,7 @@ use super::catalog;
 use super::events::Events;
 use super::offset::{Cursor, Lsn};
 use super::order::{self, Order};
-use super::pgoutput::{Change, Relation};
+use super::pgoutput::{Cell, Change, Relation};
 use super::server::Server;
 use super::table::Table;
 use crate::postgres::connection::Connection;
@@ -81,9 +81,30 @@ impl Streamed {
             }
             _ => Some(change),
         };
+        if let Some(Change::Insert(cells)) = &change {
+            self.check_completeness(events, cells)?;
+        }
         change.map_or(Ok(()), |change| {
             events.change(&mut self.table, lsn, &change)
         })
+    }
+
+    /// An update is an insert if it moves its row before the cursor or into the publication's row filter. A large value that it
+    /// left unchanged is then in neither the log nor the topic.
+    fn check_completeness(&self, events: &mut Events, cells: &[Cell]) -> Result<()> {
+        let is_lost =
+            |&index: &usize| matches!(cells[index], Cell::Unchanged) && self.table.uses(index);
+        match (0..cells.len()).find(is_lost) {
+            Some(index) if !events.options.skips("c") => events.tolerate(
+                &format!(
+                    "the log lacks the large value of {}.{} in a row whose new key has brought it into the topic: give the table \
+                     REPLICA IDENTITY FULL, and reset the connector's offsets to take a new snapshot",
+                    self.table.full_name, self.table.definition.columns[index].name
+                ),
+                "writes a placeholder",
+            ),
+            _ => Ok(()),
+        }
     }
 
     /// What a change means for the rows up to the cursor. An update that crosses it is a delete or an insert for them.

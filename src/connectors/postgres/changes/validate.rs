@@ -41,7 +41,7 @@ async fn may_read(server: &mut Server) -> Result<()> {
             unreadable.push(table);
         }
     }
-    let names = publication::enumerate(unreadable.iter());
+    let names = catalog::enumerate(unreadable.iter());
     names.map_or(Ok(()), |names| {
         Err(Error::fatal(format!(
             "the snapshot needs the right to SELECT all rows of {names}"
@@ -68,6 +68,6 @@ async fn may_publish(server: &mut Server) -> Result<()> {
     server.connection.query("ROLLBACK").await?;
     match outcome {
         Err(error) if error.kind() == ErrorKind::Retriable => Ok(()),
-        outcome => outcome,
+        outcome => outcome.map(drop),
     }
 }

@@ -205,13 +205,15 @@ impl Events {
             "a row of {} has no usable key: the key's columns must belong to the replica identity, and their fields must be able to hold their values",
             table.full_name
         );
-        match self.options.on_bad_key {
-            OnFailure::Fail => {
-                return Err(Error::fatal(format!(
-                    "{problem}; event.processing.failure.handling.mode=warn skips such rows"
-                )))
-            }
-            OnFailure::Warn => self.warnings.push(format!("{problem}; it is skipped")),
+        self.tolerate(&problem, "skips the row")
+    }
+
+    /// Fails, unless `event.processing.failure.handling.mode` allows the fallback.
+    pub fn tolerate(&mut self, problem: &str, fallback: &str) -> Result<()> {
+        let message = format!("{problem}; event.processing.failure.handling.mode=warn {fallback}");
+        match self.options.on_bad_row {
+            OnFailure::Fail => return Err(Error::fatal(message)),
+            OnFailure::Warn => self.warnings.push(message),
             OnFailure::Skip => {}
         }
         Ok(())

@@ -310,3 +310,44 @@ async fn a_message_that_opens_a_transaction_is_written_once() {
         task.stop();
     }
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_snapshot_without_a_log_continues_only_if_no_row_can_have_moved() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE items (id int PRIMARY KEY) PARTITION BY RANGE (id);
+         CREATE TABLE low PARTITION OF items FOR VALUES FROM (0) TO (50);
+         CREATE TABLE high PARTITION OF items FOR VALUES FROM (50) TO (99);
+         CREATE TABLE other (id int); INSERT INTO items SELECT generate_series(1, 20)",
+    );
+    let keys = [("snapshot.mode", "initial_only"), ("max.batch.size", "3")];
+    for (old, new) in [(20, 0), (1, 30), (2, 60)] {
+        let mut task = Task::new(&server, &keys);
+        task.step().await;
+        task.stop();
+        server.sql("INSERT INTO other VALUES (1)");
+        task.step().await;
+        task.stop();
+        server.sql(&format!("UPDATE items SET id = {new} WHERE id = {old}"));
+        task.assert_fails("has been written to").await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_row_doesnt_enter_its_topic_without_its_large_values() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE items (id int PRIMARY KEY, large text); ALTER TABLE items ALTER large SET STORAGE EXTERNAL;
+         INSERT INTO items SELECT generate_series(1, 9), repeat('x', 9000)",
+    );
+    let mut task = Task::new(&server, &[("max.batch.size", "3")]);
+    task.step().await;
+    task.stop();
+    server.sql("UPDATE items SET id = 0 WHERE id = 9");
+    task.assert_fails("public.items.large").await;
+    task.set("event.processing.failure.handling.mode", "warn");
+    task.read(4).await;
+    assert!(task.summary()[3] == "c 0" && task.has_warned("public.items.large"));
+}

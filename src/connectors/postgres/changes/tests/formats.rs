@@ -72,6 +72,7 @@ fn an_offset_within_a_snapshot_keeps_its_form() {
         hashed: false,
         key: vec!["7".into()],
         count: 1,
+        horizon: None,
     };
     let offset = Offset {
         cursor: Some(cursor),

@@ -130,12 +130,15 @@ impl Task {
     }
 
     async fn assert_fails(&mut self, cause: &str) {
-        let error = loop {
-            match self.poll().await {
-                Ok(batch) => assert!(batch.records.is_empty(), "{:?}", batch.records),
-                Err(error) => break error,
+        let failure = async {
+            loop {
+                match self.poll().await {
+                    Ok(batch) => assert!(batch.records.is_empty(), "{:?}", batch.records),
+                    Err(error) => break error,
+                }
             }
         };
+        let error = tokio::time::timeout(WAIT_MAX, failure).await.expect(cause);
         assert!(
             error.kind() == ErrorKind::Fatal && error.to_string().contains(cause),
             "{error:?}"

@@ -77,6 +77,7 @@ async fn a_publication_that_lacks_an_operation_is_refused() {
         r#"ALTER PUBLICATION "dbz_publication" SET (publish = 'insert,update,delete,truncate')"#;
     assert_refused(&mut task, remedy).await;
     server.sql(&format!("{remedy}; DELETE FROM items"));
+    task.offsets[0].1.remove("publication");
     task.read(2).await;
     assert_eq!(task.summary(), ["r 1", "d 1"]);
 }
@@ -99,4 +100,72 @@ async fn a_snapshot_has_only_the_published_rows_and_columns() {
     assert_eq!(task.summary(), ["r 1", "r 2", "r 3", "r 4", "c 5"]);
     let schema = &task.records[4].value.schema;
     assert!(task.records.iter().all(|it| it.value.schema == *schema));
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_publication_that_may_have_withheld_changes_is_fatal() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE t (id int PRIMARY KEY); CREATE SCHEMA s; CREATE TABLE s.t (id int PRIMARY KEY);
+         CREATE PUBLICATION p FOR TABLE t, TABLES IN SCHEMA s",
+    );
+    let mut task = Task::new(
+        &server,
+        &[
+            ("publication.name", "p"),
+            ("status.update.interval.ms", "5"),
+        ],
+    );
+    let changes = [
+        ("DROP TABLE t", "ADD TABLE t", "public.t"),
+        ("DROP TABLES IN SCHEMA s", "ADD TABLES IN SCHEMA s", "s.t"),
+        (
+            "SET TABLE t WHERE (id < 0), TABLES IN SCHEMA s",
+            "SET TABLE t, TABLES IN SCHEMA s",
+            "public.t",
+        ),
+        (
+            "SET (publish = 'truncate')",
+            "SET (publish = 'insert,update,delete')",
+            "has been altered",
+        ),
+    ];
+    task.step().await;
+    for (id, (change, undo, cause)) in changes.into_iter().enumerate() {
+        server.sql(&format!("INSERT INTO t VALUES ({id})"));
+        task.read(id + 1).await;
+        server.sql(&format!(
+            "BEGIN; ALTER PUBLICATION p {change}; ALTER PUBLICATION p {undo}; COMMIT"
+        ));
+        // The running task, and then its successor.
+        task.assert_fails(cause).await;
+        task.assert_fails(cause).await;
+        task.offsets[0].1.remove("publication");
+        task.step().await;
+    }
+    task.set("snapshot.mode", "when_needed");
+    server.sql("ALTER PUBLICATION p SET TABLE t WHERE (id = 2)");
+    task.read(5).await;
+    assert_eq!(task.summary(), ["c 0", "c 1", "c 2", "c 3", "r 2"]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_publication_may_gain_tables_and_lose_those_that_arent_read() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE unread (id int PRIMARY KEY); CREATE TABLE dropped (LIKE unread INCLUDING ALL);
+         CREATE PUBLICATION dbz_publication FOR TABLE unread, dropped",
+    );
+    let mut task = Task::new(&server, &[("table.exclude.list", "public.unread")]);
+    task.step().await;
+    server.sql(
+        "CREATE TABLE added (id int PRIMARY KEY); DROP TABLE dropped;
+         ALTER PUBLICATION dbz_publication SET TABLE added; INSERT INTO added VALUES (1)",
+    );
+    task.read(1).await;
+    task.stop();
+    server.sql("ALTER PUBLICATION dbz_publication DROP TABLE added");
+    task.assert_fails("public.added").await;
 }

@@ -196,3 +196,57 @@ async fn a_server_with_another_history_is_fatal() {
     task.read(3).await;
     assert_eq!(task.summary(), ["r 1", "c 2", "c 3"]);
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_server_that_starts_from_a_copy_of_its_files_is_fatal() {
+    const PASS_THE_OFFSET: &str = "CREATE TABLE filler AS SELECT generate_series(1, 50000)";
+    let mut server = PostgreSql::start();
+    let keys = [
+        ("publication.autocreate.mode", "filtered"),
+        ("table.include.list", "public.items"),
+        ("status.update.interval.ms", "5"),
+        ("max.batch.size", "1"),
+    ];
+    let mut task = started(&server, &keys).await;
+    task.stop();
+    let (backup, offsets) = (server.back_up(), task.offsets.clone());
+
+    // The topic has a transaction, or a part of one, that the server no longer has.
+    for rows in ["(2)", "(2), (3)"] {
+        server.sql(&format!("INSERT INTO items VALUES {rows}"));
+        task.read(task.records.len() + 1).await;
+        if rows == "(2)" {
+            task.step().await;
+        }
+        task.stop();
+        server.restore(&backup);
+        server.sql(PASS_THE_OFFSET);
+        task.assert_fails("restored").await;
+        server.restore(&backup);
+        task.offsets = offsets.clone();
+    }
+
+    // The server has a transaction where the task has seen none.
+    let end = server.sql(
+        "CREATE TABLE other AS SELECT generate_series(1, 5000); SELECT pg_current_wal_lsn() - '0/0'",
+    );
+    while task.offsets[0].1["lsn"].as_u64() < end.parse().ok() {
+        task.step().await;
+    }
+    task.stop();
+    server.restore(&backup);
+    server.sql(&format!("INSERT INTO items VALUES (4); {PASS_THE_OFFSET}"));
+    task.assert_fails("restored").await;
+
+    // The topic has a snapshot that is newer than the copy.
+    task.set("snapshot.mode", "when_needed");
+    task.read(5).await;
+    assert_eq!(task.summary()[3..], ["r 1", "r 4"]);
+    task.set("snapshot.mode", "initial");
+    server.restore(&backup);
+    server.sql(&format!(
+        "{PASS_THE_OFFSET}; INSERT INTO filler TABLE filler"
+    ));
+    task.assert_fails("restored").await;
+}

@@ -1,0 +1,88 @@
+//! [`Revision`]: shows whether a publication may have withheld changes since an offset was stored.
+//!
+//! The server applies the publication as it was at each change, so its current contents prove nothing. Its rows in the
+//! catalog do: new options give its own row another `xmin`, and a table or schema that is added again, or gets another row
+//! filter or column list, has an entry with another OID.
+
+use std::collections::HashSet;
+
+use klamm_connect::{Result, Text};
+
+use super::catalog::{self, Listed};
+use super::offset::Offset;
+use super::publication;
+use super::server::Server;
+
+const SCHEMAS_VERSION_MIN: u32 = 15;
+
+/// Words separated by spaces: the publication's `oid/xmin`, and for each entry the OID of its table or schema, a colon, and its
+/// own OID. Empty if there is no such publication.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Revision(pub Text);
+
+impl Revision {
+    pub async fn read(server: &mut Server) -> Result<Revision> {
+        let schemas = match server.connection.version() >= SCHEMAS_VERSION_MIN {
+            true => {
+                "UNION ALL SELECT pnnspid, oid FROM pg_publication_namespace WHERE pnpubid = p.oid"
+            }
+            false => "",
+        };
+        let sql = format!(
+            "SELECT concat_ws(' ', concat(oid, '/', xmin), (
+                 SELECT string_agg(concat(prrelid, ':', entry.oid), ' ' ORDER BY entry.oid)
+                 FROM (SELECT prrelid, oid FROM pg_publication_rel WHERE prpubid = p.oid {schemas}) entry))
+             FROM pg_publication p WHERE pubname = $1"
+        );
+        let name = [Some(&*server.options.publication)];
+        let rows = server.connection.query_with(&sql, &name).await?;
+        Ok(Revision(rows.first().map_or("", |row| row.text(0)).into()))
+    }
+
+    /// Describes what has changed since the offset's revision, if that matters. New entries don't, nor do those whose tables
+    /// have been dropped or aren't read.
+    pub async fn gap_since(&self, offset: &Offset, server: &mut Server) -> Result<Option<String>> {
+        let Some(earlier) = offset.publication.as_ref().filter(|it| *it != self) else {
+            return Ok(None);
+        };
+        let change = match self.0.split(' ').next() == earlier.0.split(' ').next() {
+            true => (self.tables_lost_since(earlier, server).await?)
+                .map(|names| format!("has dropped {names}, or changed their rows or columns")),
+            false => Some("has been altered, dropped or replaced".into()),
+        };
+        Ok(change.map(|change| {
+            format!(
+                "the publication {} {change} (to continue anyway, remove the key publication from the offset)",
+                server.options.publication
+            )
+        }))
+    }
+
+    /// The names of the captured tables whose entries are gone.
+    async fn tables_lost_since(
+        &self,
+        earlier: &Revision,
+        server: &mut Server,
+    ) -> Result<Option<String>> {
+        let entries: HashSet<_> = self.0.split(' ').collect();
+        let gone = earlier.0.split(' ').filter(|it| !entries.contains(it));
+        let mut lost: HashSet<u32> = gone
+            .filter_map(|it| it.split_once(':')?.0.parse().ok())
+            .collect();
+        let tables = catalog::list(&mut server.connection).await?;
+        for table in &tables {
+            if lost.contains(&table.schema_oid) {
+                lost.insert(table.oid);
+            }
+        }
+        let is_lost = |table: &&Listed| {
+            table
+                .ancestors
+                .iter()
+                .chain([&table.oid])
+                .any(|it| lost.contains(it))
+        };
+        let captured = publication::captured(&server.options, &tables)?;
+        Ok(catalog::enumerate(captured.into_iter().filter(is_lost)))
+    }
+}
