@@ -14,6 +14,7 @@
 
 mod compare;
 mod data;
+mod dialect;
 pub(crate) mod document;
 mod graph;
 mod keywords;

@@ -6,6 +6,8 @@ use std::sync::OnceLock;
 use fancy_regex::{Error, Expr, ParseError, Regex, RegexBuilder};
 use regex_syntax::ast::{parse::Parser, ErrorKind};
 
+use super::dialect::translate;
+
 /// Steps back while a pattern looks at one name.
 const MOST_STEPS_BACK: usize = 10_000;
 
@@ -40,7 +42,10 @@ impl Pattern {
     /// False as well for a pattern that only Java understands, or that takes too long.
     pub(super) fn is_in(&self, name: &str) -> bool {
         let compile = || {
-            let mut builder = RegexBuilder::new(&self.text);
+            let translated = translate(&self.text);
+            let mut builder = RegexBuilder::new(translated.as_deref().unwrap_or(&self.text));
+            // Its rewrites let a pattern such as `(?:a+(?:ba+)?)+` match more than it should.
+            builder.optimize(false);
             builder.backtrack_limit(MOST_STEPS_BACK);
             builder.delegate_size_limit(LARGEST);
             builder.build().ok()
@@ -102,6 +107,21 @@ mod tests {
         }
         for bad in ["(", ")", "[a", "[z-a]", "*a", "a{2,1}", "a\\", "(?!a"] {
             assert!(check(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn nested_loops_keep_their_meaning() {
+        let pattern = Pattern::new("^(?:a+(?:ba+)?)+$").unwrap();
+        assert!(pattern.is_in("abaaba"));
+        assert!(!pattern.is_in("ababa"));
+    }
+
+    #[test]
+    fn digits_and_words_are_ascii() {
+        for (text, ascii, other) in [(r"^\d$", "3", "٣"), (r"^\w$", "e", "é")] {
+            let pattern = Pattern::new(text).unwrap();
+            assert!(pattern.is_in(ascii) && !pattern.is_in(other), "{text}");
         }
     }
 

@@ -22,7 +22,6 @@ mod assertions;
 mod bits;
 mod compile;
 mod containers;
-mod dialect;
 mod problem;
 mod regex;
 mod rules;

@@ -8,8 +8,8 @@ use fancy_regex::{Assertion, Expr, LookAround};
 use regex_syntax::hir::{Class, HirKind};
 
 use super::bits::Bits;
-use super::dialect::translate;
 use super::{Budget, Exhausted, BYTES_PER_STEP};
+use crate::json::dialect::translate;
 
 /// The size of one pattern: its parts with all counted repetitions written out, and the ranges of its classes.
 const LARGEST: usize = 1 << 15;
