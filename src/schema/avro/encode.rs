@@ -19,6 +19,10 @@ use klamm_wire::varint;
 /// Defaults of a recursive type may contain each other without end.
 const MAX_DEPTH: usize = 500;
 
+/// Defaults that contain each other may double with each level. These limits apply while one is written.
+const MAX_DEFAULT_VALUES: usize = 2_000_000;
+const MAX_BYTES_WITH_DEFAULTS: usize = 128 << 20;
+
 /// Returns the bytes of a value that fits the type.
 pub fn encode(
     types: &Types,
@@ -31,6 +35,8 @@ pub fn encode(
         form,
         bytes: Vec::new(),
         depth: 0,
+        is_in_default: false,
+        default_values: 0,
     };
     encoder.value(root, value, &Place::ROOT)?;
     Ok(encoder.bytes)
@@ -41,6 +47,8 @@ struct Encoder<'a> {
     form: AvroJson,
     bytes: Vec<u8>,
     depth: usize,
+    is_in_default: bool,
+    default_values: usize,
 }
 
 type Done = Result<(), SchemaError>;
@@ -51,6 +59,14 @@ impl Encoder<'_> {
             return Err(place.error(format!(
                 "values are nested more than {MAX_DEPTH} levels deep"
             )));
+        }
+        if self.is_in_default {
+            self.default_values += 1;
+            if self.default_values > MAX_DEFAULT_VALUES
+                || self.bytes.len() > MAX_BYTES_WITH_DEFAULTS
+            {
+                return Err(place.error("the defaults expand to too many values".to_owned()));
+            }
         }
         self.depth += 1;
         let known = self.types.get(id);
@@ -177,8 +193,9 @@ impl Encoder<'_> {
                 (None, Some(default)) => {
                     // Schemas give the defaults of logical types as they are stored.
                     let form = mem::replace(&mut self.form, AvroJson::Standard);
+                    let was_in_default = mem::replace(&mut self.is_in_default, true);
                     self.value(field.field_type, default, &place.key(name))?;
-                    self.form = form;
+                    (self.form, self.is_in_default) = (form, was_in_default);
                 }
                 (None, None) => return Err(place.error(format!("the field {name:?} is missing"))),
             }

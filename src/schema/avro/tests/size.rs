@@ -113,3 +113,19 @@ fn a_default_with_too_many_readings() {
     let error = AvroSchema::parse(&text, &[]).expect_err("too complex");
     assert!(error.message.contains("too complex"), "{error}");
 }
+
+#[test]
+fn defaults_within_defaults() {
+    let doubling = |levels: usize| {
+        let fields = (0..levels).fold(String::new(), |inner, level| {
+            let items = format!(r#"{{"type":"record","name":"R{level}","fields":[{inner}]}}"#);
+            format!(
+                r#"{{"name":"a","type":{{"type":"array","items":{items}}},"default":[{{}},{{}}]}}"#
+            )
+        });
+        parse(&super::record(&fields)).encode("{}", crate::AvroJson::Standard)
+    };
+    assert_eq!(doubling(2), Ok(vec![4, 4, 0, 4, 0, 0]));
+    let error = doubling(20).map(drop).unwrap_err();
+    assert!(error.message.contains("the defaults expand"), "{error}");
+}
