@@ -40,7 +40,7 @@ pub(super) enum Target {
 }
 
 pub(super) struct Text {
-    /// Of the reference; empty for the schema itself.
+    /// The reference's name. It is empty for the schema itself.
     name: String,
     pub(super) document: Document,
     pub(super) draft: Draft,

@@ -38,7 +38,7 @@ struct SortKey {
     kind: Kind,
     /// Title, description and default.
     annotations: [Option<String>; 3],
-    /// Of the properties, and of those that are required: their number first.
+    /// The number and names of all properties, and of the required ones.
     names: [(usize, Vec<String>); 2],
     /// The number of subschemas, and their keys.
     parts: (usize, Vec<SortKey>),

@@ -20,7 +20,7 @@ pub fn print(file: &File) -> String {
 
 struct Printer {
     text: String,
-    /// Of the line that is being written, in spaces.
+    /// The spaces before the line that is being written.
     indent: usize,
 }
 

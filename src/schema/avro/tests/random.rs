@@ -41,7 +41,7 @@ struct Written {
 
 struct Generator {
     seed: u64,
-    /// Of 256 choices, so many differ from those that the seed makes.
+    /// How many in 256 choices differ from those that the seed makes.
     changes: u64,
     choices: u64,
     defined: BTreeSet<String>,

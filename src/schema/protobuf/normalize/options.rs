@@ -45,7 +45,7 @@ fn full_name(option: &Setting) -> String {
     names.join(".")
 }
 
-/// Of `(rule).max = 5` it is `{ max: 5 }`.
+/// Turns `(rule).max = 5` into `{ max: 5 }`.
 fn message_value(option: Setting) -> Value {
     let parts = option.name.into_iter().skip(1).rev();
     parts.fold(option.value, |value, part| {
