@@ -49,6 +49,7 @@ mod record;
 mod sandbox;
 mod sink;
 mod source;
+mod warnings;
 
 pub use async_trait::async_trait;
 
@@ -63,3 +64,4 @@ pub use sandbox::{
 };
 pub use sink::{Positions, Sink};
 pub use source::{Batch, Properties, Source, SourceOffsets};
+pub use warnings::{Losses, Warnings};

@@ -3,6 +3,7 @@
 //! Connectors, transforms and converters exchange [`Data`], so each of them works with all the others.
 
 mod decimal;
+mod footprint;
 mod schema;
 mod value;
 

@@ -101,11 +101,38 @@ pub struct Schema(Arc<Definition>);
 struct Definition {
     kind: Type,
     is_optional: bool,
-    default: Value,
+    default: DefaultValue,
     name: Option<Text>,
     version: Option<i32>,
     doc: Option<Text>,
     parameters: IndexMap<String, String>,
+}
+
+/// Compared without the schemas of its structs, which its owner has compared already. That would double the time with
+/// each level of nested defaults. Numbers are compared by their bits, so that a schema with NaN equals its copies.
+#[derive(Clone, Debug)]
+struct DefaultValue(Value);
+
+impl PartialEq for DefaultValue {
+    fn eq(&self, other: &DefaultValue) -> bool {
+        is_same(&self.0, &other.0)
+    }
+}
+
+fn is_same(one: &Value, other: &Value) -> bool {
+    fn all<T>(one: &[T], other: &[T], is_same: fn(&T, &T) -> bool) -> bool {
+        one.len() == other.len() && one.iter().zip(other).all(|(a, b)| is_same(a, b))
+    }
+    match (one, other) {
+        (Value::Float32(a), Value::Float32(b)) => a.to_bits() == b.to_bits(),
+        (Value::Float64(a), Value::Float64(b)) => a.to_bits() == b.to_bits(),
+        (Value::Array(a), Value::Array(b)) => all(a, b, is_same),
+        (Value::Map(a), Value::Map(b)) => {
+            all(a, b, |a, b| is_same(&a.0, &b.0) && is_same(&a.1, &b.1))
+        }
+        (Value::Struct(a), Value::Struct(b)) => all(a.values(), b.values(), is_same),
+        _ => one == other,
+    }
 }
 
 impl Schema {
@@ -114,7 +141,7 @@ impl Schema {
         Schema(Arc::new(Definition {
             kind,
             is_optional: false,
-            default: Value::Null,
+            default: DefaultValue(Value::Null),
             name: None,
             version: None,
             doc: None,
@@ -169,7 +196,7 @@ impl Schema {
 
     /// [`Value::Null`] removes the default.
     pub fn with_default(self, default: impl Into<Value>) -> Schema {
-        self.edit(|it| it.default = default.into())
+        self.edit(|it| it.default = DefaultValue(default.into()))
     }
 
     /// Sets the name.
@@ -209,7 +236,7 @@ impl Schema {
 
     /// The default value, if it has one.
     pub fn default(&self) -> Option<&Value> {
-        Some(&self.0.default).filter(|value| !value.is_null())
+        Some(&self.0.default.0).filter(|value| !value.is_null())
     }
 
     /// The name of a struct, or of a logical type.
