@@ -6,9 +6,9 @@ use foldhash::HashMap;
 
 /// A cache that reaches one of these limits starts again, which is rare and cheap.
 const ENTRIES_MAX: usize = 2000;
-const SCHEMA_BYTES_MAX: usize = 16 << 20;
+const BYTES_MAX: usize = 64 << 20;
 
-/// Counts the entries of a cache, and the length of their schemas' texts.
+/// Counts the entries of a cache, and the memory that they take.
 #[derive(Default)]
 pub struct Budget {
     entries: usize,
@@ -18,7 +18,7 @@ pub struct Budget {
 impl Budget {
     /// Counts a new entry. Returns whether the others have to be dropped first.
     pub fn overflows_with(&mut self, bytes: usize) -> bool {
-        let overflows = self.entries == ENTRIES_MAX || self.bytes + bytes > SCHEMA_BYTES_MAX;
+        let overflows = self.entries == ENTRIES_MAX || self.bytes + bytes > BYTES_MAX;
         if overflows {
             *self = Budget::default();
         }
@@ -47,7 +47,7 @@ impl<K: Hash + Eq, V> Cache<K, V> {
         self.entries.get(key)
     }
 
-    /// `bytes` is the length of the schema's text.
+    /// `bytes` is roughly the memory that the entry takes.
     pub fn insert(&mut self, key: K, value: V, bytes: usize) -> &V {
         if self.budget.overflows_with(bytes) {
             self.entries.clear();

@@ -7,7 +7,7 @@ use crate::json::{self, JsonConverter};
 use crate::registry::{self, Mapping, RegistryConverter};
 use crate::string::{self, StringConverter};
 use crate::{avro, json_schema, protobuf, Environment};
-use klamm_connect::{Config, ConfigError, Data, Key, Plugin, Result, Settings, Type};
+use klamm_connect::{Config, ConfigError, Data, Key, Plugin, Result, Settings, Type, Warnings};
 
 /// A converter's own keys, followed by those that configs often keep from another converter.
 macro_rules! keys {
@@ -70,6 +70,7 @@ pub enum Part {
 pub struct Converter {
     class: &'static str,
     format: Format,
+    warnings: Warnings,
 }
 
 enum Format {
@@ -101,7 +102,13 @@ impl Converter {
         Ok(Converter {
             class: plugin.class,
             format: format.map_err(|error| vec![error])?,
+            warnings: Warnings::default(),
         })
+    }
+
+    /// Sets where it reports what it loses, as Java does, without failing.
+    pub fn set_warnings(&mut self, warnings: Warnings) {
+        self.warnings = warnings;
     }
 
     /// The full name of its class.
@@ -117,7 +124,7 @@ impl Converter {
             Format::String(string) => string.encode(&data.value, out),
             Format::SimpleHeader => Ok(string::encode_header(&data.value, out)),
             Format::Binary(binary) => binary.encode(&data.value, out),
-            Format::Registry(registry) => registry.encode(topic, data, out).await,
+            Format::Registry(registry) => registry.encode(topic, data, out, &self.warnings).await,
         };
         written.inspect_err(|_| out.truncate(start))
     }
@@ -136,14 +143,14 @@ impl Converter {
         headers: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
     ) -> Result<Data> {
         match &mut self.format {
-            Format::Json(json) => json.decode(bytes),
+            Format::Json(json) => json.decode(bytes, self.warnings.about(topic)),
             Format::String(string) => string.decode(bytes),
             Format::SimpleHeader => Ok(string::decode_header(bytes)),
             Format::Binary(binary) => binary.decode(bytes),
             Format::Registry(registry) => match bytes {
                 Some(bytes) => {
                     let (id, data) = registry.unframe(bytes, headers)?;
-                    registry.decode(topic, id, data).await
+                    registry.decode(topic, id, data, &self.warnings).await
                 }
                 None => Ok(Data::default()),
             },

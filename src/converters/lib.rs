@@ -1,7 +1,7 @@
 //! Kafka Connect's converters between bytes and data with schemas.
 //!
 //! A [`Converter`] is chosen by the name of Java's class, and writes the same bytes. Where Java would silently change a
-//! value, it fails instead, and names the field.
+//! value, it fails instead, and names the field. What Java skips by design it skips too, with a warning.
 
 mod allowance;
 mod avro;

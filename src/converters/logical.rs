@@ -1,11 +1,13 @@
-//! Kafka Connect's logical types, which each format stores as the numbers and bytes beneath them.
+//! What the formats share in mapping values: logical types, which they store as the numbers and bytes beneath them, and
+//! the forms of enums, maps and unions.
 
 use std::borrow::Cow;
 
 use bytes::Bytes;
 
 use crate::fault::{Converted, Fault};
-use klamm_connect::{logical, Decimal, Schema, Struct, Type, Value};
+use klamm_connect::java::hash_map_order;
+use klamm_connect::{logical, Decimal, Field, Losses, Schema, Struct, Type, Value};
 
 pub const DAY_MS: i64 = 86_400_000;
 
@@ -74,9 +76,8 @@ pub fn to_bytes<'a>(schema: &Schema, value: &'a Value) -> Converted<Cow<'a, [u8]
 
 pub fn scale(schema: &Schema) -> Converted<i32> {
     let scale = schema
-        .parameters()
-        .find(|(name, _)| *name == logical::SCALE);
-    let scale = scale.and_then(|(_, scale)| scale.parse().ok());
+        .parameter(logical::SCALE)
+        .and_then(|it| it.parse().ok());
     scale
         .ok_or_else(|| Fault::new("a decimal's schema needs an integer as its parameter \"scale\""))
 }
@@ -90,6 +91,30 @@ pub fn to_struct<'a>(schema: &Schema, value: &'a Value) -> Converted<&'a Struct>
         }
         other => Err(Fault::mismatch(schema, other)),
     }
+}
+
+/// The symbols of an enum, each with its parameter's value. `marker` is the parameter that makes the schema an enum.
+pub fn symbols<'a>(
+    schema: &'a Schema,
+    marker: &'a str,
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let symbol = move |name: &'a str| name.strip_prefix(marker)?.strip_prefix('.');
+    (schema.parameters()).filter_map(move |(name, value)| Some((symbol(name)?, value)))
+}
+
+/// The fields of the struct that stands for an entry of a map.
+pub fn entry_fields(keys: &Schema, values: &Schema) -> [Field; 2] {
+    [("key", keys), ("value", values)].map(|(name, schema)| Field::new(name, schema.clone()))
+}
+
+/// A map of entries that were read, in Java's order.
+pub fn map_of(mut entries: Vec<(Value, Value)>, losses: Losses<'_>) -> Value {
+    let read = entries.len();
+    hash_map_order(&mut entries);
+    if entries.len() < read {
+        losses.report("a map has the same key twice, and keeps only its last value");
+    }
+    Value::Map(entries)
 }
 
 /// The position and value of the field that is set in a struct which stands for a union.

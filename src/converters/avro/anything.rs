@@ -5,8 +5,8 @@ use bytes::Bytes;
 use super::decode::{Input, HERE};
 use super::encode::{write_blocks, write_bytes};
 use crate::fault::{Converted, Fault};
-use klamm_connect::java::hash_map_order;
-use klamm_connect::Value;
+use crate::logical;
+use klamm_connect::{Losses, Value};
 use klamm_wire::varint;
 
 pub const SCHEMA: &str = concat!(
@@ -80,8 +80,8 @@ pub fn write(value: &Value, out: &mut Vec<u8>) -> Converted<()> {
     Ok(())
 }
 
-pub fn read(data: &Bytes) -> Converted<Value> {
-    Input::whole(data, read_value)
+pub fn read(data: Bytes, losses: Losses<'_>) -> Converted<Value> {
+    Input::whole(&data, losses, read_value)
 }
 
 fn read_value(input: &mut Input<'_>) -> Converted<Value> {
@@ -113,9 +113,8 @@ fn read_slot(slot: Slot, input: &mut Input<'_>) -> Converted<Value> {
         Slot::String => input.string()?.into(),
         Slot::Array => input.blocks(read_value)?.into(),
         Slot::Map => {
-            let mut entries = input.blocks(|it| Ok((read_value(it)?, read_value(it)?)))?;
-            hash_map_order(&mut entries);
-            Value::Map(entries)
+            let entries = input.blocks(|it| Ok((read_value(it)?, read_value(it)?)))?;
+            logical::map_of(entries, input.losses)
         }
     })
 }

@@ -8,20 +8,26 @@ use crate::allowance::Allowance;
 use crate::fault::{Converted, Fault, DEPTH_MAX};
 use crate::logical;
 use crate::registry::expansion::{beyond_cut, is_cut};
-use klamm_connect::java::hash_map_order;
-use klamm_connect::{Schema, Struct, Text, Type, Value};
+use klamm_connect::{Losses, Schema, Struct, Text, Type, Value};
 use klamm_schema::avro::model::{Kind, Place, Primitive, Reader, Record, TypeId, Types};
 
 /// For the reader's errors, whose places aren't used: a [`Fault`] collects its own.
 pub const HERE: &Place<'static> = &Place::ROOT;
 
-pub fn read(types: &Types, id: TypeId, schema: &Schema, data: &Bytes) -> Converted<Value> {
-    Input::whole(data, |input| input.value(types, id, schema))
+pub fn read(
+    types: &Types,
+    id: TypeId,
+    schema: &Schema,
+    data: &Bytes,
+    losses: Losses<'_>,
+) -> Converted<Value> {
+    Input::whole(data, losses, |input| input.value(types, id, schema))
 }
 
 /// Strings and bytes share the buffer of the data.
 pub struct Input<'a> {
     pub reader: Reader<'a>,
+    pub losses: Losses<'a>,
     allowance: Allowance,
     data: &'a Bytes,
     depth: usize,
@@ -31,10 +37,12 @@ impl<'a> Input<'a> {
     /// Reads a value that must be all of the data.
     pub fn whole(
         data: &'a Bytes,
+        losses: Losses<'a>,
         read: impl FnOnce(&mut Self) -> Converted<Value>,
     ) -> Converted<Value> {
         let mut input = Input {
             reader: Reader::new(data, usize::MAX),
+            losses,
             allowance: Allowance::for_bytes(data.len()),
             data,
             depth: 0,
@@ -81,11 +89,11 @@ impl<'a> Input<'a> {
             (Kind::Primitive(primitive), _) => it.primitive(*primitive, schema),
             (Kind::Union(branches), _) => it.union(types, branches, schema),
             (Kind::Record(record), _) => it.record(types, record, schema),
-            (&Kind::Fixed(size), _) => logical::from_bytes(
-                schema,
-                it.data.slice_ref(it.reader.fixed(size.into(), HERE)?),
-            ),
-            (Kind::Enum(symbols), _) => Ok(it.reader.symbol(symbols, HERE)?.into()),
+            (&Kind::Fixed(size), _) => {
+                let bytes = it.data.slice_ref(it.reader.fixed(size.into(), HERE)?);
+                it.allowance.admit(logical::from_bytes(schema, bytes)?)
+            }
+            (Kind::Enum(symbols), _) => it.allowance.admit(it.reader.symbol(symbols, HERE)?.into()),
             (&Kind::Array(item), Type::Array(items)) => {
                 Ok(it.blocks(|it| it.value(types, item, items))?.into())
             }
@@ -103,7 +111,10 @@ impl<'a> Input<'a> {
             }
             Primitive::Float => self.reader.float(HERE)?.into(),
             Primitive::Double => self.reader.double(HERE)?.into(),
-            Primitive::Bytes => logical::from_bytes(schema, self.bytes()?)?,
+            Primitive::Bytes => {
+                let value = logical::from_bytes(schema, self.bytes()?)?;
+                self.allowance.admit(value)?
+            }
             Primitive::String => self.string()?.into(),
         })
     }
@@ -117,6 +128,7 @@ impl<'a> Input<'a> {
             return self.value(types, branch, schema);
         }
         self.allowance.spend(branches.len())?;
+        self.allowance.spend_on_names(schema.fields())?;
         let earlier = branches.iter().take_while(|&&id| id != branch);
         let index = earlier.filter(|&&id| !types.is_null(id)).count();
         let member = self.value(types, branch, &schema.fields()[index].schema)?;
@@ -127,6 +139,7 @@ impl<'a> Input<'a> {
         if is_cut(schema) && !record.fields.is_empty() {
             return Err(beyond_cut());
         }
+        self.allowance.spend_on_names(schema.fields())?;
         let mut values = Vec::with_capacity(record.fields.len());
         for (source, field) in record.fields.values().zip(schema.fields()) {
             let value = self.value(types, source.field_type, &field.schema);
@@ -144,9 +157,8 @@ impl<'a> Input<'a> {
     ) -> Converted<Value> {
         let (key, value) =
             entry_types(types, kind).expect("the schema is translated from the type");
-        let mut entries =
+        let entries =
             self.blocks(|it| Ok((it.value(types, key, keys)?, it.value(types, value, values)?)))?;
-        hash_map_order(&mut entries);
-        Ok(Value::Map(entries))
+        Ok(logical::map_of(entries, self.losses))
     }
 }

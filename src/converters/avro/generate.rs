@@ -1,4 +1,4 @@
-//! Makes an Avro schema of one of Kafka Connect's.
+//! Makes an Avro schema from one of Kafka Connect's.
 //!
 //! Properties are in the order in which Confluent's converter adds them. So a registry recognises the schema and gives
 //! it the same id, which is a part of each key.
@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 use super::{anything, parameter, AvroOptions, DEFAULT_PRECISION, MAP_ENTRY, UNION, UNNAMED};
 use crate::fault::{Converted, Fault};
 use crate::logical;
-use crate::registry::names::{self, PRECISION};
+use crate::registry::names::{self, last_part, PRECISION};
 use klamm_connect::logical::{DATE, TIME, TIMESTAMP};
 use klamm_connect::{java, Field, Schema, Type, Value};
 use klamm_schema::avro::model::{Json, Properties};
@@ -50,11 +50,11 @@ impl Generator {
         } else {
             return self.required(schema);
         }
-        // A field's default has to be of the first type.
-        match schema.default() {
-            _ if !schema.is_optional() => {}
-            Some(_) if !is_union(schema) => branches.push("null".into()),
-            _ => branches.insert(0, "null".into()),
+        // The type of the default comes first, but Confluent's converter makes an exception for structs.
+        if schema.default().is_some() && !matches!(schema.kind(), Type::Struct(_)) {
+            branches.push("null".into());
+        } else if schema.is_optional() {
+            branches.insert(0, "null".into());
         }
         Ok(Json::Array(branches))
     }
@@ -99,15 +99,9 @@ impl Generator {
         else {
             return Ok(of_type("string"));
         };
-        let short = name.rsplit('.').next().unwrap_or(name);
+        let short = last_part(name);
         let about = |prefix| schema.parameter(&format!("{prefix}{short}"));
-        let symbols = schema.parameters().filter_map(|(name, _)| {
-            Some(
-                name.strip_prefix(parameter::ENUM)?
-                    .strip_prefix('.')?
-                    .into(),
-            )
-        });
+        let symbols = logical::symbols(schema, parameter::ENUM).map(|(symbol, _)| symbol.into());
         let avro = self.named("enum", Some(name), schema)?;
         let avro = with_text(avro, "doc", about(parameter::ENUM_DOC));
         let avro = with(avro, "symbols", Json::Array(symbols.collect()));
@@ -138,16 +132,10 @@ impl Generator {
             .defined
             .get(&identity(map))
             .is_none_or(|name| name != MAP_ENTRY);
-        let fields = [
-            Field::new("key", keys.clone()),
-            Field::new("value", values.clone()),
-        ];
+        let fields = logical::entry_fields(keys, values);
         let record = with(record, "fields", self.fields(&fields, map)?);
-        Ok(object(with_text(
-            record,
-            "connect.internal.type",
-            is_renamed.then_some("MapEntry"),
-        )))
+        let mark = is_renamed.then_some("MapEntry");
+        Ok(object(with_text(record, "connect.internal.type", mark)))
     }
 
     /// Avro allows one definition for each name, so a second schema of the same name gets a number.
@@ -163,44 +151,31 @@ impl Generator {
         }
         let name = &self.defined[&identity];
         let (namespace, name) = name.rsplit_once('.').unwrap_or(("", name));
-        Ok(with(
-            with(of_type(word), "name", name),
-            "namespace",
-            namespace,
-        ))
+        let avro = with(of_type(word), "name", name);
+        Ok(with(avro, "namespace", namespace))
     }
 
     /// Within the namespace `a`, the name `B` means `a.B` if that exists, and otherwise the `B` without a namespace.
     fn is_taken(&self, name: &str) -> bool {
         match name.rsplit_once('.') {
             Some((_, short)) => self.names.contains(name) || self.names.contains(short),
-            None => self
-                .names
-                .iter()
-                .any(|other| other.rsplit('.').next() == Some(name)),
+            None => self.names.iter().any(|other| last_part(other) == name),
         }
     }
 
     fn fields(&mut self, fields: &[Field], parent: &Schema) -> Converted<Json> {
         let mut field = |Field { name, schema }: &Field| {
-            let avro = with(
-                Properties::new(),
-                "name",
-                &*names::checked(self.options.name(name))?,
-            );
-            let avro = with(avro, "type", self.any(schema)?);
-            let avro = with_text(
-                avro,
-                "doc",
-                parent.parameter(&format!("{}{name}", parameter::FIELD_DOC)),
-            );
-            Ok(object(
-                match schema.default().filter(|_| !is_union(schema)) {
-                    Some(default) => with(avro, "default", self.default(schema, default)?),
-                    None if schema.is_optional() => with(avro, "default", Json::Null),
-                    None => avro,
-                },
-            ))
+            let (written_name, kind) =
+                (names::checked(self.options.name(name))?, self.any(schema)?);
+            let doc = parent.parameter(&format!("{}{name}", parameter::FIELD_DOC));
+            let avro = with(Properties::new(), "name", &*written_name);
+            let avro = with_text(with(avro, "type", kind), "doc", doc);
+            let avro = match schema.default().filter(|_| !is_union(schema)) {
+                Some(default) => with(avro, "default", self.default(schema, default)?),
+                None if schema.is_optional() => with(avro, "default", Json::Null),
+                None => avro,
+            };
+            Ok(object(avro))
         };
         let fields = fields
             .iter()
@@ -232,11 +207,8 @@ impl Generator {
             Type::Int16 => Some("int16"),
             _ => None,
         };
-        Ok(with_text(
-            with_text(avro, "connect.name", schema.name()),
-            "connect.type",
-            small_integer,
-        ))
+        let avro = with_text(avro, "connect.name", schema.name());
+        Ok(with_text(avro, "connect.type", small_integer))
     }
 
     fn default(&self, schema: &Schema, value: &Value) -> Converted<Json> {
@@ -247,18 +219,14 @@ impl Generator {
                 Json::Double(java::to_text(value).parse().unwrap_or(f64::NAN))
             }
             (Type::String, Value::String(text)) => Json::Text(text.to_string()),
-            (Type::Bytes, _) => Json::Text(
-                logical::to_bytes(schema, value)?
-                    .iter()
-                    .map(|&it| char::from(it))
-                    .collect(),
-            ),
-            (Type::Array(items), Value::Array(values)) => Json::Array(
-                values
-                    .iter()
-                    .map(|it| self.default(items, it))
-                    .collect::<Converted<_>>()?,
-            ),
+            (Type::Bytes, _) => {
+                let bytes = logical::to_bytes(schema, value)?;
+                Json::Text(bytes.iter().map(|&it| char::from(it)).collect())
+            }
+            (Type::Array(items), Value::Array(values)) => {
+                let values = values.iter().map(|it| self.default(items, it));
+                Json::Array(values.collect::<Converted<_>>()?)
+            }
             (Type::Map(keys, values), Value::Map(entries)) => {
                 self.default_map(keys, values, entries)?
             }
@@ -296,11 +264,10 @@ impl Generator {
             let (key, value) = (self.default(keys, key)?, self.default(values, value)?);
             match key.as_text().filter(|_| is_avro_key(keys)) {
                 Some(key) => members = with(members, key, value),
-                None => pairs.push(object(with(
-                    with(Properties::new(), "key", key),
-                    "value",
-                    value,
-                ))),
+                None => {
+                    let pair = with(Properties::new(), "key", key);
+                    pairs.push(object(with(pair, "value", value)));
+                }
             }
         }
         Ok(if is_avro_key(keys) {
@@ -313,10 +280,7 @@ impl Generator {
 
 /// What makes two uses of a named type the same type.
 fn identity(schema: &Schema) -> Schema {
-    match schema.is_optional() {
-        true => schema.clone().required(),
-        false => schema.clone(),
-    }
+    schema.clone().required()
 }
 
 pub fn is_union(schema: &Schema) -> bool {

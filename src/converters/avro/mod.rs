@@ -12,12 +12,10 @@ mod translate;
 
 use std::borrow::Cow;
 
-use bytes::Bytes;
-
 use crate::fault::{Converted, Fault};
 use crate::nulls::Nulls;
 use crate::registry::{self, names, Decode, Encode, Mapping, Registered};
-use klamm_connect::{Data, Key, Result, Schema, Settings, Value};
+use klamm_connect::{Key, Result, Schema, Settings, Value};
 use klamm_schema::avro::AvroSchema;
 use klamm_schema::SchemaType;
 use plan::Plan;
@@ -183,35 +181,37 @@ impl Mapping for AvroMapping {
             return Err(self.wrong_format(&target));
         };
         let encoder = AvroEncoder::with_target(schema, avro, self.0)?;
-        Ok(Box::new(move |value, out| {
+        Ok(Box::new(move |value, out, _| {
             let start = out.len();
             encoder.write(value, out)?;
             if encoder.avro.is_raw_bytes() {
-                let length = out[start..]
-                    .iter()
-                    .take_while(|&&byte| byte >= 0x80)
-                    .count()
-                    + 1;
-                out.drain(start..start + length);
+                // Removes the length, whose last byte is the first below 0x80.
+                let last = out[start..].iter().take_while(|&&it| it >= 0x80).count();
+                out.drain(start..=start + last);
             }
             Ok(())
         }))
     }
 
-    fn decoder(&self, source: Registered, version: Option<i32>) -> Converted<Decode> {
+    fn decoder(
+        &self,
+        source: Registered,
+        _: &[i32],
+        version: Option<i32>,
+    ) -> Converted<(Option<Schema>, Decode)> {
         let Registered::Avro(avro) = source else {
             return Err(self.wrong_format(&source));
         };
         if avro.text() == anything::SCHEMA {
-            return Ok(Box::new(|data| anything::read(&data).map(Data::schemaless)));
+            return Ok((None, Box::new(anything::read)));
         }
         let schema = translate::translate(&avro, version, self.0)?;
-        Ok(Box::new(move |data: Bytes| {
-            let value = match avro.is_raw_bytes() {
-                true => crate::logical::from_bytes(&schema, data)?,
-                false => decode::read(avro.types(), avro.root(), &schema, &data)?,
-            };
-            Ok(Data::new(&schema, value))
-        }))
+        Ok((
+            Some(schema.clone()),
+            Box::new(move |data, losses| match avro.is_raw_bytes() {
+                true => crate::logical::from_bytes(&schema, data),
+                false => decode::read(avro.types(), avro.root(), &schema, &data, losses),
+            }),
+        ))
     }
 }

@@ -136,7 +136,7 @@ impl Planner<'_> {
         Err(first_fault.expect("the union has branches"))
     }
 
-    /// With the schema by which values are converted: a decimal gets the target's scale.
+    /// Also returns the schema by which values are converted, in which a decimal has the target's scale.
     fn shape(&mut self, schema: &Schema, target: &avro::Type) -> Converted<(Schema, Shape)> {
         let mismatch = |avro: &str| {
             let connect = logical_type(schema).unwrap_or(schema.kind().name());
@@ -146,7 +146,9 @@ impl Planner<'_> {
         };
         let mut schema = schema.clone();
         match (logical_type(&schema), text(target, "logicalType")) {
-            (Some(ours), Some(theirs)) if ours != theirs => return Err(mismatch(theirs)),
+            (Some(ours), Some(theirs)) if !ours.eq_ignore_ascii_case(theirs) => {
+                return Err(mismatch(theirs))
+            }
             (_, Some(_)) if is_decimal(&schema) => {
                 let scale = target.properties.get("scale").and_then(Json::as_i32);
                 schema = Schema::decimal(scale.unwrap_or(0));

@@ -1,4 +1,4 @@
-//! Makes one of Kafka Connect's schemas of an Avro schema.
+//! Makes one of Kafka Connect's schemas from an Avro schema.
 
 use std::collections::HashSet;
 
@@ -6,24 +6,18 @@ use super::plan::{key_and_value, text};
 use super::{decode, parameter, AvroOptions, DEFAULT_PRECISION, MAP_ENTRY, UNION, UNNAMED};
 use crate::fault::Converted;
 use crate::registry::expansion::{self, Expansion};
-use crate::registry::names::PRECISION;
-use klamm_connect::{Field, Schema, Type, Value};
+use crate::registry::names::{last_part, PRECISION};
+use klamm_connect::{Field, Losses, Schema, Type, Value};
 use klamm_schema::avro::model::{self as avro, Json, Kind, Primitive, Record, TypeId};
 use klamm_schema::avro::AvroSchema;
 
-/// `version` applies unless the schema has its own.
 pub fn translate(
     avro: &AvroSchema,
     version: Option<i32>,
     options: AvroOptions,
 ) -> Converted<Schema> {
     let translator = Translator { avro, options };
-    let schema = Expansion::run(|path| translator.any(avro.root(), path))?;
-    Ok(schema
-        .version()
-        .or(version)
-        .into_iter()
-        .fold(schema, Schema::with_version))
+    Expansion::run(version, |path| translator.any(avro.root(), path))
 }
 
 /// Whether a union becomes a struct, rather than its only type besides null.
@@ -46,7 +40,7 @@ impl Translator<'_> {
         }
         let schema = path.within(id, |path| self.structure(source, path))?;
         let schema = self.with_metadata(schema, source);
-        Ok(match source.properties.get("connect.default") {
+        path.admit(match source.properties.get("connect.default") {
             Some(default) => self.with_default(schema, id, default),
             None => schema,
         })
@@ -97,14 +91,7 @@ impl Translator<'_> {
         let schema = if let [only] = members[..] {
             self.any(only, path)?
         } else {
-            let short = |id| {
-                types
-                    .get(id)
-                    .full_name()
-                    .rsplit('.')
-                    .next()
-                    .unwrap_or_default()
-            };
+            let short = |id| last_part(types.get(id).full_name());
             let is_ambiguous =
                 HashSet::<_>::from_iter(members.iter().copied().map(short)).len() < members.len();
             let mut fields = Vec::new();
@@ -132,7 +119,7 @@ impl Translator<'_> {
                 .map_err(|fault| fault.in_field(name))?;
             fields.push(Field::new(
                 name.as_str(),
-                self.with_field_default(schema, field),
+                path.admit(self.with_field_default(schema, field))?,
             ));
         }
         let mut schema = Schema::of_struct(fields);
@@ -169,8 +156,9 @@ impl Translator<'_> {
     /// As in Confluent's converter, an invalid default is ignored.
     fn with_default(&self, schema: Schema, id: TypeId, default: &Json) -> Schema {
         let encoded = self.avro.encode_default(id, default).ok();
-        let value =
-            encoded.and_then(|it| decode::read(self.avro.types(), id, &schema, &it.into()).ok());
+        let value = encoded.and_then(|it| {
+            decode::read(self.avro.types(), id, &schema, &it.into(), Losses::IGNORED).ok()
+        });
         schema.with_default(value.unwrap_or(Value::Null))
     }
 
@@ -183,18 +171,18 @@ impl Translator<'_> {
                 schema = with_parameters(schema, parameters.iter());
             }
         }
+        let properties = source.properties.iter();
         schema = with_parameters(
             schema,
-            source
-                .properties
-                .iter()
-                .filter(|(name, _)| name.starts_with("avro")),
+            properties.filter(|(name, _)| name.starts_with("avro")),
         );
-        let version = source
+        if let Some(version) = source
             .properties
             .get("connect.version")
-            .and_then(Json::as_i32);
-        schema = version.into_iter().fold(schema, Schema::with_version);
+            .and_then(Json::as_i32)
+        {
+            schema = schema.with_version(version);
+        }
         let name = text(source, "connect.name").or(source.named.as_ref().map(|it| it.name.full()));
         match name {
             Some(name) if schema.name().is_none() && !name.starts_with(UNNAMED) => {
@@ -210,21 +198,15 @@ fn with_parameters<'a>(
     parameters: impl Iterator<Item = (&'a String, &'a Json)>,
 ) -> Schema {
     parameters.fold(schema, |schema, (name, value)| {
-        schema.with_parameter(
-            name,
-            value
-                .as_text()
-                .map_or_else(|| value.to_text(), String::from),
-        )
+        let text = value.as_text().map(String::from);
+        schema.with_parameter(name, text.unwrap_or_else(|| value.to_text()))
     })
 }
 
 fn primitive_schema(primitive: Primitive, source: &avro::Type) -> Schema {
+    let refinement = text(source, "logicalType").or(text(source, "connect.type"));
     Schema::of(
-        match (
-            primitive,
-            text(source, "logicalType").or(text(source, "connect.type")),
-        ) {
+        match (primitive, refinement.map(str::to_lowercase).as_deref()) {
             (Primitive::Int, Some("date")) => return Schema::date(),
             (Primitive::Int, Some("time-millis")) => return Schema::time(),
             (Primitive::Long, Some("timestamp-millis")) => return Schema::timestamp(),
@@ -244,7 +226,7 @@ fn primitive_schema(primitive: Primitive, source: &avro::Type) -> Schema {
 }
 
 fn bytes(source: &avro::Type) -> Schema {
-    if text(source, "logicalType") != Some("decimal") {
+    if !text(source, "logicalType").is_some_and(|it| it.eq_ignore_ascii_case("decimal")) {
         return Schema::of(Type::Bytes);
     }
     let number = |name| source.properties.get(name).and_then(Json::as_i32);

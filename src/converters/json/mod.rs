@@ -16,7 +16,7 @@ use bytes::Bytes;
 use crate::cache::{Budget, Cache};
 use crate::fault::{Converted, Fault};
 use crate::nulls::Nulls;
-use klamm_connect::{ConfigError, Data, Error, Key, Result, Schema, Settings, Value};
+use klamm_connect::{ConfigError, Data, Error, Key, Losses, Result, Schema, Settings, Value};
 use lexer::Lexer;
 use read::Reader;
 use write::{Decimals, Writer};
@@ -59,7 +59,7 @@ fn write_plain(data: &Data, decimals: Decimals, out: &mut Vec<u8>) -> Result<()>
 /// Reads JSON as a schemaless value, as JsonConverter does with `schemas.enable=false`.
 pub fn read_json(bytes: Bytes) -> Result<Value> {
     let text = lexer::text_of(bytes)?;
-    Ok(Reader::new(&text, Nulls::Keep).whole(Reader::schemaless)?)
+    Ok(Reader::new(&text, Nulls::Keep, Losses::IGNORED).whole(Reader::schemaless)?)
 }
 
 pub struct JsonConverter {
@@ -113,16 +113,18 @@ impl JsonConverter {
         schema::write(schema, None, &mut writer)?;
         writer.raw(r#","payload":"#);
         let beginning = &out[start..];
-        (self.beginnings).insert(schema.clone(), beginning.to_vec(), beginning.len());
+        let bytes = beginning.len() + schema.footprint();
+        self.beginnings
+            .insert(schema.clone(), beginning.to_vec(), bytes);
         Ok(())
     }
 
-    pub fn decode(&mut self, bytes: Option<Bytes>) -> Result<Data> {
+    pub fn decode(&mut self, bytes: Option<Bytes>, losses: Losses<'_>) -> Result<Data> {
         let Some(bytes) = bytes else {
             return Ok(Data::default());
         };
         let text = lexer::text_of(bytes)?;
-        let reader = Reader::new(&text, self.nulls);
+        let reader = Reader::new(&text, self.nulls, losses);
         Ok(match (self.has_schemas, &self.schema) {
             (false, _) if text.trim_ascii().is_empty() => Data::default(),
             (false, _) => Data::schemaless(reader.whole(Reader::schemaless)?),
@@ -151,16 +153,13 @@ impl JsonConverter {
                 ("payload", Some(schema)) if !has_payload => {
                     value = Some(reader.any(schema.as_ref())?)
                 }
-                ("payload", None) if !has_payload => {
-                    early_payload = Some(reader.clone());
-                    reader.lexer.skip_value()?;
-                }
+                ("payload", None) if !has_payload => early_payload = Some(reader.postpone()?),
                 _ => return Err(no_envelope()),
             }
         }
         let schema = schema.ok_or_else(no_envelope)?;
         let value = match early_payload {
-            Some(mut reader) => reader.any(schema.as_ref())?,
+            Some(payload) => reader.resume(payload, schema.as_ref())?,
             None => value.ok_or_else(no_envelope)?,
         };
         Ok(Data { schema, value })
@@ -192,7 +191,7 @@ impl ParsedSchemas {
         let text = lexer.skip_value()?;
         let schema = schema::parse(text, nulls)
             .map_err(|fault| Fault::new(format!("invalid schema: {}", Error::from(fault))))?;
-        if self.budget.overflows_with(text.len()) {
+        if self.budget.overflows_with(text.len() + schema.footprint()) {
             self.schemas.clear();
         }
         self.schemas.insert(text.into(), schema.clone());

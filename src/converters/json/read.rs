@@ -1,30 +1,34 @@
 //! Reads JSON into values, with or without a schema.
 
 use std::borrow::Cow;
+use std::mem::replace;
 use std::str::FromStr;
 
 use base64::engine::general_purpose::{GeneralPurpose, PAD_INDIFFERENT};
 use base64::{alphabet, Engine};
+use foldhash::HashMap;
 
-use super::lexer::{Lexer, Number};
+use super::lexer::{Lexer, Number, Open};
 use crate::allowance::Allowance;
 use crate::fault::{Converted, Fault};
 use crate::json_schema;
 use crate::logical::{self, out_of_range};
 use crate::nulls::Nulls;
-use klamm_connect::java::hash_map_order;
-use klamm_connect::{Decimal, Field, Schema, Struct, Text, Type, Value};
+use klamm_connect::{Decimal, Field, Losses, Schema, Struct, Text, Type, Value};
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
     PAD_INDIFFERENT.with_decode_allow_trailing_bits(true),
 );
 
+/// After this many members that aren't in the order of their fields, an index is faster than a search.
+const SEARCHES_MAX: usize = 16;
+
 /// Strings without escapes share the buffer of the text.
-#[derive(Clone)]
 pub struct Reader<'a> {
     pub lexer: Lexer<'a>,
     pub allowance: Allowance,
+    pub losses: Losses<'a>,
     text: &'a Text,
     nulls: Nulls,
     /// Whether some types are read as JsonSchemaConverter does.
@@ -32,10 +36,10 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub fn new(text: &'a Text, nulls: Nulls) -> Reader<'a> {
-        let lexer = Lexer::new(text);
+    pub fn new(text: &'a Text, nulls: Nulls, losses: Losses<'a>) -> Reader<'a> {
         Reader {
-            lexer,
+            lexer: Lexer::new(text),
+            losses,
             allowance: Allowance::for_bytes(text.len()),
             text,
             nulls,
@@ -47,6 +51,20 @@ impl<'a> Reader<'a> {
     pub fn whole<T>(mut self, read: impl FnOnce(&mut Self) -> Converted<T>) -> Converted<T> {
         let value = read(&mut self)?;
         self.lexer.end().map(|()| value)
+    }
+
+    /// Skips a value whose schema isn't known yet, and returns where it begins.
+    pub fn postpone(&mut self) -> Converted<Lexer<'a>> {
+        let start = self.lexer.clone();
+        self.lexer.skip_value().map(|_| start)
+    }
+
+    /// Reads a value that [`Reader::postpone`] has skipped.
+    pub fn resume(&mut self, start: Lexer<'a>, schema: Option<&Schema>) -> Converted<Value> {
+        let current = replace(&mut self.lexer, start);
+        let value = self.any(schema);
+        self.lexer = current;
+        value
     }
 
     pub fn any(&mut self, schema: Option<&Schema>) -> Converted<Value> {
@@ -76,12 +94,17 @@ impl<'a> Reader<'a> {
         }
         let kind = schema.kind();
         Ok(match (self.lexer.peek(), kind) {
-            (b'n', _) if self.lexer.skip_word("null") => self.null(schema)?,
+            (b'n', _) if self.lexer.skip_word("null") => self.null(schema, self.nulls)?,
             (b't' | b'f', Type::Boolean) => self.lexer.boolean()?.into(),
-            (b'-' | b'0'..=b'9', _) => number(&self.lexer.number()?, schema)?,
+            (b'-' | b'0'..=b'9', _) => match number(&self.lexer.number()?, schema)? {
+                decimal @ Value::Decimal(_) => self.allowance.admit(decimal)?,
+                other => other,
+            },
             (b'"', Type::String) => self.string()?.into(),
             (b'"', Type::Bytes) => {
-                logical::from_bytes(schema, base64(&self.lexer.string()?)?.into())?
+                let bytes = base64(&self.lexer.string()?)?;
+                self.allowance
+                    .admit(logical::from_bytes(schema, bytes.into())?)?
             }
             (b'"', Type::Float32) => (self.not_finite(schema)? as f32).into(),
             (b'"', Type::Float64) => self.not_finite(schema)?.into(),
@@ -95,8 +118,8 @@ impl<'a> Reader<'a> {
     }
 
     /// The value of a field that is null or missing.
-    fn null(&mut self, schema: &Schema) -> Converted<Value> {
-        self.allowance.copy(self.nulls.replacement(schema)?)
+    fn null(&mut self, schema: &Schema, nulls: Nulls) -> Converted<Value> {
+        self.allowance.admit(nulls.replacement(schema)?.clone())
     }
 
     pub fn string(&mut self) -> Converted<Text> {
@@ -137,8 +160,7 @@ impl<'a> Reader<'a> {
             let value = self.any(schema).map_err(|fault| fault.in_field(&name))?;
             entries.push((self.share(name).into(), value));
         }
-        hash_map_order(&mut entries);
-        Ok(Value::Map(entries))
+        Ok(logical::map_of(entries, self.losses))
     }
 
     fn pairs(&mut self, keys: &Schema, values: &Schema) -> Converted<Value> {
@@ -149,8 +171,7 @@ impl<'a> Reader<'a> {
                     .map_err(|fault| fault.in_item(entries.len()))?,
             );
         }
-        hash_map_order(&mut entries);
-        Ok(Value::Map(entries))
+        Ok(logical::map_of(entries, self.losses))
     }
 
     fn pair(&mut self, key: &Schema, value: &Schema) -> Converted<(Value, Value)> {
@@ -169,41 +190,103 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Members that the schema lacks are skipped.
     pub fn fields(&mut self, fields: &[Field]) -> Converted<Vec<Value>> {
         let mut object = self.lexer.open()?;
         let mut values = Vec::with_capacity(fields.len());
-        let mut is_in_order = true;
-        while let Some(name) = self.lexer.next_member(&mut object)? {
-            // The members are usually in the order of the fields.
-            let mut candidates = (values.len()..fields.len()).chain(0..values.len());
-            let Some(index) = candidates.find(|&index| *fields[index].name == *name) else {
-                self.lexer.skip_value()?;
-                continue;
-            };
-            let value = self.value(&fields[index].schema);
-            let value = value.map_err(|fault| fault.in_field(&name))?;
-            if index == values.len() {
-                values.push(value);
+        // The members are usually the fields, in their order.
+        loop {
+            match (
+                self.lexer.next_member(&mut object)?,
+                fields.get(values.len()),
+            ) {
+                (Some(name), Some(field)) if *name == *field.name => {
+                    values.push(self.field(field)?)
+                }
+                (None, None) => return Ok(values),
+                (next, _) => return self.remaining_fields(fields, values, next, object),
+            }
+        }
+    }
+
+    /// Continues an object whose members are missing, unknown or in another order, at the member `next`.
+    fn remaining_fields(
+        &mut self,
+        fields: &[Field],
+        values: Vec<Value>,
+        mut next: Option<Cow<'a, str>>,
+        mut object: Open,
+    ) -> Converted<Vec<Value>> {
+        self.allowance.spend_on_names(&fields[values.len()..])?;
+        let mut finder = FieldFinder::new(fields, values.len());
+        let mut values = Vec::from_iter(values.into_iter().map(Some));
+        values.resize(fields.len(), None);
+        while let Some(name) = next {
+            if let Some(index) = finder.find(&name) {
+                if values[index].replace(self.field(&fields[index])?).is_some() {
+                    self.losses
+                        .report_in(&name, "it occurs twice, and keeps only its last value");
+                }
             } else {
-                is_in_order = false;
-                values.resize(values.len().max(index + 1), Value::Null);
-                values[index] = value;
+                self.lexer.skip_value()?;
+                self.losses
+                    .report_in(&name, "the schema lacks it, so it is skipped");
             }
+            next = self.lexer.next_member(&mut object)?;
         }
-        if !is_in_order || values.len() < fields.len() {
-            values.resize(fields.len(), Value::Null);
-            for (field, value) in fields
-                .iter()
-                .zip(&mut values)
-                .filter(|(_, it)| it.is_null())
-            {
-                *value = self
-                    .null(&field.schema)
-                    .map_err(|fault| fault.in_field(&field.name))?;
-            }
+        // JSON Schema's defaults are for missing members, so they apply even if null is kept.
+        let nulls = if self.has_json_schema {
+            Nulls::Replace
+        } else {
+            self.nulls
+        };
+        let complete = |(value, field): (Option<Value>, &Field)| match value {
+            Some(value) => Ok(value),
+            None => (self.null(&field.schema, nulls)).map_err(|fault| fault.in_field(&field.name)),
+        };
+        values.into_iter().zip(fields).map(complete).collect()
+    }
+
+    #[inline]
+    fn field(&mut self, Field { name, schema }: &Field) -> Converted<Value> {
+        self.value(schema).map_err(|fault| fault.in_field(name))
+    }
+}
+
+/// Finds the fields for the members of one object.
+struct FieldFinder<'a> {
+    fields: &'a [Field],
+    /// The position after the last field that was found.
+    expected: usize,
+    searches: usize,
+    index: Option<HashMap<&'a str, usize>>,
+}
+
+impl<'a> FieldFinder<'a> {
+    fn new(fields: &'a [Field], expected: usize) -> FieldFinder<'a> {
+        FieldFinder {
+            fields,
+            expected,
+            searches: 0,
+            index: None,
         }
-        Ok(values)
+    }
+
+    fn find(&mut self, name: &str) -> Option<usize> {
+        let fields = self.fields;
+        let is_named = |&position: &usize| *fields[position].name == *name;
+        let position = if self.expected < fields.len() && is_named(&self.expected) {
+            self.expected
+        } else if self.searches < SEARCHES_MAX {
+            self.searches += 1;
+            (self.expected..fields.len())
+                .chain(0..self.expected)
+                .find(is_named)?
+        } else {
+            let build = || fields.iter().map(|it| &*it.name).zip(0..).collect();
+            *self.index.get_or_insert_with(build).get(name)?
+        };
+        self.expected = position + 1;
+        Some(position)
     }
 }
 

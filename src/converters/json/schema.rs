@@ -2,11 +2,13 @@
 
 use std::collections::HashSet;
 
+use super::lexer::Lexer;
 use super::read::Reader;
 use super::write::Writer;
+use crate::allowance::Allowance;
 use crate::fault::{shorten, Converted, Fault};
 use crate::nulls::Nulls;
-use klamm_connect::{Field, Schema, Text, Type};
+use klamm_connect::{Field, Losses, Schema, Text, Type};
 
 const PRIMITIVES: &[(&str, Type)] = &[
     ("boolean", Type::Boolean),
@@ -86,11 +88,14 @@ fn write_text(name: &str, text: Option<&str>, out: &mut Writer<'_>) {
 
 /// The schema shares no buffer with the text, since it outlives the record.
 pub fn parse(text: &str, nulls: Nulls) -> Converted<Schema> {
-    Reader::new(&text.into(), nulls).whole(read)
+    let text = text.into();
+    let mut reader = Reader::new(&text, nulls, Losses::IGNORED);
+    reader.allowance = Allowance::for_schema(text.len());
+    reader.whole(read)
 }
 
 fn read(reader: &mut Reader<'_>) -> Converted<Schema> {
-    Members::read(reader)?.into_schema()
+    Members::read(reader)?.into_schema(reader)
 }
 
 /// The members of a schema's object, which may come in any order.
@@ -106,8 +111,8 @@ struct Members<'a> {
     version: Option<i32>,
     doc: Option<Text>,
     parameters: Vec<(String, String)>,
-    /// Stands before the default, which can't be read until the type is known.
-    default: Option<Reader<'a>>,
+    /// Where the default begins, which can't be read until the type is known.
+    default: Option<Lexer<'a>>,
     field: Option<Text>,
 }
 
@@ -147,12 +152,8 @@ impl<'a> Members<'a> {
                     (self.parameters).push((name.into(), reader.lexer.string()?.into()));
                 }
             }
-            _ => {
-                if name == "default" {
-                    self.default = Some(reader.clone());
-                }
-                reader.lexer.skip_value()?;
-            }
+            ("default", _) => self.default = Some(reader.postpone()?),
+            _ => drop(reader.lexer.skip_value()?),
         }
         Ok(())
     }
@@ -179,7 +180,7 @@ impl<'a> Members<'a> {
         })
     }
 
-    fn into_schema(mut self) -> Converted<Schema> {
+    fn into_schema(mut self, reader: &mut Reader<'a>) -> Converted<Schema> {
         let mut schema = Schema::of(self.take_type()?);
         if self.is_optional {
             schema = schema.optional();
@@ -190,11 +191,11 @@ impl<'a> Members<'a> {
         for (name, value) in self.parameters {
             schema = schema.with_parameter(name, value);
         }
-        let Some(mut reader) = self.default else {
+        let Some(default) = self.default else {
             return Ok(schema);
         };
         let default = reader
-            .value(&schema)
+            .resume(default, Some(&schema))
             .map_err(|fault| fault.in_field("default"))?;
         Ok(schema.with_default(default))
     }
@@ -207,7 +208,7 @@ fn read_fields(reader: &mut Reader<'_>) -> Converted<Vec<Field>> {
         let name = members.field.take();
         let name = name.ok_or_else(|| Fault::new("each field needs its name in \"field\""))?;
         let schema = match names.insert(name.to_string()) {
-            true => members.into_schema(),
+            true => members.into_schema(reader),
             false => Err(Fault::new("the struct has two fields of this name")),
         };
         let schema = schema.map_err(|fault| fault.in_field(&name))?;

@@ -1,10 +1,10 @@
-//! Makes a JSON schema of one of Kafka Connect's.
+//! Makes a JSON schema from one of Kafka Connect's.
 
 use super::special::Special;
 use super::{Options, ENUM, NAMESPACE};
 use crate::fault::{Converted, Fault};
 use crate::json::write::{Decimals, Writer};
-use crate::logical::is_decimal;
+use crate::logical::{entry_fields, is_decimal, symbols};
 use klamm_connect::{Field, Schema, Type};
 use klamm_schema::json::JsonSchema;
 
@@ -115,10 +115,7 @@ impl Generator<'_> {
         match (schema.kind(), Special::of(schema)) {
             (_, Some(Special::Entries(keys, values))) => self.member("items", |it| {
                 it.out.raw(r#"{"type":"object","#);
-                it.properties(&[
-                    Field::new("key", keys.clone()),
-                    Field::new("value", values.clone()),
-                ])?;
+                it.properties(&entry_fields(keys, values))?;
                 it.out.close(b'}');
                 Ok(())
             })?,
@@ -134,9 +131,7 @@ impl Generator<'_> {
             }
             (Type::String, None) if schema.parameter(ENUM).is_some() => {
                 self.out.raw(r#""enum":["#);
-                for symbol in (schema.parameters())
-                    .filter_map(|(name, _)| name.strip_prefix(ENUM)?.strip_prefix('.'))
-                {
+                for (symbol, _) in symbols(schema, ENUM) {
                     self.out.string(symbol);
                     self.out.raw(",");
                 }

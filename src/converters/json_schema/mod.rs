@@ -5,6 +5,7 @@
 mod generate;
 mod special;
 mod translate;
+mod union;
 
 use crate::fault::{Converted, Fault};
 use crate::json::lexer::text_of;
@@ -12,7 +13,7 @@ use crate::json::read::Reader;
 use crate::json::write::{Decimals, Writer};
 use crate::nulls::Nulls;
 use crate::registry::{self, Decode, Encode, Mapping, Registered, Target};
-use klamm_connect::{Data, Key, Schema, Settings, Text};
+use klamm_connect::{Key, Losses, Schema, Settings, Text};
 use klamm_schema::json::JsonSchema;
 use klamm_schema::SchemaType;
 
@@ -92,8 +93,8 @@ impl Options {
         writer
     }
 
-    fn reader(self, text: &Text) -> Reader<'_> {
-        let mut reader = Reader::new(text, self.nulls);
+    fn reader<'a>(self, text: &'a Text, losses: Losses<'a>) -> Reader<'a> {
+        let mut reader = Reader::new(text, self.nulls, losses);
         reader.has_json_schema = true;
         reader
     }
@@ -116,7 +117,7 @@ impl Mapping for Options {
             return Err(self.wrong_format(&target));
         };
         let (options, schema) = (*self, schema.cloned());
-        Ok(Box::new(move |value, out| {
+        Ok(Box::new(move |value, out, _| {
             let start = out.len();
             options.writer(out).value(schema.as_ref(), value)?;
             match options.validates_writes {
@@ -126,19 +127,26 @@ impl Mapping for Options {
         }))
     }
 
-    fn decoder(&self, source: Registered, version: Option<i32>) -> Converted<Decode> {
+    fn decoder(
+        &self,
+        source: Registered,
+        _: &[i32],
+        version: Option<i32>,
+    ) -> Converted<(Option<Schema>, Decode)> {
         let Registered::Json(source) = source else {
             return Err(self.wrong_format(&source));
         };
         let (options, schema) = (*self, translate::translate(&source, version, *self)?);
-        Ok(Box::new(move |data| {
-            let text = text_of(data)?;
-            if options.validates_reads {
-                validate(&source, text.as_bytes())?;
-            }
-            let value = options.reader(&text).whole(|it| it.value(&schema))?;
-            Ok(Data::new(&schema, value))
-        }))
+        Ok((
+            Some(schema.clone()),
+            Box::new(move |data, losses| {
+                let text = text_of(data)?;
+                if options.validates_reads {
+                    validate(&source, text.as_bytes())?;
+                }
+                options.reader(&text, losses).whole(|it| it.value(&schema))
+            }),
+        ))
     }
 
     /// As with JsonConverter, an optional schema's null is the text `null`.

@@ -1,16 +1,14 @@
 //! The values whose JSON differs from JsonConverter's.
 
-use std::collections::HashMap;
-
-use super::{ANY, ENUM, ONE_OF};
+use super::union::choose_member;
+use super::{ANY, ONE_OF};
 use crate::fault::{Converted, Fault};
 use crate::json::lexer::Lexer;
 use crate::json::read::Reader;
 use crate::json::write::Writer;
 use crate::logical;
 use crate::registry::expansion::{beyond_cut, is_cut};
-use klamm_connect::java::hash_map_order;
-use klamm_connect::{Field, Schema, Type, Value};
+use klamm_connect::{Schema, Type, Value};
 
 pub enum Special<'a> {
     /// A struct with one field set, which is written as that field's value.
@@ -19,6 +17,7 @@ pub enum Special<'a> {
     Entries(&'a Schema, &'a Schema),
     /// A string that holds JSON, which is written as that JSON.
     Any,
+    /// Where a recursive type ends.
     Cut,
 }
 
@@ -77,7 +76,7 @@ pub fn read_special(reader: &mut Reader<'_>, schema: &Schema) -> Converted<Value
     match Special::of(schema) {
         Some(Special::Union) => {
             reader.allowance.spend(schema.fields().len())?;
-            let index = choose_member(&reader.lexer, schema.fields())?;
+            let index = choose_member(reader.lexer.clone(), schema.fields())?;
             let member = reader.value(&schema.fields()[index].schema)?;
             Ok(logical::union_of(schema, index, member))
         }
@@ -92,10 +91,7 @@ fn read_entries(reader: &mut Reader<'_>, keys: &Schema, values: &Schema) -> Conv
     if reader.lexer.peek() != b'[' {
         return Err(invalid());
     }
-    let fields = [
-        Field::new("key", keys.clone()),
-        Field::new("value", values.clone()),
-    ];
+    let fields = logical::entry_fields(keys, values);
     let (mut array, mut entries) = (reader.lexer.open()?, Vec::new());
     while reader.lexer.next_item(&mut array)? {
         if reader.lexer.peek() != b'{' {
@@ -106,84 +102,5 @@ fn read_entries(reader: &mut Reader<'_>, keys: &Schema, values: &Schema) -> Conv
             .map_err(|fault| fault.in_item(entries.len()))?;
         entries.push(<[Value; 2]>::try_from(entry).map_err(|_| invalid())?.into());
     }
-    hash_map_order(&mut entries);
-    Ok(Value::Map(entries))
-}
-
-/// What the next value is like. It is examined once, however many members the union has.
-struct Sample<'a> {
-    text: &'a str,
-    /// The members of an object, with their texts.
-    members: HashMap<String, &'a str>,
-}
-
-/// The first of the members that fit the next value best.
-fn choose_member(lexer: &Lexer<'_>, members: &[Field]) -> Converted<usize> {
-    let text = lexer.clone().skip_value()?;
-    let mut sample = Sample {
-        text,
-        members: HashMap::new(),
-    };
-    let mut lexer = Lexer::new(text);
-    if lexer.peek() == b'{' {
-        let mut object = lexer.open()?;
-        while let Some(name) = lexer.next_member(&mut object)? {
-            sample.members.insert(name.into(), lexer.skip_value()?);
-        }
-    }
-    let fits = members.iter().enumerate().rev();
-    let fits = fits.filter_map(|(index, member)| Some((index, sample.fit(&member.schema)?)));
-    let best = fits.max_by_key(|&(_, fit)| fit).map(|(index, _)| index);
-    best.ok_or_else(|| Fault::new("the value fits no member of the union"))
-}
-
-impl Sample<'_> {
-    /// `None` if it can't be of this schema. An object fits a struct the better, the more of its members that keeps.
-    fn fit(&self, schema: &Schema) -> Option<usize> {
-        match Special::of(schema) {
-            Some(Special::Any | Special::Cut) => return Some(self.members.len()),
-            Some(Special::Union) => {
-                return schema
-                    .fields()
-                    .iter()
-                    .filter_map(|it| self.fit(&it.schema))
-                    .max()
-            }
-            _ if !is_possible(schema, self.text) => return None,
-            _ => {}
-        }
-        let Type::Struct(fields) = schema.kind() else {
-            return Some(self.members.len() + 1);
-        };
-        let mut kept = 0;
-        for Field { name, schema } in fields {
-            match self.members.get(&**name) {
-                Some(&"null") => kept += 1,
-                Some(text) if is_possible(schema, text) => kept += 1,
-                None if schema.is_optional() || schema.default().is_some() => {}
-                _ => return None,
-            }
-        }
-        Some(kept + usize::from(kept == self.members.len()))
-    }
-}
-
-/// Judges by the kind of the JSON value, and by an enum's symbols.
-fn is_possible(schema: &Schema, json: &str) -> bool {
-    let is_number = json.starts_with(|first: char| first == '-' || first.is_ascii_digit());
-    match (Special::of(schema), schema.kind()) {
-        (Some(Special::Entries(..)), _) | (None, Type::Array(_)) => json.starts_with('['),
-        (Some(_), _) => true,
-        (_, Type::Boolean) => json.starts_with(['t', 'f']),
-        (_, Type::Float32 | Type::Float64) => is_number,
-        (_, Type::Map(..) | Type::Struct(_)) => json.starts_with('{'),
-        (_, Type::Bytes) => json.starts_with('"') || (is_number && logical::is_decimal(schema)),
-        (_, Type::String) => Lexer::new(json).string().is_ok_and(|text| {
-            schema.parameter(ENUM).is_none()
-                || schema.parameter(&format!("{ENUM}.{text}")).is_some()
-        }),
-        _ => json
-            .parse()
-            .is_ok_and(|number| logical::from_integer(schema, number).is_ok()),
-    }
+    Ok(logical::map_of(entries, reader.losses))
 }

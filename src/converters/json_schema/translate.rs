@@ -1,4 +1,4 @@
-//! Makes one of Kafka Connect's schemas of a JSON schema.
+//! Makes one of Kafka Connect's schemas from a JSON schema.
 //!
 //! Where the JSON schema doesn't say what a value is, that value becomes a string with its JSON, so that it isn't lost.
 
@@ -7,18 +7,14 @@ use std::collections::HashSet;
 use super::{Options, ANY, ENUM, ONE_OF};
 use crate::fault::Converted;
 use crate::registry::expansion::{self, Expansion};
-use klamm_connect::{Field, Schema, Type};
+use klamm_connect::{Field, Losses, Schema, Type};
 use klamm_schema::json::{JsonSchema, Part};
 
-/// `version` applies unless the schema has its own.
 pub fn translate(source: &JsonSchema, version: Option<i32>, options: Options) -> Converted<Schema> {
     let outline = source.outline()?;
-    let schema = Expansion::run(|path| Translator(options).any(outline.root(), path))?;
-    Ok(schema
-        .version()
-        .or(version)
-        .into_iter()
-        .fold(schema, Schema::with_version))
+    Expansion::run(version, |path| {
+        Translator(options).any(outline.root(), path)
+    })
 }
 
 #[derive(Clone, Copy)]
@@ -43,7 +39,7 @@ impl Translator {
             return Ok(expansion::cut());
         }
         let schema = path.within(part, |path| self.structure(part, path))?;
-        Ok(self.with_metadata(schema, part))
+        path.admit(self.with_metadata(schema, part))
     }
 
     fn structure<'a>(self, part: Part<'a>, path: &mut Path<'a>) -> Converted<Schema> {
@@ -74,9 +70,13 @@ impl Translator {
         if types.is_empty() {
             if Properties::of(part, path)?.are_declared {
                 types.push("object");
-            } else if let Some(first) = items(part, "allOf").next() {
-                return self.any(first, path);
             } else {
+                for included in part.target().into_iter().chain(items(part, "allOf")) {
+                    let schema = self.any(included, path)?;
+                    if schema.name() != Some(ANY) {
+                        return Ok(schema);
+                    }
+                }
                 types = implied_types(part);
             }
         }
@@ -147,43 +147,33 @@ impl Translator {
             let is_generated =
                 property.get("connect.index").is_some() && !self.0.is_optional_unless_required;
             let is_as_declared = is_generated || required.contains(name);
-            fields.push(Field::new(
-                name,
-                if is_as_declared {
-                    schema
-                } else {
-                    schema.optional()
-                },
-            ));
+            fields.push(match is_as_declared {
+                true => Field::new(name, schema),
+                false => Field::new(name, schema.optional()),
+            });
         }
         Ok(Schema::of_struct(fields))
     }
 
     fn with_metadata(self, mut schema: Schema, part: Part<'_>) -> Schema {
-        if schema.name().is_none() {
-            schema = text(part, "title")
-                .into_iter()
-                .fold(schema, Schema::with_name);
+        if let (None, Some(title)) = (schema.name(), text(part, "title")) {
+            schema = schema.with_name(title);
         }
-        schema = text(part, "description")
-            .into_iter()
-            .fold(schema, Schema::with_doc);
-        schema = number(part, "connect.version")
-            .into_iter()
-            .fold(schema, Schema::with_version);
-        for (name, value) in part
-            .get("connect.parameters")
-            .into_iter()
-            .flat_map(Part::members)
-        {
-            schema = schema.with_parameter(
-                name,
-                value.as_str().map_or_else(|| value.to_json(), String::from),
-            );
+        if let Some(description) = text(part, "description") {
+            schema = schema.with_doc(description);
+        }
+        if let Some(version) = number(part, "connect.version") {
+            schema = schema.with_version(version);
+        }
+        let parameters = part.get("connect.parameters").into_iter();
+        for (name, value) in parameters.flat_map(Part::members) {
+            let text = value.as_str().map_or_else(|| value.to_json(), String::from);
+            schema = schema.with_parameter(name, text);
         }
         // JSON Schema doesn't require a default to be valid.
         let default = part.get("default").map(|default| default.to_json().into());
-        let default = default.and_then(|json| self.0.reader(&json).value(&schema).ok());
+        let default =
+            default.and_then(|json| self.0.reader(&json, Losses::IGNORED).value(&schema).ok());
         default.into_iter().fold(schema, Schema::with_default)
     }
 }

@@ -10,23 +10,34 @@ use crate::allowance::Allowance;
 use crate::fault::{Converted, Fault};
 use crate::logical;
 use crate::registry::expansion::{beyond_cut, is_cut};
-use klamm_connect::java::hash_map_order;
-use klamm_connect::{Field, Schema, Struct, Type, Value};
+use klamm_connect::{Field, Losses, Schema, Struct, Type, Value};
 
-pub fn read(descriptor: MessageDescriptor, schema: &Schema, data: Bytes) -> Converted<Value> {
+pub fn read(
+    descriptor: MessageDescriptor,
+    schema: &Schema,
+    data: Bytes,
+    losses: Losses<'_>,
+) -> Converted<Value> {
     let allowance = Allowance::for_bytes(data.len());
     let message = DynamicMessage::decode(descriptor, data).map_err(Fault::new)?;
-    Reader { allowance }.message(&message, schema)
+    Reader { allowance, losses }.message(&message, schema)
 }
 
-struct Reader {
+struct Reader<'a> {
     allowance: Allowance,
+    losses: Losses<'a>,
 }
 
-impl Reader {
+impl Reader<'_> {
     fn message(&mut self, message: &DynamicMessage, schema: &Schema) -> Converted<Value> {
+        let unknown = message.unknown_fields().map(|it| it.number());
+        for number in unknown.chain(message.extensions().map(|(it, _)| it.number())) {
+            let field = format!("{number} of {}", message.descriptor().name());
+            self.losses
+                .report_in(&field, "the message doesn't declare it, so it is skipped");
+        }
         match (schema.kind(), Logical::of_schema(schema)) {
-            (_, Some(logical)) => logical.read(message),
+            (_, Some(logical)) => self.allowance.admit(logical.read(message)?),
             (Type::Struct(_), _) if is_cut(schema) => Err(beyond_cut()),
             (Type::Struct(_), _) => self.fields(message, schema).map(Value::from),
             // A wrapper.
@@ -36,6 +47,7 @@ impl Reader {
 
     fn fields(&mut self, message: &DynamicMessage, schema: &Schema) -> Converted<Struct> {
         self.allowance.spend(schema.fields().len())?;
+        self.allowance.spend_on_names(schema.fields())?;
         let mut values = Vec::with_capacity(schema.fields().len());
         for Field { name, schema } in schema.fields() {
             values.push(if is_union(schema) {
@@ -80,8 +92,16 @@ impl Reader {
             (&Source::F64(number), _) => Ok(number.into()),
             (Source::String(text), _) => Ok(text.as_str().into()),
             (Source::Bytes(bytes), _) => Ok(bytes.clone().into()),
-            (&Source::EnumNumber(number), _) => Ok(symbol(&field.kind(), number).into()),
-            (Source::Message(inner), _) => self.message(inner, schema),
+            (&Source::EnumNumber(number), _) => {
+                self.allowance.admit(symbol(&field.kind(), number).into())
+            }
+            (Source::Message(inner), _) => {
+                if Logical::of_schema(schema).is_some_and(|it| it.is_finer_than_millis(inner)) {
+                    self.losses
+                        .report_in(field.name(), "a time is truncated to milliseconds");
+                }
+                self.message(inner, schema)
+            }
             (Source::List(items), Type::Array(schema)) => {
                 let item = |(index, it)| {
                     self.value(it, field, schema)
@@ -132,8 +152,7 @@ impl Reader {
                 entries.push((key, self.value(value, &value_field, values)?));
             }
         }
-        hash_map_order(&mut entries);
-        Ok(Value::Map(entries))
+        Ok(logical::map_of(entries, self.losses))
     }
 }
 

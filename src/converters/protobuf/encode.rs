@@ -7,43 +7,122 @@ use super::plan::{Label, MessagePlan, Plan, Shape, Slot, Source};
 use crate::fault::{Converted, Fault};
 use crate::logical;
 use crate::nulls::Nulls;
-use klamm_connect::{Field, Schema, Struct, Value};
+use klamm_connect::{Field, Losses, Schema, Struct, Value};
 use klamm_wire::varint;
 
-/// Writes a value without its field's key and its length.
-pub fn write_content(plan: &Plan, value: &Value, out: &mut Vec<u8>) -> Converted<()> {
-    match &plan.shape {
-        _ if value.is_null() => Err(Fault::new("an array in Protobuf can't hold null")),
-        Shape::Scalar(kind) => write_scalar(kind, &plan.schema, value, out),
-        Shape::Logical(logical) => logical.write(value, out),
-        Shape::Wrapper(slot) => write_field(slot, value, out),
-        Shape::Message(message) => {
-            write_message(message, logical::to_struct(&plan.schema, value)?, out)
-        }
-        Shape::Entries(_) => Err(Fault::mismatch(&plan.schema, value)),
-    }
+const NULL_AS_ZERO: &str = "null is written as zero or empty, unless the Protobuf field is optional; see optional.for.nullables";
+const NULL_AS_EMPTY: &str =
+    "null is written as an empty array or map, since Protobuf can't tell them apart";
+
+pub struct Writer<'a> {
+    pub out: &'a mut Vec<u8>,
+    pub losses: Losses<'a>,
 }
 
-fn write_message(plan: &MessagePlan, record: &Struct, out: &mut Vec<u8>) -> Converted<()> {
-    for &source in &plan.unmatched {
-        let (field, value) = resolve(record, source, Nulls::Keep)?;
-        if !value.is_null() {
-            return Err(Fault::new("the Protobuf schema lacks it").in_field(&field.name));
+impl Writer<'_> {
+    /// Writes a value without its field's key and its length.
+    pub fn content(&mut self, plan: &Plan, value: &Value) -> Converted<()> {
+        match &plan.shape {
+            _ if value.is_null() => Err(Fault::new("an array in Protobuf can't hold null")),
+            Shape::Scalar(kind) => write_scalar(kind, &plan.schema, value, self.out),
+            Shape::Logical(logical) => logical.write(value, self.out),
+            Shape::Wrapper(slot) => self.field(slot, value),
+            Shape::Message(message) => {
+                self.message(message, logical::to_struct(&plan.schema, value)?)
+            }
+            Shape::Entries(_) => Err(Fault::mismatch(&plan.schema, value)),
         }
     }
-    let mut has_member = vec![false; plan.oneofs.len()];
-    for (source, slot) in &plan.fields {
-        let (field, value) = resolve(record, *source, plan.nulls)?;
-        let oneof = plan
-            .oneofs
-            .iter()
-            .position(|tags| !value.is_null() && tags.contains(&slot.tag));
-        if oneof.is_some_and(|oneof| std::mem::replace(&mut has_member[oneof], true)) {
-            return Err(Fault::new("another member of its oneof is set too").in_field(&field.name));
+
+    fn message(&mut self, plan: &MessagePlan, record: &Struct) -> Converted<()> {
+        for &source in &plan.unmatched {
+            let (field, value) = resolve(record, source, Nulls::Keep)?;
+            if !value.is_null() {
+                return Err(Fault::new("the Protobuf schema lacks it").in_field(&field.name));
+            }
         }
-        write_field(slot, value, out).map_err(|fault| fault.in_field(&field.name))?;
+        let mut has_member = vec![false; plan.oneofs.len()];
+        for (source, slot) in &plan.fields {
+            let (field, value) = resolve(record, *source, plan.nulls)?;
+            let is_set_in = |tags: &Vec<u32>| !value.is_null() && tags.contains(&slot.tag);
+            let oneof = plan.oneofs.iter().position(is_set_in);
+            if oneof.is_some_and(|oneof| std::mem::replace(&mut has_member[oneof], true)) {
+                return Err(
+                    Fault::new("another member of its oneof is set too").in_field(&field.name)
+                );
+            }
+            self.field(slot, value)
+                .map_err(|fault| fault.in_field(&field.name))?;
+        }
+        Ok(())
     }
-    Ok(())
+
+    fn field(&mut self, slot: &Slot, value: &Value) -> Converted<()> {
+        match (slot.label, &slot.plan.shape, value) {
+            (_, _, Value::Null) => self.null(slot),
+            (_, Shape::Entries(slots), Value::Map(entries)) => each(entries, |(key, value)| {
+                self.delimited(slot.tag, |it| {
+                    it.field(&slots[0], key)?;
+                    it.field(&slots[1], value)
+                })
+            }),
+            (Label::Packed, _, Value::Array(items)) if !items.is_empty() => self
+                .delimited(slot.tag, |it| {
+                    each(items, |item| it.content(&slot.plan, item))
+                }),
+            (Label::Repeated | Label::Packed, _, Value::Array(items)) => {
+                each(items, |item| self.single(slot, item))
+            }
+            (Label::Repeated | Label::Packed, ..) => {
+                let found = value.description();
+                Err(Fault::new(format!("a repeated field's value is {found}")))
+            }
+            _ => self.single(slot, value),
+        }
+    }
+
+    /// Null is a missing field, which only an optional one can tell from zero or empty.
+    fn null(&self, slot: &Slot) -> Converted<()> {
+        match slot.label {
+            Label::Required => return Err(Fault::mismatch(&slot.plan.schema, &Value::Null)),
+            Label::Implicit => self.losses.report_in(&slot.name, NULL_AS_ZERO),
+            Label::Repeated | Label::Packed => self.losses.report_in(&slot.name, NULL_AS_EMPTY),
+            Label::Optional => {}
+        }
+        Ok(())
+    }
+
+    fn single(&mut self, slot: &Slot, value: &Value) -> Converted<()> {
+        let start = self.out.len();
+        match &slot.plan.shape {
+            Shape::Scalar(kind) if kind.wire_type() != WireType::LengthDelimited => {
+                encode_key(slot.tag, kind.wire_type(), self.out);
+                self.content(&slot.plan, value)?;
+            }
+            _ => self.delimited(slot.tag, |it| it.content(&slot.plan, value))?,
+        }
+        // After the key, zero and empty values have only zero bytes.
+        let after_key = &self.out[start + encoded_len_varint(u64::from(slot.tag) << 3)..];
+        if slot.label == Label::Implicit && after_key.iter().all(|&byte| byte == 0) {
+            self.out.truncate(start);
+        }
+        Ok(())
+    }
+
+    /// Writes a field whose content follows its length.
+    fn delimited(
+        &mut self,
+        tag: u32,
+        write: impl FnOnce(&mut Self) -> Converted<()>,
+    ) -> Converted<()> {
+        encode_key(tag, WireType::LengthDelimited, self.out);
+        let start = self.out.len();
+        write(self)?;
+        let length = self.out.len() - start;
+        encode_varint(length as u64, self.out);
+        self.out[start..].rotate_left(length);
+        Ok(())
+    }
 }
 
 fn resolve(record: &Struct, (index, member): Source, nulls: Nulls) -> Converted<(&Field, &Value)> {
@@ -60,74 +139,9 @@ fn resolve(record: &Struct, (index, member): Source, nulls: Nulls) -> Converted<
     })
 }
 
-fn write_field(slot: &Slot, value: &Value, out: &mut Vec<u8>) -> Converted<()> {
-    let Slot { tag, label, plan } = slot;
-    match (label, &plan.shape, value) {
-        (Label::Required, _, Value::Null) => Err(Fault::mismatch(&plan.schema, value)),
-        (_, _, Value::Null) => Ok(()),
-        (_, Shape::Entries(slots), Value::Map(entries)) => each(entries, |(key, value)| {
-            delimited(*tag, out, |out| {
-                write_field(&slots[0], key, out).and_then(|()| write_field(&slots[1], value, out))
-            })
-        }),
-        (Label::Packed, _, Value::Array(items)) if !items.is_empty() => {
-            delimited(*tag, out, |out| {
-                each(items, |item| write_content(plan, item, out))
-            })
-        }
-        (Label::Repeated | Label::Packed, _, Value::Array(items)) => {
-            each(items, |item| write_single(slot, item, out))
-        }
-        (Label::Repeated | Label::Packed, ..) => Err(Fault::new(format!(
-            "a repeated field's value is {}",
-            value.description()
-        ))),
-        _ => write_single(slot, value, out),
-    }
-}
-
-fn write_single(
-    Slot { tag, label, plan }: &Slot,
-    value: &Value,
-    out: &mut Vec<u8>,
-) -> Converted<()> {
-    let start = out.len();
-    let wire_type = match &plan.shape {
-        Shape::Scalar(kind) => kind.wire_type(),
-        _ => WireType::LengthDelimited,
-    };
-    if wire_type == WireType::LengthDelimited {
-        delimited(*tag, out, |out| write_content(plan, value, out))?;
-    } else {
-        encode_key(*tag, wire_type, out);
-        write_content(plan, value, out)?;
-    }
-    // After the key, zero and empty values have only zero bytes.
-    let after_key = &out[start + encoded_len_varint(u64::from(*tag) << 3)..];
-    if *label == Label::Implicit && after_key.iter().all(|&byte| byte == 0) {
-        out.truncate(start);
-    }
-    Ok(())
-}
-
 fn each<T>(items: &[T], mut write: impl FnMut(&T) -> Converted<()>) -> Converted<()> {
     let mut items = items.iter().enumerate();
     items.try_for_each(|(index, item)| write(item).map_err(|fault| fault.in_item(index)))
-}
-
-/// Writes a field whose content follows its length.
-fn delimited(
-    tag: u32,
-    out: &mut Vec<u8>,
-    write: impl FnOnce(&mut Vec<u8>) -> Converted<()>,
-) -> Converted<()> {
-    encode_key(tag, WireType::LengthDelimited, out);
-    let start = out.len();
-    write(out)?;
-    let length = out.len() - start;
-    encode_varint(length as u64, out);
-    out[start..].rotate_left(length);
-    Ok(())
 }
 
 fn write_scalar(kind: &Kind, schema: &Schema, value: &Value, out: &mut Vec<u8>) -> Converted<()> {
@@ -140,18 +154,13 @@ fn write_scalar(kind: &Kind, schema: &Schema, value: &Value, out: &mut Vec<u8>) 
         (Kind::Bytes, Value::Bytes(bytes)) => out.extend_from_slice(bytes),
         (Kind::Enum(known), Value::String(text)) => {
             let unknown = || Fault::new("the string isn't a symbol of the Protobuf schema's enum");
-            encode_varint(
-                known.get_value_by_name(text).ok_or_else(unknown)?.number() as u64,
-                out,
-            );
+            let symbol = known.get_value_by_name(text).ok_or_else(unknown)?;
+            encode_varint(symbol.number() as u64, out);
         }
         _ => {
             let number = logical::to_integer(schema.kind(), value);
-            let written = write_integer(
-                kind,
-                number.ok_or_else(|| Fault::mismatch(schema, value))?,
-                out,
-            );
+            let number = number.ok_or_else(|| Fault::mismatch(schema, value))?;
+            let written = write_integer(kind, number, out);
             written.map_err(|_| Fault::new(format!("the number doesn't fit {kind:?}")))?;
         }
     }

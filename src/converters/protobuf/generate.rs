@@ -1,12 +1,12 @@
-//! Makes a `.proto` file of one of Kafka Connect's schemas. Each type is defined within the message that uses it.
+//! Makes a `.proto` file from one of Kafka Connect's schemas. Each type is defined within the message that uses it.
 
 use std::collections::HashSet;
 
 use super::known::{self, Logical, WRAPPERS, WRAPPERS_FILE};
-use super::{is_union, last_part, parameter, Options};
+use super::{is_union, parameter, Options};
 use crate::fault::{Converted, Fault};
 use crate::logical;
-use crate::registry::names::{self, PRECISION};
+use crate::registry::names::{self, last_part, PRECISION};
 use klamm_connect::{Field, Schema, Type};
 use klamm_schema::protobuf::ProtobufSchema;
 
@@ -32,7 +32,7 @@ pub fn generate(schema: &Schema, options: Options) -> Converted<ProtobufSchema> 
 struct Generator {
     options: Options,
     imports: Vec<&'static str>,
-    /// How many types without a name there were.
+    /// How many types without a name have been defined.
     unnamed: usize,
 }
 
@@ -249,19 +249,13 @@ fn chosen_tag(schema: &Schema) -> Option<u32> {
 fn enumeration(name: &str, schema: &Schema) -> Converted<String> {
     let (mut lines, mut numbers) = (String::new(), HashSet::new());
     let mut option = "";
-    for (parameter, number) in schema.parameters() {
-        if let Some(symbol) = parameter
-            .strip_prefix(parameter::ENUM)
-            .and_then(|it| it.strip_prefix('.'))
-        {
-            let number: i32 = number
-                .parse()
-                .map_err(|_| Fault::new("an enum's symbol has no number"))?;
-            if !numbers.insert(number) {
-                option = "option allow_alias = true;\n";
-            }
-            lines += &format!("{} = {number};\n", names::checked(symbol.into())?);
+    for (symbol, number) in logical::symbols(schema, parameter::ENUM) {
+        let no_number = |_| Fault::new("an enum's symbol has no number");
+        let number: i32 = number.parse().map_err(no_number)?;
+        if !numbers.insert(number) {
+            option = "option allow_alias = true;\n";
         }
+        lines += &format!("{} = {number};\n", names::checked(symbol.into())?);
     }
     Ok(format!("enum {name} {{\n{option}{lines}}}\n"))
 }
@@ -280,13 +274,7 @@ fn entry_name(name: &str) -> String {
 
 /// The option that keeps what the field's type doesn't say.
 fn field_meta(schema: &Schema) -> String {
-    let number = |name| {
-        schema
-            .parameter(name)?
-            .parse::<i32>()
-            .ok()
-            .map(|it| it.to_string())
-    };
+    let number = |name| Some(schema.parameter(name)?.parse::<i32>().ok()?.to_string());
     let parameters = match schema.kind() {
         Type::Int8 => vec![("connect.type", Some("int8".into()))],
         Type::Int16 => vec![("connect.type", Some("int16".into()))],

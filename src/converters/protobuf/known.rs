@@ -101,10 +101,8 @@ impl Logical {
     pub fn write(self, value: &Value, out: &mut Vec<u8>) -> Converted<()> {
         match (self, value) {
             (Logical::Decimal, Value::Decimal(decimal)) => {
-                let (bytes, digits) = (
-                    decimal.to_bytes(),
-                    decimal.unscaled().magnitude().to_string(),
-                );
+                let bytes = decimal.to_bytes();
+                let digits = decimal.unscaled().magnitude().to_string();
                 encode_key(1, WireType::LengthDelimited, out);
                 encode_varint(bytes.len() as u64, out);
                 out.extend(bytes);
@@ -115,31 +113,17 @@ impl Logical {
                     .checked_add(SignedDuration::from_hours(24 * i64::from(days)))
                     .ok();
                 let day = day.filter(|day| day.year() >= 1).ok_or_else(out_of_years)?;
-                write_numbers(
-                    1,
-                    &[day.year().into(), day.month().into(), day.day().into()],
-                    out,
-                );
+                let parts = [day.year().into(), day.month().into(), day.day().into()];
+                write_numbers(1, &parts, out);
             }
             (Logical::Time, &Value::Time(millis)) => {
                 let (seconds, millis) = (i64::from(millis) / 1000, i64::from(millis) % 1000);
-                write_numbers(
-                    1,
-                    &[
-                        seconds / 3600,
-                        seconds / 60 % 60,
-                        seconds % 60,
-                        millis * MS_NS,
-                    ],
-                    out,
-                );
+                let (hours, minutes) = (seconds / 3600, seconds / 60 % 60);
+                write_numbers(1, &[hours, minutes, seconds % 60, millis * MS_NS], out);
             }
             (Logical::Timestamp, &Value::Timestamp(millis)) => {
-                write_numbers(
-                    1,
-                    &[millis.div_euclid(1000), millis.rem_euclid(1000) * MS_NS],
-                    out,
-                );
+                let (seconds, millis) = (millis.div_euclid(1000), millis.rem_euclid(1000));
+                write_numbers(1, &[seconds, millis * MS_NS], out);
             }
             _ => {
                 return Err(Fault::new(format!(
@@ -152,14 +136,17 @@ impl Logical {
         Ok(())
     }
 
-    /// Kafka Connect's times end at milliseconds, so finer digits are dropped.
+    /// Whether [`Logical::read`] drops digits, since Kafka Connect's times end at milliseconds.
+    pub fn is_finer_than_millis(self, message: &DynamicMessage) -> bool {
+        match self {
+            Logical::Time => number_in(message, 4) % MS_NS != 0,
+            Logical::Timestamp => number_in(message, 2) % MS_NS != 0,
+            Logical::Decimal | Logical::Date => false,
+        }
+    }
+
     pub fn read(self, message: &DynamicMessage) -> Converted<Value> {
-        let number = |tag| {
-            let field = message.get_field_by_number(tag);
-            field
-                .and_then(|it| it.as_i64().or(it.as_i32().map(i64::from)))
-                .unwrap_or(0)
-        };
+        let number = |tag| number_in(message, tag);
         let value = match self {
             Logical::Decimal => {
                 let bytes = message
@@ -194,6 +181,12 @@ fn write_numbers(first_tag: u32, numbers: &[i64], out: &mut Vec<u8>) {
         encode_key(tag, WireType::Varint, out);
         encode_varint(number as u64, out);
     }
+}
+
+fn number_in(message: &DynamicMessage, tag: u32) -> i64 {
+    let field = message.get_field_by_number(tag);
+    let number = field.and_then(|it| it.as_i64().or(it.as_i32().map(i64::from)));
+    number.unwrap_or(0)
 }
 
 fn read_date([year, month, day]: [i64; 3]) -> Option<Value> {

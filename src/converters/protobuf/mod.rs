@@ -10,17 +10,17 @@ mod plan;
 mod translate;
 
 use std::borrow::Cow;
-use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 use prost_reflect::MessageDescriptor;
 
 use crate::fault::{Converted, Fault};
 use crate::nulls::Nulls;
-use crate::registry::{self, names, Decode, Encode, Mapping, Registered};
-use klamm_connect::{Data, Key, Schema, Settings, Type};
-use klamm_schema::protobuf::{encode_message_path, ProtobufSchema};
+use crate::registry::names::{self, last_part};
+use crate::registry::{self, Decode, Encode, Mapping, MessagePath, Registered};
+use encode::Writer;
+use klamm_connect::{Key, Schema, Settings, Type};
+use klamm_schema::protobuf::{decode_message_path, encode_message_path, ProtobufSchema};
 use klamm_schema::SchemaType;
 
 pub const KEYS: &[Key] = registry::with_common_keys![
@@ -71,7 +71,7 @@ pub const KEYS: &[Key] = registry::with_common_keys![
     .only_default(),
 ];
 
-/// How the name of a struct begins that stands for a `oneof`.
+/// The prefix of the name of a struct that stands for a `oneof`.
 const UNION: &str = "io.confluent.connect.protobuf.Union.";
 
 /// Parameters that keep what only Protobuf has.
@@ -151,36 +151,39 @@ impl Mapping for Options {
         };
         let schema = required(schema)?;
         let (index, message) = self.message_for(schema, &target)?;
-        let (path, plan) = (
-            encode_message_path(&[index]),
-            plan::message(schema, &message, *self)?,
-        );
-        Ok(Box::new(move |value, out| {
+        let path = encode_message_path(&[index]);
+        let plan = plan::message(schema, &message, *self)?;
+        Ok(Box::new(move |value, out, losses| {
             out.extend_from_slice(&path);
-            encode::write_content(&plan, value, out)
+            Writer { out, losses }.content(&plan, value)
         }))
     }
 
-    fn decoder(&self, source: Registered, version: Option<i32>) -> Converted<Decode> {
+    fn split(&self, data: Bytes) -> (MessagePath, Bytes) {
+        let (path, content) = decode_message_path(&data).unwrap_or_default();
+        (path, data.slice_ref(content))
+    }
+
+    fn decoder(
+        &self,
+        source: Registered,
+        message: &[i32],
+        version: Option<i32>,
+    ) -> Converted<(Option<Schema>, Decode)> {
         let Registered::Protobuf(source) = source else {
             return Err(self.wrong_format(&source));
         };
-        let (options, source) = (*self, translate::with_options(source));
-        // Each record names one of the file's messages.
-        let schemas = Mutex::new(HashMap::<String, Schema>::new());
-        Ok(Box::new(move |data: Bytes| {
-            let (message, content) = source.split(&data)?;
-            let mut schemas = schemas.lock().unwrap_or_else(PoisonError::into_inner);
-            if !schemas.contains_key(message.full_name()) {
-                let schema = translate::translate(&message, version, options)?;
-                schemas.insert(message.full_name().to_owned(), schema);
-            }
-            let schema = &schemas[message.full_name()];
-            Ok(Data::new(
-                schema,
-                decode::read(message, schema, data.slice_ref(content))?,
-            ))
-        }))
+        if message.is_empty() {
+            return Err(Fault::new(
+                "the data doesn't start with valid message indexes",
+            ));
+        }
+        let message = translate::with_options(source).message(message)?;
+        let schema = translate::translate(&message, version, *self)?;
+        Ok((
+            Some(schema.clone()),
+            Box::new(move |data, losses| decode::read(message.clone(), &schema, data, losses)),
+        ))
     }
 
     fn is_tombstone(&self, _: &Schema) -> bool {
@@ -195,8 +198,4 @@ fn required(schema: Option<&Schema>) -> Converted<&Schema> {
 fn is_union(schema: &Schema) -> bool {
     matches!(schema.kind(), Type::Struct(_))
         && schema.name().is_some_and(|name| name.starts_with(UNION))
-}
-
-fn last_part(name: &str) -> &str {
-    name.rsplit('.').next().unwrap_or(name)
 }

@@ -42,6 +42,7 @@ pub type Source = (usize, Option<usize>);
 
 /// A field of a message.
 pub struct Slot {
+    pub name: String,
     pub tag: u32,
     pub label: Label,
     pub plan: Plan,
@@ -116,14 +117,12 @@ fn fits(schema: &Schema, kind: &Kind) -> bool {
 fn slot(schema: &Schema, field: &FieldDescriptor, options: Options) -> Converted<Slot> {
     let (label, single_schema) = match (schema.kind(), field.cardinality()) {
         _ if field.is_group() => return Err(Fault::new("groups can't be written")),
-        (Type::Array(items), Cardinality::Repeated) if !matches!(items.kind(), Type::Map(..)) => (
-            if field.is_packed() {
-                Label::Packed
-            } else {
-                Label::Repeated
-            },
-            items,
-        ),
+        (Type::Array(items), Cardinality::Repeated) if !matches!(items.kind(), Type::Map(..)) => {
+            match field.is_packed() {
+                true => (Label::Packed, items),
+                false => (Label::Repeated, items),
+            }
+        }
         (Type::Map(..), Cardinality::Repeated) => (Label::Repeated, schema),
         (Type::Map(..), _) | (_, Cardinality::Repeated) => {
             return Err(Fault::new(
@@ -135,6 +134,7 @@ fn slot(schema: &Schema, field: &FieldDescriptor, options: Options) -> Converted
         _ => (Label::Implicit, schema),
     };
     Ok(Slot {
+        name: field.name().to_owned(),
         tag: field.number(),
         label,
         plan: single(single_schema, field.kind(), options)?,

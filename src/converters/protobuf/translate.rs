@@ -1,4 +1,4 @@
-//! Makes one of Kafka Connect's schemas of a message.
+//! Makes one of Kafka Connect's schemas from a message.
 
 use prost_reflect::{
     Cardinality, FieldDescriptor, Kind, MapKey, MessageDescriptor, OneofDescriptor,
@@ -30,14 +30,11 @@ pub fn translate(
     options: Options,
 ) -> Converted<Schema> {
     let translator = Translator(options);
-    let schema =
-        Expansion::run(
-            |path| match message.get_field(1).filter(|_| known::is_wrapper(message)) {
-                Some(value) => translator.single(&value.kind(), &value, path),
-                None => translator.message(message, path),
-            },
-        )?;
-    Ok(version.into_iter().fold(schema, Schema::with_version))
+    let wrapped = message.get_field(1).filter(|_| known::is_wrapper(message));
+    Expansion::run(version, |path| match &wrapped {
+        Some(value) => translator.single(&value.kind(), value, path),
+        None => translator.message(message, path),
+    })
 }
 
 #[derive(Clone, Copy)]
@@ -93,10 +90,8 @@ impl Translator {
         let schema = self
             .field_schema(field, path)
             .map_err(|fault| fault.in_field(field.name()))?;
-        Ok(Field::new(
-            field.name(),
-            schema.with_parameter(parameter::TAG, field.number().to_string()),
-        ))
+        let schema = schema.with_parameter(parameter::TAG, field.number().to_string());
+        Ok(Field::new(field.name(), path.admit(schema)?))
     }
 
     fn field_schema(self, field: &FieldDescriptor, path: &mut Path) -> Converted<Schema> {
@@ -198,11 +193,12 @@ impl Translator {
 
 /// Converters write a map as a repeated message of this form, since Protobuf's own maps limit the types of keys.
 fn is_entry(message: &MessageDescriptor) -> bool {
+    let names = message.fields().map(|it| it.name().to_owned());
     message.name().ends_with("Entry")
+        && names.eq(["key", "value"])
         && message
             .fields()
-            .map(|it| it.name().to_owned())
-            .eq(["key", "value"])
+            .all(|it| it.cardinality() != Cardinality::Repeated)
 }
 
 fn logical_schema(logical: Logical, field: &FieldDescriptor) -> Schema {

@@ -16,6 +16,9 @@ const ATTEMPTS: [(usize, usize); 6] = [
     (1, 100_000),
 ];
 
+/// Each use of a type has its own copy of the type's doc, symbols and default.
+const BYTES_MAX: usize = 64 << 20;
+
 const CUT: &str = "klamm.Recursion";
 
 /// The types around the one that is being expanded.
@@ -23,27 +26,36 @@ pub struct Expansion<Id> {
     path: Vec<Id>,
     repeats_max: usize,
     types_left: usize,
+    bytes: usize,
     is_too_large: bool,
 }
 
 impl<Id: PartialEq> Expansion<Id> {
-    /// Calls `expand` with fewer and fewer repetitions, until the tree is small enough.
-    pub fn run(expand: impl Fn(&mut Expansion<Id>) -> Converted<Schema>) -> Converted<Schema> {
+    /// Calls `expand` with fewer and fewer repetitions, until the tree is small enough. `version` applies unless the
+    /// schema has its own.
+    pub fn run(
+        version: Option<i32>,
+        expand: impl Fn(&mut Expansion<Id>) -> Converted<Schema>,
+    ) -> Converted<Schema> {
         for (repeats_max, types_left) in ATTEMPTS {
             let mut expansion = Expansion {
                 path: Vec::new(),
                 repeats_max,
                 types_left,
+                bytes: 0,
                 is_too_large: false,
             };
             let schema = expand(&mut expansion);
             if !expansion.is_too_large {
-                return schema;
+                return schema.map(|schema| match (schema.version(), version) {
+                    (None, Some(version)) => schema.with_version(version),
+                    _ => schema,
+                });
             }
         }
-        let types = ATTEMPTS[ATTEMPTS.len() - 1].1;
+        let (types, mebibytes) = (ATTEMPTS[ATTEMPTS.len() - 1].1, BYTES_MAX >> 20);
         Err(Fault::new(format!(
-            "the schema expands to more than {types} types or {DEPTH_MAX} levels"
+            "the schema expands to more than {types} types, {DEPTH_MAX} levels or {mebibytes} MiB"
         )))
     }
 
@@ -51,6 +63,18 @@ impl<Id: PartialEq> Expansion<Id> {
     pub fn count(&mut self) -> Converted<()> {
         self.is_too_large |= self.types_left == 0 || self.path.len() == DEPTH_MAX;
         self.types_left = self.types_left.saturating_sub(1);
+        self.check()
+    }
+
+    /// Counts the memory of a schema that has been made, without the schemas within it.
+    pub fn admit(&mut self, schema: Schema) -> Converted<Schema> {
+        self.bytes += schema.own_footprint();
+        self.is_too_large |= self.bytes > BYTES_MAX;
+        self.check().map(|()| schema)
+    }
+
+    /// The error only ends the attempt. [`Expansion::run`] replaces it.
+    fn check(&self) -> Converted<()> {
         match self.is_too_large {
             true => Err(Fault::too_deep()),
             false => Ok(()),

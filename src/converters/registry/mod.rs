@@ -17,7 +17,8 @@ use crate::fault::{Converted, Fault};
 use crate::{Environment, Part};
 use connection::failure;
 use klamm_connect::{
-    ConfigError, Data, Error, ErrorKind, Result, Schema, Settings, Text, Type, Value,
+    ConfigError, Data, Error, ErrorKind, Losses, Result, Schema, Settings, Text, Type, Value,
+    Warnings,
 };
 use klamm_serdes::{
     AvroJson, NewSchema, RecordPart, RegistryClient, SchemaIdentifier, SchemaSource, SchemaType,
@@ -30,9 +31,11 @@ pub use keys::STRATEGIES;
 pub use klamm_serdes::Schema as Registered;
 
 /// Appends what follows the schema's id.
-pub type Encode = Box<dyn Fn(&Value, &mut Vec<u8>) -> Converted<()> + Send + Sync>;
-/// Reads what follows the schema's id.
-pub type Decode = Box<dyn Fn(Bytes) -> Converted<Data> + Send + Sync>;
+pub type Encode = Box<dyn Fn(&Value, &mut Vec<u8>, Losses<'_>) -> Converted<()> + Send + Sync>;
+/// Reads the content of a record.
+pub type Decode = Box<dyn Fn(Bytes, Losses<'_>) -> Converted<Value> + Send + Sync>;
+/// Which of a Protobuf schema's messages a record holds. It is empty if the record names none, as in the other formats.
+pub type MessagePath = Vec<i32>;
 
 /// Translates between Kafka Connect's schemas and those of one format.
 pub trait Mapping: Send + Sync {
@@ -44,8 +47,18 @@ pub trait Mapping: Send + Sync {
     /// `target` is either the generated schema, or any that the config chooses.
     fn encoder(&self, schema: Option<&Schema>, target: Registered) -> Converted<Encode>;
 
-    /// `version` is the schema's version in its subject.
-    fn decoder(&self, source: Registered, version: Option<i32>) -> Converted<Decode>;
+    /// Separates the message's path from the content, in what follows the schema's id.
+    fn split(&self, data: Bytes) -> (MessagePath, Bytes) {
+        (MessagePath::new(), data)
+    }
+
+    /// The schema of the values, and how they are read. `version` is that of `source` in its subject.
+    fn decoder(
+        &self,
+        source: Registered,
+        message: &[i32],
+        version: Option<i32>,
+    ) -> Converted<(Option<Schema>, Decode)>;
 
     /// Whether null with this schema is written as a tombstone.
     fn is_tombstone(&self, schema: &Schema) -> bool {
@@ -96,11 +109,11 @@ pub struct RegistryConverter {
     part: RecordPart,
     strategy: Strategy,
     target: Target,
-    /// That of the last record, kept so that a key of the caches needs no allocation.
+    /// The last record's topic, kept so that a key of the caches needs no allocation.
     topic: Text,
-    /// With the bytes that name the schema.
+    /// Each function comes with the bytes that name its schema.
     encoders: Cache<(Text, Option<Schema>), (Vec<u8>, Encode)>,
-    decoders: Cache<(Text, SchemaIdentifier), Decode>,
+    decoders: Cache<(Text, SchemaIdentifier, MessagePath), (Option<Schema>, Decode)>,
 }
 
 impl RegistryConverter {
@@ -131,7 +144,13 @@ impl RegistryConverter {
         })
     }
 
-    pub async fn encode(&mut self, topic: &str, data: &Data, out: &mut Vec<u8>) -> Result<bool> {
+    pub async fn encode(
+        &mut self,
+        topic: &str,
+        data: &Data,
+        out: &mut Vec<u8>,
+        warnings: &Warnings,
+    ) -> Result<bool> {
         let schema = data.schema.as_ref();
         if data.value.is_null() && schema.is_none_or(|it| self.mapping.is_tombstone(it)) {
             return Ok(false);
@@ -141,14 +160,14 @@ impl RegistryConverter {
             Some(encoder) => encoder,
             None => {
                 let (id, target) = Box::pin(self.find_target(topic, schema)).await?;
-                let bytes = target.text().len();
+                let bytes = footprint(&target, schema);
                 let encode = self.mapping.encoder(schema, target)?;
                 let prefix = SchemaIdentifier::Id(id).frame(&[]);
                 self.encoders.insert(key, (prefix, encode), bytes)
             }
         };
         out.extend_from_slice(prefix);
-        encode(&data.value, out)?;
+        encode(&data.value, out, warnings.about(topic))?;
         Ok(true)
     }
 
@@ -201,21 +220,31 @@ impl RegistryConverter {
         Ok((framed.schema, data))
     }
 
-    pub async fn decode(&mut self, topic: &str, id: SchemaIdentifier, data: Bytes) -> Result<Data> {
-        let key = (self.share(topic), id);
-        let decode = match self.decoders.get(&key) {
-            Some(decode) => decode,
+    pub async fn decode(
+        &mut self,
+        topic: &str,
+        id: SchemaIdentifier,
+        data: Bytes,
+        warnings: &Warnings,
+    ) -> Result<Data> {
+        let (message, content) = self.mapping.split(data.clone());
+        let key = (self.share(topic), id, message);
+        let (schema, decode) = match self.decoders.get(&key) {
+            Some(decoder) => decoder,
             None => {
                 let found = Box::pin(self.find_source(topic, id, &data)).await;
                 let in_schema = |error: Error| error.context(format_args!("schema {id}"));
                 let (source, version) = found.map_err(in_schema)?;
-                let bytes = source.text().len();
-                let decode = self.mapping.decoder(source, version);
-                let decode = decode.map_err(|fault| in_schema(fault.into()))?;
-                self.decoders.insert(key, decode, bytes)
+                let decoder = self.mapping.decoder(source.clone(), &key.2, version);
+                let decoder = decoder.map_err(|fault| in_schema(fault.into()))?;
+                let bytes = footprint(&source, decoder.0.as_ref());
+                self.decoders.insert(key, decoder, bytes)
             }
         };
-        Ok(decode(data)?)
+        Ok(Data {
+            value: decode(content, warnings.about(topic))?,
+            schema: schema.clone(),
+        })
     }
 
     /// The schema, and its version in the record's subject.
@@ -253,6 +282,11 @@ impl RegistryConverter {
         }
         self.topic.clone()
     }
+}
+
+/// Roughly the memory that an entry of the caches takes.
+fn footprint(registered: &Registered, schema: Option<&Schema>) -> usize {
+    registered.text().len() + schema.map_or(0, Schema::footprint)
 }
 
 /// For Protobuf, `data` begins with the path of the message.

@@ -59,3 +59,8 @@ pub fn unique(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
     }
     candidate
 }
+
+/// A name without its namespace or package.
+pub fn last_part(name: &str) -> &str {
+    name.rsplit('.').next().unwrap_or(name)
+}

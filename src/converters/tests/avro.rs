@@ -305,3 +305,96 @@ async fn small_input_does_not_expand_without_bound() {
         .unwrap();
     assert!(data_error(decode(&mut avro, bytes).await).contains("200 levels"));
 }
+
+#[tokio::test]
+async fn long_symbols_and_names_count_as_values() {
+    let (server, long) = (Server::new(), "A".repeat(100_000));
+    for items in [
+        format!(r#"{{"type":"enum","name":"E","symbols":["{long}"]}}"#),
+        format!(r#"{{"type":"record","name":"R","fields":[{{"name":"{long}","type":"int"}}]}}"#),
+    ] {
+        let prefix = server.register("Avro", &format!(r#"{{"type":"array","items":{items}}}"#));
+        // A block of 1,024 items, and the end of the array.
+        let record = [prefix, vec![0x80, 0x10], vec![0; 1025]].concat();
+        let read = decode(&mut server.converter("Avro"), record)
+            .await
+            .map(drop);
+        assert!(data_error(read).ends_with("too many values for its size"));
+    }
+}
+
+#[tokio::test]
+async fn each_use_of_a_large_type_counts() {
+    let doc = "a".repeat(100_000);
+    let fields = (0..1000).map(|index| format!(r#",{{"name":"f{index}","type":"Large"}}"#));
+    let schema = format!(
+        r#"{{"type":"record","name":"R","fields":[{{"name":"f","type":{{"type":"record","name":"Large","doc":"{doc}","fields":[]}}}}{}]}}"#,
+        String::from_iter(fields)
+    );
+    let server = Server::new();
+    let read = decode(
+        &mut server.converter("Avro"),
+        server.register("Avro", &schema),
+    )
+    .await;
+    assert!(data_error(read.map(drop)).contains("expands to more than"));
+}
+
+#[tokio::test]
+async fn logical_types_are_recognised_in_any_letter_case() {
+    let schema = r#"{"type":"record","name":"R","fields":[
+        {"name":"day","type":{"type":"int","logicalType":"Date"}},
+        {"name":"sum","type":{"type":"bytes","logicalType":"DECIMAL","precision":3,"scale":2}}]}"#;
+    let data = read(&Server::new(), schema, r#"{"day":1,"sum":"a"}"#)
+        .await
+        .0
+        .unwrap();
+    assert_eq!(data.value.get("day"), Some(&Value::Date(1)));
+    assert_eq!(data.value.get("sum"), Some(&decimal("0.97")));
+}
+
+#[test]
+fn null_is_the_first_branch_of_an_optional_struct_even_with_a_default() {
+    let point = record("Point", [("x", of(Type::Int32), 1.into())]);
+    let schema = point.schema.unwrap().optional().with_default(point.value);
+    let text = schema_text(
+        &Schema::of_struct([Field::new("at", schema)]),
+        AvroOptions::default(),
+    );
+    assert!(
+        text.contains(r#""type":["null",{"#) && text.ends_with(r#""default":{"x":1}}]}"#),
+        "{text}"
+    );
+}
+
+#[tokio::test]
+async fn unusual_decimals_and_defaults_come_back() {
+    let data = record(
+        "Row",
+        [
+            ("hundreds", Schema::decimal(-2), decimal("12e2")),
+            ("tiny", Schema::decimal(70), decimal("1e-70")),
+            (
+                "price",
+                Schema::decimal(2).optional().with_default(decimal("-1.28")),
+                decimal("0.01"),
+            ),
+            (
+                "day",
+                Schema::date().with_default(Value::Date(-1)),
+                Value::Date(1),
+            ),
+            (
+                "ratio",
+                of(Type::Float64).with_default(f64::NAN),
+                0.5.into(),
+            ),
+        ],
+    );
+    let read = round_trip(&mut Server::new().converter("Avro"), &data).await;
+    assert_eq!(plain_json(&read), plain_json(&data));
+    assert_eq!(
+        read.schema.unwrap().fields()[..4],
+        data.schema.unwrap().fields()[..4]
+    );
+}

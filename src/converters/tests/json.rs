@@ -220,3 +220,80 @@ fn plain_json_keeps_null_and_has_both_forms_of_decimals() {
     crate::write_json_base64(&data, &mut json).unwrap();
     assert_eq!(json, br#"{"price":"BOI=","unit":null}"#);
 }
+
+/// The schema of an array whose default has 2^`levels` structs.
+fn doubling_default(levels: usize) -> String {
+    (0..levels).fold(r#""type":"int8","optional":true"#.into(), |inner, _| {
+        let items = format!(r#"{{"type":"struct","fields":[{{"field":"a",{inner}}}]}}"#);
+        format!(r#""type":"array","items":{items},"default":[{{}},{{}}]"#)
+    })
+}
+
+#[tokio::test]
+async fn the_defaults_of_a_schema_are_no_larger_than_its_text() {
+    let envelope = |levels| {
+        format!(
+            r#"{{"schema":{{{}}},"payload":[]}}"#,
+            doubling_default(levels)
+        )
+    };
+    let mut json = converter("Json");
+    decode(&mut json, envelope(3)).await.unwrap();
+    let read = decode(&mut json, envelope(14)).await.map(drop);
+    assert!(data_error(read).ends_with("too many values for its size"));
+}
+
+/// A sink would write each of these as gigabytes.
+#[tokio::test]
+async fn long_names_and_large_exponents_count_as_values() {
+    let name = "a".repeat(100_000);
+    let named = format!(
+        r#"{{"type":"struct","fields":[{{"field":"{name}","type":"int8","optional":true}}]}}"#
+    );
+    let decimal = r#"{"type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}}"#;
+    for (schema, item) in [(&*named, "{}"), (decimal, "1e149999")] {
+        let items = vec![item; 20_000].join(",");
+        let record =
+            format!(r#"{{"schema":{{"type":"array","items":{schema}}},"payload":[{items}]}}"#);
+        let read = decode(&mut converter("Json"), record).await.map(drop);
+        assert!(data_error(read).ends_with("too many values for its size"));
+    }
+}
+
+#[tokio::test]
+async fn a_wide_struct_is_read_in_any_order() {
+    let fields = (0..1000).map(|index| format!(r#"{{"field":"f{index}","type":"int32"}}"#));
+    let members = (0..1000)
+        .rev()
+        .map(|index| format!(r#""f{index}":{index}"#));
+    let record = format!(
+        r#"{{"payload":{{{}}},"schema":{{"type":"struct","fields":[{}]}}}}"#,
+        Vec::from_iter(members).join(","),
+        Vec::from_iter(fields).join(",")
+    );
+    let data = decode(&mut converter("Json"), record).await.unwrap();
+    let expected = Struct::new(&data.schema.unwrap(), (0..1000).map(Value::Int32).collect());
+    assert_eq!(data.value, expected.into());
+}
+
+#[tokio::test]
+async fn the_cache_tells_apart_defaults_of_zero_and_minus_zero() {
+    let mut json = converter("Json");
+    for (default, text) in [(0.0, "0.0"), (-0.0, "-0.0")] {
+        let data = Data::new(&of(Type::Float64).with_default(default), 1.0);
+        let bytes = encode(&mut json, &data).await.unwrap().unwrap();
+        assert!(bytes.ends_with(format!(r#":{text}}},"payload":1.0}}"#).as_bytes()));
+    }
+}
+
+/// The caches of transforms and sinks compare them. Each level must not double the time.
+#[tokio::test]
+async fn schemas_with_nested_defaults_can_be_compared() {
+    let schema = (0..60).fold(r#""type":"int8","default":1"#.into(), |inner: String, _| {
+        format!(r#""type":"struct","fields":[{{"field":"a",{inner}}}],"default":{{}}"#)
+    });
+    let envelope = format!(r#"{{"schema":{{{schema}}},"payload":null}}"#);
+    let first = decode(&mut converter("Json"), &envelope).await.unwrap();
+    let second = decode(&mut converter("Json"), &envelope).await.unwrap();
+    assert!(first.schema == second.schema);
+}

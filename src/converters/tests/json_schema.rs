@@ -168,3 +168,34 @@ async fn json_is_validated_against_a_chosen_schema() {
             .contains("use.latest.version=true")
     );
 }
+
+#[tokio::test]
+async fn nested_objects_decide_between_the_members_of_a_union() {
+    let object = |field: &str| json!({ "properties": { "detail": { "properties": { field: { "type": "integer" } } } } });
+    let data = read(
+        json!({ "oneOf": [object("x"), object("y")] }),
+        r#"{"detail":{"y":1}}"#,
+    )
+    .await;
+    assert!(plain_json(&data.unwrap()).ends_with(r#"field.1":{"detail":{"y":1}}}"#));
+}
+
+#[tokio::test]
+async fn the_type_may_be_in_any_member_of_all_of() {
+    let schema = json!({ "allOf": [{ "minLength": 1 }, { "type": "string" }] });
+    assert_eq!(read(schema, r#""a""#).await.unwrap().value, "a".into());
+}
+
+#[tokio::test]
+async fn a_missing_member_gets_its_default_even_if_nulls_are_kept() {
+    let server = Server::new();
+    let unit = json!({ "type": ["string", "null"], "default": "kg" });
+    let schema = json!({ "properties": { "missing": unit, "null": unit } });
+    let prefix = server.register("JsonSchema", &schema.to_string());
+    let mut converter = server.converter("JsonSchema;ignore.default.for.nullables=true");
+    let data = decode(&mut converter, [&prefix[..], br#"{"null":null}"#].concat()).await;
+    assert_eq!(
+        plain_json(&data.unwrap()),
+        r#"{"missing":"kg","null":null}"#
+    );
+}

@@ -4,6 +4,7 @@ mod avro;
 mod java;
 mod json;
 mod json_schema;
+mod losses;
 mod protobuf;
 mod python;
 mod random;

@@ -32,7 +32,7 @@ pub fn has_exact_form(schema: &Schema, is_in_list: bool) -> bool {
     match schema.kind() {
         Type::Array(_) | Type::Map(..) if is_in_list || schema.is_optional() => false,
         Type::Array(items) => !items.is_optional() && has_exact_form(items, true),
-        Type::Map(_, values) => has_exact_form(values, false),
+        Type::Map(_, values) => has_exact_form(values, true),
         _ => schema
             .fields()
             .iter()
@@ -239,4 +239,29 @@ async fn empty_messages_do_not_expand_without_bound() {
         .await
         .map(drop);
     assert!(data_error(read).ends_with("too many values for its size"));
+}
+
+#[tokio::test]
+async fn entries_with_a_repeated_value_are_no_map() {
+    let schema = r#"syntax = "proto3"; message Row { repeated LogEntry log = 1; }
+        message LogEntry { string key = 1; repeated int32 value = 2; }"#;
+    let json = r#"{"log":[{"key":"a","value":[1]},{"key":"a","value":[2]}]}"#;
+    let (data, _) = read(&Server::new(), "", schema, json).await;
+    assert_eq!(plain_json(&data.unwrap()), json);
+}
+
+#[tokio::test]
+async fn each_record_is_read_as_the_message_that_it_names() {
+    let server = Server::new();
+    let schema = r#"syntax = "proto3"; message A { int32 a = 1; } message B { bool b = 1; }"#;
+    let (prefix, mut protobuf) = (
+        server.register("Protobuf", schema),
+        server.converter("Protobuf"),
+    );
+    for (path, json) in [(&[0][..], r#"{"a":1}"#), (&[2, 2], r#"{"b":true}"#)].repeat(2) {
+        let data = decode(&mut protobuf, [&prefix, path, &[8, 1]].concat()).await;
+        assert_eq!(plain_json(&data.unwrap()), json);
+    }
+    let error = data_error(decode(&mut protobuf, prefix).await);
+    assert!(error.ends_with("valid message indexes"), "{error}");
 }

@@ -51,7 +51,7 @@ impl Random {
         self.below(count) == 0
     }
 
-    /// Of any size and sign.
+    /// It may have any size and sign.
     fn integer(&mut self) -> i64 {
         self.bits() as i64 >> self.below(64)
     }
