@@ -1,6 +1,6 @@
 //! [`Chain`]: the transforms of one task.
 
-use klamm_connect::{Config, ConfigError, Error, Record, Result};
+use klamm_connect::{Config, ConfigError, Error, Record, Result, Warnings};
 
 use crate::config::{Declaration, PREDICATE_SECTION, TRANSFORM_SECTION};
 use crate::transform::{Predicate, Transform, Verdict};
@@ -54,6 +54,13 @@ impl Chain {
         match errors.is_empty() {
             true => Ok(Chain { stages, predicates }),
             false => Err(errors),
+        }
+    }
+
+    /// Sets where its transforms report what they lose, as Java's do, without failing.
+    pub fn set_warnings(&mut self, warnings: Warnings) {
+        for stage in &mut self.stages {
+            stage.transform.set_warnings(warnings.clone());
         }
     }
 

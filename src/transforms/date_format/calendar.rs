@@ -15,15 +15,12 @@ pub struct Date {
 }
 
 impl Date {
+    pub fn new(year: i64, month: i64, day: i64) -> Date {
+        Date { year, month, day }
+    }
+
     pub fn of(days: i64) -> Date {
-        let start = |year, month| {
-            Date {
-                year,
-                month,
-                day: 1,
-            }
-            .days()
-        };
+        let start = |year, month| Date::new(year, month, 1).days();
         // Neither estimate is too early.
         let mut year = match days >= FIRST_GREGORIAN_DAY {
             true => 1971 + (days * 400).div_euclid(146_097),
@@ -40,11 +37,7 @@ impl Date {
         } else {
             0
         };
-        Date {
-            year,
-            month,
-            day: days - start(year, month) + 1 + skipped,
-        }
+        Date::new(year, month, days - start(year, month) + 1 + skipped)
     }
 
     /// A month or a day outside its range carries over.
@@ -71,11 +64,5 @@ pub fn weekday(days: i64) -> i64 {
 
 /// From 1.
 pub fn day_of_year(days: i64, year: i64) -> i64 {
-    days - Date {
-        year,
-        month: 1,
-        day: 1,
-    }
-    .days()
-        + 1
+    days - Date::new(year, 1, 1).days() + 1
 }

@@ -103,13 +103,9 @@ impl Fields {
             ..today
         };
         let year = first.year + (year - first.year).rem_euclid(100);
+        let earliest = first.days() * MILLIS_PER_DAY + now % MILLIS_PER_DAY;
         match self.millis_in(year)? {
-            millis
-                if year == first.year
-                    && millis < first.days() * MILLIS_PER_DAY + now % MILLIS_PER_DAY =>
-            {
-                self.millis_in(year + 100)
-            }
+            millis if year == first.year && millis < earliest => self.millis_in(year + 100),
             millis => Some(millis),
         }
     }
@@ -121,16 +117,8 @@ impl Fields {
             year
         };
         let date = match self.day_of_year {
-            Some(day) => Date {
-                year,
-                month: 1,
-                day,
-            },
-            None => Date {
-                year,
-                month: self.month.unwrap_or(1),
-                day: self.day.unwrap_or(1),
-            },
+            Some(day) => Date::new(year, 1, day),
+            None => Date::new(year, self.month.unwrap_or(1), self.day.unwrap_or(1)),
         };
         let hour = self
             .hour_of_day

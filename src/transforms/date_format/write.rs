@@ -19,12 +19,11 @@ impl DateFormat {
                 Item::Literal(c) => text.push(c),
                 Item::Field(letter, width) => match time.name(letter, width) {
                     Some(name) => text.push_str(name),
-                    None => drop(write!(
-                        text,
-                        "{:01$}",
-                        time.number(letter, width),
-                        width.min(u16::MAX.into())
-                    )),
+                    None => {
+                        let (number, width) =
+                            (time.number(letter, width), width.min(u16::MAX.into()));
+                        let _ = write!(text, "{number:0width$}");
+                    }
                 },
             }
         }
@@ -76,17 +75,7 @@ impl Time {
             'Y' => shortened(Date::of(saturday).year),
             'M' | 'L' => month,
             'w' => (day_of_year(saturday, Date::of(saturday).year) + 6) / 7,
-            'W' => {
-                (saturday
-                    - Date {
-                        year,
-                        month,
-                        day: 1,
-                    }
-                    .days())
-                    / 7
-                    + 1
-            }
+            'W' => (saturday - Date::new(year, month, 1).days()) / 7 + 1,
             'D' => day_of_year(self.days, year),
             'd' => day,
             'F' => (day + 6) / 7,

@@ -198,10 +198,17 @@ impl Transform for ExtractNewRecordState {
     }
 }
 
-/// A column that is null or blank leaves the topic as it is.
+/// A column that is blank, or null without a default, leaves the topic as it is.
 fn route(record: &mut Record, row: &Value, column: &str) -> Result<()> {
-    match row.get(column) {
-        Some(Value::String(topic)) if !topic.trim().is_empty() => record.topic = topic.clone(),
+    let found = match row {
+        Value::Struct(row) => row.fields().find(|(field, _)| field.name == column),
+        _ => None,
+    };
+    match found.map(|(field, value)| Nulls::Replace.resolve(field, value.clone())) {
+        // A copy, since caches keep the topic, and the column shares the buffer of its batch.
+        Some(Value::String(topic)) if !topic.trim().is_empty() => {
+            record.topic = Text::from(&*topic)
+        }
         Some(Value::String(_) | Value::Null) => {}
         _ => {
             return Err(Error::data(format!(

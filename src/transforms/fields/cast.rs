@@ -106,7 +106,7 @@ struct CastFields {
 
 struct Plan {
     schema: Schema,
-    /// Of the fields to cast.
+    /// The positions of the fields to cast.
     positions: Vec<usize>,
 }
 

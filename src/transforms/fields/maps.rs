@@ -60,7 +60,7 @@ impl Object {
     }
 }
 
-/// The order in which Java goes through a set of configured fields, and so adds those that an object lacks.
+/// The order in which Java iterates over a set of configured fields, and so adds those that an object lacks.
 pub fn in_hash_order<'a>(names: impl IntoIterator<Item = &'a Text>) -> Vec<Text> {
     let mut entries = names
         .into_iter()

@@ -17,7 +17,7 @@ mod value_to_key;
 
 use std::mem::take;
 
-use klamm_connect::{Data, Error, Record, Result, Settings, Text};
+use klamm_connect::{Data, Error, Record, Result, Settings, Text, Warnings};
 
 use crate::transform::{Transform, Verdict};
 
@@ -37,6 +37,9 @@ pub use value_to_key::ValueToKey;
 pub trait PartTransform: Send {
     /// `data` has been taken out of the record, and the result takes its place.
     fn apply(&mut self, data: Data, record: &mut Record) -> Result<Data>;
+
+    /// See [`Transform::set_warnings`].
+    fn set_warnings(&mut self, _: Warnings) {}
 }
 
 #[derive(Clone, Copy)]
@@ -65,6 +68,10 @@ impl Transform for OnPart {
         let data = take(self.part.of(record));
         *self.part.of(record) = self.transform.apply(data, record)?;
         Ok(Verdict::Keep)
+    }
+
+    fn set_warnings(&mut self, warnings: Warnings) {
+        self.transform.set_warnings(warnings);
     }
 }
 

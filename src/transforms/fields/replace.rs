@@ -2,7 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use klamm_connect::{ConfigError, Data, Field, Key, Record, Result, Schema, Settings, Text, Value};
+use klamm_connect::{
+    ConfigError, Data, Field, Key, Losses, Record, Result, Schema, Settings, Text, Value, Warnings,
+};
 
 use super::maps::{self, Object};
 use super::structs::{self, Nulls, Selection};
@@ -12,6 +14,7 @@ use crate::cache::Cache;
 pub struct ReplaceField {
     rules: Rules,
     nulls: Nulls,
+    warnings: Warnings,
     selections: Cache<Schema, Selection>,
 }
 
@@ -50,6 +53,7 @@ impl ReplaceField {
         Ok(Box::new(ReplaceField {
             rules,
             nulls: Nulls::of(settings),
+            warnings: Warnings::default(),
             selections: Cache::default(),
         }))
     }
@@ -63,7 +67,7 @@ impl Rules {
         is_kept.then(|| self.renames.get(&name).cloned().unwrap_or(name))
     }
 
-    fn apply_to_map(&self, entries: Vec<(Value, Value)>) -> Result<Data> {
+    fn apply_to_map(&self, entries: Vec<(Value, Value)>, losses: Losses<'_>) -> Result<Data> {
         let mut object = Object::with_capacity(entries.len());
         for (key, value) in entries {
             object.entries.extend(
@@ -71,17 +75,22 @@ impl Rules {
                     .map(|name| (name.into(), value)),
             );
         }
-        Ok(object.close())
+        let (kept, data) = (object.entries.len(), object.close());
+        if matches!(&data.value, Value::Map(entries) if entries.len() < kept) {
+            losses.report("ReplaceField gives two fields the same name, so one is lost");
+        }
+        Ok(data)
     }
 }
 
 impl PartTransform for ReplaceField {
-    fn apply(&mut self, data: Data, _: &mut Record) -> Result<Data> {
+    fn apply(&mut self, data: Data, record: &mut Record) -> Result<Data> {
         if data.value.is_null() {
             return Ok(data);
         }
         if data.schema.is_none() {
-            return self.rules.apply_to_map(maps::entries(data.value)?);
+            let losses = self.warnings.about(&record.topic);
+            return self.rules.apply_to_map(maps::entries(data.value)?, losses);
         }
         let (source, values) = structs::open(data.value)?;
         let choose = |field: &Field| {
@@ -94,5 +103,9 @@ impl PartTransform for ReplaceField {
             .selections
             .get(&source, || Selection::new(&source, choose))?;
         Ok(selection.apply(values, self.nulls)?.into())
+    }
+
+    fn set_warnings(&mut self, warnings: Warnings) {
+        self.warnings = warnings;
     }
 }

@@ -13,7 +13,7 @@ use crate::cache::Cache;
 use crate::date_format::{DateFormat, MILLIS_PER_DAY};
 
 pub struct TimestampConverter {
-    /// `None` converts the whole.
+    /// `None` converts the whole key or value.
     field: Option<Text>,
     conversion: Conversion,
     nulls: Nulls,

@@ -1,6 +1,8 @@
 //! What the comparison with Java doesn't show: messages, refusals, and the sharing of schemas and values.
 
-use klamm_connect::{Config, Data, ErrorKind, Field, Record, Schema, Struct, Type, Value};
+use klamm_connect::{
+    Config, Data, ErrorKind, Field, Record, Schema, Struct, Type, Value, Warnings,
+};
 
 use crate::{keys, owns, Chain, Pattern};
 
@@ -209,4 +211,76 @@ fn lists_the_keys_of_an_incomplete_config() {
         assert!(names.contains(&name) && owns(name), "{name}");
     }
     assert!(!owns("transformsx") && !owns("topic"));
+}
+
+#[test]
+fn flatten_does_not_repeat_a_long_name_without_bound() {
+    let (long, names) = ("a".repeat(100_000), (0..1000).map(|it| it.to_string()));
+    let map = Value::Map(names.clone().map(|it| (it.into(), 1.into())).collect());
+    let inner = Schema::of_struct(names.map(|it| Field::new(it, Schema::of(Type::Int32))));
+    let outer = Schema::of_struct([Field::new(&*long, inner.optional())]);
+    for data in [
+        Data::schemaless(Value::Map(vec![(long.into(), map)])),
+        Struct::new(&outer, vec![Value::Null]).into(),
+    ] {
+        let error = apply(single("type=Flatten$Value"), data).map(drop);
+        assert_eq!(
+            error.unwrap_err(),
+            "transform t: the joined names exceed 16 MiB"
+        );
+    }
+}
+
+#[test]
+fn a_null_column_routes_by_its_default() {
+    let shard = Schema::of(Type::String).optional().with_default("main");
+    let row = Schema::of_struct([Field::new("shard", shard)]).optional();
+    let envelope = Schema::of_struct(["before", "after"].map(|it| Field::new(it, row.clone())));
+    let event = Struct::new(
+        &envelope.with_name("t.Envelope"),
+        vec![Value::Null, Struct::new(&row, vec![Value::Null]).into()],
+    );
+    let mut chain =
+        Chain::new(&single("type=ExtractNewRecordState\nroute.by.field=shard")).unwrap();
+    let routed = chain.apply(Record::new("t", event)).unwrap().unwrap();
+    assert_eq!(routed.topic, "main");
+}
+
+#[test]
+fn a_field_that_is_lost_as_in_java_gets_one_warning() {
+    let map =
+        |entries: [(&str, Value); 1]| Value::Map(entries.map(|(key, it)| (key.into(), it)).into());
+    let value = Value::Map(vec![
+        ("a".into(), map([("b", 1.into())])),
+        ("a.b".into(), 2.into()),
+        ("c".into(), Value::Map(Vec::new())),
+    ]);
+    for (keys, expected) in [
+        (
+            "type=Flatten$Value",
+            &[
+                "topic t, field a.b: Flatten gives two fields this name, so one is lost",
+                "topic t, field c: Flatten leaves out an empty map",
+            ][..],
+        ),
+        (
+            "type=ReplaceField$Value\nrenames=a:c",
+            &["topic t: ReplaceField gives two fields the same name, so one is lost"],
+        ),
+        ("type=ReplaceField$Value\nrenames=a:c,c:a\nexclude=a.b", &[]),
+    ] {
+        let (mut chain, (sender, lines)) = (
+            Chain::new(&single(keys)).unwrap(),
+            std::sync::mpsc::channel(),
+        );
+        chain.set_warnings(Warnings::new(move |line| {
+            sender.send(line.to_owned()).unwrap()
+        }));
+        for _ in 0..2 {
+            chain
+                .apply(Record::new("t", Data::schemaless(value.clone())))
+                .unwrap();
+        }
+        assert_eq!(Vec::from_iter(lines.try_iter()), expected);
+    }
 }
