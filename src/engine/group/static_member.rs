@@ -1,14 +1,16 @@
 //! A restarted static member replaces its previous member id (KIP-345). The group doesn't rebalance if it can continue
 //! unchanged.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::context::Context;
+use super::member::Member;
 use super::messages::SkipAssignment;
 use super::rebalance::Group;
 use super::shard::Purpose;
 use super::{Answer, GroupState, JoinAnswer, JoinRequest, MemberId};
 use klamm_model::{ErrorCode, Now};
+use klamm_wire::consumer_protocol::{decode_assignment, NamedPartitions, Subscription, CONSUMER};
 
 impl<T> Group<T> {
     /// Replaces the member `old` with `new`.
@@ -22,6 +24,8 @@ impl<T> Group<T> {
     ) {
         let leader_before = self.leader.clone();
         self.rename(context, old, &new);
+        let member = self.members.get(&new);
+        let leaves_unowned = member.and_then(|it| self.leaves_partitions_unowned(it, request));
         if let Some(member) = self.members.get_mut(&new) {
             context.metadata_bytes -= member.metadata_bytes();
             member.update(request);
@@ -30,14 +34,16 @@ impl<T> Group<T> {
             member.client_host = request.client_host.clone();
         }
         self.hear(context, now, &new);
-        let goes_on = self.state == GroupState::Stable && self.select_protocol() == self.protocol;
-        if !goes_on {
+        let continues = self.state == GroupState::Stable
+            && self.select_protocol() == self.protocol
+            && leaves_unowned != Some(true);
+        if !continues {
             if let Some(member) = self.members.get_mut(&new) {
                 member.joining = Some(to);
             }
             return self.prepare_or_complete(context, now);
         }
-        let answer = self.goes_on(
+        let answer = self.continued(
             &new,
             leader_before.unwrap_or_default(),
             request.skip_assignment,
@@ -48,6 +54,20 @@ impl<T> Group<T> {
         let record = self.record(self.to_store(self.state_since, &assigned));
         let answer = Answer::Join(answer);
         context.write(vec![record], Purpose::Replaced { to, answer });
+    }
+
+    /// Whether a consumer's restart may leave partitions without an owner: it subscribes to other topics now, or it was
+    /// giving up partitions cooperatively (KIP-429), and has forgotten to start the rebalance that hands them over.
+    /// `None` if the group's messages aren't those of consumers.
+    fn leaves_partitions_unowned(&self, member: &Member<T>, request: &JoinRequest) -> Option<bool> {
+        let protocol = self.protocol.as_deref();
+        let protocol = protocol.filter(|_| self.protocol_type.as_deref() == Some(CONSUMER))?;
+        let (_, now) = (request.protocols.iter()).find(|(name, _)| **name == *protocol)?;
+        let before = member.metadata(protocol);
+        let (before, now) = (Subscription::decode(&before)?, Subscription::decode(now)?);
+        let assigned = decode_assignment(&member.assignment)?;
+        let is_revoking = !to_set(&before.owned).is_subset(&to_set(&assigned));
+        Some(is_revoking || BTreeSet::from_iter(before.topics) != BTreeSet::from_iter(now.topics))
     }
 
     /// Changes the member's id. If the old client still waits for an answer, it gets an error that says it is fenced.
@@ -75,7 +95,7 @@ impl<T> Group<T> {
     /// The answer to a restarted member whose generation continues. A leader whose client doesn't support
     /// `skip_assignment` would always compute an assignment. To prevent that, the answer names its previous member id
     /// as the leader.
-    fn goes_on(
+    fn continued(
         &self,
         id: &MemberId,
         leader_before: MemberId,
@@ -94,4 +114,10 @@ impl<T> Group<T> {
             },
         }
     }
+}
+
+fn to_set<'a>(topics: &NamedPartitions<'a>) -> BTreeSet<(&'a str, i32)> {
+    let each = topics.iter();
+    let each = each.flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
+    each.collect()
 }

@@ -124,3 +124,26 @@ async fn a_restarted_static_member_gets_its_partitions_back_and_ends_its_predece
     usurper.stop().await;
     second.stop().await;
 }
+
+#[tokio::test]
+async fn a_static_member_that_restarts_during_a_handover_leaves_no_partition_unowned() {
+    let broker = broker();
+    let client = client(&broker).await;
+    create(&client, TOPIC, PARTITIONS).await;
+    let config = GroupConfig {
+        instance_id: Some("first".to_owned()),
+        session_timeout: TEST_TIMEOUT,
+        ..group()
+    };
+    let mut giver = client.consumer(from_the_beginning());
+    giver.subscribe([TOPIC], config.clone()).unwrap();
+    while giver.assignment().is_empty() {
+        giver.poll(POLL).await.unwrap();
+    }
+    // It rejoins in the background, but gives up partitions only in a poll.
+    let (to, _done) = unbounded_channel();
+    let taker = Worker::start(&client, group(), &to);
+    eventually_async("it has joined", || !taker.events.generations().is_empty()).await;
+    let restarted = Worker::start(&client, config, &to);
+    await_shared(&[&restarted, &taker]).await;
+}

@@ -29,7 +29,8 @@ pub struct GroupConfig {
     /// The group's id, which must not be empty.
     pub group_id: String,
     /// Makes the consumer a static member (KIP-345). If it comes back with this id before its session ends, it gets
-    /// its partitions back without a rebalance. So it doesn't leave the group when it is closed.
+    /// its partitions back without a rebalance, unless it has other topics or was handing partitions over. So it doesn't
+    /// leave the group when it is closed.
     pub instance_id: Option<String>,
     /// After this time without a heartbeat the coordinator removes the member. The broker limits the value
     /// (`group.min.session.timeout.ms`, `group.max.session.timeout.ms`).
