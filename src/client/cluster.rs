@@ -26,7 +26,9 @@ use super::{
 use klamm_model::{BrokerId, Isolation};
 use klamm_protocol::{metadata, Api, Encoding};
 
-type Opening<'a> = Pin<Box<dyn Future<Output = Result<Arc<Connection>, ClientError>> + Send + 'a>>;
+/// The code of an `async fn` is compiled again in each crate that awaits it, and that of a boxed future only here. So large
+/// functions that are off the paths of records return this.
+pub(super) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// How long the first broker has to answer before the next one is asked.
 const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -260,8 +262,7 @@ impl Client {
         self.open(&self.address_of(id)?).await
     }
 
-    /// The future is boxed, so that TLS, the login and the connection's task are compiled here and not in each caller's crate.
-    fn open<'a>(&'a self, address: &'a str) -> Opening<'a> {
+    fn open<'a>(&'a self, address: &'a str) -> Boxed<'a, Result<Arc<Connection>, ClientError>> {
         Box::pin(async move {
             let config = &self.inner.config;
             let connection = match &self.inner.access {
@@ -434,11 +435,13 @@ impl Client {
         connection.call::<A>(request, extra).await
     }
 
-    pub(super) async fn controller_or_any(&self) -> Result<Arc<Connection>, ClientError> {
-        match self.controller().await {
-            Some(connection) => Ok(connection),
-            None => self.any_connection().await,
-        }
+    pub(super) fn controller_or_any(&self) -> Boxed<'_, Result<Arc<Connection>, ClientError>> {
+        Box::pin(async move {
+            match self.controller().await {
+                Some(connection) => Ok(connection),
+                None => self.any_connection().await,
+            }
+        })
     }
 
     /// A connection to the controller. If the known one can't be reached, to its successor.
@@ -468,15 +471,17 @@ impl Client {
     }
 
     /// Refreshes the list of brokers and the controller.
-    async fn refresh_cluster(&self) -> Result<(), ClientError> {
-        let request = metadata::Request {
-            topics: Some(Vec::new()),
-            allow_auto_topic_creation: false,
-            ..Default::default()
-        };
-        let response = self.call_any::<metadata::Api>(&request).await?;
-        lock(&self.inner.cache).update(&response);
-        Ok(())
+    fn refresh_cluster(&self) -> Boxed<'_, Result<(), ClientError>> {
+        Box::pin(async move {
+            let request = metadata::Request {
+                topics: Some(Vec::new()),
+                allow_auto_topic_creation: false,
+                ..Default::default()
+            };
+            let response = self.call_any::<metadata::Api>(&request).await?;
+            lock(&self.inner.cache).update(&response);
+            Ok(())
+        })
     }
 }
 

@@ -27,7 +27,7 @@ use super::node::{self, NodeDialer, NodeRoute};
 use super::{ClientConfig, ClientError, Security};
 use klamm_protocol::fetch::QUOTA_WAIT_MAX;
 use klamm_protocol::kafka::Field;
-use klamm_protocol::{api_versions, Api, ApiKey, Encoding, RequestHeader, Segments};
+use klamm_protocol::{api_versions, Api, ApiKey, EncodeError, Encoding, RequestHeader, Segments};
 
 use dial::dial;
 use encoding::{common_versions, decode_response, encode_request, handshake_version};
@@ -108,11 +108,17 @@ struct PendingCall {
 /// A request that was sent, and its future response.
 #[derive(Debug)]
 pub(super) struct Call<A: Api> {
+    untyped: UntypedCall,
+    api: PhantomData<fn() -> A>,
+}
+
+/// The part of a [`Call`] that needn't be compiled for each API.
+#[derive(Debug)]
+struct UntypedCall {
     connection: Arc<Connection>,
     reply: oneshot::Receiver<Result<Bytes, ClientError>>,
     deadline: Instant,
     after: Duration,
-    api: PhantomData<fn() -> A>,
 }
 
 impl Connection {
@@ -237,14 +243,14 @@ impl Connection {
     pub(super) fn require<A: Api>(&self, version: i16) -> Result<(), ClientError> {
         match self.versions.get(&A::KEY) {
             Some(common) if *common >= version => Ok(()),
-            _ => Err(self.unsupported::<A>()),
+            _ => Err(self.unsupported(A::KEY)),
         }
     }
 
-    fn unsupported<A: Api>(&self) -> ClientError {
+    fn unsupported(&self, api: ApiKey) -> ClientError {
         ClientError::UnsupportedApi {
             address: self.address.to_string(),
-            api: A::KEY.name(),
+            api: api.name(),
         }
     }
 
@@ -268,11 +274,14 @@ impl Connection {
         let permit = self.permit().await?;
         let after = self.request_timeout + extra;
         let deadline = Instant::now() + after;
-        Ok(Call {
+        let untyped = UntypedCall {
             reply: self.enqueue_call::<A>(request, permit, deadline)?,
             connection: self.clone(),
             deadline,
             after,
+        };
+        Ok(Call {
+            untyped,
             api: PhantomData,
         })
     }
@@ -340,8 +349,20 @@ impl Connection {
         call: Option<PendingCall>,
         written: Option<oneshot::Sender<()>>,
     ) -> Result<(), ClientError> {
-        let version = self.versions.get(&A::KEY);
-        let version = *version.ok_or_else(|| self.unsupported::<A>())?;
+        let encode = |header: &_| encode_request::<A>(self.encoding, header, request);
+        self.enqueue_with(A::KEY, &encode, call, written)
+    }
+
+    /// The part of [`Connection::enqueue`] that needn't be compiled for each API.
+    fn enqueue_with(
+        &self,
+        api: ApiKey,
+        encode: &dyn Fn(&RequestHeader) -> Result<Segments, EncodeError>,
+        call: Option<PendingCall>,
+        written: Option<oneshot::Sender<()>>,
+    ) -> Result<(), ClientError> {
+        let version = self.versions.get(&api);
+        let version = *version.ok_or_else(|| self.unsupported(api))?;
         let mut pending = self.pending();
         if pending.lost.is_some() {
             drop(pending);
@@ -349,13 +370,12 @@ impl Connection {
         }
         let correlation_id = pending.last_correlation_id.wrapping_add(1);
         let header = RequestHeader {
-            api_key: A::KEY as i16,
+            api_key: api as i16,
             api_version: version,
             correlation_id,
             client_id: Some(self.client_id.clone()),
         };
-        let segments = encode_request::<A>(self.encoding, &header, request)
-            .map_err(|error| ClientError::Invalid(error.to_string()))?;
+        let segments = encode(&header).map_err(|error| ClientError::Invalid(error.to_string()))?;
         pending.last_correlation_id = correlation_id;
         if let Some(call) = call {
             pending.calls.insert(correlation_id, call);
@@ -372,16 +392,20 @@ impl Connection {
         match decode_response::<A>(self.encoding, version, frame) {
             Ok(Ok(mut response)) => {
                 if let Some(pause) = pause_in(&mut response) {
-                    let wait = QUOTA_WAIT_MAX * u32::from(A::KEY == ApiKey::Fetch);
-                    let deadline = Instant::now() + pause + wait + self.request_timeout;
-                    let known = &mut self.pending().throttled_deadline;
-                    *known = Some(deadline).max(*known);
+                    self.note_throttling(A::KEY, pause);
                 }
                 Ok(response)
             }
             Ok(Err(it)) => Err(ClientError::refused(address, api, it.code, it.message)),
             Err(error) => Err(ClientError::garbled(address, api, error)),
         }
+    }
+
+    fn note_throttling(&self, api: ApiKey, pause: Duration) {
+        let wait = QUOTA_WAIT_MAX * u32::from(api == ApiKey::Fetch);
+        let deadline = Instant::now() + pause + wait + self.request_timeout;
+        let known = &mut self.pending().throttled_deadline;
+        *known = Some(deadline).max(*known);
     }
 
     fn pending(&self) -> MutexGuard<'_, Pending> {
@@ -408,16 +432,23 @@ impl Connection {
 impl<A: Api> Call<A> {
     /// Waits for the response. Cancel-safe.
     pub(super) async fn answer(&mut self) -> Result<A::Response, ClientError> {
+        let frame = self.untyped.frame(A::KEY).await?;
+        self.untyped.connection.decode::<A>(&frame)
+    }
+}
+
+impl UntypedCall {
+    async fn frame(&mut self, api: ApiKey) -> Result<Bytes, ClientError> {
         loop {
             match timeout_at(self.deadline, &mut self.reply).await {
-                Ok(Ok(frame)) => return self.connection.decode::<A>(&frame?),
+                Ok(Ok(frame)) => return frame,
                 Ok(Err(_)) => return Err(self.connection.lost()),
                 Err(_) => {}
             }
             let throttled = self.connection.pending().throttled_deadline;
             match throttled.filter(|it| *it > self.deadline) {
                 Some(deadline) => self.deadline = deadline,
-                None => return Err(self.connection.timed_out(A::KEY.name(), self.after)),
+                None => return Err(self.connection.timed_out(api.name(), self.after)),
             }
         }
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout, Instant};
 
 use super::admin::{check_code, only_result};
-use super::cluster::LEADER_CHECK_INTERVAL;
+use super::cluster::{Boxed, LEADER_CHECK_INTERVAL};
 use super::connection::{Call, Connection, Purpose};
 use super::{Client, ClientError};
 use klamm_model::{BrokerId, ErrorCode};
@@ -175,22 +175,24 @@ impl Coordinator {
         result.inspect_err(|_| self.remember(None))
     }
 
-    async fn look_up(&self) -> Result<BrokerId, ClientError> {
-        let request = find_coordinator::Request {
-            key_type: self.key_type,
-            coordinator_keys: vec![self.key.clone()],
-            ..Default::default()
-        };
-        let response = self
-            .client
-            .call_any::<find_coordinator::Api>(&request)
-            .await?;
-        let coordinator = only_result(response.coordinators, "FindCoordinator")?;
-        let (code, message) = (coordinator.error_code, coordinator.error_message);
-        check_code("the broker", "FindCoordinator", code, message)?;
-        self.client.learn_of(coordinator.node_id).await?;
-        self.remember(Some(coordinator.node_id));
-        Ok(coordinator.node_id)
+    fn look_up(&self) -> Boxed<'_, Result<BrokerId, ClientError>> {
+        Box::pin(async move {
+            let request = find_coordinator::Request {
+                key_type: self.key_type,
+                coordinator_keys: vec![self.key.clone()],
+                ..Default::default()
+            };
+            let response = self
+                .client
+                .call_any::<find_coordinator::Api>(&request)
+                .await?;
+            let coordinator = only_result(response.coordinators, "FindCoordinator")?;
+            let (code, message) = (coordinator.error_code, coordinator.error_message);
+            check_code("the broker", "FindCoordinator", code, message)?;
+            self.client.learn_of(coordinator.node_id).await?;
+            self.remember(Some(coordinator.node_id));
+            Ok(coordinator.node_id)
+        })
     }
 }
 

@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, Instant};
 
 use super::{check_partition, garbled, Admin};
-use crate::cluster::TOPIC_PROPAGATION;
+use crate::cluster::{Boxed, TOPIC_PROPAGATION};
 use crate::{ClientError, TopicPartition};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm_protocol::list_offsets::{
@@ -73,31 +73,33 @@ impl Admin {
         self.find_offsets_within(wanted, LEADER_TIMEOUT).await
     }
 
-    async fn find_offsets_within(
+    fn find_offsets_within(
         &self,
         mut wanted: BTreeMap<TopicPartition, Timestamp>,
         leader_timeout: Duration,
-    ) -> FoundOffsets {
-        let began = Instant::now();
-        let mut found = FoundOffsets::new();
-        let mut failures = 0;
-        loop {
-            found.extend(self.ask_leaders(&wanted).await);
-            let since = Instant::now();
-            wanted.retain(|key, _| match found.get(key) {
-                Some(Err(error)) => since - began < retry_limit(error, leader_timeout),
-                _ => false,
-            });
-            if wanted.is_empty() {
-                return found;
+    ) -> Boxed<'_, FoundOffsets> {
+        Box::pin(async move {
+            let began = Instant::now();
+            let mut found = FoundOffsets::new();
+            let mut failures = 0;
+            loop {
+                found.extend(self.ask_leaders(&wanted).await);
+                let since = Instant::now();
+                wanted.retain(|key, _| match found.get(key) {
+                    Some(Err(error)) => since - began < retry_limit(error, leader_timeout),
+                    _ => false,
+                });
+                if wanted.is_empty() {
+                    return found;
+                }
+                failures += 1;
+                sleep(self.client.config().backoff(failures)).await;
+                for (topic, _) in wanted.keys() {
+                    // If this fails, the next attempt fails too and reports the reason.
+                    let _ = self.client.topic_since(topic, since).await;
+                }
             }
-            failures += 1;
-            sleep(self.client.config().backoff(failures)).await;
-            for (topic, _) in wanted.keys() {
-                // If this fails, the next attempt fails too and reports the reason.
-                let _ = self.client.topic_since(topic, since).await;
-            }
-        }
+        })
     }
 
     async fn ask_leaders(&self, wanted: &BTreeMap<TopicPartition, Timestamp>) -> FoundOffsets {

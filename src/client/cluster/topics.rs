@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, sleep_until, timeout, Instant};
 
-use super::{lock, Client, FIRST_ATTEMPT_TIMEOUT, LATE_AFTER, LEADER_CHECK_INTERVAL};
+use super::{lock, Boxed, Client, FIRST_ATTEMPT_TIMEOUT, LATE_AFTER, LEADER_CHECK_INTERVAL};
 use crate::metadata::TopicMetadata;
 use crate::{denial, ClientError};
 use klamm_model::{BrokerId, ErrorCode, Operation};
@@ -114,26 +114,28 @@ impl Client {
         }
     }
 
-    async fn find_topic(
-        &self,
-        name: &str,
+    fn find_topic<'a>(
+        &'a self,
+        name: &'a str,
         since: Instant,
         suspect: Option<BrokerId>,
-    ) -> Result<Arc<TopicMetadata>, ClientError> {
-        let deadline = Instant::now() + TOPIC_PROPAGATION;
-        let mut attempts = 0;
-        loop {
-            match self.request_topic(name, since, suspect).await {
-                Err(error)
-                    if error.code() == Some(ErrorCode::UnknownTopicOrPartition)
-                        && Instant::now() < deadline =>
-                {
-                    attempts += 1;
-                    sleep(self.inner.config.backoff(attempts)).await;
+    ) -> Boxed<'a, Result<Arc<TopicMetadata>, ClientError>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + TOPIC_PROPAGATION;
+            let mut attempts = 0;
+            loop {
+                match self.request_topic(name, since, suspect).await {
+                    Err(error)
+                        if error.code() == Some(ErrorCode::UnknownTopicOrPartition)
+                            && Instant::now() < deadline =>
+                    {
+                        attempts += 1;
+                        sleep(self.inner.config.backoff(attempts)).await;
+                    }
+                    answer => return answer,
                 }
-                answer => return answer,
             }
-        }
+        })
     }
 
     async fn request_topic(
