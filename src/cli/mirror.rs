@@ -13,7 +13,7 @@ use crate::choices;
 use crate::error::CliError;
 use crate::output::{counted, inform, print_with, warn, Format, Output, Text};
 use crate::signals::stop_signal;
-use args::Clusters;
+use args::{select, Clusters};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -66,6 +66,9 @@ pub struct CutoverArgs {
     /// Wait this long for the source's clients to stop, and compare the records meanwhile
     #[arg(long, default_value = "0s", value_name = "DURATION", value_parser = choices::duration)]
     wait: Duration,
+    /// Groups that are to continue at their own offsets at the target: they have moved early, or were reset there
+    #[arg(long, value_delimiter = ',', value_name = "PATTERN,…")]
+    keep_offsets: Vec<String>,
     /// Only say whether it is safe, and leave the copies read-only
     #[arg(long)]
     check: bool,
@@ -117,7 +120,7 @@ pub async fn run(command: Command) -> Result<(), CliError> {
     }
 }
 
-/// Prints each message once, until it has been away.
+/// Prints only the messages that the previous round didn't have.
 #[derive(Default)]
 struct Messages(BTreeSet<String>);
 
@@ -193,6 +196,7 @@ async fn cut_over(args: CutoverArgs) -> Result<(), CliError> {
         quiet: args.quiet,
         wait: args.wait,
         depth: args.depth.into(),
+        kept_groups: select(&args.keep_offsets, &[])?,
     };
     let mut cutover = Cutover::new(args.clusters.connect().await?, settings);
     let mut shown = Messages::default();

@@ -56,6 +56,7 @@ mod hosts;
 mod listeners;
 mod load;
 mod log;
+pub mod properties;
 mod security;
 pub mod text_file;
 mod transactions;

@@ -6,11 +6,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 use klamm_client::TopicPartition;
-use klamm_model::{plural, Offset, SCHEMAS_TOPIC};
+use klamm_model::{Offset, SCHEMAS_TOPIC};
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::{GroupReport, PartitionReport, Report, TopicReport, TopicState};
+use crate::{GroupReport, PartitionReport, Report, Selection, TopicReport, TopicState};
 
 /// How many members of a group are named.
 const MEMBERS_NAMED_MAX: usize = 5;
@@ -38,7 +38,7 @@ pub enum BlockerKind {
     OpenTransaction,
     /// A group has members at the source, or has committed there lately.
     Reads,
-    /// A group has other offsets at the target, which the mirror may not change.
+    /// A group's offsets at the target differ from the source's, and the mirror may not change them.
     GroupOffsets,
     /// The mirror hasn't finished copying, verifying or watching. This ends by itself.
     Pending,
@@ -91,28 +91,23 @@ impl<K: Hash + Eq, T: PartialEq + Clone> Values<K, T> {
     }
 }
 
-/// What a group has done at the source since it was first seen to have run at the target.
-struct Moved {
-    source_offsets: BTreeMap<TopicPartition, Offset>,
-    has_returned: bool,
-}
-
 /// Watches the source's ends and committed offsets.
 pub struct Watch {
     quiet: Duration,
+    kept_groups: Selection,
     ends: Values<TopicPartition, Offset>,
     commits: Values<String, BTreeMap<TopicPartition, Offset>>,
-    moved: HashMap<String, Moved>,
 }
 
 impl Watch {
-    /// The source is taken for unused when nothing has changed there for the time `quiet`.
-    pub fn new(quiet: Duration) -> Watch {
+    /// The source counts as unused when nothing has changed there for the time `quiet`. The `kept_groups` may have their
+    /// own offsets at the target.
+    pub fn new(quiet: Duration, kept_groups: Selection) -> Watch {
         Watch {
             quiet,
+            kept_groups,
             ends: Values(HashMap::new()),
             commits: Values(HashMap::new()),
-            moved: HashMap::new(),
         }
     }
 
@@ -134,41 +129,22 @@ impl Watch {
             });
             let activity = activity.max().unwrap_or(Activity::Quiet);
             is_unknown |= activity == Activity::Unknown;
-            blockers.extend(of_topic(topic, activity, quiet));
+            blockers.extend(topic_blocker(topic, activity, quiet));
         }
         for group in &report.groups {
             let activity =
                 (self.commits).see(group.name.clone(), &group.source_offsets, &round, quiet);
             is_unknown |= activity == Activity::Unknown;
-            blockers.extend(of_group(group, self.has_returned(group), activity, quiet));
+            blockers.extend(group_blocker(group, &self.kept_groups, activity, quiet));
         }
         if is_unknown {
             blockers.push(BlockerKind::Pending.with("watching whether the source is used".into()));
         }
         blockers
     }
-
-    /// Whether the group was seen to use the source after it had run at the target.
-    fn has_returned(&mut self, group: &GroupReport) -> bool {
-        if !group.has_moved {
-            self.moved.remove(&group.name);
-            return false;
-        }
-        let moved = self
-            .moved
-            .entry(group.name.clone())
-            .or_insert_with(|| Moved {
-                source_offsets: group.source_offsets.clone(),
-                has_returned: false,
-            });
-        let has_committed = (group.source_offsets.iter())
-            .any(|(key, now)| moved.source_offsets.get(key).is_some_and(|it| it != now));
-        moved.has_returned |= group.is_active_at_source || has_committed;
-        moved.has_returned
-    }
 }
 
-fn of_topic(topic: &TopicReport, activity: Activity, quiet: Duration) -> Option<Blocker> {
+fn topic_blocker(topic: &TopicReport, activity: Activity, quiet: Duration) -> Option<Blocker> {
     let name = &topic.name;
     let open = (topic.partitions.iter()).find(|it| it.source_stable_end < it.source_end);
     let is_behind = |it: &PartitionReport| {
@@ -191,9 +167,9 @@ fn of_topic(topic: &TopicReport, activity: Activity, quiet: Duration) -> Option<
     })
 }
 
-fn of_group(
+fn group_blocker(
     group: &GroupReport,
-    has_returned: bool,
+    kept_groups: &Selection,
     activity: Activity,
     quiet: Duration,
 ) -> Option<Blocker> {
@@ -212,32 +188,20 @@ fn of_group(
             BlockerKind::Reads,
             format!("has committed at the source within the last {quiet:?}"),
         )
-    } else {
-        let (difference, partitions) = match group.has_moved {
-            true if has_returned && group.partitions_ahead > 0 => (
-                "has continued at the source after it ran at the target, and would skip records there",
-                group.partitions_ahead,
-            ),
-            true => (
-                "has run at the target, and is behind there",
-                group.partitions_behind,
-            ),
-            false if group.partitions_behind > 0 => {
-                ("is behind at the target", group.partitions_behind)
-            }
-            false => (
-                "is ahead at the target, without members",
-                group.partitions_ahead,
-            ),
-        };
-        if partitions == 0 {
-            return None;
-        }
+    } else if group.partitions_kept > 0 && !kept_groups.has(&group.name) {
         let text = format!(
-            "{difference}, in {}. Delete it there to get the source's offsets, or exclude it",
-            plural(partitions, "partition")
+            "has its own offsets at the target, and is {}. \
+             Delete it there to get the source's offsets, or name it in --keep-offsets",
+            group.difference()
         );
         (BlockerKind::GroupOffsets, text)
+    } else if group.has_offsets_to_copy && group.has_moved {
+        let text = "lacks offsets at the target, which can't be copied while it has members there";
+        (BlockerKind::GroupOffsets, text.to_owned())
+    } else if group.has_offsets_to_copy {
+        (BlockerKind::Pending, "still being copied".to_owned())
+    } else {
+        return None;
     };
     Some(kind.with(format!("group {}: {text}", group.name)))
 }
@@ -276,30 +240,10 @@ mod tests {
         [(("orders".into(), 0), Offset(offset))].into()
     }
 
-    #[test]
-    fn a_group_that_is_ahead_at_the_target_blocks_if_it_has_returned_to_the_source() {
-        let state = |has_moved, is_active, offset| {
-            report(9, |_, it| {
-                (it.has_moved, it.partitions_ahead) = (has_moved, usize::from(has_moved));
-                (it.is_active_at_source, it.source_offsets) = (is_active, committed(offset));
-            })
-        };
-        for (first, expected) in [
-            (state(false, true, 1), &[][..]),
-            (state(true, false, 3), &[]),
-            (state(true, true, 3), &[GroupOffsets]),
-            (state(true, false, 1), &[GroupOffsets]),
-        ] {
-            let mut round = watch();
-            round(0, 0, first);
-            round(1, 1, state(true, false, 3));
-            assert_eq!(round(20, 20, state(true, false, 3)), expected);
-        }
-    }
-
     /// A watch with a quiet time of 10 s. It takes the first and the last second of a round.
     fn watch() -> impl FnMut(u64, u64, Report) -> Vec<BlockerKind> {
-        let (mut watch, zero) = (Watch::new(Duration::from_secs(10)), Instant::now());
+        let kept = Selection::new(&["kept".into()], &[]).unwrap();
+        let (mut watch, zero) = (Watch::new(Duration::from_secs(10), kept), Instant::now());
         move |from, to, report| {
             let round = zero + Duration::from_secs(from)..zero + Duration::from_secs(to);
             let blockers = watch.blockers(&report, round).into_iter();
@@ -321,19 +265,23 @@ mod tests {
     #[test]
     fn each_use_of_the_source_and_each_difference_blocks() {
         type Change = fn(&mut PartitionReport, &mut GroupReport);
-        let cases: [(Change, &[BlockerKind]); 9] = [
+        let cases: [(Change, &[BlockerKind]); 10] = [
             (|it, _| it.source_stable_end = Offset(3), &[OpenTransaction]),
             (|it, _| it.target_end = Offset(3), &[Pending]),
             (|it, _| it.source_start = Offset(3), &[Pending]),
             (|_, it| it.is_active_at_source = true, &[Reads]),
             (|_, it| it.source_offsets = committed(3), &[Reads]),
             (|_, it| it.has_pending_offsets = true, &[OpenTransaction]),
-            (|_, it| it.partitions_ahead = 1, &[GroupOffsets]),
+            (|_, it| it.partitions_kept = 1, &[GroupOffsets]),
             (
-                |_, it| (it.has_moved, it.partitions_behind) = (true, 1),
+                |_, it| (it.partitions_kept, it.name) = (1, "kept".into()),
+                &[],
+            ),
+            (|_, it| it.has_offsets_to_copy = true, &[Pending]),
+            (
+                |_, it| (it.has_moved, it.has_offsets_to_copy) = (true, true),
                 &[GroupOffsets],
             ),
-            (|_, it| (it.has_moved, it.partitions_ahead) = (true, 1), &[]),
         ];
         for (index, (change, expected)) in cases.into_iter().enumerate() {
             let mut round = watch();

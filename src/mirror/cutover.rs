@@ -11,12 +11,14 @@ use crate::blockers::Watch;
 use crate::cluster::{concurrently, Bound};
 use crate::topics::{set_config, Survey};
 use crate::verify::Verifier;
-use crate::{Blocker, BlockerKind, Depth, Error, Mirror, PartitionReport, Report, TopicState};
+use crate::{
+    Blocker, BlockerKind, Depth, Error, Mirror, PartitionReport, Report, Selection, TopicState,
+};
 
 const ROUND_PAUSE: Duration = Duration::from_millis(250);
 
 /// How a cut-over decides.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct CutoverSettings {
     /// How long nothing may have been written or committed at the source.
     pub quiet: Duration,
@@ -24,14 +26,16 @@ pub struct CutoverSettings {
     pub wait: Duration,
     /// How many records are compared.
     pub depth: Depth,
+    /// The groups that may continue at their own offsets at the target, although the source has others.
+    pub kept_groups: Selection,
 }
 
 /// Whether it is safe to switch.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Verdict {
-    /// None means that it is safe. The most serious come first.
+    /// It is safe if there are none. The most serious come first.
     pub blockers: Vec<Blocker>,
-    /// The last round's.
+    /// The report of the last round.
     #[serde(flatten)]
     pub report: Report,
 }
@@ -49,9 +53,9 @@ impl Cutover {
     pub fn new(mirror: Mirror, settings: CutoverSettings) -> Cutover {
         Cutover {
             mirror,
-            settings,
-            watch: Watch::new(settings.quiet),
+            watch: Watch::new(settings.quiet, settings.kept_groups.clone()),
             verifier: Verifier::new(settings.depth),
+            settings,
         }
     }
 
@@ -138,7 +142,7 @@ impl Cutover {
         verdict
     }
 
-    /// Makes the mirrors of a verdict without blockers ordinary topics. It can be repeated after an error.
+    /// Turns the mirrors into ordinary topics. The verdict must have no blockers. It can be repeated after an error.
     ///
     /// Nothing keeps a producer from writing to the source at this very moment. That is checked afterwards.
     pub async fn finish(self, verdict: &mut Verdict) -> Result<(), Error> {

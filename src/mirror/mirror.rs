@@ -88,7 +88,7 @@ impl Mirror {
             .await;
         report.notes.extend(not_compared);
         let groups = self.observe_groups(&mut report).await;
-        groups::report(groups, &mut report);
+        groups::report(&groups, &mut report);
         Ok(report)
     }
 
@@ -137,7 +137,7 @@ impl Mirror {
         self.offsets
             .run(&self.target, &mut groups, &mut report)
             .await;
-        groups::report(groups, &mut report);
+        groups::report(&groups, &mut report);
         if survey.mirrored().next().is_some() {
             self.sync_acls(&mut report).await;
             self.sync_schemas(&mut report).await;

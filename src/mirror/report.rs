@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use klamm_client::TopicPartition;
-use klamm_model::Offset;
+use klamm_model::{plural, Offset};
 use serde::Serialize;
 
 /// The state of everything that is selected.
@@ -17,13 +17,13 @@ pub struct Report {
     pub copied_bytes: u64,
     /// Sorted by name.
     pub topics: Vec<TopicReport>,
-    /// The groups that have offsets or members in the mirror topics at the source, sorted by name.
+    /// The source's groups that have members or offsets in the mirror topics, sorted by name.
     pub groups: Vec<GroupReport>,
     /// What keeps something from being copied. Each prevents the cut-over.
     pub problems: Vec<String>,
     /// What was left out, and doesn't prevent the cut-over.
     pub notes: Vec<String>,
-    /// Those of the problems that name a partition whose source was written to after its cut-over.
+    /// The problems that name a partition whose source was written to after its cut-over.
     #[serde(skip)]
     pub late_writes: Vec<String>,
 }
@@ -31,13 +31,13 @@ pub struct Report {
 /// A selected topic.
 #[derive(Clone, Debug, Serialize)]
 pub struct TopicReport {
-    /// The same in both clusters.
+    /// Its name in both clusters.
     pub name: Arc<str>,
     /// How far it has got.
     pub state: TopicState,
     /// The sum of the partitions' lags.
     pub lag: i64,
-    /// Empty unless it is mirrored. A problem names each that is missing.
+    /// Empty unless it is mirrored. If a partition is missing, a problem says why.
     pub partitions: Vec<PartitionReport>,
 }
 
@@ -77,7 +77,7 @@ pub struct PartitionReport {
 /// A consumer group, as far as it concerns the mirror topics.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct GroupReport {
-    /// The same in both clusters.
+    /// Its id in both clusters.
     pub name: String,
     /// Whether it has members at the source that read mirror topics.
     pub is_active_at_source: bool,
@@ -89,10 +89,28 @@ pub struct GroupReport {
     pub has_moved: bool,
     /// The number of partitions in which the target has a lower offset than the source, or none.
     pub partitions_behind: usize,
-    /// The number of partitions in which the target has a higher offset than the source.
+    /// The number of partitions in which the target has a higher offset than the source, or the only one.
     pub partitions_ahead: usize,
+    /// The number of partitions in which the mirror leaves an offset that differs from the source's: somebody has
+    /// committed it at the target, or the group has moved.
+    pub partitions_kept: usize,
+    #[serde(skip)]
+    pub(crate) has_offsets_to_copy: bool,
     #[serde(skip)]
     pub(crate) source_offsets: BTreeMap<TopicPartition, Offset>,
+}
+
+impl GroupReport {
+    /// How the target's offsets differ from the source's, such as "behind in 2 partitions". Empty if they don't.
+    pub fn difference(&self) -> String {
+        let counts = [
+            ("ahead", self.partitions_ahead),
+            ("behind", self.partitions_behind),
+        ];
+        let parts = counts.into_iter().filter(|(_, count)| *count > 0);
+        let parts = parts.map(|(word, count)| format!("{word} in {}", plural(count, "partition")));
+        Vec::from_iter(parts).join(" and ")
+    }
 }
 
 /// A member of a group.

@@ -238,6 +238,8 @@ pub struct LeaderEpoch(pub i32);
 impl LeaderEpoch {
     /// "Not known", as Kafka writes it. Requests with it aren't fenced.
     pub const NONE: LeaderEpoch = LeaderEpoch(-1);
+    /// Marks a committed offset as a mirror's copy, whose epoch isn't known (ADR 0043).
+    pub const MIRRORED: LeaderEpoch = LeaderEpoch(i32::MIN);
 
     /// The epoch after the next leader change.
     pub fn next(self) -> LeaderEpoch {

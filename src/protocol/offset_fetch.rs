@@ -164,6 +164,13 @@ impl Adapt for Response {
     }
 
     fn downgrade(&mut self, version: i16) {
+        // librdkafka takes every epoch but -1 for a real one.
+        let topics = self.groups.iter_mut().flat_map(|group| &mut group.topics);
+        for partition in topics.flat_map(|topic| &mut topic.partitions) {
+            if partition.committed_leader_epoch == LeaderEpoch::MIRRORED {
+                partition.committed_leader_epoch = LeaderEpoch::NONE;
+            }
+        }
         if version < GROUP_ERROR_VERSION {
             let refused = self.groups.iter_mut().filter(|g| !g.error_code.is_ok());
             refused.for_each(OffsetFetchResponseGroup::set_partition_errors);

@@ -90,7 +90,7 @@ async fn it_waits_for_writers_transactions_and_readers() {
     mirror.expect(
         &["verify"],
         0,
-        "Nothing was written to the source of 1 topic",
+        "The source of 1 topic has no records from after",
     );
     // The first of these has an offset that the target has too.
     for _ in 0..2 {

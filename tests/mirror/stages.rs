@@ -3,6 +3,7 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 
+use klamm::client::{ProducerConfig, ProducerRecord};
 use klamm::protocol::list_offsets::EARLIEST_TIMESTAMP;
 use klamm_harness::http::{self, register_schema};
 
@@ -127,4 +128,28 @@ fn a_write_at_the_last_moment_leaves_the_registry_as_it_is() {
         http::get(pair.target.http, "/mode").1,
         r#"{"mode":"IMPORT"}"#
     );
+}
+
+#[tokio::test]
+async fn a_late_write_is_not_taken_for_a_record_that_the_target_has_compacted() {
+    let pair = Pair::start();
+    let (source, target) = pair.clients().await;
+    create(&source, "prices", 1, &[("cleanup.policy", "compact")]).await;
+    let mirror = pair.mirror("prices");
+    mirror.cut_over();
+    let record = || ProducerRecord::to("prices").key(b"tea").value(b"3");
+    let producer = target.transactional_producer(ProducerConfig::default(), "aborter");
+    let transaction = producer.begin().await.unwrap();
+    transaction.send(record()).await.unwrap().await.unwrap();
+    transaction.abort().await.unwrap();
+    let forgotten = source.producer(ProducerConfig::default());
+    forgotten.send(record()).await.unwrap().await.unwrap();
+    // Until the abort's marker is written, the target can't be read.
+    await_value(true, async || {
+        mirror
+            .output(&["verify"])
+            .1
+            .contains("prices-0: not compared")
+    })
+    .await;
 }

@@ -145,7 +145,7 @@ async fn offsets_follow_but_not_beyond_the_copy_and_not_for_a_group_that_has_mov
     }
     assert_eq!(offsets("moved").await, at(3));
     mirror.expect(&["status"], 0, "moved, behind in 1 partition");
-    let blocked = "group moved: has run at the target, and is behind there";
+    let blocked = "group moved: has its own offsets at the target, and is behind";
     mirror.expect(&["cutover", "--quiet", "0s"], 3, blocked);
 }
 

@@ -9,7 +9,7 @@
 //! | `sync NAME member= instance= generation= protocol= assign=a-1:x,b-2:y` | |
 //! | `heartbeat member= instance= generation=` | |
 //! | `leave member,member instance=` | |
-//! | `commit member= instance= generation= t:0=5 t:1=7/metadata old-client retention=MS producer=` | of the topics that are there now; with `producer=` in its transaction |
+//! | `commit member= instance= generation= t:0=5 t:1=7/metadata old-client copy retention=MS producer=` | of the topics that are there now; with `producer=` in its transaction |
 //! | `marker commit producer=`, `marker abort producer=` | |
 //! | `fetch member= epoch= stable t:0,1 …`, or without any | |
 //! | `describe`, `consumers`, `list`, `delete`, `delete-offsets t:0 …`, `topics` | |
@@ -264,7 +264,10 @@ impl World {
                 topic_id: known.map_or(TopicId::NONE, |topic| topic.id),
                 partition: partition.parse().unwrap(),
                 offset: Offset(offset.parse().unwrap()),
-                leader_epoch: LeaderEpoch(1),
+                leader_epoch: match words.has("copy") {
+                    true => LeaderEpoch::MIRRORED,
+                    false => LeaderEpoch(1),
+                },
                 metadata: metadata.into(),
             })
         });

@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use java_properties::PropertiesIter;
-use klamm_config::text_file;
+use klamm_config::{properties, text_file};
 use serde_json::{Map, Value};
 
 use super::client::Config;
@@ -123,10 +122,8 @@ fn as_config(object: Map<String, Value>) -> Result<Config, String> {
 
 /// Java's `.properties` format.
 pub fn parse_properties(text: &str) -> Result<Config, String> {
-    let mut config = Config::new();
-    let mut lines = PropertiesIter::new_with_encoding(text.as_bytes(), encoding_rs::UTF_8);
-    let read = lines.read_into(|key, value| drop(config.insert(key, Some(value))));
-    read.map(|()| config).map_err(|error| error.to_string())
+    let properties = properties::parse(text.as_bytes())?.into_iter();
+    Ok(properties.map(|(key, value)| (key, Some(value))).collect())
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
-//! The options that say which clusters, and what of them.
+//! The options that name the two clusters, and select what is copied.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use klamm_config::properties;
 use klamm_mirror::{Mirror, Registries, Selection, Settings, SourceConfig};
 
 use crate::connection::Bootstrap;
@@ -30,7 +31,7 @@ pub struct Clusters {
     /// The groups to leave out
     #[arg(long, value_delimiter = ',', value_name = "PATTERN,…")]
     exclude_groups: Vec<String>,
-    /// Of the topics that the mirror creates [default: the source's, as far as there are brokers]
+    /// The replication factor of the topics that the mirror creates [default: the source's, as far as there are brokers]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
     /// Don't copy ACLs
@@ -48,7 +49,7 @@ pub struct Clusters {
     target: Bootstrap,
 }
 
-/// The options override the file.
+/// The connection to the source. The options override the file.
 #[derive(Debug, clap::Args)]
 struct Source {
     /// Address of any broker of the source (default port 9092)
@@ -81,7 +82,7 @@ struct Source {
 
 impl Source {
     fn config(&self, profile: &Profile) -> Result<SourceConfig, CliError> {
-        let file = self.source_config.as_deref().map(SourceConfig::read);
+        let file = self.source_config.as_deref().map(read_config);
         let mut config = file.transpose()?.unwrap_or_default();
         let (file_has_tls, file_has_sasl) = config.protocol()?;
         for (key, value) in [
@@ -123,11 +124,19 @@ impl Source {
     }
 }
 
+fn read_config(file: &Path) -> Result<SourceConfig, CliError> {
+    let bytes = std::fs::read(file).map_err(|error| error.to_string());
+    let config = bytes.and_then(|bytes| SourceConfig::new(properties::parse(&bytes)?));
+    config.map_err(|reason| CliError::failed(format!("{}: {reason}", file.display())))
+}
+
+/// The names that match one of the patterns, and none of the excluded ones.
+pub fn select(included: &[String], excluded: &[String]) -> Result<Selection, CliError> {
+    Selection::new(included, excluded).map_err(|error| CliError::Usage(error.to_string()))
+}
+
 impl Clusters {
     pub async fn connect(&self) -> Result<Mirror, CliError> {
-        let select = |included, excluded| {
-            Selection::new(included, excluded).map_err(|error| CliError::Usage(error.to_string()))
-        };
         let topics = select(&self.topics, &self.exclude_topics)?;
         let groups = select(&self.groups, &self.exclude_groups)?;
         let profile = self.target.profile()?;

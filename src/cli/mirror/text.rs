@@ -52,14 +52,12 @@ pub fn status(report: &Report) -> Text {
 }
 
 fn at_target(group: &GroupReport) -> String {
-    let offsets = match (group.partitions_behind, group.partitions_ahead) {
-        (0, 0) => "same offsets".into(),
-        (0, ahead) => format!("ahead in {}", counted(ahead as u64, "partition")),
-        (behind, _) => format!("behind in {}", counted(behind as u64, "partition")),
-    };
-    match group.has_moved {
-        true => format!("moved, {offsets}"),
-        false => offsets,
+    let offsets = Some(group.difference()).filter(|it| !it.is_empty());
+    let offsets = offsets.unwrap_or_else(|| "same offsets".into());
+    match (group.has_moved, group.partitions_kept) {
+        (true, _) => format!("moved, {offsets}"),
+        (false, 1..) => format!("own offsets, {offsets}"),
+        (false, 0) => offsets,
     }
 }
 
@@ -68,7 +66,7 @@ pub fn verified(report: &Report) -> Text {
     let lag = thousands(report.lag as u64);
     let cut_over = topics_in(report, TopicState::CutOver);
     let mirrors = format!("The copied records of {topics} equal the source's. The lag is {lag}.");
-    let others = format!("Nothing was written to the source of {cut_over} after the cut-over.");
+    let others = format!("The source of {cut_over} has no records from after the cut-over.");
     let has = |state| report.topics.iter().any(|topic| topic.state == state);
     let lines = [(TopicState::Mirror, mirrors), (TopicState::CutOver, others)];
     lines

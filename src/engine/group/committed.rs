@@ -121,6 +121,14 @@ impl Offsets {
                 && in_all_groups < OFFSETS_MAX)
     }
 
+    /// A mirror's copy may replace only another copy, and no commit that is yet to take effect.
+    pub fn accepts_copy(&self, place: &Place, topic: TopicId) -> bool {
+        let current = (self.committed.get(place)).filter(|it| it.may_be_of(Some(topic)));
+        current.is_none_or(|it| it.leader_epoch == LeaderEpoch::MIRRORED)
+            && !self.in_flight.contains_key(place)
+            && !self.is_unstable(place)
+    }
+
     /// Whether a transaction's offset for the partition is being written. A tombstone might overtake it.
     pub fn is_in_flight_transactional(&self, place: &Place) -> bool {
         self.in_flight_transactional.contains_key(place)

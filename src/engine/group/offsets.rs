@@ -14,7 +14,7 @@ use super::{
     GroupState, NamedTopic, NewOffset, OffsetDeletion,
 };
 use crate::coordinator::Effect;
-use klamm_model::{ErrorCode, LeaderEpoch, Now, Timestamp, TopicId};
+use klamm_model::{ErrorCode, LeaderEpoch, Now, Offset, Timestamp, TopicId};
 use klamm_wire::consumer_protocol::{subscribed_topics, CONSUMER};
 
 impl<T> GroupShard<T> {
@@ -282,13 +282,19 @@ impl<T> Group<T> {
                 (new.topic_id, new.leader_epoch) = (TopicId::NONE, LeaderEpoch::NONE);
             }
             let place = (new.topic.clone(), new.partition);
+            let is_copy = kind == CommitKind::Plain && new.leader_epoch == LeaderEpoch::MIRRORED;
             let code = if new.metadata.len() > metadata_max {
                 ErrorCode::OffsetMetadataTooLarge
+            } else if is_copy && !self.offsets.accepts_copy(&place, new.topic_id) {
+                ErrorCode::UnexpectedOffset
             } else if !self.offsets.has_room_for(kind, &place, context.offsets) {
                 ErrorCode::InvalidCommitOffsetSize
             } else {
                 self.offsets.begin(kind, &place, new.topic_id);
-                records.push(self.offset_record(now.wall, expires, new));
+                records.push(match is_copy && new.offset == Offset::NONE {
+                    true => tombstone(&self.id, place.clone()),
+                    false => self.offset_record(now.wall, expires, new),
+                });
                 ErrorCode::None
             };
             codes.push(code);

@@ -7,9 +7,7 @@ mod login;
 mod tls;
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
-use java_properties::PropertiesIter;
 use klamm_client::{Client, ClientConfig, ClientError, Security};
 use klamm_rest::{Endpoint, Login};
 
@@ -23,33 +21,18 @@ const DEFAULT_CLIENT_ID: &str = "klamm-mirror";
 pub struct SourceConfig(BTreeMap<String, String>);
 
 impl SourceConfig {
-    /// Reads a properties file, in UTF-8, in UTF-16 with a byte order mark, or else in Latin-1.
-    pub fn read(file: &Path) -> Result<SourceConfig, Error> {
-        let bytes = std::fs::read(file).map_err(|error| error.to_string());
-        let parsed = bytes.and_then(|bytes| SourceConfig::parse(&bytes));
-        parsed.map_err(|reason| Error::Failed(format!("{}: {reason}", file.display())))
-    }
-
-    fn parse(bytes: &[u8]) -> Result<SourceConfig, String> {
-        let text = match encoding_rs::UTF_8.decode(bytes) {
-            (text, _, false) => text,
-            _ => encoding_rs::mem::decode_latin1(bytes),
-        };
-        let mut config = SourceConfig::default();
-        let mut lines = PropertiesIter::new_with_encoding(text.as_bytes(), encoding_rs::UTF_8);
-        let read = lines.read_into(|key, value| config.set(&key, value.trim()));
-        read.map_err(|error| format!("line {} is invalid", error.line_number().unwrap_or(1)))?;
-        let has_providers = config.get("config.providers").is_some();
-        match config
-            .0
-            .iter()
-            .find(|(_, value)| has_providers && value.contains("${"))
-        {
-            Some((key, _)) => Err(format!(
-                "{key} needs a config provider: write the value itself"
-            )),
-            None => Ok(config),
+    /// Takes the content of a client's file. Fails if a value needs one of Java's config providers.
+    pub fn new(mut properties: BTreeMap<String, String>) -> Result<SourceConfig, String> {
+        let has_providers = (properties.get("config.providers")).is_some_and(|it| !it.is_empty());
+        for (key, value) in &mut properties {
+            if has_providers && value.contains("${") {
+                return Err(format!(
+                    "{key} needs a config provider: write the value itself"
+                ));
+            }
+            *value = value.trim().to_owned();
         }
+        Ok(SourceConfig(properties))
     }
 
     /// Adds or replaces a property.
@@ -161,35 +144,28 @@ impl SourceConfig {
 mod tests {
     use super::*;
 
+    fn config(properties: &[(&str, &str)]) -> Result<SourceConfig, String> {
+        SourceConfig::new(
+            properties
+                .iter()
+                .map(|it| (it.0.into(), it.1.into()))
+                .collect(),
+        )
+    }
+
     #[test]
-    fn a_file_is_read_in_any_usual_encoding() {
-        let text =
-            "# Prod\r\nbootstrap.servers = SSL://a:1, b,\\\r\n  [::1]\r\nclient.id: zoë \r\n";
-        let utf16 = Vec::from_iter(
-            format!("\u{feff}{text}")
-                .encode_utf16()
-                .flat_map(u16::to_le_bytes),
-        );
-        let latin1 = Vec::from_iter(text.chars().map(|it| it as u8));
-        let escaped = text.replace('ë', r"\u00eb").into();
-        for bytes in [
-            text.into(),
-            format!("\u{feff}{text}").into(),
-            utf16,
-            latin1,
-            escaped,
-        ] {
-            let config = SourceConfig::parse(&bytes).unwrap();
-            assert_eq!(config.bootstrap().unwrap(), "a:1,b:9092,[::1]:9092");
-            assert_eq!(config.get("client.id"), Some("zoë"));
-        }
+    fn addresses_get_a_port_and_lose_their_listener() {
+        let config = config(&[("bootstrap.servers", "SSL://a:1, b,[::1]\t")]).unwrap();
+        assert_eq!(config.bootstrap().unwrap(), "a:1,b:9092,[::1]:9092");
     }
 
     #[test]
     fn errors_name_the_cause_and_no_secret() {
-        let refusal = |text: &str| SourceConfig::parse(text.as_bytes()).err().unwrap();
-        assert_eq!(refusal("a=b\nsasl.password=\\usecret"), "line 2 is invalid");
-        let provided = refusal("config.providers=file\nsasl.password=${file:secret}");
+        let provided = [
+            ("config.providers", "file"),
+            ("sasl.password", "${file:secret}"),
+        ];
+        let provided = config(&provided).err().unwrap();
         assert!(provided.starts_with("sasl.password needs a config provider"));
         let url = SourceConfig::default().registry("https://me:secret@registry");
         assert!(!url.err().unwrap().to_string().contains("secret"));

@@ -21,6 +21,8 @@ pub struct Comparison {
     unmatched: [HashMap<Box<[u8]>, Offset>; 2],
     /// For each side, the keys whose tombstones it lacks.
     deletions: [HashMap<Box<[u8]>, Deletion>; 2],
+    /// Whether the target lacks the source's last record so far.
+    pub lacks_last_record: bool,
 }
 
 /// A tombstone that one side lacks. Compaction removes it only after the values that it deletes.
@@ -36,6 +38,7 @@ impl Comparison {
             cleanup,
             unmatched: Default::default(),
             deletions: Default::default(),
+            lacks_last_record: false,
         }
     }
 
@@ -47,6 +50,7 @@ impl Comparison {
         target: &[Batch],
     ) -> Result<(), Error> {
         if self.is_settled() && source.iter().map(identity).eq(target.iter().map(identity)) {
+            self.lacks_last_record &= source.is_empty();
             return Ok(());
         }
         let (source, target) = (decompress(source)?, decompress(target)?);
@@ -58,7 +62,11 @@ impl Comparison {
                 return Ok(());
             };
             let is_there = |record: &RecordView<'_>| record.offset == offset;
-            match (source.next_if(is_there), target.next_if(is_there)) {
+            let pair = (source.next_if(is_there), target.next_if(is_there));
+            if pair.0.is_some() {
+                self.lacks_last_record = pair.1.is_none();
+            }
+            match pair {
                 (Some(ours), Some(theirs)) if is_same(&ours, &theirs) => self.supersede(&ours),
                 (Some(record), None) => self.add_one_sided(Side::Source, &record)?,
                 (None, Some(record)) => self.add_one_sided(Side::Target, &record)?,
@@ -166,7 +174,7 @@ impl Comparison {
     }
 }
 
-/// All of a batch but its leader epoch.
+/// What equal batches have in common: everything but the leader epoch.
 fn identity(batch: &Batch) -> (Offset, &[u8]) {
     (
         batch.header().base_offset,

@@ -15,7 +15,7 @@ use crate::{Error, Report};
 enum Finding {
     Unchanged,
     Written,
-    /// The target has deleted the offsets at which the source ends.
+    /// The target has deleted or compacted the offsets at which the source ends.
     NotCompared,
 }
 
@@ -68,7 +68,7 @@ impl LateWrites {
                     report.problems.push(message);
                 }
                 Ok((_, Finding::NotCompared)) => not_compared.push(format!(
-                    "{subject}: not compared, since the target has deleted the offsets at which the source ends"
+                    "{subject}: not compared, since the target has deleted or compacted the offsets at which the source ends"
                 )),
                 Err(error) => report.problem(subject, error),
             }
@@ -90,6 +90,8 @@ async fn examine(source: &Log, target: &Log, end: Offset) -> Result<Finding, Err
     }
     match check_tail(source, target, source_start.max(target_start)..end).await {
         Err(Error::Diverged(_)) => Ok(Finding::Written),
-        checked => checked.map(|()| Finding::Unchanged),
+        Ok(true) => Ok(Finding::Unchanged),
+        Ok(false) => Ok(Finding::NotCompared),
+        Err(error) => Err(error),
     }
 }

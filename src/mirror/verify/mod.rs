@@ -92,11 +92,13 @@ impl Verification {
     }
 }
 
-/// Fails if the logs differ in the last of these offsets.
-pub async fn check_tail(source: &Log, target: &Log, offsets: Range<Offset>) -> Result<(), Error> {
+/// Fails if the logs differ in the last of these offsets. Returns whether the target has the source's last record, which
+/// compaction may have removed.
+pub async fn check_tail(source: &Log, target: &Log, offsets: Range<Offset>) -> Result<bool, Error> {
     let mut next = offsets.start.max(offsets.end + -TAIL_OFFSETS);
     let mut comparison = Comparison::new(source.cleanup);
-    compare(&mut comparison, source, target, &mut next, offsets.end).await
+    compare(&mut comparison, source, target, &mut next, offsets.end).await?;
+    Ok(!comparison.lacks_last_record)
 }
 
 /// Compares the logs from `next` to `end`, and moves `next` along.

@@ -12,8 +12,7 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use java_properties::PropertiesIter;
-
+use klamm_config::properties;
 use klamm_connect::{Access, Config, ConfigError, ErrorKind, Sandbox};
 
 const FILE_BYTES_MAX: usize = 256 << 10;
@@ -103,8 +102,12 @@ impl Providers {
             Placeholder::Directory { path: "", .. } => {
                 Err("the placeholder must be ${directory:PATH:NAME}".into())
             }
-            Placeholder::File { path, key } => property(&self.read(Path::new(path))?, key)
-                .map_err(|reason| format!("{path} {reason}")),
+            Placeholder::File { path, key } => {
+                properties::parse(self.read(Path::new(path))?.as_bytes())
+                    .map_err(|reason| format!("{path}: {reason}"))?
+                    .remove(key)
+                    .ok_or_else(|| format!("{path} has no key {key}"))
+            }
             Placeholder::Directory { path, name } => self.read(&Path::new(path).join(name)),
             Placeholder::Variable(name) => self.variable(name),
         }
@@ -139,24 +142,4 @@ impl Providers {
             text => Ok(text),
         }
     }
-}
-
-/// The error quotes nothing of the text.
-fn property(text: &str, key: &str) -> Result<String, String> {
-    let text = text.trim_start_matches('\u{feff}');
-    let mut found = None;
-    let read = PropertiesIter::new_with_encoding(text.as_bytes(), encoding_rs::UTF_8).read_into(
-        |name, value| {
-            if name == key {
-                found = Some(value);
-            }
-        },
-    );
-    read.map_err(|error| {
-        format!(
-            "has an invalid escape in line {}",
-            error.line_number().unwrap_or(1)
-        )
-    })?;
-    found.ok_or_else(|| format!("has no key {key}"))
 }
