@@ -77,6 +77,11 @@ impl SqlError {
         )
     }
 
+    /// The message without its detail and hint.
+    pub fn summary(&self) -> &str {
+        self.message.split("; ").next().unwrap_or_default()
+    }
+
     /// Whether the same request may succeed later.
     pub fn is_retriable(&self) -> bool {
         self.state != PROTOCOL_VIOLATION

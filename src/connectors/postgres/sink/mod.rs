@@ -74,15 +74,16 @@ impl PostgresSink {
         while let Some(violation) = self.try_to_commit(batch, &rejected, positions).await? {
             let culprits =
                 (suspects.blame(&mut self.connection, batch, &rejected, &violation)).await?;
-            let error = self.explain(Refusal::Database(violation));
             if culprits.is_empty() {
+                let error = self.explain(Refusal::Database(violation));
                 return Err(Error::fatal(format!(
                     "no single record of a batch is to blame for a violation; batch.size=1 checks each by itself: {error}"
                 )));
             }
-            for index in culprits {
+            for (index, error) in culprits {
+                let error = self.explain(Refusal::Database(error));
                 self.context
-                    .reject(batch.changes[index].record, error.clone())
+                    .reject(batch.changes[index].record, error)
                     .await?;
                 rejected.insert(index);
             }

@@ -15,9 +15,20 @@ use crate::postgres::connection::{Connection, SqlError};
 /// As in `Key (id)=(7)`, in any language. The server hides the key from a role that may not read it.
 const SHOWS_KEY: &str = ")=(";
 
-/// Why each change was refused, by its index in [`Batch::changes`].
+/// Whether the error `$1` names a foreign key to a table that this transaction hasn't written to, not even through a trigger.
+const HAS_UNTOUCHED_PARENT: &str = "
+    SELECT bool_and(contype = 'f' AND coalesce(pg_partition_root(confrelid), confrelid) NOT IN (
+        SELECT coalesce(pg_partition_root(relation), relation) FROM pg_catalog.pg_locks
+        WHERE pid = pg_backend_pid() AND locktype = 'relation' AND mode = 'RowExclusiveLock'))
+    FROM pg_catalog.pg_constraint WHERE condeferrable AND strpos($1, conname) > 0";
+
 #[derive(Default)]
-pub struct Suspects(BTreeMap<usize, SqlError>);
+pub struct Suspects {
+    /// Why each was refused, by its index in [`Batch::changes`].
+    errors: BTreeMap<usize, SqlError>,
+    /// The summaries of the violations for which [`HAS_UNTOUCHED_PARENT`] has been asked.
+    examined: BTreeSet<String>,
+}
 
 impl Suspects {
     /// Removes and returns the changes that cause the violation with which the batch has failed.
@@ -27,46 +38,44 @@ impl Suspects {
         batch: &Batch<'_>,
         rejected: &BTreeSet<usize>,
         violation: &SqlError,
-    ) -> Result<Vec<usize>> {
-        let is_conclusive = |suspects: &Suspects| {
-            violation.message.contains(SHOWS_KEY) && !suspects.causing(violation).is_empty()
-        };
-        if !is_conclusive(self) {
-            *self = Suspects::find(connection, batch, rejected).await?;
+    ) -> Result<BTreeMap<usize, SqlError>> {
+        if !self.explains(violation) {
+            self.errors = find(connection, batch, rejected).await?;
         }
-        if !is_conclusive(self) {
+        // If the batch has no parents at all, its orphans needn't be found one by one.
+        let kind = violation.summary();
+        if self.examined.insert(kind.into()) {
+            transaction::begin(connection, Constraints::AsDeclared).await?;
+            transaction::apply(connection, batch, rejected).await?;
+            let rows = connection
+                .query_with(HAS_UNTOUCHED_PARENT, &[Some(kind)])
+                .await?;
+            connection.query("ROLLBACK").await?;
+            if rows.iter().any(|row| row.flag(0))
+                && self.errors.values().any(|it| it.summary() == kind)
+            {
+                return Ok(self.take(|error| error.summary() == kind));
+            }
+        }
+        if !self.explains(violation) {
             self.narrow(connection, batch, rejected).await?;
         }
-        let culprits = self.causing(violation);
-        self.0
-            .retain(|index, _| culprits.binary_search(index).is_err());
-        Ok(culprits)
+        Ok(self.take(|error| error.message == violation.message))
     }
 
-    async fn find(
-        connection: &mut Connection,
-        batch: &Batch<'_>,
-        rejected: &BTreeSet<usize>,
-    ) -> Result<Suspects> {
-        transaction::begin(connection, Constraints::Immediate).await?;
-        let outcome = transaction::apply(connection, batch, rejected).await?;
-        connection.query("ROLLBACK").await?;
-        let errors = outcome
-            .refused
-            .into_iter()
-            .filter_map(|(index, refusal)| match refusal {
-                Refusal::Database(error) => Some((index, error)),
-                Refusal::NoRow => None,
-            });
-        Ok(Suspects(errors.collect()))
+    fn explains(&self, violation: &SqlError) -> bool {
+        violation.message.contains(SHOWS_KEY)
+            && self
+                .errors
+                .values()
+                .any(|it| it.message == violation.message)
     }
 
-    fn causing(&self, violation: &SqlError) -> Vec<usize> {
-        let causes = self
-            .0
-            .iter()
-            .filter(|(_, it)| it.message == violation.message);
-        causes.map(|(&index, _)| index).collect()
+    fn take(&mut self, is_guilty: impl Fn(&SqlError) -> bool) -> BTreeMap<usize, SqlError> {
+        let errors = std::mem::take(&mut self.errors).into_iter();
+        let culprits;
+        (culprits, self.errors) = errors.partition(|(_, error)| is_guilty(error));
+        culprits
     }
 
     /// Tries the batch with one suspect at a time. That clears the suspect, or shows the message with which it fails the batch,
@@ -78,21 +87,41 @@ impl Suspects {
         rejected: &BTreeSet<usize>,
     ) -> Result<()> {
         loop {
-            let suspects: Vec<_> = self.0.keys().copied().collect();
+            let suspects: Vec<_> = self.errors.keys().copied().collect();
             // Backwards, which clears a chain of descendants in one round.
             for &index in suspects.iter().rev() {
-                self.0.remove(&index);
-                let left_out = self.0.keys().chain(rejected).copied().collect();
+                self.errors.remove(&index);
+                let left_out = self.errors.keys().chain(rejected).copied().collect();
                 transaction::begin(connection, Constraints::AsDeclared).await?;
                 transaction::apply(connection, batch, &left_out).await?;
                 match transaction::check(connection).await? {
-                    Some(violation) => drop(self.0.insert(index, violation)),
+                    Some(violation) => drop(self.errors.insert(index, violation)),
                     None => drop(connection.query("ROLLBACK").await?),
                 }
             }
-            if self.0.len() == suspects.len() {
+            if self.errors.len() == suspects.len() {
                 return Ok(());
             }
         }
     }
+}
+
+/// Writes the batch with a check after each change, and rolls it back.
+async fn find(
+    connection: &mut Connection,
+    batch: &Batch<'_>,
+    rejected: &BTreeSet<usize>,
+) -> Result<BTreeMap<usize, SqlError>> {
+    transaction::begin(connection, Constraints::Immediate).await?;
+    let refused = transaction::apply(connection, batch, rejected)
+        .await?
+        .refused;
+    connection.query("ROLLBACK").await?;
+    let errors = refused
+        .into_iter()
+        .filter_map(|(index, refusal)| match refusal {
+            Refusal::Database(error) => Some((index, error)),
+            Refusal::NoRow => None,
+        });
+    Ok(errors.collect())
 }

@@ -64,3 +64,17 @@ async fn an_orphan_is_found_even_if_errors_dont_show_keys() {
     assert_eq!(rows(&server, "a"), "1|2 2|3 3|3");
     reports.assert_rejected(&[(1, "foreign key")]);
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_batch_without_parents_isnt_written_again_for_each_orphan() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE parents (id int PRIMARY KEY); INSERT INTO parents VALUES (0);
+         CREATE TABLE a (id int, note int REFERENCES parents DEFERRABLE INITIALLY DEFERRED, attempt serial)",
+    );
+    let records = (0..100).map(|id| note("a", id, &id.to_string()));
+    let orphans: Vec<_> = (1..100).map(|id| (id, "foreign key")).collect();
+    write(&server, "", records).await.assert_rejected(&orphans);
+    assert_eq!(server.sql("SELECT id, attempt < 500 FROM a"), "0|t");
+}
