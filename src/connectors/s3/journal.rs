@@ -12,6 +12,10 @@
 //!
 //! A task that finds files in the journal continues at step 2.
 //!
+//! So each file is uploaded twice. With only names in the journal, a replaced task's upload could arrive after its
+//! successor has written the same records. With the ids of multipart uploads, the usual lifecycle rule that aborts those
+//! could remove committed files, and `object_store` can't complete one on the condition that its name is free.
+//!
 //! The object is `<klamm.journal.dir>/<connector>/<topic>/<partition>.journal`: one line of JSON ([`State`]), followed
 //! by the contents of the files in their order.
 
