@@ -2,6 +2,7 @@
 
 mod changes;
 pub mod connection;
+mod markers;
 #[cfg(test)]
 #[path = "../../../tests/connect/servers/postgresql.rs"]
 mod server;

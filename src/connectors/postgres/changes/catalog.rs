@@ -13,7 +13,7 @@ const FIRST_USER_OID: u32 = 16_384;
 /// How many tables a message names.
 const NAMED_TABLES_MAX: usize = 10;
 
-/// A table, as far as choosing among them needs.
+/// What is needed to decide whether a table is published and read.
 #[derive(Clone)]
 pub struct Listed {
     pub oid: u32,
@@ -38,6 +38,11 @@ impl Listed {
     pub fn sql_source(&self) -> String {
         let only = if self.is_partitioned { "" } else { "ONLY " };
         format!("{only}{}", self.sql_name())
+    }
+
+    /// Its own OID, followed by its ancestors'.
+    pub fn lineage(&self) -> impl Iterator<Item = &u32> {
+        [&self.oid].into_iter().chain(&self.ancestors)
     }
 
     /// The OID of the topmost table of which it is a partition, or else its own.
@@ -116,6 +121,7 @@ pub async fn describe(
             default: row.get(4).map(Into::into),
             is_generated: row.flag(5),
             version: Version {
+                type_oid: row.parse(1)?,
                 sql_type: row.text(6).into(),
                 xmin: row.parse(7)?,
                 file: row.parse(8)?,

@@ -66,7 +66,7 @@ pub const KEYS: &[Key] = &[
     Key::choice("schema.name.adjustment.mode", ADJUSTMENTS, "Makes the names of schemas valid for Avro.").default("none"),
     Key::choice("field.name.adjustment.mode", ADJUSTMENTS, "Makes the names of fields valid for Avro.").default("none"),
     Key::choice("event.converting.failure.handling.mode", &["warn", "skip", "fail"], "Whether a value that its field can't hold becomes null, or fails the task.").default("warn"),
-    Key::choice("event.processing.failure.handling.mode", &["fail", "warn", "skip", "ignore"], "Whether a row without a usable key, or a new one without its large values, fails the task.").default("fail"),
+    Key::choice("event.processing.failure.handling.mode", &["fail", "warn", "skip", "ignore"], "Whether a row without a usable key, or with a large value for which no placeholder will do, fails the task.").default("fail"),
 
     Key::boolean("tombstones.on.delete", "Whether a tombstone follows each delete.").default("true"),
     Key::boolean("provide.transaction.metadata", "Whether the beginnings and ends of transactions are written to a topic.").default("false"),

@@ -4,7 +4,8 @@
 //! that starts in the middle of a snapshot takes a new one, follows the log up to it for the rows before the cursor, and
 //! then reads the rest (ADR 0044).
 //!
-//! `pgoutput`, `position`, `offset`, `events`, `table` and `types` are pure. The others talk to the server.
+//! `pgoutput`, `position`, `offset`, `events`, `table` and `types` are pure. The others talk to the server. `gap`
+//! checks that nothing is missing at an offset, with the help of `history`, `revision` and `witness`.
 //!
 //! [`Cursor`]: offset::Cursor
 
@@ -182,7 +183,7 @@ async fn begin_with_changes(
             _ => (Offset::of_new_slot(slot::create(server).await?), None),
         },
         (None, _) => {
-            // With a new slot, an earlier one can only be that of a restored server.
+            // If the slot begins at the snapshot, a slot that is found before it must be from a restore.
             slot::remove(server).await?;
             let snapshot = Snapshot::take(server, Some(Purpose::ChangesAndSnapshot)).await?;
             (Offset::of_new_slot(snapshot.lsn), Some(snapshot))

@@ -38,11 +38,11 @@ impl FromStr for Lsn {
 /// What has been turned into records.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Offset {
-    /// All transactions that were committed before this position.
+    /// All transactions that were committed before this position have been read.
     pub lsn: Lsn,
-    /// The beginning of the next one.
+    /// What has been read of the next transaction.
     pub partial: Option<Partial>,
-    /// During a snapshot, only the rows up to here.
+    /// During a snapshot, the topics have only the rows up to here.
     pub cursor: Option<Cursor>,
     /// Where the last transaction ended, for the field `sequence` of events.
     pub last_commit: Option<Lsn>,
@@ -90,11 +90,8 @@ pub struct Place {
 pub struct Cursor {
     /// The OID of the table that was read last.
     pub table: u32,
-    /// The names of the columns by which it is sorted, with the OIDs of their types.
-    pub columns: Vec<(String, u32)>,
-    /// One for each of those columns, if it is known.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub versions: Vec<Version>,
+    /// The columns by which it is sorted.
+    pub columns: Vec<(String, Version)>,
     /// Whether it is sorted by a hash of those columns, since it has no key.
     pub hashed: bool,
     /// The key or hash of the last row.
@@ -102,13 +99,13 @@ pub struct Cursor {
     /// How many rows with this key or hash are in the topic.
     pub count: u64,
     /// The snapshot that read the last row had all transactions with lower ids.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub horizon: Option<u64>,
+    pub horizon: u64,
 }
 
 /// Shows whether a column's values or their order may have changed without a trace in the log.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Version {
+    pub type_oid: u32,
     /// The type and the collation, as in a cast.
     pub sql_type: String,
     /// The transaction that last altered the column.
@@ -121,7 +118,8 @@ impl Version {
     /// `ALTER … TYPE … USING` both alters the column and rewrites the table. Either alone leaves the values as they are.
     pub fn continues(&self, earlier: &Version) -> bool {
         let has_same_file = self.file == earlier.file && self.file != 0;
-        self.sql_type == earlier.sql_type && (self.xmin == earlier.xmin || has_same_file)
+        let has_same_type = self.type_oid == earlier.type_oid && self.sql_type == earlier.sql_type;
+        has_same_type && (self.xmin == earlier.xmin || has_same_file)
     }
 }
 

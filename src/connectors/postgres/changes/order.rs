@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 
 use klamm_connect::{Error, Result};
 
-use super::offset::Cursor;
+use super::offset::{Cursor, Version};
 use super::pgoutput::Cell;
 use super::table::{Column, Definition, Table};
 use crate::postgres::connection::{identifier, literal, Connection};
@@ -47,48 +47,32 @@ impl Order {
 
     /// For the table in which a snapshot was interrupted.
     pub fn resume(definition: &Definition, cursor: &Cursor) -> Result<Order> {
-        let column = |(index, (name, type_oid)): (usize, &(String, u32))| {
-            let earlier = cursor.versions.get(index);
-            let column = definition
-                .columns
-                .iter()
-                .find(|it| it.name == *name && it.data_type.declared.0 == *type_oid);
-            column
-                .filter(|it| earlier.is_none_or(|earlier| it.version.continues(earlier)))
-                .cloned()
-                .ok_or_else(|| changed(definition, &format!("its column {name}")))
+        let column = |(name, earlier): &(String, Version)| {
+            let mut columns = definition.columns.iter();
+            let column = columns.find(|it| it.name == *name && it.version.continues(earlier));
+            (column.cloned()).ok_or_else(|| changed(definition, &format!("its column {name}")))
         };
         Ok(Order {
-            columns: cursor
-                .columns
-                .iter()
-                .enumerate()
-                .map(column)
-                .collect::<Result<_>>()?,
+            columns: cursor.columns.iter().map(column).collect::<Result<_>>()?,
             is_hashed: cursor.hashed,
         })
     }
 
     pub fn cursor(&self, table: u32, key: Vec<String>, count: u64, horizon: u64) -> Cursor {
-        let columns = self
-            .columns
-            .iter()
-            .map(|it| (it.name.clone(), it.data_type.declared.0))
-            .collect();
+        let column = |it: &Column| (it.name.clone(), it.version.clone());
         Cursor {
             table,
-            columns,
-            versions: self.columns.iter().map(|it| it.version.clone()).collect(),
+            columns: self.columns.iter().map(column).collect(),
             hashed: self.is_hashed,
             key,
             count,
-            horizon: Some(horizon),
+            horizon,
         }
     }
 
     /// What the rows are sorted by.
     pub fn expressions(&self) -> Vec<String> {
-        self.of_values(self.columns.iter().map(|it| identifier(&it.name)).collect())
+        self.sort_keys(self.columns.iter().map(|it| identifier(&it.name)).collect())
     }
 
     /// The condition for the rows that haven't been read. With a hash it admits the cursor's own rows too.
@@ -126,7 +110,7 @@ impl Order {
             )),
         };
         let row = self
-            .of_values(self.columns.iter().map(value).collect::<Result<_>>()?)
+            .sort_keys(self.columns.iter().map(value).collect::<Result<_>>()?)
             .join(", ");
         let rows = connection
             .query(&format!(
@@ -146,7 +130,7 @@ impl Order {
         !self.is_hashed
     }
 
-    fn of_values(&self, values: Vec<String>) -> Vec<String> {
+    fn sort_keys(&self, values: Vec<String>) -> Vec<String> {
         match self.is_hashed {
             true => vec![format!(
                 "sha256(textsend(ROW({})::text))",

@@ -9,7 +9,7 @@ use super::options::{Options, PublicationMode, SnapshotMode};
 use super::published::Published;
 use super::revision::Revision;
 use super::server::Server;
-use crate::postgres::connection::{identifier, literal};
+use crate::postgres::connection::{identifier, literal, Row};
 
 /// By their codes in `skipped.operations`, in the order of the columns of `pg_publication`.
 const OPERATIONS: [(&str, &str); 4] = [
@@ -135,21 +135,7 @@ async fn plan(server: &mut Server) -> Result<Option<String>> {
         (PublicationMode::Filtered, Some(row)) if row.flag(0) => {
             Err(Error::fatal(format!("the publication {name} is for all tables, so it can't be filtered: choose another publication.name")))
         }
-        (PublicationMode::Filtered, _) => {
-            let wanted: Vec<_> = captured(options, tables)?.into_iter().filter(|it| it.is_logged).collect();
-            let oids: BTreeSet<u32> = wanted.iter().map(|it| it.oid).collect();
-            if wanted.is_empty() {
-                return Err(Error::fatal("no table matches the include and exclude lists"));
-            } else if oids == existing.iter().filter_map(|row| row.parse(1).ok()).collect() {
-                return Ok(None);
-            }
-            check_identities(options, tables.iter().filter(|it| oids.contains(&it.oid) || it.ancestors.iter().any(|oid| oids.contains(oid))))?;
-            let list = wanted.iter().map(|it| format!("ONLY {}", it.sql_name())).collect::<Vec<_>>().join(", ");
-            Ok(Some(match existing.is_empty() {
-                true => format!("CREATE PUBLICATION {name} FOR TABLE {list} {with}"),
-                false => format!("ALTER PUBLICATION {name} SET TABLE {list}"),
-            }))
-        }
+        (PublicationMode::Filtered, _) => plan_filtered(server, tables, &existing),
         (_, Some(_)) => Ok(None),
         (PublicationMode::AllTables, None) => {
             check_identities(options, tables.iter())?;
@@ -160,6 +146,39 @@ async fn plan(server: &mut Server) -> Result<Option<String>> {
             Err(Error::fatal(format!("the publication {name} doesn't exist, and publication.autocreate.mode is disabled")))
         }
     }
+}
+
+/// The statement that makes the publication equal to the captured tables. `existing` has the OIDs of its tables.
+fn plan_filtered(server: &Server, tables: &[Listed], existing: &[Row]) -> Result<Option<String>> {
+    let (options, name) = (&server.options, identifier(&server.options.publication));
+    let mut wanted = captured(options, tables)?;
+    wanted.retain(|it| it.is_logged);
+    let oids: BTreeSet<u32> = wanted.iter().map(|it| it.oid).collect();
+    let published: BTreeSet<u32> = existing.iter().flat_map(|row| row.parse(1)).collect();
+    if wanted.is_empty() {
+        return Err(Error::fatal(
+            "no table matches the include and exclude lists",
+        ));
+    } else if oids == published {
+        return Ok(None);
+    }
+    check_identities(
+        options,
+        tables
+            .iter()
+            .filter(|it| it.lineage().any(|oid| oids.contains(oid))),
+    )?;
+    let list = Vec::from_iter(wanted.iter().map(|it| format!("ONLY {}", it.sql_name()))).join(", ");
+    if existing.is_empty() {
+        let with = with_clause(options);
+        return Ok(Some(format!(
+            "CREATE PUBLICATION {name} FOR TABLE {list} {with}"
+        )));
+    }
+    if let Some(names) = enumerate(wanted.into_iter().filter(|it| !published.contains(&it.oid))) {
+        server.context.warn(&format!("adding {names} to the publication {name}; only a new snapshot reads their earlier rows"));
+    }
+    Ok(Some(format!("ALTER PUBLICATION {name} SET TABLE {list}")))
 }
 
 /// The tables whose changes are read.

@@ -9,7 +9,7 @@ use super::options::Options;
 use super::table::Definition;
 use crate::postgres::connection::{literal, Connection};
 
-/// By OID. It has either a partitioned table or its partitions.
+/// The published tables by OID. A partitioned table and its partitions are never both among them.
 #[derive(Default)]
 pub struct Published(HashMap<u32, Part>);
 
@@ -103,7 +103,7 @@ impl Published {
             let rest = definition.columns.iter().map(|it| it.name.clone());
             definition.key = rest.filter(|it| definition.identity.contains(it)).collect();
         }
-        // A part of it doesn't tell rows apart.
+        // Only the whole identity tells rows apart.
         if !is_whole(&definition.identity) {
             definition.identity.clear();
         }

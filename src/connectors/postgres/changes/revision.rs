@@ -75,13 +75,7 @@ impl Revision {
                 lost.insert(table.oid);
             }
         }
-        let is_lost = |table: &&Listed| {
-            table
-                .ancestors
-                .iter()
-                .chain([&table.oid])
-                .any(|it| lost.contains(it))
-        };
+        let is_lost = |table: &&Listed| table.lineage().any(|it| lost.contains(it));
         let captured = publication::captured(&server.options, &tables)?;
         Ok(catalog::enumerate(captured.into_iter().filter(is_lost)))
     }

@@ -50,7 +50,7 @@ struct Reading {
 }
 
 impl Snapshot {
-    /// Only with a new slot is its position exact.
+    /// Its position in the log is exact only if it creates a slot.
     pub async fn take(server: &mut Server, slot: Option<Purpose>) -> Result<Snapshot> {
         let options = server.options.clone();
         let mut session = server.session().await?;
@@ -96,7 +96,7 @@ impl Snapshot {
             chosen.map(Listed::root).collect()
         };
         let half_read = &roots(u32::le) & &roots(u32::ge);
-        let (horizon, next) = (cursor.horizon.unwrap_or(0), self.xid);
+        let (horizon, next) = (cursor.horizon, self.xid);
         let mut tables = self.tables.clone();
         tables.retain(|it| half_read.contains(&it.root()));
         for table in &tables {

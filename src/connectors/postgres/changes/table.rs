@@ -216,7 +216,12 @@ impl Table {
             );
             let value = match cells.get(*index) {
                 Some(Cell::Text(text)) => codec.parse(text),
-                Some(Cell::Unchanged) => codec.placeholder(&self.options.modes),
+                Some(Cell::Unchanged) => match codec.placeholder(&self.options.modes) {
+                    None if self.options.on_bad_row == OnFailure::Fail => {
+                        return Err(self.without_placeholder(*index))
+                    }
+                    placeholder => placeholder,
+                },
                 _ if self.definition.columns[*index].is_nullable => Some(Value::Null),
                 _ => Some(schema.default().unwrap_or(&codec.zero).clone()),
             };
@@ -226,6 +231,14 @@ impl Table {
             });
         }
         Ok(values)
+    }
+
+    fn without_placeholder(&self, index: usize) -> Error {
+        Error::fatal(format!(
+            "the log lacks an unchanged large value of {}.{}, whose type has no placeholder: give the table REPLICA IDENTITY FULL, \
+             and reset the connector's offsets to take a new snapshot; event.processing.failure.handling.mode=warn writes null",
+            self.full_name, self.definition.columns[index].name
+        ))
     }
 
     fn unconvertible(&mut self, index: usize, warnings: &mut Vec<String>) -> Result<Value> {

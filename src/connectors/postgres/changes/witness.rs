@@ -32,7 +32,8 @@ impl Witness {
         Witness { from, stamp: None }
     }
 
-    /// For a slot that was created at this position. Only an older slot could repeat the witness, and none will.
+    /// For a slot that was created at this position. No transaction has this stamp, so the replay fails if the slot
+    /// turns out to be older, as it is on a restored server.
     pub fn of_new_slot(start: Lsn) -> Witness {
         Witness {
             from: Lsn(start.0 - 1),

@@ -8,6 +8,7 @@ use super::names::{Naming, TableName};
 use super::placeholder::Placeholder;
 use super::url;
 use crate::postgres::connection::Endpoint;
+use crate::postgres::markers;
 
 #[rustfmt::skip]
 pub const KEYS: &[Key] = &[
@@ -40,7 +41,7 @@ pub const KEYS: &[Key] = &[
 
     // Values
     Key::boolean("replace.null.with.default", "Whether null becomes its field's default. If not set, only where the column can't be null."),
-    Key::string("unavailable.value.placeholder", "What Debezium sends for a large value that hasn't changed. If empty, nothing is taken for it.").default("__debezium_unavailable_value"),
+    Key::string("unavailable.value.placeholder", "What Debezium sends for a large value that hasn't changed. If empty, all values are written as they are.").default("__debezium_unavailable_value"),
     Key::string("db.timezone", "The zone in which timestamps are written to columns that have none.").default("UTC"),
     Key::list("timestamp.fields.list", "Fields whose integers or strings are timestamps."),
     Key::choice("timestamp.precision.mode", &["microseconds", "nanoseconds"], "The unit of those integers.").default("microseconds"),
@@ -97,6 +98,7 @@ impl Options {
             let message = "must be kafka, record_key or record_value unless insert.mode is insert";
             return Err(ConfigError::new("pk.mode", message));
         }
+        let placeholder = markers::placeholder(settings)?;
         Ok(Options {
             endpoint,
             offsets_table: (naming.configured(settings.text("klamm.offsets.table")))
@@ -109,7 +111,7 @@ impl Options {
             adds_columns: settings.boolean("auto.evolve"),
             batch_size: settings.integer::<usize>("batch.size").max(1),
             replaces_null: settings.text("replace.null.with.default").parse().ok(),
-            placeholder: (settings.get("unavailable.value.placeholder")).map(Placeholder::new),
+            placeholder: (!placeholder.is_empty()).then(|| Placeholder::new(placeholder)),
             zone: crate::zone::configured(settings, "db.timezone")?,
             hides_values: settings.boolean("trim.sensitive.log"),
         })

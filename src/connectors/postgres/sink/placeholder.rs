@@ -2,9 +2,9 @@
 
 use base64::prelude::{Engine, BASE64_STANDARD, BASE64_URL_SAFE};
 use klamm_connect::{Error, Value};
-use md5::{Digest, Md5};
 
 use super::types::Meaning;
+use crate::postgres::markers::placeholder_uuid;
 
 /// Recognises the forms that it takes in the various types.
 pub struct Placeholder {
@@ -14,9 +14,7 @@ pub struct Placeholder {
 }
 
 impl Placeholder {
-    pub fn new(configured: &str) -> Placeholder {
-        let decoded = (configured.strip_prefix("hex:")).and_then(|it| hex::decode(it).ok());
-        let bytes = decoded.unwrap_or_else(|| configured.into());
+    pub fn new(bytes: Vec<u8>) -> Placeholder {
         let text = String::from_utf8_lossy(&bytes).into_owned();
         let texts = [
             serde_json::json!({ &text: &text }).to_string(),
@@ -24,9 +22,7 @@ impl Placeholder {
             hex::encode(&bytes),
             BASE64_STANDARD.encode(&bytes),
             BASE64_URL_SAFE.encode(&bytes),
-            uuid::Builder::from_md5_bytes(Md5::digest(&bytes).into())
-                .into_uuid()
-                .to_string(),
+            placeholder_uuid(&bytes),
         ];
         Placeholder { bytes, texts }
     }

@@ -11,7 +11,7 @@ const PADDING_MAX: usize = 65_536;
 /// A row's text can be many times as large as its record.
 const ROW_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// Adds a text to the size of a row or of a part of it, and fails if that is too large.
+/// Adds the text's length to a running total, and fails if that exceeds the limit of a row.
 pub fn count_bytes(total: &mut usize, text: Option<&str>) -> Result<()> {
     *total += text.map_or(0, str::len);
     match *total <= ROW_BYTES_MAX {

@@ -5,6 +5,7 @@ use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
 
 use super::types::Unit;
+use crate::postgres::markers::{INFINITE_DAYS, INFINITE_MILLIS};
 
 const SECOND_NS: i128 = 1_000_000_000;
 const DAY_NS: i128 = 86_400 * SECOND_NS;
@@ -13,12 +14,8 @@ const CYCLE_DAYS: i64 = 146_097;
 
 /// PostgreSQL's last year. Debezium has infinity as a date far beyond it.
 const YEAR_MAX: i64 = 5_874_897;
-/// Debezium's numbers for infinite dates. The second is the positive one after an overflow.
-const INFINITE_DAYS: [i64; 2] = [2_146_033_979, -2_147_472_692];
-const MINUS_INFINITE_DAYS: i64 = -2_147_472_691;
-/// Debezium's numbers for infinite timestamps. It has them as they are in any unit, or converted from microseconds.
-const INFINITE: i64 = 9_223_372_036_825_200_000;
-const MINUS_INFINITE: i64 = -9_223_372_036_832_400_000;
+/// Debezium sometimes has this for the date `infinity`, after an overflow.
+const OVERFLOWED_INFINITE_DAYS: i64 = -2_147_472_692;
 
 fn nanoseconds(number: i64, unit: Unit) -> i128 {
     let factor = match unit {
@@ -31,8 +28,8 @@ fn nanoseconds(number: i64, unit: Unit) -> i128 {
 
 pub fn day(days: i64) -> String {
     match days {
-        _ if INFINITE_DAYS.contains(&days) => "infinity".into(),
-        MINUS_INFINITE_DAYS => "-infinity".into(),
+        _ if days == INFINITE_DAYS[0] || days == OVERFLOWED_INFINITE_DAYS => "infinity".into(),
+        _ if days == INFINITE_DAYS[1] => "-infinity".into(),
         _ => dated(days, ""),
     }
 }
@@ -45,10 +42,12 @@ pub fn clock(number: i64, unit: Unit) -> String {
 /// The local time in a zone, with its offset. A column without a time zone ignores the offset.
 pub fn timestamp(number: i64, unit: Unit, zone: &TimeZone) -> String {
     let ns = nanoseconds(number, unit);
-    if number >= INFINITE || ns >= nanoseconds(INFINITE, Unit::Micros) {
+    // Debezium has these numbers in any unit, or converts them as if they were microseconds.
+    let [latest, earliest] = INFINITE_MILLIS;
+    if number >= latest || ns >= nanoseconds(latest, Unit::Micros) {
         return "infinity".into();
     }
-    if number <= MINUS_INFINITE || ns <= nanoseconds(MINUS_INFINITE, Unit::Micros) {
+    if number <= earliest || ns <= nanoseconds(earliest, Unit::Micros) {
         return "-infinity".into();
     }
     let offset = Timestamp::from_nanosecond(ns).map_or(0, |it| zone.to_offset(it).seconds());

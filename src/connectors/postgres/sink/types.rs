@@ -125,7 +125,7 @@ pub fn bit_count(schema: &Schema) -> Option<usize> {
     count.filter(|count| (1..=BITS_MAX).contains(count))
 }
 
-/// What the text of a value depends on in the type of its column.
+/// The traits of a column's type that decide how a value is written.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Target {
     /// What the column holds, or its elements if it is an array.

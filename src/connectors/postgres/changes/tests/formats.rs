@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde_json::json;
 
-use super::super::offset::{Cursor, Lsn};
+use super::super::offset::Lsn;
 use super::super::pgoutput::{decode, Cell, Change, Message, OldRow};
 use super::super::position::Position;
 use super::*;
@@ -63,24 +63,16 @@ fn a_restart_anywhere_in_a_transaction_repeats_and_skips_nothing() {
 fn an_offset_within_a_snapshot_keeps_its_form() {
     let stored = json!({
         "lsn": 90, "lsn_proc": 90, "messageType": "COMMIT", "ts_usec": 1, "snapshot": "INITIAL", "snapshot_completed": false,
-        "snapshot_cursor": r#"{"table":16390,"columns":[["id",23]],"hashed":false,"key":["7"],"count":1}"#,
+        "snapshot_cursor": concat!(
+            r#"{"table":16390,"columns":[["id",{"type_oid":23,"sql_type":"integer","xmin":700,"file":16390}]],"#,
+            r#""hashed":false,"key":["7"],"count":1,"horizon":710}"#,
+        ),
+        "system_id": "77", "timeline": 2, "publication": "16400/705 16390:16401", "witness_lsn": 80, "witness": 1,
     });
-    let cursor = Cursor {
-        table: 16390,
-        columns: vec![("id".into(), 23)],
-        versions: Vec::new(),
-        hashed: false,
-        key: vec!["7".into()],
-        count: 1,
-        horizon: None,
-    };
-    let offset = Offset {
-        cursor: Some(cursor),
-        time_us: 1,
-        ..Offset::at(Lsn(90))
+    let Ok(Stored::Resumable(offset)) = parse(stored.clone()) else {
+        panic!("it can't be resumed");
     };
     assert_eq!(json!(offset.to_properties()), stored);
-    assert_eq!(parse(stored), Ok(Stored::Resumable(offset)));
 }
 
 #[test]

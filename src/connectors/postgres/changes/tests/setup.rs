@@ -96,6 +96,7 @@ async fn a_filtered_publication_follows_the_config_with_few_rights() {
     assert!(task.has_warned("doesn't have public.b"));
     task.set("publication.autocreate.mode", "filtered");
     task.step().await;
+    assert!(task.has_warned("adding public.b"));
     assert_eq!(
         server.sql("SELECT tablename FROM pg_publication_tables ORDER BY 1"),
         "a\nb"

@@ -80,3 +80,17 @@ async fn nothing_is_replaced_silently() {
     assert!(task.has_warned("has no usable key"));
     assert_eq!(task.summary(), ["r 1", "u 1", "c 2"]);
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn an_unchanged_value_without_a_placeholder_doesnt_become_null() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE items (id int PRIMARY KEY, n int, flags bool[]); ALTER TABLE items ALTER flags SET STORAGE EXTERNAL;
+         INSERT INTO items VALUES (1, 1, array_fill(true, '{9000}'))",
+    );
+    let mut task = Task::new(&server, &[]);
+    task.step().await;
+    server.sql("UPDATE items SET n = 2");
+    task.assert_fails("public.items.flags").await;
+}

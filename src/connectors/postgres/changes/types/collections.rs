@@ -1,8 +1,8 @@
 //! Arrays, `hstore` and pgvector's vectors.
 
-use klamm_connect::{java, Field, Schema, Struct, Text, Type, Value};
+use klamm_connect::{java, Field, Schema, Text, Type, Value};
 
-use super::{semantic, Codec, DataType};
+use super::{semantic, structure, Codec, DataType};
 
 pub fn array(element: Codec, data_type: &DataType) -> Codec {
     let (has_required_elements, delimiter) =
@@ -95,20 +95,13 @@ pub fn hstore_json() -> Codec {
 
 /// From `[1,2.5]`.
 pub fn vector(name: &str, number: Codec) -> Codec {
-    Codec::new(
-        semantic(Type::Array(number.schema.clone()), name),
-        "[]",
-        move |text| {
-            let numbers = text
-                .strip_prefix('[')?
-                .strip_suffix(']')?
-                .split_terminator(',');
-            numbers
-                .map(|it| number.parse(&text.slice_ref(it)))
-                .collect::<Option<_>>()
-                .map(Value::Array)
-        },
-    )
+    let schema = semantic(Type::Array(number.schema.clone()), name);
+    Codec::new(schema, "[]", move |text| {
+        let list = text.strip_prefix('[')?.strip_suffix(']')?;
+        let parse = |it| number.parse(&text.slice_ref(it));
+        let values: Option<_> = list.split_terminator(',').map(parse).collect();
+        values.map(Value::Array)
+    })
 }
 
 /// From `{1:1.5,3:2}/25`.
@@ -138,12 +131,7 @@ pub fn sparse_vector() -> Codec {
             .collect::<Option<_>>()?;
         let capacity = entries.len();
         java::hash_map_order_with_capacity(&mut entries, capacity);
-        Some(
-            Struct::new(
-                &schema,
-                vec![Value::Int16(dimensions.parse().ok()?), Value::Map(entries)],
-            )
-            .into(),
-        )
+        let dimensions = Value::Int16(dimensions.parse().ok()?);
+        Some(structure(&schema, [dimensions, Value::Map(entries)]))
     })
 }

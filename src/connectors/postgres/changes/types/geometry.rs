@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use klamm_connect::{Field, Schema, Struct, Type, Value};
 
-use super::{semantic, Codec};
+use super::{semantic, structure, Codec};
 
 const LITTLE_ENDIAN: u8 = 1;
 const POINT: u32 = 1;
@@ -23,41 +23,25 @@ pub fn codec(name: &str) -> Option<Codec> {
         }
         "circle" => {
             let center = point_schema();
-            let schema = shape(
-                "Circle",
-                "Geometry (CIRCLE)",
-                vec![Field::new("center", center.clone()), double("radius")],
-            )
-            .optional();
+            let fields = vec![Field::new("center", center.clone()), double("radius")];
+            let schema = shape("Circle", "Geometry (CIRCLE)", fields).optional();
             Codec::new(schema.clone(), "<(0,0),0>", move |text| {
                 let [x, y, radius] = *numbers(text)?.first_chunk()?;
-                Some(Struct::new(&schema, vec![point(&center, &[x, y]), radius.into()]).into())
+                Some(structure(&schema, [point(&center, &[x, y]), radius.into()]))
             })
         }
         "line" => {
-            let schema = shape(
-                "Line",
-                "Geometry (LINE)",
-                ["a", "b", "c"].map(double).into(),
-            )
-            .optional();
+            let fields = ["a", "b", "c"].map(double).into();
+            let schema = shape("Line", "Geometry (LINE)", fields).optional();
             Codec::new(schema.clone(), "{0,1,0}", move |text| {
-                Some(
-                    Struct::new(
-                        &schema,
-                        numbers(text)?.first_chunk::<3>()?.map(Value::from).into(),
-                    )
-                    .into(),
-                )
+                let coefficients = numbers(text)?.first_chunk::<3>()?.map(Value::from);
+                Some(structure(&schema, coefficients))
             })
         }
         "box" => figure("box", "(0,0),(1,1)", |numbers| {
             let [x1, y1, x2, y2] = *numbers.first_chunk()?;
-            Some(wkb(
-                POLYGON,
-                &[1, 5],
-                &[x1, y1, x1, y2, x2, y2, x2, y1, x1, y1],
-            ))
+            let ring = [x1, y1, x1, y2, x2, y2, x2, y1, x1, y1];
+            Some(wkb(POLYGON, &[1, 5], &ring))
         }),
         "lseg" => figure("lseg", "(0,0),(1,0)", line_string),
         "path" => figure("path", "0,0,1,0", line_string),
@@ -68,14 +52,10 @@ pub fn codec(name: &str) -> Option<Codec> {
             Some(wkb(POLYGON, &[1, ring.len() as u32 / 2], &ring))
         }),
         "geometry" => postgis(geometry_schema()),
-        "geography" => postgis(
-            shape(
-                "Geography",
-                "Geography",
-                vec![Field::new("wkb", Schema::of(Type::Bytes)), srid()],
-            )
-            .optional(),
-        ),
+        "geography" => {
+            let fields = vec![Field::new("wkb", Schema::of(Type::Bytes)), srid()];
+            postgis(shape("Geography", "Geography", fields).optional())
+        }
         _ => return None,
     })
 }
@@ -93,24 +73,14 @@ fn srid() -> Field {
 }
 
 fn point_schema() -> Schema {
-    shape(
-        "Point",
-        "Geometry (POINT)",
-        vec![
-            double("x"),
-            double("y"),
-            Field::new("wkb", Schema::of(Type::Bytes).optional()),
-            srid(),
-        ],
-    )
+    let wkb = Field::new("wkb", Schema::of(Type::Bytes).optional());
+    let fields = vec![double("x"), double("y"), wkb, srid()];
+    shape("Point", "Geometry (POINT)", fields)
 }
 
 fn geometry_schema() -> Schema {
-    let extensions = Schema::of(Type::Map(
-        Schema::of(Type::String),
-        Schema::of(Type::String),
-    ))
-    .optional();
+    let string = Schema::of(Type::String);
+    let extensions = Schema::of(Type::Map(string.clone(), string)).optional();
     let fields = vec![
         Field::new("wkb", Schema::of(Type::Bytes)),
         srid(),
@@ -121,24 +91,16 @@ fn geometry_schema() -> Schema {
         .optional()
 }
 
-fn point(schema: &Schema, [x, y]: &[f64; 2]) -> Value {
-    Struct::new(
-        schema,
-        vec![
-            (*x).into(),
-            (*y).into(),
-            wkb(POINT, &[], &[*x, *y]).into(),
-            Value::Null,
-        ],
-    )
-    .into()
+fn point(schema: &Schema, &[x, y]: &[f64; 2]) -> Value {
+    let wkb = wkb(POINT, &[], &[x, y]);
+    structure(schema, [x.into(), y.into(), wkb.into(), Value::Null])
 }
 
 fn line_string(numbers: Vec<f64>) -> Option<Bytes> {
     Some(wkb(LINE_STRING, &[numbers.len() as u32 / 2], &numbers))
 }
 
-/// A type that `extensions` names, since WKB has none like it.
+/// A type that WKB lacks. It becomes the nearest shape, with its own name in the field `extensions`.
 fn figure(name: &'static str, zero: &'static str, to_wkb: fn(Vec<f64>) -> Option<Bytes>) -> Codec {
     let schema = geometry_schema();
     Codec::new(schema.clone(), zero, move |text| {
@@ -146,17 +108,8 @@ fn figure(name: &'static str, zero: &'static str, to_wkb: fn(Vec<f64>) -> Option
         if name == "path" && text.starts_with(['(', '[']) {
             extensions.push(("closed".into(), text.starts_with('(').to_string().into()));
         }
-        Some(
-            Struct::new(
-                &schema,
-                vec![
-                    to_wkb(numbers(text)?)?.into(),
-                    Value::Null,
-                    Value::Map(extensions),
-                ],
-            )
-            .into(),
-        )
+        let (wkb, extensions) = (to_wkb(numbers(text)?)?, Value::Map(extensions));
+        Some(structure(&schema, [wkb.into(), Value::Null, extensions]))
     })
 }
 
@@ -178,24 +131,15 @@ fn postgis(schema: Schema) -> Codec {
 }
 
 fn numbers(text: &str) -> Option<Vec<f64>> {
-    text.split(',')
-        .map(|number| {
-            number
-                .trim_matches(['(', ')', '[', ']', '<', '>', '{', '}'])
-                .parse()
-                .ok()
-        })
-        .collect()
+    const BRACKETS: [char; 8] = ['(', ')', '[', ']', '<', '>', '{', '}'];
+    let numbers = text.split(',').map(|it| it.trim_matches(BRACKETS));
+    numbers.map(|it| it.parse().ok()).collect()
 }
 
 fn wkb(kind: u32, counts: &[u32], coordinates: &[f64]) -> Bytes {
     let mut bytes = vec![LITTLE_ENDIAN];
-    bytes.extend(
-        [kind]
-            .iter()
-            .chain(counts)
-            .flat_map(|word| word.to_le_bytes()),
-    );
+    bytes.extend(kind.to_le_bytes());
+    bytes.extend(counts.iter().flat_map(|count| count.to_le_bytes()));
     bytes.extend(coordinates.iter().flat_map(|number| number.to_le_bytes()));
     bytes.into()
 }

@@ -10,8 +10,9 @@ mod temporal;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use base64::Engine;
 use bytes::Bytes;
-use klamm_connect::{ConfigError, Schema, Settings, Text, Type, Value};
+use klamm_connect::{ConfigError, Schema, Settings, Struct, Text, Type, Value};
 
+use crate::postgres::markers;
 pub use defaults::default;
 use numeric::DecimalMode;
 use temporal::TimeMode;
@@ -43,7 +44,7 @@ pub struct DataType {
     pub is_array_of_domain: bool,
     /// Whether an array has had a null, although Debezium's schema for it allows none.
     pub has_null_elements: bool,
-    /// Those of an enum.
+    /// The labels, if it is an enum.
     pub labels: Option<Vec<String>>,
 }
 
@@ -80,7 +81,7 @@ impl DataType {
         has_first_null || !unknown.is_empty()
     }
 
-    /// Between the elements of an array.
+    /// What separates the elements of an array.
     fn delimiter(&self) -> char {
         match self.name.as_str() {
             "box" => ';',
@@ -89,7 +90,7 @@ impl DataType {
         }
     }
 
-    /// Debezium's arrays allow null, except those of the types that it knows least.
+    /// Debezium's arrays allow null, except arrays of domains and of types that users have defined.
     fn has_required_elements(&self) -> bool {
         self.is_array
             && !self.has_null_elements
@@ -111,16 +112,6 @@ pub struct Modes {
 
 impl Modes {
     pub fn new(settings: &Settings) -> Result<Modes, ConfigError> {
-        const PLACEHOLDER: &str = "unavailable.value.placeholder";
-        let placeholder = match settings.text(PLACEHOLDER).strip_prefix("hex:") {
-            Some(digits) => hex::decode(digits).map_err(|_| {
-                ConfigError::new(
-                    PLACEHOLDER,
-                    "hex: must be followed by pairs of hexadecimal digits",
-                )
-            })?,
-            None => settings.text(PLACEHOLDER).into(),
-        };
         Ok(Modes {
             binary: match settings.text("binary.handling.mode") {
                 "base64" => BinaryMode::Base64,
@@ -134,7 +125,7 @@ impl Modes {
             has_interval_strings: settings.text("interval.handling.mode") == "string",
             has_hstore_maps: settings.text("hstore.handling.mode") == "map",
             includes_unknown: settings.boolean("include.unknown.datatypes"),
-            placeholder: placeholder.into(),
+            placeholder: markers::placeholder(settings)?.into(),
         })
     }
 }
@@ -267,6 +258,10 @@ fn semantic(kind: Type, name: &str) -> Schema {
     Schema::of(kind)
         .with_name(format!("io.debezium.{name}"))
         .with_version(1)
+}
+
+fn structure<const N: usize>(schema: &Schema, values: [Value; N]) -> Value {
+    Struct::new(schema, values.into()).into()
 }
 
 /// `allowed` has commas between the labels.

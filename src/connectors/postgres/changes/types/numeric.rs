@@ -1,9 +1,9 @@
 //! `numeric`, `money` and strings of bits.
 
 use bytes::Bytes;
-use klamm_connect::{Decimal, Field, Schema, Struct, Text, Type, Value};
+use klamm_connect::{Decimal, Field, Schema, Text, Type, Value};
 
-use super::{number, semantic, Codec};
+use super::{number, semantic, structure, Codec};
 
 /// What a type's modifier adds to its precision and scale.
 const MODIFIER_BIAS: i32 = 4;
@@ -69,13 +69,8 @@ fn variable_scale() -> Codec {
             text
         };
         let number = decimal(shortest, None)?;
-        Some(
-            Struct::new(
-                &schema,
-                vec![number.scale().into(), Bytes::from(number.to_bytes()).into()],
-            )
-            .into(),
-        )
+        let unscaled = Bytes::from(number.to_bytes()).into();
+        Some(structure(&schema, [number.scale().into(), unscaled]))
     })
 }
 
@@ -109,21 +104,10 @@ fn decimal(text: &str, scale: Option<i32>) -> Option<Decimal> {
 /// The symbol and the separators depend on the server's locale, so only the digits and the sign are read.
 pub fn money(locale_scale: i32, scale: i32, mode: DecimalMode) -> Codec {
     let amount = move |text: &Text| {
-        let magnitude: i128 = text
-            .chars()
-            .filter(char::is_ascii_digit)
-            .collect::<String>()
-            .parse()
-            .ok()?;
-        Decimal::new(
-            if text.contains(['-', '(', '−']) {
-                -magnitude
-            } else {
-                magnitude
-            },
-            locale_scale,
-        )
-        .ok()
+        let digits: String = text.chars().filter(char::is_ascii_digit).collect();
+        let is_negative = text.contains(['-', '(', '−']);
+        let unscaled = digits.parse::<i128>().ok()? * if is_negative { -1 } else { 1 };
+        Decimal::new(unscaled, locale_scale).ok()
     };
     match mode {
         DecimalMode::Precise => Codec::new(Schema::decimal(scale), "0", move |text| {
@@ -146,19 +130,10 @@ pub fn bits(length: i32) -> Codec {
         });
     }
     let length = if length < 0 { i32::MAX } else { length };
-    Codec::new(
-        semantic(Type::Bytes, "data.Bits").with_parameter("length", length.to_string()),
-        "",
-        |text| {
-            let byte = |bits: &[u8]| bits.iter().fold(0, |byte, bit| byte << 1 | bit & 1);
-            Some(
-                text.trim_start_matches('0')
-                    .as_bytes()
-                    .rchunks(8)
-                    .map(byte)
-                    .collect::<Bytes>()
-                    .into(),
-            )
-        },
-    )
+    let schema = semantic(Type::Bytes, "data.Bits").with_parameter("length", length.to_string());
+    Codec::new(schema, "", |text| {
+        let byte = |bits: &[u8]| bits.iter().fold(0, |byte, bit| byte << 1 | bit & 1);
+        let bits = text.trim_start_matches('0').as_bytes();
+        Some(bits.rchunks(8).map(byte).collect::<Bytes>().into())
+    })
 }

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use klamm_connect::{logical, Decimal, Schema, Struct, Type, Value};
-use md5::{Digest, Md5};
 
 use super::{Codec, Modes};
+use crate::postgres::markers::placeholder_uuid;
 
 impl Codec {
     /// `unavailable.value.placeholder` in a form that fits the schema. Null would be taken for the column's new value.
@@ -21,12 +21,7 @@ impl Codec {
 
 fn placeholder(schema: &Schema, bytes: &Bytes) -> Option<Value> {
     Some(match (schema.kind(), schema.name()) {
-        (_, Some("io.debezium.data.Uuid")) => {
-            uuid::Builder::from_md5_bytes(Md5::digest(bytes).into())
-                .into_uuid()
-                .to_string()
-                .into()
-        }
+        (_, Some("io.debezium.data.Uuid")) => placeholder_uuid(bytes).into(),
         (_, Some(logical::DECIMAL)) => {
             Decimal::from_bytes(bytes, schema.parameter(logical::SCALE)?.parse().ok()?)
                 .ok()?
@@ -49,14 +44,8 @@ fn placeholder(schema: &Schema, bytes: &Bytes) -> Option<Value> {
                 true => Some(Value::Null),
                 false => placeholder(schema, bytes).or_else(|| number(schema, 0)),
             };
-            Struct::new(
-                schema,
-                fields
-                    .iter()
-                    .map(|field| value(&field.schema))
-                    .collect::<Option<_>>()?,
-            )
-            .into()
+            let values = fields.iter().map(|field| value(&field.schema));
+            Struct::new(schema, values.collect::<Option<_>>()?).into()
         }
         _ => return None,
     })

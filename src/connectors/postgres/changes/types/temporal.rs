@@ -3,17 +3,16 @@
 use klamm_connect::{Schema, Type, Value};
 
 use super::{semantic, Codec};
+use crate::postgres::markers::{INFINITE_DAYS, INFINITE_MILLIS};
 
 const MICROS_PER_SECOND: i64 = 1_000_000;
+const MICROS_PER_MINUTE: i64 = 60 * MICROS_PER_SECOND;
 const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
 const DIGITS_MAX: usize = 6;
 /// The Gregorian calendar repeats after 400 years. Its cycles begin on 1 March of year 0, this many days before 1970.
 const DAYS_PER_CYCLE: i64 = 146_097;
 const DAYS_BEFORE_1970: i64 = 719_468;
 const DAYS_PER_MONTH: f64 = 365.25 / 12.0;
-/// What Debezium has for `infinity` and `-infinity`.
-const INFINITE_DAYS: [i64; 2] = [2_146_033_979, -2_147_472_691];
-const INFINITE_MILLIS: [i64; 2] = [9_223_372_036_825_200_000, -9_223_372_036_832_400_000];
 
 #[derive(Clone, Copy)]
 pub enum TimeMode {
@@ -75,23 +74,15 @@ pub fn time(precision: i32, mode: TimeMode) -> Codec {
 
 /// In UTC.
 pub fn zoned_time() -> Codec {
-    Codec::new(
-        semantic(Type::String, "time.ZonedTime"),
-        "00:00:00+00",
-        |text| {
-            let (time, zone) = str::split_at(text, text.find(['+', '-'])?);
-            let (time, ahead) = (
-                parse_time(time)?,
-                parse_time(&zone[1..])? * if zone.starts_with('-') { -1 } else { 1 },
-            );
-            let utc = if ahead == 0 {
-                time
-            } else {
-                (time - ahead).rem_euclid(MICROS_PER_DAY)
-            };
-            Some(format!("{}Z", write_time(utc, 0)).into())
-        },
-    )
+    let schema = semantic(Type::String, "time.ZonedTime");
+    Codec::new(schema, "00:00:00+00", |text| {
+        let (time, zone) = str::split_at(text, text.find(['+', '-'])?);
+        let utc = match (parse_time(time)?, parse_signed_time(zone)?) {
+            (time, 0) => time,
+            (time, ahead) => (time - ahead).rem_euclid(MICROS_PER_DAY),
+        };
+        Some(format!("{}Z", write_time(utc, 0)).into())
+    })
 }
 
 pub fn timestamp(precision: i32, mode: TimeMode) -> Codec {
@@ -128,79 +119,56 @@ pub fn timestamp(precision: i32, mode: TimeMode) -> Codec {
 
 fn iso_timestamp() -> Codec {
     const MILLIS_PER_DAY: i64 = MICROS_PER_DAY / 1000;
-    Codec::new(
-        semantic(Type::String, "time.IsoTimestamp"),
-        "1970-01-01",
-        |text| {
-            let infinite = infinite(text, INFINITE_MILLIS).map(|it| {
-                (
-                    it.div_euclid(MILLIS_PER_DAY),
-                    it.rem_euclid(MILLIS_PER_DAY) * 1000,
-                )
-            });
-            Some(write_timestamp(
-                infinite.or_else(|| parse_timestamp(text))?,
-                0,
-            ))
-        },
-    )
+    let split = |ms: i64| {
+        (
+            ms.div_euclid(MILLIS_PER_DAY),
+            ms.rem_euclid(MILLIS_PER_DAY) * 1000,
+        )
+    };
+    let schema = semantic(Type::String, "time.IsoTimestamp");
+    Codec::new(schema, "1970-01-01", move |text| {
+        let infinite = infinite(text, INFINITE_MILLIS).map(split);
+        let timestamp = infinite.or_else(|| parse_timestamp(text))?;
+        Some(write_timestamp(timestamp, 0))
+    })
 }
 
 /// In UTC, with as many digits after the point as the column has.
 pub fn zoned_timestamp(precision: i32) -> Codec {
-    let digits = usize::try_from(precision)
-        .unwrap_or(DIGITS_MAX)
-        .min(DIGITS_MAX);
-    let codec = Codec::new(
-        semantic(Type::String, "time.ZonedTimestamp"),
-        "",
-        move |text| match text.ends_with("infinity") {
-            true => Some(text.clone().into()),
-            false => Some(write_timestamp(parse_timestamp(text)?, digits)),
-        },
-    );
-    Codec {
-        zero: write_timestamp((0, 0), 0),
-        ..codec
-    }
+    let digits = usize::try_from(precision).map_or(DIGITS_MAX, |it| it.min(DIGITS_MAX));
+    let schema = semantic(Type::String, "time.ZonedTimestamp");
+    let codec = Codec::new(schema, "", move |text| match text.ends_with("infinity") {
+        true => Some(text.clone().into()),
+        false => Some(write_timestamp(parse_timestamp(text)?, digits)),
+    });
+    let zero = write_timestamp((0, 0), 0);
+    Codec { zero, ..codec }
 }
 
 /// A month counts as a twelfth of 365¼ days. The arithmetic is Debezium's, so that it rounds alike.
 pub fn interval_micros() -> Codec {
-    Codec::new(
-        semantic(Type::Int64, "time.MicroDuration"),
-        "00:00:00",
-        |text| {
-            let [years, months, days, hours, minutes, micros] = parse_interval(text)?;
-            let days = (years * 12 + months) as f64 * DAYS_PER_MONTH + days as f64;
-            let seconds =
-                (micros / MICROS_PER_SECOND) as f64 + (micros % MICROS_PER_SECOND) as f64 / 1e6;
-            let total =
-                (((days * 24.0 + hours as f64) * 60.0 + minutes as f64) * 60.0 + seconds) * 1e6;
-            (total.abs() < i64::MAX as f64).then(|| (total as i64).into())
-        },
-    )
+    let schema = semantic(Type::Int64, "time.MicroDuration");
+    Codec::new(schema, "00:00:00", |text| {
+        let [years, months, days, hours, minutes, micros] = parse_interval(text)?;
+        let days = (years * 12 + months) as f64 * DAYS_PER_MONTH + days as f64;
+        let seconds =
+            (micros / MICROS_PER_SECOND) as f64 + (micros % MICROS_PER_SECOND) as f64 / 1e6;
+        let total = (((days * 24.0 + hours as f64) * 60.0 + minutes as f64) * 60.0 + seconds) * 1e6;
+        (total.abs() < i64::MAX as f64).then(|| (total as i64).into())
+    })
 }
 
 pub fn interval_string() -> Codec {
-    Codec::new(
-        semantic(Type::String, "time.Interval"),
-        "00:00:00",
-        |text| {
-            let [years, months, days, hours, minutes, micros] = parse_interval(text)?;
-            let (sign, seconds) = (
-                if micros < 0 { "-" } else { "" },
-                micros.abs() / MICROS_PER_SECOND,
-            );
-            Some(
-                format!(
-                    "P{years}Y{months}M{days}DT{hours}H{minutes}M{sign}{seconds}{}S",
-                    write_fraction(micros.abs(), 0)
-                )
-                .into(),
-            )
-        },
-    )
+    let schema = semantic(Type::String, "time.Interval");
+    Codec::new(schema, "00:00:00", |text| {
+        let [years, months, days, hours, minutes, micros] = parse_interval(text)?;
+        let sign = if micros < 0 { "-" } else { "" };
+        let (whole, fraction) = (
+            micros.abs() / MICROS_PER_SECOND,
+            write_fraction(micros.abs(), 0),
+        );
+        Some(format!("P{years}Y{months}M{days}DT{hours}H{minutes}M{sign}{whole}{fraction}S").into())
+    })
 }
 
 fn infinite(text: &str, [positive, negative]: [i64; 2]) -> Option<i64> {
@@ -253,6 +221,11 @@ fn parse_time(text: &str) -> Option<i64> {
     Some(micros)
 }
 
+fn parse_signed_time(text: &str) -> Option<i64> {
+    let micros = parse_time(text.trim_start_matches(['+', '-']))?;
+    Some(micros * if text.starts_with('-') { -1 } else { 1 })
+}
+
 /// Years, months, days, hours, minutes and microseconds, from `1 year -2 mons +3 days -04:05:06.7`.
 fn parse_interval(text: &str) -> Option<[i64; 6]> {
     let (mut parts, mut words) = ([0; 6], text.split(' '));
@@ -260,14 +233,9 @@ fn parse_interval(text: &str) -> Option<[i64; 6]> {
         let index = match words.next().map(|unit| unit.trim_end_matches('s')) {
             Some(unit) => ["year", "mon", "day"].iter().position(|it| *it == unit)?,
             None => {
-                let micros = parse_time(number.trim_start_matches(['+', '-']))?
-                    * if number.starts_with('-') { -1 } else { 1 };
-                let minutes = micros / (60 * MICROS_PER_SECOND);
-                parts[3..].copy_from_slice(&[
-                    minutes / 60,
-                    minutes % 60,
-                    micros % (60 * MICROS_PER_SECOND),
-                ]);
+                let micros = parse_signed_time(number)?;
+                let (minutes, micros) = (micros / MICROS_PER_MINUTE, micros % MICROS_PER_MINUTE);
+                parts[3..].copy_from_slice(&[minutes / 60, minutes % 60, micros]);
                 break;
             }
         };
