@@ -63,15 +63,18 @@ impl Sink for FileSink {
             }
             self.lines.push(b'\n');
         }
-        if self.output.is_rotated() {
-            self.output
-                .close()
-                .map_err(|error| write_error(&self.path, &error))?;
-            self.output = Output::open(&self.path, &self.context)?;
+        let failed = |error| write_error(&self.path, &error);
+        // A file that is rotated during the write may be compressed without these lines, so its successor gets them too.
+        for is_first_write in [true, false] {
+            if self.output.is_rotated() {
+                self.output.close().map_err(failed)?;
+                self.output = Output::open(&self.path, &self.context)?;
+            } else if !is_first_write {
+                break;
+            }
+            self.output.append(&self.lines).map_err(failed)?;
         }
-        self.output
-            .append(&self.lines)
-            .map_err(|error| write_error(&self.path, &error))
+        Ok(())
     }
 
     async fn flush(&mut self, _: &mut Positions) -> Result<()> {
@@ -108,13 +111,17 @@ impl Output {
             .file_name()
             .unwrap_or_default()
             .to_string_lossy();
-        let marker = format!(".{name}.open-{}", context.task);
+        // A task that was added after a crash has no marker, but the first one has.
+        let [marker, first] = [context.task, 0].map(|task| format!(".{name}.open-{task}"));
         let prepare = || {
             let directory = parent.open_directory()?;
             let inode = file.metadata()?.ino().to_string();
-            let has_crashed = directory
-                .read(&marker)
-                .is_ok_and(|it| it == inode.as_bytes());
+            let has_inode = |marker| {
+                directory
+                    .read(marker)
+                    .is_ok_and(|it| it == inode.as_bytes())
+            };
+            let has_crashed = has_inode(&marker) || has_inode(&first);
             locked(&file, || end_last_line(&file, has_crashed))?;
             directory.write(&marker, inode)?;
             directory.open(&marker)?.sync_all()?;

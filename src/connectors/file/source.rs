@@ -33,12 +33,15 @@ const KEYS: &[Key] = &[
     config::LONG_LINES,
     config::LINE_TIMEOUT,
     config::UNREADABLE_FILES,
+    config::ROTATION_DIRECTORY,
     config::SCAN_INTERVAL,
 ];
 
 struct FileSource {
     reader: Reader,
     partition: Properties,
+    /// Until there is an offset, a restart would take new rotations for those from before the connector.
+    lacks_offset: bool,
 }
 
 #[async_trait]
@@ -65,13 +68,15 @@ impl Source for FileSource {
         Ok(FileSource {
             reader: Reader::start(tail, settings, context)?,
             partition,
+            lacks_offset: offset.is_none(),
         })
     }
 
     async fn poll(&mut self) -> Result<Batch> {
         loop {
             let output = self.reader.read().await?;
-            if !output.changed.is_empty() {
+            if !output.changed.is_empty() || (self.lacks_offset && self.reader.tail().has_begun()) {
+                self.lacks_offset = false;
                 let records = self.reader.records(output.entries, |_, _| ());
                 return Ok(Batch::of(records)
                     .with_offset(self.partition.clone(), offset(self.reader.tail())));
@@ -99,7 +104,7 @@ fn rules(settings: &Settings, sandbox: &Sandbox) -> Result<Rules, ConfigError> {
             .locate(path, Access::Read)
             .map_err(|error| ConfigError::new("file", error))?;
     }
-    config::rules(settings, selection)
+    config::rules(settings, selection, sandbox)
 }
 
 fn offset(tail: &Tail) -> Properties {

@@ -106,11 +106,25 @@ async fn a_file_that_was_replaced_while_the_task_was_down_is_read_whole() {
     expect(&mut source(&home, Some(offset)).await, &["again"]).await;
 }
 
+#[tokio::test]
+async fn a_file_that_was_created_and_rotated_while_the_task_was_down_is_read() {
+    let home = Home::new();
+    let offset = expect(&mut source(&home, None).await, &[]).await;
+    home.write("in [1].txt.1", "one\n");
+    home.write(FILE, "two\n");
+    expect(&mut source(&home, Some(offset)).await, &["one", "two"]).await;
+}
+
 async fn sink(home: &Home) -> Box<dyn Sink> {
+    sink_task(home, 0).await
+}
+
+async fn sink_task(home: &Home, task: usize) -> Box<dyn Sink> {
     let Direction::Sink(factory) = SINK.direction else {
         unreachable!()
     };
-    let context = TaskContext::new("c", home.sandbox());
+    let mut context = TaskContext::new("c", home.sandbox());
+    context.task = task;
     factory
         .start(&settings(&SINK, &[("file", "out.txt")]), context)
         .await
@@ -168,6 +182,44 @@ async fn the_sink_follows_its_path_when_the_file_is_rotated() {
         [home.read("out.txt.1"), home.read("out.txt")],
         [b"one\n", b"two\n"]
     );
+}
+
+#[tokio::test]
+async fn a_task_that_was_added_after_a_crash_removes_the_torn_line() {
+    let home = Home::new();
+    std::mem::forget(sink(&home).await);
+    home.append("out.txt", "on");
+    put(&mut sink_task(&home, 1).await, "one").await;
+    assert_eq!(home.read("out.txt"), b"one\n");
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn the_sink_writes_again_if_the_file_is_removed_during_a_write() {
+    use std::fs::{read_to_string, File};
+    use std::os::unix::fs::MetadataExt;
+
+    let home = Home::new();
+    let mut sink = sink(&home).await;
+    let (path, file) = (
+        home.path("out.txt"),
+        File::open(home.path("out.txt")).unwrap(),
+    );
+    file.lock().unwrap();
+    std::thread::spawn(move || {
+        let inode = format!(":{} ", file.metadata().unwrap().ino());
+        let is_waiting = |lock: &str| lock.contains("->") && lock.contains(&inode);
+        while !read_to_string("/proc/locks")
+            .unwrap()
+            .lines()
+            .any(is_waiting)
+        {
+            std::thread::yield_now();
+        }
+        std::fs::remove_file(path).unwrap();
+    });
+    put(&mut sink, "one").await;
+    assert_eq!(home.read("out.txt"), b"one\n");
 }
 
 #[tokio::test]

@@ -1,8 +1,9 @@
 //! The keys that both file sources have.
 
+use std::path::Path;
 use std::time::Duration;
 
-use klamm_connect::{ConfigError, Key, Settings};
+use klamm_connect::{Access, ConfigError, Key, Sandbox, Settings};
 
 use super::charset::Charset;
 use super::lines::{Format, LongLines};
@@ -52,6 +53,10 @@ pub const UNREADABLE_FILES: Key = Key::choice(
     "Whether a file that can't be read fails the task, or is reported and tried again.",
 )
 .default("fail");
+pub const ROTATION_DIRECTORY: Key = Key::string(
+    "rotation.directory",
+    "The directory to which files are rotated, as logrotate's olddir. A relative path begins in the file's directory.",
+);
 pub const SCAN_INTERVAL: Key = Key::integer(
     "scan.interval.ms",
     1,
@@ -64,7 +69,18 @@ pub const SCAN_INTERVAL: Key = Key::integer(
 const OPEN_FILES_MAX: usize = 128;
 
 /// The rules that the keys above give.
-pub fn rules(settings: &Settings, selection: Selection) -> Result<Rules, ConfigError> {
+pub fn rules(
+    settings: &Settings,
+    selection: Selection,
+    sandbox: &Sandbox,
+) -> Result<Rules, ConfigError> {
+    let rotation_directory = settings.get(ROTATION_DIRECTORY.name);
+    if let Some(directory) = rotation_directory {
+        for root in selection.roots() {
+            let located = sandbox.locate(Path::new(root).join(directory), Access::Read);
+            located.map_err(|error| ConfigError::new(ROTATION_DIRECTORY.name, error))?;
+        }
+    }
     let charset = Charset::named(settings.text(ENCODING.name)).ok_or_else(|| {
         let examples =
             "utf-8, utf-16le, utf-16be, latin1, iso-8859-15, windows-1251, shift_jis or gbk";
@@ -76,6 +92,7 @@ pub fn rules(settings: &Settings, selection: Selection) -> Result<Rules, ConfigE
     let line_timeout_ms = u64::try_from(settings.integer::<i64>(LINE_TIMEOUT.name));
     Ok(Rules {
         selection,
+        rotation_directory: rotation_directory.map(|it| it.trim_end_matches('/').into()),
         format: Format {
             charset,
             replaces_invalid_bytes: settings.text(INVALID_BYTES.name) == "replace",

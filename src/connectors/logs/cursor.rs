@@ -21,12 +21,15 @@ pub struct Cursor {
     /// The file's time of creation in nanoseconds, or 0 if it is unknown.
     #[serde(with = "as_text")]
     pub created: i64,
+    /// The file's time of modification when it was first read.
+    #[serde(with = "as_text")]
+    pub first_modified: i64,
     /// The file's time of modification when it was read last.
     #[serde(with = "as_text")]
     pub modified: i64,
     /// The file's size when it was read last.
     pub size: u64,
-    /// Nothing is left to read while the file stays unmodified, although the position doesn't equal the size.
+    /// Nothing is left to read while the file stays unmodified: it is compressed, skipped, or continued by a newer version.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub finished: bool,
     /// The position is within a line that exceeds the limit.
@@ -64,7 +67,7 @@ impl Cursor {
     }
 }
 
-/// For large numbers, which tools that edit offsets as JSON would round.
+/// Stores large numbers as text, since tools that edit offsets as JSON would round them.
 mod as_text {
     use std::fmt::Display;
     use std::str::FromStr;

@@ -23,7 +23,7 @@ pub struct Stat {
 }
 
 impl Stat {
-    /// The same for two names of a file. It may change when the machine restarts.
+    /// All names of a file have the same identity. It may change when the machine restarts.
     pub fn identity(&self) -> Identity {
         (self.device, self.inode, self.created)
     }
@@ -31,9 +31,12 @@ impl Stat {
 
 pub type Identity = (u64, u64, Option<i64>);
 
-/// What a name stands for, after following links.
+/// What a name stands for.
 pub enum Node {
     File(Stat),
+    /// A link to a file: the target's path, and its metadata if it exists.
+    Link(String, Option<Stat>),
+    /// A directory, or a link to one.
     Directory(Stat),
     /// A pipe, a socket or a device.
     Special,
@@ -66,12 +69,12 @@ impl Disk for Sandbox {
             if !is_wanted(&path, entry.ino()) {
                 continue;
             }
-            let metadata = match entry.metadata() {
+            let node = match entry.metadata() {
                 _ if name.to_str().is_none() => Err(io::Error::other("its name isn't UTF-8")),
                 Ok(metadata) if metadata.is_symlink() => follow_link(self, &path),
-                other => other,
+                other => other.map(|metadata| node(&metadata)),
             };
-            nodes.push((path, metadata.map(|metadata| node(&metadata))));
+            nodes.push((path, node));
         }
         Ok(nodes)
     }
@@ -96,20 +99,25 @@ fn locate(sandbox: &Sandbox, path: impl AsRef<std::path::Path>) -> io::Result<Pl
 }
 
 /// Doesn't open the target, which the writer of a pipe would notice.
-fn follow_link(sandbox: &Sandbox, path: &str) -> io::Result<Metadata> {
+fn follow_link(sandbox: &Sandbox, path: &str) -> io::Result<Node> {
     let target = locate(sandbox, path)?;
     if let Ok(directory) = target.open_directory() {
-        return directory.dir_metadata();
+        return Ok(node(&directory.dir_metadata()?));
     }
     let parts = target.path().parent().zip(target.path().file_name());
     let (parent, name) = parts.ok_or(io::ErrorKind::NotFound)?;
-    let metadata = locate(sandbox, parent)?
-        .open_directory()?
-        .symlink_metadata(name)?;
-    match metadata.is_symlink() {
-        true => Err(io::ErrorKind::NotFound.into()),
-        false => Ok(metadata),
+    let directory = locate(sandbox, parent)?.open_directory()?;
+    let metadata = directory.symlink_metadata(name)?;
+    let link = |target: &Place, stat| Node::Link(target.to_string(), stat);
+    if metadata.is_symlink() {
+        // Its target is missing, but may have rotations.
+        let missing = locate(sandbox, parent.join(directory.read_link_contents(name)?));
+        return Ok(link(&missing.map_err(|_| io::ErrorKind::NotFound)?, None));
     }
+    Ok(match node(&metadata) {
+        Node::File(stat) => link(&target, Some(stat)),
+        other => other,
+    })
 }
 
 fn node(metadata: &Metadata) -> Node {

@@ -20,7 +20,7 @@ const CHARACTER_BYTES_MAX: usize = 4;
 /// How files are split into entries.
 #[derive(Clone)]
 pub struct Format {
-    /// For files without a byte order mark.
+    /// The encoding of files without a byte order mark.
     pub charset: Charset,
     pub replaces_invalid_bytes: bool,
     /// Limits a line and an entry, in bytes of the file.
@@ -43,7 +43,7 @@ pub struct Multiline {
     pub lines_max: usize,
 }
 
-/// Bytes of a file from a cursor on, after some that precede it.
+/// The bytes of a file around a cursor: up to a KiB before it, and those to split after it.
 pub struct Block {
     pub bytes: Bytes,
     /// The index of the cursor. It is 0 only at the beginning of the file.
@@ -60,11 +60,11 @@ pub enum Flush {
     Nothing,
     /// An entry whose last line has ended.
     Entry,
-    /// Also a line without a line break.
+    /// Any entry, even if its last line has no line break.
     Line,
 }
 
-/// What a block held.
+/// The entries of a block, and where splitting has stopped.
 #[derive(Default)]
 pub struct Split {
     pub entries: Vec<Text>,

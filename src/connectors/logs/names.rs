@@ -37,6 +37,15 @@ pub fn file_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
+/// All but the last part of a path.
+pub fn directory(path: &str) -> &str {
+    match path.rsplit_once('/') {
+        Some(("", _)) => "/",
+        Some((directory, _)) => directory,
+        None => "",
+    }
+}
+
 /// The path of a directory's entry. Relative paths begin in the directory `""`.
 pub fn join(directory: &str, name: &str) -> String {
     match directory {

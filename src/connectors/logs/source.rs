@@ -79,6 +79,7 @@ const KEYS: &[Key] = &[
     config::LONG_LINES,
     config::LINE_TIMEOUT,
     config::UNREADABLE_FILES,
+    config::ROTATION_DIRECTORY,
     config::SCAN_INTERVAL,
     config::BATCH_SIZE,
 ];
@@ -236,7 +237,7 @@ pub(super) fn rules(settings: &Settings, sandbox: &Sandbox) -> Result<Rules, Con
             .locate(root, Access::Read)
             .map_err(|error| ConfigError::new("paths", error))?;
     }
-    let mut rules = config::rules(settings, selection)?;
+    let mut rules = config::rules(settings, selection, sandbox)?;
     rules.open_files_max = settings.integer("max.open.files");
     if let Some(pattern) = settings.get("multiline.start.pattern") {
         let start = Regex::new(pattern)

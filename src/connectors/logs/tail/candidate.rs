@@ -20,7 +20,9 @@ pub struct Candidate {
 /// What is known of a file without a cursor, as long as it doesn't change.
 pub struct Unidentified {
     stat: Stat,
-    pub since: Duration,
+    /// When the file was first seen, even if it has changed since.
+    pub found_at: Duration,
+    pub changed_at: Duration,
     head: Option<Vec<u8>>,
     pub end: Option<Mark>,
 }
@@ -60,18 +62,19 @@ impl Tail {
     }
 
     pub(super) fn known(&mut self, candidate: &Candidate) -> &mut Unidentified {
-        let fresh = || Unidentified {
+        let fresh = |found_at| Unidentified {
             stat: candidate.stat,
-            since: self.now,
+            found_at,
+            changed_at: self.now,
             head: None,
             end: None,
         };
         let known = self
             .unidentified
             .entry(candidate.stat.identity())
-            .or_insert_with(fresh);
+            .or_insert_with(|| fresh(self.now));
         if known.stat != candidate.stat {
-            *known = fresh();
+            *known = fresh(known.found_at);
         }
         known
     }
@@ -83,15 +86,9 @@ impl Tail {
         read: impl FnOnce(&mut Content) -> io::Result<T>,
     ) -> Result<Option<T>, Postponed> {
         let Candidate { path, stat, .. } = candidate;
-        match self
+        let result = self
             .open_listed(path, stat)
-            .and_then(|mut it| read(&mut it))
-        {
-            Ok(value) => Ok(Some(value)),
-            Err(error) => self
-                .problems
-                .unreadable(path, stat.size, &error)
-                .map(|()| None),
-        }
+            .and_then(|mut it| read(&mut it));
+        self.problems.note(path, stat.size, result)
     }
 }

@@ -2,14 +2,13 @@
 //! is still being read, or new.
 
 use std::cmp::Reverse;
-use std::io;
 use std::time::Duration;
 
 use super::candidate::Candidate;
 use super::identify::Series;
 use super::problems::Postponed;
 use super::{CursorId, Loss, State, Tail};
-use crate::logs::content::{Content, Mark};
+use crate::logs::content::Mark;
 use crate::logs::cursor::Cursor;
 use crate::logs::names;
 
@@ -40,9 +39,14 @@ impl Tail {
                 Err(Postponed) if self.is_history(candidate) => Kinship::Unrelated,
                 other => other?,
             };
-            // A deleted file may have been closed to make room for another.
+            // A comparison may have closed a deleted file to make room. Its cursor has to look for a copy first.
             if candidate.is_rotated && series.cursors.iter().any(|id| self.files[id].is_lost()) {
                 return Err(Postponed);
+            }
+            if kinship == Kinship::Backup {
+                let Candidate { path, origin, .. } = candidate;
+                let message = format!("{path} isn't read, since it is a copy of {origin}");
+                self.problems.warn(message);
             }
             if kinship != Kinship::Copy {
                 let is_skipped = kinship == Kinship::Backup || self.is_history(candidate);
@@ -51,25 +55,6 @@ impl Tail {
                     false => self.first_mark(candidate)?,
                 };
                 series.cursors.push(self.add(candidate, mark));
-            }
-        }
-        Ok(())
-    }
-
-    /// A file that is replaced by a longer version of itself, as editors and rsync do, keeps its cursor.
-    fn follow_replacements(&mut self, series: &mut Series) -> Result<(), Postponed> {
-        for &id in &series.cursors {
-            let file = &self.files[&id];
-            if matches!(file.state, State::Present | State::Stored)
-                || file.cursor.position < UNMISTAKABLE_BYTES
-            {
-                continue;
-            }
-            let (mark, path) = (file.cursor.mark(), &file.cursor.path);
-            if let Some(index) = series.candidates.iter().position(|it| it.path == *path) {
-                if self.candidate_contains(&series.candidates[index], &mark)? {
-                    self.continue_in(id, &series.candidates.remove(index), mark);
-                }
             }
         }
         Ok(())
@@ -139,7 +124,7 @@ impl Tail {
         Ok(None)
     }
 
-    fn continue_in(&mut self, id: CursorId, candidate: &Candidate, mark: Mark) {
+    pub(super) fn continue_in(&mut self, id: CursorId, candidate: &Candidate, mark: Mark) {
         self.open.remove(&id);
         self.attach(id, &candidate.path, &candidate.stat);
         let end = self
@@ -153,7 +138,8 @@ impl Tail {
         self.changed.insert(id);
     }
 
-    /// A lost cursor has no copy. If it has read nothing, a copy is among the new rotations and is read as one of them.
+    /// Reports and retires a lost cursor without a copy. One that has read nothing can't recognise its copy, which is
+    /// then read as a new rotation.
     fn give_up(&mut self, id: CursorId, has_rotations: bool) {
         let file = &self.files[&id];
         let Cursor { path, position, .. } = &file.cursor;
@@ -164,7 +150,10 @@ impl Tail {
             "removed"
         };
         let was_unwatched = file.state != State::Lost(Loss::Removed) && !file.cursor.is_rotated();
+        let was_reported = file.state == State::Lost(Loss::RemovedWhileUnmounted);
+        let was_replaced = file.cursor.finished && self.listed.contains_key(path);
         let consequence = match file.unread_bytes() {
+            _ if was_reported || was_replaced => None,
             _ if *position == 0 && has_rotations => None,
             0 if !was_unwatched => None,
             0 => Some("anything that was written after that is lost".into()),
@@ -175,10 +164,18 @@ impl Tail {
                 "{path} was {event} after {position} bytes had been read, and no copy of it was found; {consequence}"
             ));
         }
-        // Without a time of creation, a file that returns can't be told from a new one with the same inode.
-        match is_truncated || file.cursor.created == 0 || *position == 0 {
-            true => self.forget(id),
-            false => self.file_mut(id).state = State::Gone(self.now),
+        if is_truncated || was_reported || was_replaced || *position == 0 {
+            self.forget(id);
+        } else if !self
+            .directories
+            .contains(names::directory(&file.cursor.origin))
+        {
+            self.file_mut(id).state = State::Unmounted(self.now);
+        } else if file.cursor.created == 0 {
+            // If it returned, it couldn't be told from a new file with the same inode.
+            self.forget(id);
+        } else {
+            self.file_mut(id).state = State::Gone(self.now);
         }
     }
 
@@ -202,17 +199,16 @@ impl Tail {
             if !is_twin && !is_original {
                 continue;
             }
-            let (path, size, mark) = (file.cursor.path.clone(), file.stat.size, file.cursor.mark());
+            let mark = file.cursor.mark();
             let kinship = self.compare(candidate, id, is_twin)?;
             // The comparison is void if the file was truncated before it.
-            match self.with_content(id, |_, it| Ok(it.is_compressed() || it.contains(&mark)?)) {
-                Ok(true) if kinship == Kinship::Unrelated => {}
-                Ok(true) => return Ok(kinship),
-                Ok(false) => {
+            match self.inspect(id, |it| Ok(it.is_compressed() || it.contains(&mark)?))? {
+                Some(true) if kinship != Kinship::Unrelated => return Ok(kinship),
+                Some(false) => {
                     self.lose(id, Loss::Truncated);
                     return Err(Postponed);
                 }
-                Err(error) => self.problems.unreadable(&path, size, &error)?,
+                _ => {}
             }
         }
         Ok(Kinship::Unrelated)
@@ -226,49 +222,37 @@ impl Tail {
         is_twin: bool,
     ) -> Result<Kinship, Postponed> {
         let file = &self.files[&id];
+        let may_stay = file.is_current() && !is_twin;
+        // Only a current file's times say when its content was written. A copy may be younger than its compressed twin,
+        // to which logrotate gives the time of the original.
         let first_write = file
             .stat
             .created
             .map(|created| created.min(file.stat.modified));
-        if !is_twin && Some(candidate.stat.modified) < first_write {
+        if may_stay && Some(candidate.stat.modified) < first_write {
             return Ok(Kinship::Unrelated);
         }
         let (is_compressed, position) = (file.compression().is_some(), file.cursor.position);
-        let may_stay = file.is_current() && !is_twin;
+        // An older candidate may be an earlier file that had nothing but the banner.
+        let is_newer = candidate.stat.modified >= file.cursor.first_modified;
         let Some(head) = self.head_of(candidate)? else {
             return Ok(Kinship::Unrelated);
         };
-        if !self.ask(id, |content| Ok(content.head()?.starts_with(&head)))? {
+        if self.inspect(id, |it| Ok(it.head()?.starts_with(&head)))? != Some(true) {
             return Ok(Kinship::Unrelated);
         }
-        let has_waited = self.known(candidate).since + COPY_WAIT <= self.now;
+        let has_waited = self.known(candidate).changed_at + COPY_WAIT <= self.now;
         // Spares decompressing a file again and again while it is being written.
         if is_twin && (is_compressed || !has_waited) {
             return Ok(Kinship::Copy);
         }
-        Ok(match self.end_of(candidate)? {
-            Some(end) if self.ask(id, |content| content.contains(&end))? => match end.position {
-                _ if !has_waited || !may_stay || position < end.position => Kinship::Copy,
-                UNMISTAKABLE_BYTES.. => Kinship::Backup,
-                _ => Kinship::Unrelated,
-            },
+        let Some(end) = self.end_of(candidate)? else {
+            return Ok(Kinship::Unrelated);
+        };
+        Ok(match self.inspect(id, |it| it.contains(&end))? {
+            Some(true) if !has_waited || !may_stay || position < end.position => Kinship::Copy,
+            Some(true) if is_newer || end.position >= UNMISTAKABLE_BYTES => Kinship::Backup,
             _ => Kinship::Unrelated,
         })
-    }
-
-    /// Checks something in a cursor's file. `false` if it has been reported as unreadable.
-    fn ask(
-        &mut self,
-        id: CursorId,
-        check: impl FnOnce(&mut Content) -> io::Result<bool>,
-    ) -> Result<bool, Postponed> {
-        self.with_content(id, |_, content| check(content))
-            .or_else(|error| {
-                let file = &self.files[&id];
-                (self
-                    .problems
-                    .unreadable(&file.cursor.path, file.stat.size, &error))
-                .map(|()| false)
-            })
     }
 }

@@ -22,8 +22,10 @@ const UNSETTLED_MAX: Duration = Duration::from_secs(5);
 const UNSETTLED_LISTINGS_MAX: u32 = 20;
 /// How long a deleted file stays open after its last change. Its writer may not have noticed.
 pub const DETACHED_WAIT: Duration = Duration::from_secs(30);
-/// How long a cursor is kept without its file, whose file system may not be mounted yet.
+/// How long a cursor is kept without its file, which may be moved back.
 const GONE_WAIT: Duration = Duration::from_secs(600);
+/// How long it is kept while its directory has no files.
+const UNMOUNTED_WAIT: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The files of one series, while it is being decided.
 #[derive(Default)]
@@ -70,11 +72,15 @@ impl Tail {
             .iter()
             .filter(|(path, _)| !listed.contains_key(*path));
         let unsettled = new.chain(old).map(|(path, _)| {
-            let series = names::series(path);
+            let series = names::series(self.aliased_origin(path).unwrap_or(path));
             let &(since, listings) = self.unsettled.get(&series).unwrap_or(&(self.now, 0));
             (series, (since, listings.saturating_add(1)))
         });
         self.unsettled = unsettled.collect();
+        if !self.unsettled.is_empty() {
+            let directories = listed.keys().map(|path| names::directory(path).into());
+            self.directories = directories.collect();
+        }
         self.listed = listed;
     }
 
@@ -157,19 +163,10 @@ impl Tail {
     ) -> Result<(), Postponed> {
         let cursor = &self.files[&id].cursor;
         let is_unmodified = (cursor.size, cursor.modified) == (stat.size, stat.modified);
-        let is_intact = match is_unmodified && cursor.created != 0 {
-            true => true,
-            false => {
-                let mark = cursor.mark();
-                let contains = self
-                    .open_listed(path, stat)
-                    .and_then(|mut it| it.contains(&mark));
-                contains.or_else(|error| {
-                    self.problems
-                        .unreadable(path, stat.size, &error)
-                        .map(|()| true)
-                })?
-            }
+        let is_intact = (is_unmodified && cursor.created != 0) || {
+            let contains =
+                (self.open_listed(path, stat)).and_then(|mut it| it.contains(&cursor.mark()));
+            self.problems.note(path, stat.size, contains)? != Some(false)
         };
         if !is_intact {
             self.lose(id, Loss::Truncated);
@@ -186,7 +183,11 @@ impl Tail {
     fn miss(&mut self, id: CursorId) {
         let now = self.now;
         let stat = self.open.get(&id).and_then(|content| content.stat().ok());
+        let Cursor { path, origin, .. } = &self.files[&id].cursor;
+        let is_absent = !self.listed.contains_key(path) && !self.listed.contains_key(origin);
+        let is_mounted = self.directories.contains(names::directory(origin));
         let file = self.file_mut(id);
+        file.absences = file.absences.saturating_add(is_absent.into());
         match (file.state, stat) {
             (State::Stored, _) => self.lose(id, Loss::RemovedWhileStopped),
             (State::Present, Some(stat)) => {
@@ -201,7 +202,9 @@ impl Tail {
             }
             (State::Present | State::Detached, None) => self.lose(id, Loss::Removed),
             (State::Gone(since), _) if now >= since + GONE_WAIT => self.forget(id),
-            (State::Gone(_) | State::Lost(_), _) => {}
+            (State::Unmounted(_), _) if is_mounted => self.lose(id, Loss::RemovedWhileUnmounted),
+            (State::Unmounted(since), _) if now >= since + UNMOUNTED_WAIT => self.forget(id),
+            (State::Gone(_) | State::Unmounted(_) | State::Lost(_), _) => {}
         }
     }
 
@@ -261,7 +264,7 @@ impl Tail {
         file.cursor.path = path.into();
         (file.cursor.inode, file.cursor.created) = (stat.inode, stat.created.unwrap_or(0));
         if file.state != State::Present {
-            (file.state, file.changed_at) = (State::Present, now);
+            (file.state, file.changed_at, file.absences) = (State::Present, now, 0);
         }
         file.observe(*stat, now);
         file.due_at = Some(now);

@@ -8,7 +8,8 @@
 //! A *series* is a file with its rotations.
 //!
 //! - [`listing`] finds the files.
-//! - [`identify`] follows their inodes, [`copies`] compares the content of the rest, and [`start`] makes new cursors.
+//! - [`identify`] follows their inodes.
+//! - [`replacement`] and [`copies`] compare the content of the rest, and [`start`] makes new cursors.
 //! - [`read`] reads them in order.
 //! - [`problems`] decides when to report one that can't be read.
 
@@ -18,9 +19,10 @@ mod identify;
 mod listing;
 mod problems;
 mod read;
+mod replacement;
 mod start;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::io;
 use std::time::Duration;
 
@@ -33,7 +35,7 @@ use super::lines::Format;
 use super::names::{self, Compression};
 use super::selection::Selection;
 use candidate::Unidentified;
-use problems::Problems;
+use problems::{Postponed, Problems};
 
 /// How long the first scan is repeated while files are changing their names or can't be read.
 const BEGINNING_MAX: Duration = Duration::from_secs(10);
@@ -45,10 +47,12 @@ pub type CursorId = u64;
 #[derive(Clone)]
 pub struct Rules {
     pub selection: Selection,
+    /// Where rotations are moved to: an absolute path, or one that begins in each file's directory.
+    pub rotation_directory: Option<String>,
     pub format: Format,
     /// How long a file has to stay unchanged until its last line is delivered without a line break.
     pub line_timeout: Option<Duration>,
-    /// The same for an entry that more lines could continue.
+    /// How long it has to stay unchanged until a multi-line entry is considered complete.
     pub entry_timeout: Duration,
     pub open_files_max: usize,
     pub batch_entries_max: usize,
@@ -83,7 +87,7 @@ pub struct Tail {
     disk: Box<dyn Disk>,
     /// The time of the current call, from any fixed point.
     now: Duration,
-    /// While it is set, nothing is read or committed.
+    /// Nothing is read or committed until it has been applied.
     beginning: Option<Beginning>,
     files: BTreeMap<CursorId, Followed>,
     /// All ids below it are in use.
@@ -93,12 +97,16 @@ pub struct Tail {
     changed: BTreeSet<CursorId>,
     /// The files of the last scan.
     listed: HashMap<String, Identity>,
+    /// The directories in which it has found them.
+    directories: HashSet<String>,
+    /// The aliases of the last scan, each with the path of its file.
+    aliases: BTreeMap<String, String>,
     /// The series whose names have differed between the last scans, since when, and how many times in a row.
     unsettled: HashMap<String, (Duration, u32)>,
     unidentified: HashMap<Identity, Unidentified>,
     /// The series that have something to read, each with its oldest file first. They take turns.
     queue: VecDeque<VecDeque<CursorId>>,
-    /// The series whose turn is next.
+    /// The series that is read first after the next scan.
     turn: String,
     problems: Problems,
 }
@@ -116,6 +124,8 @@ struct Followed {
     due_at: Option<Duration>,
     /// Set if it was renamed to another selected path, which becomes the origin when the file has been read to its end.
     next_origin: Option<String>,
+    /// How many listings have had nothing at its path since it has left, or the maximum once another file has followed it.
+    absences: u8,
     warned_at: Option<Duration>,
 }
 
@@ -131,6 +141,8 @@ enum State {
     Lost(Loss),
     /// No copy was found. The cursor is kept for a while from this time on, in case its file returns.
     Gone(Duration),
+    /// Gone with all files of its directory, whose file system may not be mounted. The cursor is kept for longer.
+    Unmounted(Duration),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,6 +151,8 @@ enum Loss {
     Truncated,
     Removed,
     RemovedWhileStopped,
+    /// Its directory has files again, but not this one.
+    RemovedWhileUnmounted,
 }
 
 impl Tail {
@@ -164,6 +178,8 @@ impl Tail {
             open: BTreeMap::new(),
             changed: deselected.into_iter().map(|(id, _)| id).collect(),
             listed: HashMap::new(),
+            directories: HashSet::new(),
+            aliases: BTreeMap::new(),
             unsettled: HashMap::new(),
             unidentified: HashMap::new(),
             queue: VecDeque::new(),
@@ -288,6 +304,17 @@ impl Tail {
         result
     }
 
+    /// Reads from a cursor's file. `None` if it has been reported as unreadable.
+    fn inspect<T>(
+        &mut self,
+        id: CursorId,
+        read: impl FnOnce(&mut Content) -> io::Result<T>,
+    ) -> Result<Option<T>, Postponed> {
+        let result = self.with_content(id, |_, content| read(content));
+        let Followed { cursor, stat, .. } = &self.files[&id];
+        self.problems.note(&cursor.path, stat.size, result)
+    }
+
     /// Closes the files that are least likely to be needed.
     fn close_surplus(&mut self) {
         while self.open.len() > self.rules.open_files_max {
@@ -325,6 +352,7 @@ impl Followed {
             changed_at: Duration::ZERO,
             due_at: None,
             next_origin: None,
+            absences: 0,
             warned_at: None,
         }
     }
@@ -345,7 +373,7 @@ impl Followed {
         names::compression(&self.cursor.path)
     }
 
-    /// For a compressed file that isn't finished, its size.
+    /// A compressed file counts with its whole size until it is finished.
     fn unread_bytes(&self) -> u64 {
         match self.compression() {
             _ if self.cursor.finished => 0,

@@ -57,7 +57,7 @@ impl Problems {
     ) -> Result<(), Postponed> {
         let cause = match error.kind() {
             io::ErrorKind::NotFound => return Err(Postponed),
-            // With the size, the grace period starts again while a compressed file is being written.
+            // The size is part of the cause, so the grace period starts again while a compressed file is being written.
             io::ErrorKind::UnexpectedEof => format!("it ends too early, after {size} bytes"),
             _ => error.to_string(),
         };
@@ -78,6 +78,19 @@ impl Problems {
         let is_reported = problem.is_reported;
         self.unreadable.insert(path.into(), problem);
         is_reported.then_some(()).ok_or(Postponed)
+    }
+
+    /// Like [`Problems::unreadable`], for the result of a read. `None` once the file has been reported.
+    pub fn note<T>(
+        &mut self,
+        path: &str,
+        size: u64,
+        result: io::Result<T>,
+    ) -> Result<Option<T>, Postponed> {
+        match result {
+            Ok(value) => Ok(Some(value)),
+            Err(error) => self.unreadable(path, size, &error).map(|()| None),
+        }
     }
 
     /// Reports the files whose grace period is over.

@@ -134,7 +134,7 @@ impl Tail {
         if !file.is_readable() {
             return None;
         }
-        // Only a scan may find the first bytes of a file, since it has to check the previous one again.
+        // A file that was empty at the last scan waits for the next, which has the previous file read to its end first.
         if (cursor.finished && is_unmodified) || (cursor.position == 0 && stat.size == 0) {
             file.due_at = None;
             self.adopt_next_origin(id);
@@ -243,6 +243,9 @@ impl Tail {
 
         let file = self.file_mut(id);
         let before = (file.cursor.position, file.cursor.finished);
+        if file.cursor.position == 0 {
+            file.cursor.first_modified = file.stat.modified;
+        }
         file.cursor.move_to(mark);
         file.cursor.in_long_line = split.in_long_line;
         file.cursor.finished = is_done && file.compression().is_some();

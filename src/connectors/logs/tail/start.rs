@@ -8,7 +8,7 @@ use crate::logs::cursor::Cursor;
 use crate::logs::names;
 
 impl Tail {
-    /// Whether it is a rotation from before its pattern was first used, which only the pattern of its original selects.
+    /// Whether it is a rotation that was there before its pattern was first used, and that the pattern doesn't match.
     pub(super) fn is_history(&self, candidate: &Candidate) -> bool {
         self.start_of(candidate).is_some() && !self.rules.selection.matches(&candidate.path)
     }
@@ -71,6 +71,7 @@ impl Tail {
     pub(super) fn add(&mut self, candidate: &Candidate, mark: Option<Mark>) -> CursorId {
         let mut cursor = Cursor {
             origin: candidate.origin.clone(),
+            first_modified: candidate.stat.modified,
             modified: candidate.stat.modified,
             size: candidate.stat.size,
             finished: mark.is_none(),

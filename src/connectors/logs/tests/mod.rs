@@ -2,6 +2,7 @@
 
 mod histories;
 mod lines;
+mod replacement;
 mod rotation;
 mod selection;
 mod simulation;
@@ -10,7 +11,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use klamm_connect::{Config, Connector, Directories, Result, Sandbox, Settings};
 use tempfile::TempDir;
@@ -60,6 +61,11 @@ impl Home {
         fs::write(self.path(name), bytes).unwrap();
     }
 
+    fn set_modified(&self, name: &str, time: SystemTime) {
+        let file = fs::File::open(self.path(name)).unwrap();
+        file.set_modified(time).unwrap();
+    }
+
     pub fn read(&self, name: &str) -> Vec<u8> {
         fs::read(self.path(name)).unwrap()
     }
@@ -77,6 +83,11 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::none());
     encoder.write_all(bytes).unwrap();
     encoder.finish().unwrap()
+}
+
+/// More than 64 KiB.
+fn many_lines() -> String {
+    (0..20_000).map(|it| format!("line {it}\n")).collect()
 }
 
 /// The rules for these keys. Without `paths` it is `*.log`.

@@ -25,6 +25,8 @@ impl Random {
 struct Inode {
     stat: Stat,
     bytes: Vec<u8>,
+    /// When the log's program has last written to it, or to the file from which it was copied.
+    written: i64,
 }
 
 type File = Arc<Mutex<Inode>>;
@@ -217,6 +219,7 @@ impl World {
         let mut file = self.writers[index].lock().unwrap();
         let bytes = [&file.bytes, text.as_bytes()].concat();
         file.set(bytes, self.clock);
+        file.written = self.clock;
     }
 
     /// Uses the lowest free inode, as ext4 does.
@@ -236,16 +239,18 @@ impl World {
         self.names.insert(name, file);
     }
 
-    /// Like gzip, it gives a finished compressed file the time of its original.
+    /// Like logrotate, it gives a finished compressed file the time of its last line.
     fn copy(&mut self, from: &str, to: &str, halves: usize) {
         let original = self.names[from].lock().unwrap();
         let (mut bytes, time) = match to.ends_with(".gz") {
-            true if halves == 2 => (gzip(&original.bytes), original.stat.modified),
+            true if halves == 2 => (gzip(&original.bytes), original.written),
             true => (gzip(&original.bytes), self.clock),
             false => (original.bytes.clone(), self.clock),
         };
         bytes.truncate(bytes.len() * halves / 2);
-        self.names[to].lock().unwrap().set(bytes, time);
+        let mut copy = self.names[to].lock().unwrap();
+        copy.set(bytes, time);
+        copy.written = original.written;
     }
 
     fn race(&mut self) {
