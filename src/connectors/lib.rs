@@ -2,7 +2,7 @@
 
 pub mod file;
 pub mod http;
-mod listener_tls;
+mod listener;
 pub mod logs;
 pub mod postgres;
 pub mod s3;

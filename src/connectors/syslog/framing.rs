@@ -4,6 +4,7 @@ use bytes::{Buf, Bytes, BytesMut};
 
 /// A length has at most this many digits.
 const LENGTH_DIGITS_MAX: usize = 9;
+const PRIORITY_DIGITS_MAX: usize = 3;
 
 /// The bytes of one message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +42,7 @@ enum State {
     Between,
     /// In a message of this length.
     Counted(usize),
-    /// In a message whose first bytes, this many, have no delimiter.
+    /// In a message that ends with a delimiter, which has been searched in this many bytes.
     Delimited(usize),
     /// In a truncated message, of which this many bytes are left.
     SkippingCounted(usize),
@@ -103,24 +104,20 @@ impl Framer {
         None
     }
 
-    /// What is left at the end of the stream. Only a sender that closes its connection thereby ends a message.
+    /// What is left at the end of the stream. It is complete only if it has no length, and the sender has closed the stream.
     pub fn finish(self, buffer: BytesMut, is_closed: bool) -> Option<Frame> {
         let mut frame = Frame::new(buffer.freeze(), self.bytes_max)?;
         frame.is_truncated |= !is_closed || matches!(self.state, State::Counted(_));
         Some(frame)
     }
 
-    /// A number is a length if a priority follows it, so that the line `404 not found` stays a line.
+    /// A number is a length if a priority follows it, so that the line `502 <html>` stays a line.
     fn begin(&mut self, buffer: &mut BytesMut) -> Option<State> {
-        let digits = buffer
-            .iter()
-            .take(LENGTH_DIGITS_MAX)
-            .take_while(|it| it.is_ascii_digit())
-            .count();
+        let digits = count_digits(buffer, LENGTH_DIGITS_MAX);
         if digits == 0 || *buffer.get(digits)? != b' ' {
             return Some(State::Delimited(0));
         }
-        if !self.counts_octets && *buffer.get(digits + 1)? != b'<' {
+        if !self.counts_octets && !begins_with_priority(&buffer[digits + 1..])? {
             return Some(State::Delimited(0));
         }
         let len = buffer[..digits]
@@ -130,6 +127,20 @@ impl Framer {
         self.counts_octets = true;
         Some(State::Counted(len))
     }
+}
+
+/// `None` if more bytes are needed.
+fn begins_with_priority(bytes: &[u8]) -> Option<bool> {
+    let (b'<', rest) = bytes.split_first()? else {
+        return Some(false);
+    };
+    let digits = count_digits(rest, PRIORITY_DIGITS_MAX);
+    Some(*rest.get(digits)? == b'>' && digits > 0)
+}
+
+fn count_digits(bytes: &[u8], limit: usize) -> usize {
+    let digits = bytes.iter().take_while(|it| it.is_ascii_digit());
+    digits.take(limit).count()
 }
 
 fn find_delimiter(bytes: &[u8]) -> Option<usize> {
@@ -174,6 +185,7 @@ mod tests {
                 "404 lost\n7\n1234567890 <1>\n",
                 &["404 lost", "7", "1234567890…"],
             ),
+            ("502 <html>\n<1>a\n", &["502 <html>", "<1>a"]),
             (
                 "<1>4567890\r\n<1>4567890a\n<1>4567890abcdefgh\n<1>z\n",
                 &["<1>4567890", "<1>4567890…", "<1>4567890…", "<1>z"],

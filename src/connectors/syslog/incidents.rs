@@ -21,7 +21,7 @@ pub enum Incident {
 
 pub struct Incidents {
     context: TaskContext,
-    /// By [`Incident`].
+    /// Indexed by [`Incident`].
     tallies: Mutex<[Tally; Incident::HurriedStop as usize + 1]>,
 }
 

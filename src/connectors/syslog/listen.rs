@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use futures_util::FutureExt;
 use klamm_connect::Text;
 use klamm_platform::platform;
 use klamm_transport::{begins_with_tls, Stream};
@@ -18,12 +19,12 @@ use rustix::net::sockopt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::sync::{mpsc, watch, OwnedSemaphorePermit, Semaphore};
-use tokio::task::JoinSet;
+use tokio::task::{yield_now, JoinSet};
 use tokio::time::{sleep, Instant};
 
 use super::framing::{Frame, Framer};
 use super::incidents::{Incident, Incidents};
-use crate::listener_tls::ListenerTls;
+use crate::listener::ListenerTls;
 
 /// The most that the queue holds, and what a message counts in addition to its bytes.
 const QUEUE_BYTES: usize = 4 << 20;
@@ -37,9 +38,11 @@ const UDP_BUFFER_BYTES: usize = 4 << 20;
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(120);
 /// The pause after a socket has failed, for example for lack of descriptors.
 const ERROR_PAUSE: Duration = Duration::from_millis(100);
-/// When the task stops, a socket is read until it has been quiet for this long, or the second time is over.
+/// When the task stops, a socket is read until it has been quiet for this long.
 const STOP_QUIET: Duration = Duration::from_millis(100);
-const STOP_TIMEOUT: Duration = Duration::from_millis(1500);
+/// This long after the stop, only what has already arrived is read, up to a limit for each socket.
+pub const STOP_TIMEOUT: Duration = Duration::from_millis(1500);
+const LATE_BYTES_MAX: usize = 4 << 20;
 /// How often the kernel is asked for dropped datagrams.
 const DROP_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -56,7 +59,7 @@ pub struct Received {
 pub struct Intake {
     queue: mpsc::UnboundedSender<Received>,
     room: Arc<Semaphore>,
-    /// Since when the task is stopping.
+    /// When the task began to stop.
     stop: watch::Receiver<Option<Instant>>,
     message_bytes_max: usize,
     incidents: Arc<Incidents>,
@@ -100,10 +103,14 @@ impl Intake {
     }
 
     async fn receive_datagrams(&self, socket: &UdpSocket) {
-        let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
-        while let Some(received) = self.until_drained(socket.recv_from(&mut buffer)).await {
+        let (mut buffer, mut late_bytes) = (vec![0; DATAGRAM_BYTES_MAX], 0);
+        while let Some(received) = self
+            .until_drained(socket.recv_from(&mut buffer), late_bytes)
+            .await
+        {
             match received {
                 Ok((len, sender)) => {
+                    late_bytes += self.late(len + MESSAGE_OVERHEAD_BYTES);
                     let bytes = Bytes::copy_from_slice(&buffer[..len]);
                     self.push(Frame::new(bytes, self.message_bytes_max), &address(sender))
                         .await;
@@ -150,7 +157,7 @@ impl Intake {
         let _ = sockopt::set_socket_keepalive(&socket, true);
         let _ = sockopt::set_tcp_keepidle(&socket, KEEPALIVE_AFTER);
         let served = match self
-            .until_drained(open_stream(socket, tls.as_deref()))
+            .until_drained(open_stream(socket, tls.as_deref()), 0)
             .await
         {
             Some(Ok(stream)) => self.read_stream(stream, &address(sender)).await,
@@ -178,6 +185,7 @@ impl Intake {
             let _ = writer.shutdown().await;
             pending::<Infallible>().await
         });
+        let mut late_bytes = 0;
         let end = loop {
             if buffer.capacity() - buffer.len() < READ_BYTES / 8 {
                 buffer.reserve(READ_BYTES);
@@ -185,11 +193,12 @@ impl Intake {
             let read = tokio::select! {
                 biased;
                 never = &mut announce_stop => match never {},
-                read = self.until_drained(reader.read_buf(&mut buffer)) => read,
+                read = self.until_drained(reader.read_buf(&mut buffer), late_bytes) => read,
             };
-            if !matches!(read, Some(Ok(1..))) {
+            let Some(Ok(len @ 1..)) = read else {
                 break read;
-            }
+            };
+            late_bytes += self.late(len);
             while let Some(frame) = framer.next(&mut buffer) {
                 self.push(Some(frame), sender).await;
             }
@@ -218,19 +227,36 @@ impl Intake {
         });
     }
 
-    /// Waits for a socket. `None` if the task is stopping, and the socket is quiet or out of time.
-    async fn until_drained<T>(&self, operation: impl Future<Output = T>) -> Option<T> {
-        let mut stop = self.stop.clone();
-        if stop
-            .borrow()
-            .is_some_and(|since| since.elapsed() > STOP_TIMEOUT)
-        {
-            self.incidents.report(
-                Incident::HurriedStop,
-                "the task stops while messages are arriving; some may be lost",
-            );
-            return None;
+    fn is_late(&self) -> bool {
+        (self.stop.borrow()).is_some_and(|since| since.elapsed() > STOP_TIMEOUT)
+    }
+
+    /// How many of the bytes that were just read count towards [`LATE_BYTES_MAX`].
+    fn late(&self, bytes: usize) -> usize {
+        if self.is_late() {
+            bytes
+        } else {
+            0
         }
+    }
+
+    /// Waits for a socket. `None` if the task is stopping, and the socket is quiet or has had its time.
+    async fn until_drained<T>(
+        &self,
+        operation: impl Future<Output = T>,
+        late_bytes: usize,
+    ) -> Option<T> {
+        if self.is_late() {
+            // The time may have passed while the thread was busy. Yielding lets the runtime check the sockets.
+            yield_now().await;
+            let arrived = (late_bytes < LATE_BYTES_MAX).then(|| operation.now_or_never());
+            return arrived.flatten().or_else(|| {
+                let message = "the task stops while messages are arriving; some may be lost";
+                self.incidents.report(Incident::HurriedStop, message);
+                None
+            });
+        }
+        let mut stop = self.stop.clone();
         let quiet = async {
             let _ = stop.wait_for(Option::is_some).await;
             sleep(STOP_QUIET).await;

@@ -23,7 +23,8 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::listener_tls::{self, ListenerTls};
+use crate::listener::{self, ListenerTls};
+use crate::zone;
 use incidents::Incidents;
 use listen::{Intake, Received};
 use record::RecordBuilder;
@@ -60,10 +61,10 @@ const KEYS: &[Key] = &[
         "Further senders wait until a connection ends.",
     )
     .default("1000"),
-    listener_tls::CERTIFICATE,
-    listener_tls::KEY,
-    listener_tls::KEY_PASSWORD,
-    listener_tls::AUTHORITIES,
+    listener::CERTIFICATE,
+    listener::KEY,
+    listener::KEY_PASSWORD,
+    listener::AUTHORITIES,
 ];
 
 const BATCH_RECORDS_MAX: usize = 2000;
@@ -149,7 +150,7 @@ impl SyslogSource {
     }
 }
 
-/// The settings that their keys can't check.
+/// The settings that need more checks than their keys declare.
 struct Checked {
     address: SocketAddr,
     zone: TimeZone,
@@ -158,30 +159,8 @@ struct Checked {
 
 impl Checked {
     fn new(settings: &Settings, sandbox: &Sandbox) -> Result<Checked, ConfigError> {
-        let address = settings
-            .text("listen")
-            .parse()
-            .ok()
-            .filter(|it: &SocketAddr| it.port() != 0);
-        let address = address.ok_or_else(|| {
-            ConfigError::new(
-                "listen",
-                "must be an IP address with a port, such as 127.0.0.1:5514 or [::1]:5514",
-            )
-        })?;
-        sandbox
-            .check_listen(address)
-            .map_err(|error| ConfigError::new("listen", error))?;
-        let zone = match settings.text("timezone") {
-            name if name.eq_ignore_ascii_case("UTC") => Ok(TimeZone::UTC),
-            name => TimeZone::get(name),
-        };
-        let zone = zone.map_err(|_| {
-            ConfigError::new(
-                "timezone",
-                "must be a name in the node's time zone database, such as UTC or Europe/Berlin",
-            )
-        })?;
+        let address = listener::address(settings, sandbox)?;
+        let zone = zone::configured(settings, "timezone")?;
         let tls = ListenerTls::load(settings, sandbox)?;
         if tls.is_some() && settings.text("protocol") != "tcp" {
             return Err(ConfigError::new(

@@ -2,8 +2,9 @@
 //! the text, unchanged.
 
 use std::borrow::Cow;
+use std::ops::RangeInclusive;
 
-use jiff::civil::DateTime;
+use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
@@ -26,7 +27,7 @@ pub enum Format {
 pub struct Message<'a> {
     pub format: Format,
     pub priority: Option<u8>,
-    /// With the text that it was read from.
+    /// The time, and the text that it was read from.
     pub timestamp: Option<(Timestamp, &'a str)>,
     pub hostname: Option<&'a str>,
     pub app_name: Option<&'a str>,
@@ -182,36 +183,74 @@ fn rfc3164<'a>(text: &'a str, zone: &TimeZone, now: Timestamp) -> Message<'a> {
     }
 }
 
-/// `Oct  1 22:14:15`, and what follows after a space. The time may have a fraction, and follow a year.
+/// `Oct  1 22:14:15`, and what follows after a space. The time may have a fraction, a year before or after it, and a zone.
 fn local_time<'a>(text: &'a str, zone: &TimeZone, now: Timestamp) -> Option<(Timestamp, &'a str)> {
     let (month, rest) = text.split_once(' ')?;
     let month = MONTHS
         .iter()
         .position(|name| name.eq_ignore_ascii_case(month))? as i8
         + 1;
-    let (day, rest) = rest.strip_prefix(' ').unwrap_or(rest).split_once(' ')?;
-    let (mut time, mut rest) = rest.split_once(' ')?;
-    let year = number::<i16>(time).filter(|_| time.len() == 4);
-    if year.is_some() {
-        (time, rest) = rest.split_once(' ')?;
-    }
-    let time = time.strip_suffix(':').unwrap_or(time);
-    let (day, time) = (
-        number(day)?,
-        time.parse().ok().filter(|_| time.contains(':'))?,
-    );
-    let in_year = |year| {
-        let date = jiff::civil::Date::new(year, month, day).ok()?;
-        zone.to_timestamp(DateTime::from_parts(date, time)).ok()
-    };
+    let (day, mut rest) = rest.strip_prefix(' ').unwrap_or(rest).split_once(' ')?;
+    let day = number(day)?;
     let latest = now.checked_add(CLOCK_SKEW_MAX).ok()?;
     let this_year = zone.to_datetime(latest).year();
+
+    let mut year = take_year(&mut rest, 1000..=9999);
+    let time = take_word(&mut rest, time_of_day)?;
+    year = year.or_else(|| take_year(&mut rest, 1970..=this_year));
+    let zone = take_zone(&mut rest, zone);
+
+    let in_year = |year| {
+        let date = Date::new(year, month, day).ok()?;
+        // When clocks are set back, an hour occurs twice.
+        let times = zone.to_ambiguous_timestamp(date.to_datetime(time));
+        let times = [times.earlier().ok()?, times.later().ok()?];
+        times
+            .into_iter()
+            .min_by_key(|time| time.duration_since(now).abs())
+    };
     // Four years always have a February 29.
     let mut recent = (this_year - 4..=this_year).rev().filter_map(in_year);
-    Some((
-        year.map_or_else(|| recent.find(|&time| time <= latest), in_year)?,
-        rest,
-    ))
+    let timestamp = year.map_or_else(|| recent.find(|&time| time <= latest), in_year)?;
+    Some((timestamp, rest))
+}
+
+/// Consumes the next word and its space if it can be parsed. A colon after it is ignored.
+fn take_word<T>(rest: &mut &str, parse: impl FnOnce(&str) -> Option<T>) -> Option<T> {
+    let (word, after) = rest.split_once(' ')?;
+    let parsed = parse(word.strip_suffix(':').unwrap_or(word))?;
+    *rest = after;
+    Some(parsed)
+}
+
+fn take_year(rest: &mut &str, years: RangeInclusive<i16>) -> Option<i16> {
+    take_word(rest, |word| number(word).filter(|it| years.contains(it)))
+}
+
+/// Refuses a time with an offset, which jiff would ignore.
+fn time_of_day(word: &str) -> Option<Time> {
+    let is_plain = word
+        .bytes()
+        .all(|it| it.is_ascii_digit() || b":.,".contains(&it));
+    word.parse().ok().filter(|_| is_plain && word.contains(':'))
+}
+
+/// Consumes `UTC`, `GMT`, or the abbreviation that Cisco's devices put before `%`. Abbreviations are ambiguous, so they
+/// stand for the configured zone.
+fn take_zone<'a>(rest: &mut &str, configured: &'a TimeZone) -> &'a TimeZone {
+    static UTC: TimeZone = TimeZone::UTC;
+    let is_cisco = (rest.split_once(' '))
+        .is_some_and(|(word, after)| word.ends_with(':') && after.starts_with('%'));
+    let zone = take_word(rest, |word| match word {
+        "UTC" | "GMT" => Some(&UTC),
+        _ => {
+            let is_abbreviation = word.ends_with('T')
+                && word.len() <= 4
+                && word.bytes().all(|it| it.is_ascii_uppercase());
+            (is_cisco && is_abbreviation).then_some(configured)
+        }
+    });
+    zone.unwrap_or(configured)
 }
 
 /// `name:` or `name[pid]:`, and what follows.
@@ -262,6 +301,26 @@ mod tests {
             "<34>2025-01-01T00:00:00+01:00 web cron: ran",
             "Rfc3164 34 2024-12-31T23:00:00Z|web|cron|||[]|ran",
         ),
+        (
+            "<34>Jul  4 12:00:00 2020 switch app: up",
+            "Rfc3164 34 2020-07-04T10:00:00Z|switch|app|||[]|up",
+        ),
+        (
+            "<34>Jul  4 12:00:00.5 UTC: %SYS-5-X: up",
+            "Rfc3164 34 2025-07-04T12:00:00.5Z||%SYS-5-X|||[]|up",
+        ),
+        (
+            "<34>Jul  4 12:00:00 CEST: %SYS-5-X: up",
+            "Rfc3164 34 2025-07-04T10:00:00Z||%SYS-5-X|||[]|up",
+        ),
+        (
+            "<34>Jul  4 12:00:00 CRON: ran",
+            "Rfc3164 34 2025-07-04T10:00:00Z||CRON|||[]|ran",
+        ),
+        (
+            "<34>Jul  4 12:00:00+05:00 web app: up",
+            "Rfc3164 34 |||||[]|Jul  4 12:00:00+05:00 web app: up",
+        ),
         ("<14>1 file: found", "Rfc3164 14 |||||[]|1 file: found"),
         (
             "<189>52: *Mar  1 00:00:01: up",
@@ -270,8 +329,21 @@ mod tests {
     ];
 
     fn parsed(text: &str) -> Message<'_> {
+        parsed_at(text, "2026-01-01T00:00:00Z".parse().unwrap())
+    }
+
+    fn parsed_at(text: &str, now: Timestamp) -> Message<'_> {
         let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
-        parse(text, &zone, "2026-01-01T00:00:00Z".parse().unwrap())
+        parse(text, &zone, now)
+    }
+
+    #[test]
+    fn a_time_that_occurs_twice_is_the_nearer_one() {
+        for now in ["2025-10-26T00:30:00Z", "2025-10-26T01:30:00Z"] {
+            let now = now.parse().unwrap();
+            let message = parsed_at("<1>Oct 26 02:30:00 web app: up", now);
+            assert_eq!(message.timestamp.unwrap().0, now);
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ const HOUR_MS: i64 = 3_600_000;
 pub const KEYS: &[Key] = &[
     Key::string("http.api.url", "The URL. Its path and query may contain ${topic}, ${key}, or a field as ${name}.").required(),
     Key::choice("request.method", &["POST", "PUT", "PATCH"], "The method.").default("POST"),
-    // People put tokens there.
+    // Hidden, since headers often contain tokens.
     Key::password("headers", "Headers such as Accept:text/plain|X-Id:${key}."),
     Key::password("sensitive.headers", "More headers."),
     Key::string("header.separator", "What separates the headers.").default("|"),
@@ -30,6 +30,7 @@ pub const KEYS: &[Key] = &[
     Key::password("bearer.token", "The token for BEARER."),
     Key::integer("http.request.timeout.ms", 1, HOUR_MS, "How long a request may take.").default("30000"),
     Key::string("retry.on.status.codes", "The statuses and ranges after which a request is repeated.").default("408,425,429,500-"),
+    Key::string("refuse.on.status.codes", "Further statuses and ranges that are the fault of a record, such as 403."),
     Key::integer("max.retries", 0, i32::MAX as i64, "How often a request is repeated before the task restarts.").default("10"),
     Key::integer("retry.backoff.ms", 0, HOUR_MS, "The pause before the first repetition.").default("3000"),
     Key::choice("retry.backoff.policy", &["EXPONENTIAL_WITH_JITTER", "CONSTANT_VALUE"], "Whether the pause grows.")
@@ -38,7 +39,7 @@ pub const KEYS: &[Key] = &[
     Key::password("https.ssl.truststore.password", "The password of that file."),
     Key::string("https.ssl.keystore.location", "The client's certificate and key, in PEM or PKCS#12."),
     Key::password("https.ssl.keystore.password", "The password of that file."),
-    Key::password("https.ssl.key.password", "The same, if that key isn't set."),
+    Key::password("https.ssl.key.password", "Used if https.ssl.keystore.password isn't set."),
     Key::boolean("https.host.verifier.enabled", "The server's name is always verified.").default("true").only_default(),
     Key::string("batch.key.pattern", "Not supported.").only_default(),
     Key::string("regex.patterns", "Not supported; use transforms.").only_default(),

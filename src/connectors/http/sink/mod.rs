@@ -6,6 +6,7 @@
 mod keys;
 mod requests;
 mod retry;
+mod secrets;
 mod template;
 
 use std::time::SystemTime;
@@ -101,18 +102,23 @@ impl HttpSink {
             context.sandbox.clone(),
             settings.duration_ms("http.request.timeout.ms"),
         );
+        let requests = Requests::new(settings, context.connector.clone())?;
         Ok(HttpSink {
             client: tls(settings, &context.sandbox)?
                 .into_iter()
                 .fold(client, HttpClient::with_tls),
-            requests: Requests::new(settings, context.connector.clone())?,
-            policy: Policy::new(settings)?,
+            policy: Policy::new(settings, &requests)?,
             on_null: match settings.text("behavior.on.null.values") {
                 "ignore" => OnNull::Ignore,
                 "log" => OnNull::Log,
-                "delete" => OnNull::Delete,
+                "delete" if requests.names_records() => OnNull::Delete,
+                "delete" => {
+                    let message = "delete needs ${key} in http.api.url or in a header, or it would delete the same resource for each record";
+                    return Err(ConfigError::new("behavior.on.null.values", message));
+                }
                 _ => OnNull::Fail,
             },
+            requests,
             skips_errors: settings.text("behavior.on.error") != "fail",
             context,
         })
@@ -171,7 +177,8 @@ impl HttpSink {
     fn describe(&self, response: &Response<Bytes>) -> String {
         let body = self
             .requests
-            .without_secrets(&String::from_utf8_lossy(response.body()));
+            .secrets
+            .hide(&String::from_utf8_lossy(response.body()));
         let excerpt: String = body.trim().chars().take(EXCERPT_CHARS_MAX).collect();
         match response.status() {
             status if status.is_redirection() => format!(

@@ -12,12 +12,11 @@ use klamm_connect::{ConfigError, Record, Result, Settings, TopicPartition, Value
 use klamm_converters::write_json;
 use sha2::{Digest, Sha256};
 
+use super::secrets::Secrets;
 use super::template::Template;
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const JSON: &str = "application/json";
-/// A shorter value of a header is taken to be no secret, since hiding it would garble messages.
-const SECRET_BYTES_MIN: usize = 6;
 
 pub struct Requests {
     method: Method,
@@ -27,8 +26,7 @@ pub struct Requests {
     records_max: usize,
     /// What precedes, separates and follows the records.
     framing: [String; 3],
-    /// What a server might quote, and an error must not.
-    secrets: Vec<String>,
+    pub secrets: Secrets,
     connector: Arc<str>,
 }
 
@@ -73,9 +71,13 @@ impl Requests {
             is_json,
             records_max: settings.integer("batch.max.size"),
             framing: framing.map(String::from),
-            secrets: Vec::new(),
+            secrets: Secrets::default(),
             connector,
         };
+        if let Some((_, query)) = settings.text("http.api.url").split_once('?') {
+            let values = form_urlencoded::parse(query.as_bytes()).map(|(_, value)| value);
+            values.for_each(|value| requests.secrets.add_words(&value));
+        }
         let separator = settings.get("header.separator").unwrap_or("\n");
         for key in ["headers", "sensitive.headers"] {
             for header in settings
@@ -100,15 +102,10 @@ impl Requests {
         if [HOST, CONTENT_LENGTH, TRANSFER_ENCODING].contains(&name) {
             return Err("Host, Content-Length and Transfer-Encoding can't be set");
         }
-        if ![ACCEPT, CONTENT_TYPE].contains(&name) {
-            // The last word, as in `Bearer TOKEN`.
-            self.secrets.extend(
-                value
-                    .rsplit(' ')
-                    .next()
-                    .filter(|word| word.len() >= SECRET_BYTES_MIN)
-                    .map(String::from),
-            );
+        match value.split_once(' ') {
+            _ if [ACCEPT, CONTENT_TYPE].contains(&name) => {}
+            Some((_scheme, credentials)) if name == AUTHORIZATION => self.secrets.add(credentials),
+            _ => self.secrets.add_words(value),
         }
         self.headers.push((name, Template::of_header(value)?));
         Ok(())
@@ -158,17 +155,19 @@ impl Requests {
             AUTHORIZATION,
             Template::literal(format!("{scheme} {credentials}")),
         ));
-        self.secrets
-            .extend([credentials].into_iter().chain(password.map(String::from)));
+        self.secrets.add(&credentials);
+        self.secrets.add(password.unwrap_or_default());
         Ok(())
     }
 
-    pub fn without_secrets(&self, text: &str) -> String {
-        self.secrets
-            .iter()
-            .fold(text.into(), |text: String, secret| {
-                text.replace(secret, "[hidden]")
-            })
+    /// Whether each record has its own URL.
+    pub fn has_record_urls(&self) -> bool {
+        self.url.depends_on_record()
+    }
+
+    /// Whether a request without a body says which record it is for.
+    pub fn names_records(&self) -> bool {
+        self.has_record_urls() || self.headers.iter().any(|(_, it)| it.depends_on_record())
     }
 
     /// Fails with a data error if the record doesn't fit the URL, a header or the format.
@@ -220,21 +219,17 @@ impl Requests {
     pub fn request(&self, batch: &[Item]) -> Request<Bytes> {
         let first = &batch[0];
         let mut request = Request::new(Bytes::new());
-        (
-            *request.method_mut(),
-            *request.uri_mut(),
-            *request.headers_mut(),
-        ) = (Method::DELETE, first.url.clone(), first.headers.clone());
+        *request.method_mut() = Method::DELETE;
+        *request.uri_mut() = first.url.clone();
+        *request.headers_mut() = first.headers.clone();
         if first.body.is_some() {
             let [prefix, separator, suffix] = self.framing.each_ref().map(String::as_bytes);
             let bodies: Vec<&[u8]> = batch
                 .iter()
                 .filter_map(|item| item.body.as_deref())
                 .collect();
-            (*request.method_mut(), *request.body_mut()) = (
-                self.method.clone(),
-                [prefix, &bodies.join(separator), suffix].concat().into(),
-            );
+            *request.method_mut() = self.method.clone();
+            *request.body_mut() = [prefix, &bodies.join(separator), suffix].concat().into();
         }
         let headers = request.headers_mut();
         headers
@@ -249,17 +244,12 @@ impl Requests {
     /// `topic:partition:offsets:digest`. The digest tells apart the same offsets of a topic that was created again, or of
     /// another connector. A server would otherwise take those records for repetitions, and drop them.
     fn idempotency_key(&self, batch: &[Item]) -> Option<HeaderValue> {
-        let (
-            (
-                TopicPartition {
-                    topic,
-                    partition,
-                    topic_id,
-                },
-                first,
-            ),
-            (_, last),
-        ) = (batch.first()?.place()?, batch.last()?.place()?);
+        let ((place, first), (_, last)) = (batch.first()?.place()?, batch.last()?.place()?);
+        let TopicPartition {
+            topic,
+            partition,
+            topic_id,
+        } = place;
         let offsets = if first == last {
             first.to_string()
         } else {

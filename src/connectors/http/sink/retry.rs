@@ -9,6 +9,8 @@ use http::header::RETRY_AFTER;
 use http::{Method, Response};
 use klamm_connect::{ConfigError, ErrorKind, Result, Settings};
 
+use super::requests::Requests;
+
 /// The pause stops growing here.
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
 /// A server can't make the task wait longer.
@@ -17,7 +19,10 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
 const TRANSIENT: [u16; 3] = [408, 425, 429];
 
 pub struct Policy {
-    retried: Vec<RangeInclusive<u16>>,
+    retried: Statuses,
+    refused: Statuses,
+    /// Otherwise a URL that isn't found is the fault of the config.
+    has_record_urls: bool,
     retries_max: u32,
     backoff: Duration,
     is_exponential: bool,
@@ -38,19 +43,11 @@ pub enum Outcome {
 }
 
 impl Policy {
-    pub fn new(settings: &Settings) -> Result<Policy, ConfigError> {
-        let retried = settings
-            .list("retry.on.status.codes")
-            .map(parse_range)
-            .collect::<Option<_>>();
-        let invalid = || {
-            ConfigError::new(
-                "retry.on.status.codes",
-                "must be statuses and ranges, such as 408,429,500-504 or 500-",
-            )
-        };
+    pub fn new(settings: &Settings, requests: &Requests) -> Result<Policy, ConfigError> {
         Ok(Policy {
-            retried: retried.ok_or_else(invalid)?,
+            retried: Statuses::new(settings, "retry.on.status.codes")?,
+            refused: Statuses::new(settings, "refuse.on.status.codes")?,
+            has_record_urls: requests.has_record_urls(),
             retries_max: settings.integer("max.retries"),
             backoff: settings.duration_ms("retry.backoff.ms"),
             is_exponential: settings.text("retry.backoff.policy") != "CONSTANT_VALUE",
@@ -77,13 +74,13 @@ impl Policy {
             200..300 => Outcome::Delivered,
             // An earlier attempt may have deleted it.
             404 | 410 if method == Method::DELETE => Outcome::Delivered,
-            status if may_retry && self.retried.iter().any(|range| range.contains(&status)) => {
-                Outcome::RetryAfter(
-                    self.backoff(retries)
-                        .max(retry_after(response, now).unwrap_or_default()),
-                )
-            }
-            ..400 | 401 | 407 => Outcome::Misconfigured,
+            status if may_retry && self.retried.contains(status) => Outcome::RetryAfter(
+                self.backoff(retries)
+                    .max(retry_after(response, now).unwrap_or_default()),
+            ),
+            status if self.refused.contains(status) => Outcome::Refused,
+            ..400 | 401 | 403 | 405 | 407 => Outcome::Misconfigured,
+            404 | 410 if !self.has_record_urls => Outcome::Misconfigured,
             status @ 400..500 if !TRANSIENT.contains(&status) => Outcome::Refused,
             _ => Outcome::Unavailable,
         }
@@ -98,6 +95,22 @@ impl Policy {
             .saturating_mul(2u32.saturating_pow(retries))
             .min(BACKOFF_MAX.max(self.backoff));
         grown + grown * (self.jitter.hash_one(retries) % 25) as u32 / 100
+    }
+}
+
+struct Statuses(Vec<RangeInclusive<u16>>);
+
+impl Statuses {
+    fn new(settings: &Settings, key: &str) -> Result<Statuses, ConfigError> {
+        let ranges = settings.list(key).map(parse_range).collect::<Option<_>>();
+        let message = "must be statuses and ranges, such as 408,429,500-504 or 500-";
+        ranges
+            .map(Statuses)
+            .ok_or_else(|| ConfigError::new(key, message))
+    }
+
+    fn contains(&self, status: u16) -> bool {
+        self.0.iter().any(|range| range.contains(&status))
     }
 }
 
@@ -133,11 +146,10 @@ mod tests {
     use crate::http::tests::settings;
 
     fn judge(keys: &str, status: u16, retry_after: &str, retries: u32) -> Outcome {
-        let policy = Policy::new(&settings(
-            &crate::http::SINK,
-            &format!("http.api.url=http://localhost\n{keys}"),
-        ))
-        .unwrap();
+        let keys = format!("http.api.url=http://localhost/${{key}}\n{keys}");
+        let settings = settings(&crate::http::SINK, &keys);
+        let requests = Requests::new(&settings, "c".into()).unwrap();
+        let policy = Policy::new(&settings, &requests).unwrap();
         let response = Response::builder()
             .status(status)
             .header(RETRY_AFTER, retry_after)

@@ -80,6 +80,12 @@ impl Template {
         }
     }
 
+    /// Whether it can differ between the records of a topic.
+    pub fn depends_on_record(&self) -> bool {
+        self.rest.iter().any(|(name, _)| name != "topic")
+    }
+
+    /// The text with `0` for each placeholder.
     fn example(&self) -> String {
         self.rest
             .iter()
@@ -104,6 +110,11 @@ impl Template {
         let mut text = self.start.clone().into_bytes();
         for (name, after) in &self.rest {
             text.extend(look_up(name, record)?.iter().chain(after.as_bytes()));
+        }
+        if text.trim_ascii().len() < text.len() {
+            return Err(Error::data(
+                "a header would begin or end with white space, which servers remove",
+            ));
         }
         HeaderValue::try_from(text).map_err(|_| {
             Error::data("a header would contain a line break or another control character")

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use http::header::TRANSFER_ENCODING;
 use http::request::Parts;
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
@@ -96,7 +97,7 @@ impl Endpoint {
 
     async fn receive(&self, request: Request<Incoming>) -> Result<(), Refusal> {
         let (head, body) = request.into_parts();
-        self.check_target(&head)?;
+        self.check_head(&head)?;
         let signature = self.authentication.check(&head.headers)?;
         let too_slow = |_| {
             let cause = format!(
@@ -129,7 +130,7 @@ impl Endpoint {
         })
     }
 
-    fn check_target(&self, head: &Parts) -> Result<(), Refusal> {
+    fn check_head(&self, head: &Parts) -> Result<(), Refusal> {
         let is_other =
             |path: &String| path.trim_end_matches('/') != head.uri.path().trim_end_matches('/');
         if self.path.as_ref().is_some_and(is_other) {
@@ -137,6 +138,11 @@ impl Endpoint {
                 StatusCode::NOT_FOUND,
                 "nothing is received at this path",
             ));
+        }
+        let mut encodings = head.headers.get_all(TRANSFER_ENCODING).iter();
+        if encodings.any(|it| !it.as_bytes().eq_ignore_ascii_case(b"chunked")) {
+            let cause = "Transfer-Encoding must be chunked; name a compression in Content-Encoding";
+            return Err(Refusal::new(StatusCode::NOT_IMPLEMENTED, cause));
         }
         match head.method {
             Method::POST | Method::PUT => Ok(()),

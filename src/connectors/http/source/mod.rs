@@ -20,7 +20,7 @@ use klamm_connect::{
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use crate::listener_tls::{self, ListenerTls};
+use crate::listener::{self, ListenerTls};
 use authentication::Authentication;
 use endpoint::{Delivery, Endpoint, Limits};
 use payload::Decoder;
@@ -51,13 +51,13 @@ const KEYS: &[Key] = &[
     Key::integer("max.connections", 1, 100_000, "Further connections are refused.").default("1000"),
     Key::integer("request.timeout.ms", 1, 600_000, "How long a sender may take for the headers, and for the body.").default("10000"),
     Key::integer("commit.timeout.ms", 1, 600_000, "How long a request waits for its record to be committed.").default("30000"),
-    listener_tls::CERTIFICATE,
-    listener_tls::KEY,
-    listener_tls::KEY_PASSWORD,
-    listener_tls::AUTHORITIES,
+    listener::CERTIFICATE,
+    listener::KEY,
+    listener::KEY_PASSWORD,
+    listener::AUTHORITIES,
 ];
 
-/// A batch ends when it has reached either.
+/// A batch ends at whichever limit it reaches first.
 const BATCH_RECORDS_MAX: usize = 1000;
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
@@ -156,7 +156,7 @@ impl HttpSource {
     }
 }
 
-/// The settings that their keys can't check.
+/// The settings that need more checks than their keys declare.
 struct Checked {
     address: SocketAddr,
     path: Option<String>,
@@ -167,20 +167,7 @@ struct Checked {
 
 impl Checked {
     fn new(settings: &Settings, sandbox: &Sandbox) -> Result<Checked, ConfigError> {
-        let address = settings
-            .text("listen")
-            .parse()
-            .ok()
-            .filter(|it: &SocketAddr| it.port() != 0);
-        let address = address.ok_or_else(|| {
-            ConfigError::new(
-                "listen",
-                "must be an IP address with a port, such as 127.0.0.1:8080",
-            )
-        })?;
-        sandbox
-            .check_listen(address)
-            .map_err(|error| ConfigError::new("listen", error))?;
+        let address = listener::address(settings, sandbox)?;
         let path = settings.get("path");
         if path.is_some_and(|path| !path.starts_with('/') || path.contains(['?', '#', ' '])) {
             return Err(ConfigError::new(

@@ -4,7 +4,7 @@ use std::io::Read;
 
 use bytes::Bytes;
 use encoding_rs::{Encoding, UTF_8};
-use flate2::read::{MultiGzDecoder, ZlibDecoder};
+use flate2::bufread::{MultiGzDecoder, ZlibDecoder};
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, StatusCode};
@@ -17,7 +17,7 @@ pub struct Decoder {
     topic: Text,
     format: Format,
     key: Option<KeySource>,
-    /// Each also as the config spells it, which is its name in the record.
+    /// The headers to copy, each with its name in the record, which is spelled as in the config.
     headers: Vec<(HeaderName, Text)>,
     body_bytes_max: usize,
     string: Schema,
@@ -141,24 +141,30 @@ fn decompress(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<Byte
         .iter()
         .map(|it| String::from_utf8_lossy(it.as_bytes()).to_lowercase());
     let encoding = lists.collect::<Vec<_>>().join(", ");
-    let decoder: &mut dyn Read = match encoding.as_str() {
+    let (mut rest, mut plain, limit) = (&body[..], Vec::new(), bytes_max as u64 + 1);
+    let read = match encoding.as_str() {
         "" | "identity" => return Ok(body),
-        "gzip" | "x-gzip" => &mut MultiGzDecoder::new(&body[..]),
-        "deflate" => &mut ZlibDecoder::new(&body[..]),
+        "gzip" | "x-gzip" => MultiGzDecoder::new(&mut rest)
+            .take(limit)
+            .read_to_end(&mut plain),
+        "deflate" => ZlibDecoder::new(&mut rest)
+            .take(limit)
+            .read_to_end(&mut plain),
         _ => {
             return Err(unsupported(format_args!(
                 "the Content-Encoding {encoding} isn't supported; use gzip or deflate"
             )))
         }
     };
-    let mut plain = Vec::new();
-    match decoder.take(bytes_max as u64 + 1).read_to_end(&mut plain) {
-        Ok(size) if size > bytes_max => Err(Refusal::too_large(bytes_max)),
-        Ok(_) => Ok(plain.into()),
-        Err(error) => Err(Refusal::invalid(format_args!(
-            "the body isn't valid {encoding}: {error}"
-        ))),
-    }
+    let cause = match read {
+        Ok(size) if size > bytes_max => return Err(Refusal::too_large(bytes_max)),
+        Ok(_) if rest.is_empty() => return Ok(plain.into()),
+        Ok(_) => "more data follow its end".into(),
+        Err(error) => error.to_string(),
+    };
+    Err(Refusal::invalid(format_args!(
+        "the body isn't valid {encoding}: {cause}"
+    )))
 }
 
 /// The charset is that of the byte order mark, that of `Content-Type`, or UTF-8.

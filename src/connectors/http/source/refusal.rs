@@ -10,7 +10,7 @@ use http_body_util::Full;
 #[derive(Clone)]
 pub struct Refusal {
     status: StatusCode,
-    /// For the sender.
+    /// The body of the answer.
     cause: String,
 }
 

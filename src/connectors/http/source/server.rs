@@ -18,13 +18,13 @@ use tokio::time::{sleep, timeout};
 
 use super::endpoint::{Endpoint, HEAD_BYTES_MAX};
 use super::Refusal;
-use crate::listener_tls::ListenerTls;
+use crate::listener::ListenerTls;
 
-/// So many connections over the limit are told why they are refused. Further ones are just closed.
+/// This many connections over the limit are told why they are refused. Further ones are just closed.
 const EXCESS_CONNECTIONS_MAX: usize = 64;
 /// How long the rest of a refused request is read. Closing with unread data could make the sender lose the answer.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
-/// After an error that lasts, such as too many open files.
+/// The pause after an error that lasts, such as too many open files.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 pub struct Server {
@@ -76,7 +76,7 @@ impl Server {
             .await;
     }
 
-    /// With a refusal, that is the answer to the first and only request.
+    /// If there is a refusal, the first request gets it, and the connection ends.
     async fn serve(&self, socket: TcpStream, mut refusal: Option<Refusal>) -> io::Result<()> {
         socket.set_nodelay(true)?;
         let mut stream = tokio::select! {

@@ -289,15 +289,15 @@ async fn values_stay_text_in_headers() {
     server
         .put(
             "",
-            "headers=X-Id:<${key}>",
-            keyed(["a|X-Admin:é", "a\r\nX-Admin: 1", "a\nb"]),
+            "headers=X-Id:<${key}",
+            keyed(["a|X-Admin:é", "a\r\nX-Admin: 1", "a\nb", "a "]),
         )
         .await
         .unwrap();
-    assert_eq!(server.headers("x-id"), ["<a|X-Admin:é>"]);
+    assert_eq!(server.headers("x-id"), ["<a|X-Admin:é"]);
     server
         .reports
-        .assert_rejected(&[(1, "line break"), (2, "line break")]);
+        .assert_rejected(&[(1, "line break"), (2, "line break"), (3, "space")]);
 }
 
 #[tokio::test]
@@ -403,10 +403,13 @@ async fn no_record_is_skipped_for_a_fault_of_the_server_or_the_config() {
     for (code, kind, requests) in [
         ("500", ErrorKind::Retriable, 3),
         ("401", ErrorKind::Fatal, 1),
+        ("403", ErrorKind::Fatal, 1),
+        ("404", ErrorKind::Fatal, 1),
+        ("405", ErrorKind::Fatal, 1),
         ("307", ErrorKind::Fatal, 1),
     ] {
         let error = server
-            .put("", "max.retries=2", records([code, "200"]))
+            .put("/${topic}", "max.retries=2", records([code, "200"]))
             .await
             .unwrap_err();
         assert_eq!(
@@ -416,6 +419,42 @@ async fn no_record_is_skipped_for_a_fault_of_the_server_or_the_config() {
         );
     }
     server.reports.assert_rejected(&[]);
+}
+
+#[tokio::test]
+async fn a_record_is_refused_if_its_own_url_is_not_found_or_the_config_says_so() {
+    let server =
+        Server::start(|_, request| status(request.uri().path()[1..].parse().unwrap(), "")).await;
+    let keys = "refuse.on.status.codes=403,500\nmax.retries=1";
+    server
+        .put("/${key}", keys, keyed([404, 403, 200, 500]))
+        .await
+        .unwrap();
+    server
+        .reports
+        .assert_rejected(&[(0, "404"), (1, "403"), (3, "500")]);
+    assert_eq!(server.take().len(), 5);
+}
+
+#[tokio::test]
+async fn does_not_quote_the_secrets_of_a_query_or_a_cookie() {
+    let server = Server::start(|_, request| {
+        let cookie = request.headers()["cookie"]
+            .to_str()
+            .unwrap()
+            .replace('/', "\\/");
+        status(401, &format!("{} {cookie}", request.uri()))
+    })
+    .await;
+    let keys = "headers=Cookie: a=s3cret-2/s3cret-3; b=1";
+    let error = server
+        .put("/hooks?t=${topic}&token=s3cret-1", keys, records(["v"]))
+        .await;
+    let message = error.unwrap_err().to_string();
+    assert!(
+        message.contains("/hooks?t=orders&token=[hidden] ") && !message.contains("s3cret"),
+        "{message}"
+    );
 }
 
 #[tokio::test]
@@ -510,6 +549,10 @@ async fn an_invalid_config_names_its_key() {
         ("headers=Bearer s3cret", "headers: each header"),
         ("headers=${key}:1", "headers: each header"),
         ("headers=Host:${key}", "headers: Host"),
+        (
+            "behavior.on.null.values=delete",
+            "behavior.on.null.values: ",
+        ),
         ("bearer.token=s3cret", "auth.type: "),
         ("auth.type=BASIC", "connection.user: "),
         (

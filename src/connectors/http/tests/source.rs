@@ -140,6 +140,12 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
     encoder.finish().unwrap()
 }
 
+fn deflate(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = ZlibEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(bytes).unwrap();
+    encoder.finish().unwrap()
+}
+
 #[tokio::test]
 async fn only_a_commit_is_answered_with_success() {
     let mut receiver = Receiver::start("").await;
@@ -224,8 +230,6 @@ async fn decodes_bodies_as_senders_encode_them() {
         .encode_utf16()
         .flat_map(u16::to_be_bytes)
         .collect();
-    let mut zlib = ZlibEncoder::new(Vec::new(), Compression::fast());
-    zlib.write_all(text.as_bytes()).unwrap();
     let chunked = "POST / HTTP/1.1\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n3\r\n\"Gr\r\n6\r\nüße\"\r\n0\r\n\r\n";
     for sent in [
         post(
@@ -238,7 +242,7 @@ async fn decodes_bodies_as_senders_encode_them() {
             "Content-Encoding: GZIP",
             &[gzip(b"\"Gr"), gzip("üße\"".as_bytes())].concat(),
         ),
-        post("Content-Encoding: deflate", &zlib.finish().unwrap()),
+        post("Content-Encoding: deflate", &deflate(text.as_bytes())),
         chunked.into(),
     ] {
         assert_eq!(
@@ -280,6 +284,12 @@ async fn names_what_is_wrong_with_a_body() {
             400,
             "isn't valid gzip",
         ),
+        (
+            "Content-Encoding: deflate",
+            &[deflate(b"1"), deflate(b"2")].concat(),
+            400,
+            "isn't valid deflate",
+        ),
         ("Origin: https://example.com", b"1", 403, "web pages"),
     ] {
         receiver
@@ -293,6 +303,15 @@ async fn names_what_is_wrong_with_a_body() {
     let (answer, records) = receiver.during(answer(socket)).await;
     assert_answer(&answer, 400, "can't read the body");
     assert_eq!(records, []);
+}
+
+#[tokio::test]
+async fn refuses_a_transfer_encoding_that_it_does_not_decode() {
+    let sent = b"POST / HTTP/1.1\r\nConnection: close\r\nTransfer-Encoding: gzip, chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n";
+    let mut receiver = Receiver::start("body.format=bytes").await;
+    receiver
+        .assert_refuses(sent, 501, "Transfer-Encoding")
+        .await;
 }
 
 #[tokio::test]

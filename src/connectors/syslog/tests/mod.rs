@@ -200,6 +200,15 @@ async fn a_stopping_task_hands_over_all_that_was_sent() {
 }
 
 #[tokio::test]
+async fn a_task_that_is_slow_to_stop_still_reads_what_has_arrived() {
+    let mut receiver = Receiver::start(&Home::new(), &[]).await;
+    let _open = receiver.send("a message\n".repeat(4000)).await;
+    let long_ago = tokio::time::Instant::now() - 2 * super::listen::STOP_TIMEOUT;
+    receiver.source.stop.send_replace(Some(long_ago));
+    assert_eq!(receiver.drain().await.len(), 4000);
+}
+
+#[tokio::test]
 async fn a_sender_over_tcp_waits_while_nothing_is_taken_and_loses_nothing() {
     let mut receiver = Receiver::start(&Home::new(), &[]).await;
     let mut socket = receiver.send("").await;

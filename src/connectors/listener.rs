@@ -1,6 +1,7 @@
-//! [`ListenerTls`]: TLS for connectors that listen, with its keys.
+//! What connectors that listen have in common: their address, and [`ListenerTls`] with its keys.
 
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use klamm_connect::{ConfigError, Key, Sandbox, Settings};
@@ -26,6 +27,17 @@ pub const AUTHORITIES: Key = Key::string(
 );
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The value of the key `listen`, if the node allows it.
+pub fn address(settings: &Settings, sandbox: &Sandbox) -> Result<SocketAddr, ConfigError> {
+    let address = settings.text("listen").parse::<SocketAddr>().ok();
+    let address = address.filter(|it| it.port() != 0).ok_or_else(|| {
+        let message = "must be an IP address with a port, such as 127.0.0.1:8080 or [::1]:8080";
+        ConfigError::new("listen", message)
+    })?;
+    (sandbox.check_listen(address)).map_err(|error| ConfigError::new("listen", error))?;
+    Ok(address)
+}
 
 pub struct ListenerTls {
     server: ServerTls,
