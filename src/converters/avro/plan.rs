@@ -8,6 +8,7 @@ use super::generate::{is_union, logical_type};
 use super::AvroOptions;
 use crate::fault::{Converted, Fault};
 use crate::logical::{is_decimal, is_integer};
+use klamm_connect::logical::SCALE;
 use klamm_connect::{Schema, Type};
 use klamm_schema::avro::model::{self as avro, Json, Kind, Primitive, Record, TypeId};
 use klamm_schema::avro::AvroSchema;
@@ -153,6 +154,12 @@ impl Planner<'_> {
                 let scale = target.properties.get("scale").and_then(Json::as_i32);
                 schema = Schema::decimal(scale.unwrap_or(0));
             }
+            // Early versions of Confluent's converter kept the scale only among the parameters.
+            (_, None) if is_decimal(&schema) => {
+                if let Some(scale) = scale_parameter(target) {
+                    schema = Schema::decimal(scale);
+                }
+            }
             _ => {}
         }
         let shape = match (schema.kind(), &target.kind) {
@@ -236,6 +243,13 @@ pub fn key_and_value(entry: &avro::Type) -> Option<(TypeId, TypeId)> {
         Kind::Record(Record { fields, .. }) if fields.keys().eq(["key", "value"]) => {
             Some((fields[0].field_type, fields[1].field_type))
         }
+        _ => None,
+    }
+}
+
+fn scale_parameter(target: &avro::Type) -> Option<i32> {
+    match target.properties.get("connect.parameters")? {
+        Json::Object(parameters) => parameters.get(SCALE)?.as_text()?.parse().ok(),
         _ => None,
     }
 }

@@ -11,9 +11,10 @@ use crate::fault::{Converted, Fault};
 use crate::json::lexer::text_of;
 use crate::json::read::Reader;
 use crate::json::write::{Decimals, Writer};
+use crate::logical::{is_decimal, scale};
 use crate::nulls::Nulls;
 use crate::registry::{self, Decode, Encode, Mapping, Registered, Target};
-use klamm_connect::{Key, Losses, Schema, Settings, Text};
+use klamm_connect::{Field, Key, Losses, Schema, Settings, Text, Type};
 use klamm_schema::json::JsonSchema;
 use klamm_schema::SchemaType;
 
@@ -116,6 +117,12 @@ impl Mapping for Options {
         let Registered::Json(target) = target else {
             return Err(self.wrong_format(&target));
         };
+        if let (Some(ours), Decimals::Base64) = (schema, self.decimals) {
+            // A source may write with a schema that is too large to be translated.
+            if let Ok(theirs) = translate::translate(&target, None, *self) {
+                check_scales(ours, &theirs)?;
+            }
+        }
         let (options, schema) = (*self, schema.cloned());
         Ok(Box::new(move |value, out, _| {
             let start = out.len();
@@ -152,6 +159,30 @@ impl Mapping for Options {
     /// As with JsonConverter, an optional schema's null is the text `null`.
     fn is_tombstone(&self, schema: &Schema) -> bool {
         !schema.is_optional() && schema.default().is_none()
+    }
+}
+
+/// Base64 has only a decimal's digits, so a reader takes its scale from the registered schema.
+fn check_scales(ours: &Schema, theirs: &Schema) -> Converted<()> {
+    match (ours.kind(), theirs.kind()) {
+        (Type::Array(ours), Type::Array(theirs)) => check_scales(ours, theirs),
+        (Type::Map(our_keys, ours), Type::Map(their_keys, theirs)) => {
+            check_scales(our_keys, their_keys)?;
+            check_scales(ours, theirs)
+        }
+        _ if is_decimal(ours) && is_decimal(theirs) => match (scale(ours)?, scale(theirs)?) {
+            (ours, theirs) if ours == theirs => Ok(()),
+            (ours, theirs) => Err(Fault::new(format!(
+                "the decimal has scale {ours}, but the JSON schema says {theirs}"
+            ))),
+        },
+        _ => ours.fields().iter().try_for_each(|Field { name, schema }| {
+            let Some(index) = theirs.field_index(name) else {
+                return Ok(());
+            };
+            check_scales(schema, &theirs.fields()[index].schema)
+                .map_err(|fault| fault.in_field(name))
+        }),
     }
 }
 

@@ -398,3 +398,11 @@ async fn unusual_decimals_and_defaults_come_back() {
         data.schema.unwrap().fields()[..4]
     );
 }
+
+#[tokio::test]
+async fn a_decimal_gets_the_scale_in_the_parameters_of_a_chosen_schema() {
+    let schema = r#"{"type":"bytes","connect.name":"org.apache.kafka.connect.data.Decimal","connect.parameters":{"scale":"3"}}"#;
+    let mut avro = Server::new().converter_for("Avro", schema);
+    let read = round_trip(&mut avro, &Data::new(&Schema::decimal(2), decimal("1.25"))).await;
+    assert_eq!(read.value, decimal("1.250"));
+}

@@ -199,3 +199,16 @@ async fn a_missing_member_gets_its_default_even_if_nulls_are_kept() {
         r#"{"missing":"kg","null":null}"#
     );
 }
+
+#[tokio::test]
+async fn a_decimal_is_not_written_for_a_schema_with_another_scale() {
+    let server = Server::new();
+    let row = |scale, text| record("Row", [("price", Schema::decimal(scale), decimal(text))]);
+    round_trip(&mut server.converter("JsonSchema"), &row(2, "1.25")).await;
+    let mut latest =
+        server.converter("JsonSchema;auto.register.schemas=false;use.latest.version=true");
+    assert_eq!(
+        data_error(encode(&mut latest, &row(3, "1.250")).await),
+        "field price: the decimal has scale 3, but the JSON schema says 2"
+    );
+}
