@@ -21,7 +21,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use klamm_client::{Client, Producer};
-use klamm_connect::{Reporter, Result, TaskContext};
+use klamm_connect::{Reporter, Result, TaskContext, Warnings};
 use klamm_transforms::Chain;
 
 pub use host::Host;
@@ -146,7 +146,9 @@ impl<'a> Attempt<'a> {
     }
 
     fn transforms(&self) -> Result<Chain> {
-        Ok(Chain::new(&self.task.config.0.transforms)?)
+        let mut chain = Chain::new(&self.task.config.0.transforms)?;
+        chain.set_warnings(self.warnings());
+        Ok(chain)
     }
 
     fn converters(&self) -> Result<Converters> {
@@ -156,6 +158,15 @@ impl<'a> Attempt<'a> {
             owner,
             ..
         } = self.task;
-        Ok(config.0.converters.create(&host.environment(owner))?)
+        let mut all = config.0.converters.create(&host.environment(owner))?;
+        for converter in [&mut all.key, &mut all.value, &mut all.header] {
+            converter.set_warnings(self.warnings());
+        }
+        Ok(all)
+    }
+
+    fn warnings(&self) -> Warnings {
+        let errors = self.errors.clone();
+        Warnings::new(move |message| errors.warn(message))
     }
 }

@@ -81,6 +81,21 @@ fn a_dead_letter_has_the_bytes_of_its_record_and_the_headers_of_kafka_connect() 
 }
 
 #[test]
+fn the_log_tells_what_converters_and_transforms_lose_without_failing() {
+    let site = Site::start();
+    site.create_topic("t", &[]);
+    site.connect.produce("t", [r#"{"a":1,"a":2,"b":{}}"#]);
+    let config = json!({ "transforms": "flat", "transforms.flat.type": "Flatten$Value" });
+    site.connect.start("c", &json_sink(&site, config));
+    for warning in [
+        "topic t: a map has the same key twice",
+        "topic t, field b: Flatten leaves out",
+    ] {
+        site.brokers.wait_for_log(&format!("task c-0: {warning}"));
+    }
+}
+
+#[test]
 fn a_sink_fails_at_the_offset_of_the_record_so_that_it_can_be_skipped_alone() {
     let site = Site::start();
     site.create_topic("t", &[]);
