@@ -103,14 +103,12 @@ fn note_extras<'a>(extras: impl Iterator<Item = &'a Acl>, report: &mut Report) {
     for acl in extras {
         let principal = acl.principal.as_str();
         if right_to_write(acl).as_ref() == Some(acl) {
-            report.note(
-                "ACLs",
-                format_args!(
+            let text = format!(
                 "{principal} may write {} at the target, by an ACL that the source doesn't have. \
                  Delete it if the right was revoked for good",
                 resource(acl)
-            ),
             );
+            report.note("ACLs", text);
         } else {
             principals.insert(principal);
         }
@@ -157,13 +155,13 @@ fn right_to_write(acl: &Acl) -> Option<Acl> {
     })
 }
 
-/// The topic of an ACL that is for only one.
+/// The topic of an ACL that names exactly one.
 fn topic_of(acl: &Acl) -> Option<&str> {
     let is_literal = acl.pattern_type == PatternType::Literal && acl.resource_name != ACL_WILDCARD;
     (acl.resource_type == ResourceType::Topic && is_literal).then_some(&acl.resource_name)
 }
 
-/// Those of these ACLs' topics that are cut over, selected or not. Their ACLs are the target's own.
+/// The topics that these ACLs name and that are cut over, selected or not. The mirror leaves their ACLs alone.
 async fn cut_over_topics<'a>(
     target: &Cluster,
     acls: impl Iterator<Item = &'a Acl>,
@@ -178,20 +176,16 @@ async fn cut_over_topics<'a>(
 
 /// `None` if the cluster has no authorizer.
 async fn describe(cluster: &Cluster) -> Result<Option<BTreeSet<Acl>>, Error> {
-    match cluster
-        .client
-        .admin()
-        .describe_acls(&AclFilter::default())
-        .await
-    {
+    let admin = cluster.client.admin();
+    match admin.describe_acls(&AclFilter::default()).await {
         Ok(acls) => Ok(Some(BTreeSet::from_iter(acls))),
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(None),
         Err(error) => Err(cluster.failed(error)),
     }
 }
 
-/// Rights on the cluster would make the source's operators and brokers those of the target. Only producers before
-/// Kafka 2.8 need one.
+/// Rights on the cluster are left out, since they would give the source's operators and brokers power over the target. The
+/// exception is IdempotentWrite, which producers need before Kafka 2.8.
 fn is_copied(acl: &Acl, settings: &Settings, report: &Report) -> bool {
     let name = acl.resource_name.as_str();
     match acl.resource_type {

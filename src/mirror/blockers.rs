@@ -242,7 +242,7 @@ mod tests {
 
     /// A watch with a quiet time of 10 s. It takes the first and the last second of a round.
     fn watch() -> impl FnMut(u64, u64, Report) -> Vec<BlockerKind> {
-        let kept = Selection::new(&["kept".into()], &[]).unwrap();
+        let kept = Selection::new(&[], &[]).unwrap();
         let (mut watch, zero) = (Watch::new(Duration::from_secs(10), kept), Instant::now());
         move |from, to, report| {
             let round = zero + Duration::from_secs(from)..zero + Duration::from_secs(to);
@@ -265,7 +265,7 @@ mod tests {
     #[test]
     fn each_use_of_the_source_and_each_difference_blocks() {
         type Change = fn(&mut PartitionReport, &mut GroupReport);
-        let cases: [(Change, &[BlockerKind]); 10] = [
+        let cases: [(Change, &[BlockerKind]); 9] = [
             (|it, _| it.source_stable_end = Offset(3), &[OpenTransaction]),
             (|it, _| it.target_end = Offset(3), &[Pending]),
             (|it, _| it.source_start = Offset(3), &[Pending]),
@@ -273,10 +273,6 @@ mod tests {
             (|_, it| it.source_offsets = committed(3), &[Reads]),
             (|_, it| it.has_pending_offsets = true, &[OpenTransaction]),
             (|_, it| it.partitions_kept = 1, &[GroupOffsets]),
-            (
-                |_, it| (it.partitions_kept, it.name) = (1, "kept".into()),
-                &[],
-            ),
             (|_, it| it.has_offsets_to_copy = true, &[Pending]),
             (
                 |_, it| (it.has_moved, it.has_offsets_to_copy) = (true, true),

@@ -16,7 +16,7 @@ const GAP_OFFSETS_MAX: i64 = 1 << 44;
 /// A stretch of a log, as a consumer with `read_committed` sees it.
 #[derive(Debug)]
 pub struct Chunk {
-    /// Copies, in order. None is empty, or begins before the offset that was asked for.
+    /// Copies of the batches, in order. Each has records, and begins at or after the offset that was asked for.
     pub batches: Vec<Batch>,
     /// Where the next chunk begins.
     pub next: Offset,

@@ -7,12 +7,12 @@ use std::future::Future;
 use futures_util::stream::{self, StreamExt};
 use klamm_client::raw::Raw;
 use klamm_client::{Client, ClientError, TopicPartition};
-use klamm_model::{ErrorCode, Isolation, Offset, Timestamp};
+use klamm_model::{ErrorCode, Isolation, Offset};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 
 use crate::Error;
 
-/// How many topics, groups or partitions are worked on at once, where each takes requests of its own.
+/// How many topics, groups or partitions are handled at once, if each needs its own requests.
 pub const CONCURRENCY: usize = 16;
 
 /// One of the two clusters.
@@ -72,24 +72,36 @@ impl Cluster {
         }
     }
 
-    /// Has a result for each partition.
-    pub async fn offsets(
-        &self,
-        partitions: &[TopicPartition],
-        bound: Bound,
-    ) -> BTreeMap<TopicPartition, Result<Offset, ClientError>> {
-        let (timestamp, isolation): (Timestamp, _) = match bound {
+    /// Asks for the same bound of all these partitions.
+    pub async fn offsets(&self, partitions: &[TopicPartition], bound: Bound) -> Bounds {
+        let (timestamp, isolation) = match bound {
             Bound::Start => (EARLIEST_TIMESTAMP, Isolation::ReadUncommitted),
             Bound::StableEnd => (LATEST_TIMESTAMP, Isolation::ReadCommitted),
             Bound::End => (LATEST_TIMESTAMP, Isolation::ReadUncommitted),
         };
         let wanted = partitions.iter().map(|it| (it.clone(), timestamp));
         let admin = self.client.admin().with_isolation(isolation);
-        admin.find_offsets(wanted.collect()).await
+        Bounds {
+            side: self.side,
+            found: admin.find_offsets(wanted.collect()).await,
+        }
     }
 }
 
-/// Runs [`CONCURRENCY`] of the futures at a time. The results have any order.
+/// The answers to [`Cluster::offsets`].
+pub struct Bounds {
+    side: Side,
+    found: BTreeMap<TopicPartition, Result<Offset, ClientError>>,
+}
+
+impl Bounds {
+    /// The partition must be one of those that were asked for.
+    pub fn of(&self, partition: &TopicPartition) -> Result<Offset, Error> {
+        (self.found[partition].clone()).map_err(|error| Error::Cluster(self.side, error))
+    }
+}
+
+/// Runs [`CONCURRENCY`] of the futures at a time. The results come in any order.
 pub async fn concurrently<F: Future>(futures: impl IntoIterator<Item = F>) -> Vec<F::Output> {
     let running = stream::iter(futures).buffer_unordered(CONCURRENCY);
     running.collect().await

@@ -50,7 +50,7 @@ struct Entry {
 }
 
 impl Configs {
-    /// Has a result for each topic. Without a broker, any is asked.
+    /// Asks this broker, or any, for the configs of each topic.
     pub async fn describe(
         cluster: &Cluster,
         broker: Option<BrokerId>,
@@ -86,7 +86,7 @@ impl Configs {
         Ok(all)
     }
 
-    /// The topic's own configs.
+    /// A topic that sets these configs itself.
     #[cfg(test)]
     pub fn of(own: &[(&str, &str)]) -> Configs {
         let entry = |value: &str| Entry {
@@ -100,7 +100,7 @@ impl Configs {
         self.0.get(name).map(|entry| entry.value.trim())
     }
 
-    /// Reads the config as the brokers do.
+    /// Ignores the case of the value, as the brokers do.
     pub fn is_cut_over(&self) -> bool {
         (self.get(MIRROR_CUT_OVER_CONFIG)).is_some_and(|it| it.eq_ignore_ascii_case("true"))
     }
@@ -115,7 +115,7 @@ impl Configs {
         }
     }
 
-    /// What makes the target's configs equal to these. Those that the source doesn't know stay as they are.
+    /// The changes that make the target's configs equal to these. Configs that the source doesn't know stay as they are.
     fn changes_of(&self, target: &Configs) -> Vec<ConfigChange> {
         let copied = self
             .0
@@ -192,7 +192,7 @@ impl ConfigSync {
         self.refused = refused;
     }
 
-    /// Returns what the target doesn't take, with the reasons.
+    /// Returns the settings that the target refuses, with the reasons.
     async fn sync(
         &self,
         target: &Cluster,
@@ -205,17 +205,15 @@ impl ConfigSync {
         changes.retain(|change| {
             let reason = self.refused.get(&setting(change)).cloned();
             let reason = reason.or_else(|| exceeds_replicas(change, topic.target.replicas()));
-            reason
-                .map(|it| not_taken.push((setting(change), it)))
-                .is_none()
+            let is_taken = reason.is_none();
+            not_taken.extend(reason.map(|it| (setting(change), it)));
+            is_taken
         });
-        let (admin, resource) = (
-            target.client.admin(),
-            Resource::Topic(topic.name().to_string()),
-        );
         if changes.is_empty() {
             return Ok(not_taken);
         }
+        let admin = target.client.admin();
+        let resource = Resource::Topic(topic.name().to_string());
         check_still_mirror(target, None, topic.name(), &topic.mirror_source).await?;
         if admin.alter_configs(&resource, &changes).await.is_ok() {
             return Ok(not_taken);

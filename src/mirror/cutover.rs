@@ -98,7 +98,7 @@ impl Cutover {
     async fn round(&mut self, began: Instant) -> Result<(Survey, Verdict), Error> {
         let (survey, report) = self.mirror.round().await?;
         let mut blockers = self.watch.blockers(&report, began..Instant::now());
-        self.verifier.update(&survey);
+        self.verifier.update(survey.mirrored());
         let is_verified =
             |(key, it): (_, &PartitionReport)| self.verifier.has_reached(&key, it.target_end);
         if !report.partitions().all(is_verified) {
@@ -144,7 +144,7 @@ impl Cutover {
 
     /// Turns the mirrors into ordinary topics. The verdict must have no blockers. It can be repeated after an error.
     ///
-    /// Nothing keeps a producer from writing to the source at this very moment. That is checked afterwards.
+    /// A producer may still write to the source meanwhile, so the source's ends are checked before and after.
     pub async fn finish(self, verdict: &mut Verdict) -> Result<(), Error> {
         assert!(verdict.blockers.is_empty(), "it isn't safe to switch");
         let (mirror, report) = (&self.mirror, &mut verdict.report);
@@ -184,15 +184,11 @@ impl Cutover {
     }
 
     async fn check_unchanged(&self, report: &Report, consequence: &str) -> Result<(), Error> {
-        let source = &self.mirror.source;
         let all = Vec::from_iter(report.partitions().map(|(partition, _)| partition));
-        let ends = source.offsets(&all, Bound::End).await;
+        let ends = self.mirror.source.offsets(&all, Bound::End).await;
         let mut changed = BTreeSet::new();
         for (partition, known) in report.partitions() {
-            let end = ends[&partition]
-                .clone()
-                .map_err(|error| source.failed(error))?;
-            if end != known.source_end {
+            if ends.of(&partition)? != known.source_end {
                 let (topic, number) = partition;
                 changed.insert(format!(
                     "{topic}-{number} from offset {} on",

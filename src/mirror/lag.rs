@@ -1,40 +1,21 @@
 //! Asks both clusters where their partitions start and end.
 
-use std::collections::BTreeMap;
-
-use klamm_client::{ClientError, TopicPartition};
-use klamm_model::Offset;
+use klamm_client::TopicPartition;
 
 use crate::cluster::{Bound, Cluster};
 use crate::topics::{Standing, Survey};
 use crate::{Error, PartitionReport, Report, TopicReport, TopicState};
 
-/// The same bound of many partitions.
-struct Offsets<'a> {
-    cluster: &'a Cluster,
-    found: BTreeMap<TopicPartition, Result<Offset, ClientError>>,
-}
-
-impl Offsets<'_> {
-    fn of(&self, partition: &TopicPartition) -> Result<Offset, Error> {
-        (self.found[partition].clone()).map_err(|error| self.cluster.failed(error))
-    }
-}
-
 /// Adds the selected topics to the report.
 pub async fn measure([source, target]: [&Cluster; 2], survey: &Survey, report: &mut Report) {
     let all = &Vec::from_iter(survey.mirrored().flat_map(|topic| topic.partitions()));
-    let list = |cluster, bound| async move {
-        let found = Cluster::offsets(cluster, all, bound).await;
-        Offsets { cluster, found }
-    };
     // In this order the target is never ahead, and a stable end is never beyond the end.
-    let target_starts = list(target, Bound::Start).await;
-    let target_ends = list(target, Bound::End).await;
-    let source_starts = list(source, Bound::Start).await;
-    let stable_ends = list(source, Bound::StableEnd).await;
-    let source_ends = list(source, Bound::End).await;
-    let offsets = |partition: &TopicPartition| {
+    let target_starts = target.offsets(all, Bound::Start).await;
+    let target_ends = target.offsets(all, Bound::End).await;
+    let source_starts = source.offsets(all, Bound::Start).await;
+    let stable_ends = source.offsets(all, Bound::StableEnd).await;
+    let source_ends = source.offsets(all, Bound::End).await;
+    let offsets = |partition: &TopicPartition| -> Result<_, Error> {
         let (source_start, source_end) = (source_starts.of(partition)?, source_ends.of(partition)?);
         let target_end = target_ends.of(partition)?;
         Ok(PartitionReport {
@@ -55,7 +36,7 @@ pub async fn measure([source, target]: [&Cluster; 2], survey: &Survey, report: &
         for partition in survey.mirror(name).iter().flat_map(|it| it.partitions()) {
             match offsets(&partition) {
                 Ok(offsets) => partitions.push(offsets),
-                Err::<_, Error>(error) => report.problem(subject, error),
+                Err(error) => report.problem(subject, error),
             }
         }
         let lag = partitions.iter().map(|it| it.lag).sum();

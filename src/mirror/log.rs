@@ -16,7 +16,7 @@ use crate::Error;
 const READ_BYTES: i32 = 1024 * 1024;
 /// The pause before a read that has returned nothing is repeated.
 const EMPTY_READ_PAUSE: Duration = Duration::from_millis(500);
-/// At how many later offsets a log must return nothing too, before its end is taken for a gap.
+/// How many later offsets must return nothing too, before the rest of a log counts as a gap.
 const GAP_PROBES: i64 = 8;
 
 /// Whether a topic's `cleanup.policy` includes `compact`.
@@ -26,7 +26,8 @@ pub enum Cleanup {
     Compact,
 }
 
-/// Reads name the leader's epoch. So they fail after an election, which may have truncated the log (KIP-320).
+/// A partition at its current leader. Each Fetch names that leader's epoch, so it fails after an election, which may have
+/// truncated the log (KIP-320).
 #[derive(Clone)]
 pub struct Log {
     pub cluster: Cluster,
@@ -72,7 +73,7 @@ impl Log {
     pub async fn offset(&self, bound: Bound) -> Result<Offset, Error> {
         let partitions = std::slice::from_ref(&self.partition);
         let found = self.cluster.offsets(partitions, bound).await;
-        (found[&self.partition].clone()).map_err(|error| self.cluster.failed(error))
+        found.of(&self.partition)
     }
 
     /// This partition's part of a Fetch.
@@ -91,8 +92,7 @@ impl Log {
         read_across_gap(from, |offset| self.read_once(offset)).await
     }
 
-    /// Also says whether the log seems to have no batch from there to its stable end. That is considered only for a
-    /// compacted log.
+    /// Returns the chunk, and whether the log is compacted and seems to have no batch from `from` to its stable end.
     async fn read_once(&self, from: Offset) -> Result<(Chunk, bool), Error> {
         let topic = FetchTopic {
             topic: self.partition.0.to_string(),

@@ -18,17 +18,17 @@ use crate::{Depth, Error, Registries, Report, Selection, Side};
 
 /// Topics that begin like this belong to the brokers of their cluster.
 const INTERNAL_PREFIXES: [&str; 2] = ["__", "_klamm_"];
-/// How often schemas are copied over REST, which lists all of them.
+/// How often schemas are copied over REST. Each time all of them are listed.
 const SCHEMAS_INTERVAL: Duration = Duration::from_secs(15);
 
 /// What is mirrored.
 #[derive(Clone)]
 pub struct Settings {
-    /// The brokers' internal topics are never mirrored.
+    /// The topics that are copied. The brokers' internal ones never are.
     pub topics: Selection,
     /// The groups whose offsets are copied.
     pub groups: Selection,
-    /// Of new topics. `None` for the source's, as far as the target has brokers.
+    /// The replication factor of new topics. `None` for the source's, limited to the target's number of brokers.
     pub replication_factor: Option<i16>,
     /// Whether ACLs are copied.
     pub copies_acls: bool,
@@ -92,7 +92,7 @@ impl Mirror {
         Ok(report)
     }
 
-    /// Compares the records that have been copied so far. Returns the differences too.
+    /// Compares the records that have been copied so far. Returns the report and the differences.
     pub async fn verify(&self, depth: Depth) -> Result<(Report, Vec<String>), Error> {
         let survey = self.survey().await?;
         let mut report = Report::default();
@@ -126,7 +126,7 @@ impl Mirror {
     pub(crate) async fn round(&mut self) -> Result<(Survey, Report), Error> {
         let survey = self.prepare_topics().await?;
         let mut report = Report::default();
-        // The configs are first, so that the target compacts nothing that the source keeps.
+        // The configs are copied first, so that the target compacts nothing that the source keeps.
         self.configs.run(&self.target, &survey, &mut report).await;
         self.copiers.update(&survey);
         self.measure(&survey, &mut report).await;

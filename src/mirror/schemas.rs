@@ -20,7 +20,7 @@ const ALL_CONTEXTS: &str = "subjectPrefix=%3A*%3A";
 pub struct Registries {
     /// Any registry with Confluent's API.
     pub source: Endpoint,
-    /// The target's own.
+    /// Klamm's registry.
     pub target: Endpoint,
 }
 
@@ -41,7 +41,7 @@ struct Version {
     metadata: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     rule_set: Option<Value>,
-    /// Softly, so that its records can still be read.
+    /// Whether it is deleted softly, so that its records can still be read.
     #[serde(skip)]
     is_deleted: bool,
 }
@@ -50,26 +50,26 @@ struct Version {
 type Versions = BTreeMap<(String, u32), Version>;
 
 impl Registries {
-    /// Imports the versions that the target lacks, and deletes softly what the source has. Returns the subjects.
+    /// Imports the versions that the target lacks, and repeats the source's soft deletions. Returns the subjects.
     ///
     /// After a first cut-over, clients register schemas at the target. Then only one subject at a time is in the mode IMPORT.
     pub(crate) async fn sync(&self, has_cut_over_topics: bool) -> Result<BTreeSet<String>, Error> {
         let source = versions(&self.source).await.map_err(at(Side::Source))?;
         let target = versions(&self.target).await.map_err(at(Side::Target))?;
         check_same_ids(&source, &target)?;
-        // A schema is younger than those that it refers to.
+        // A schema has a higher id than those that it refers to.
         let mut by_age = Vec::from_iter(source.iter().map(|(key, it)| (it, target.get(key))));
         by_age.sort_by_key(|(version, _)| version.id);
         let missing = Vec::from_iter(by_age.iter().filter(|(_, there)| there.is_none()));
         let is_writable = !missing.is_empty() && !self.is_importing(&["mode"]).await?;
-        // Only a cut-over makes a registry with copies writable, maybe that of topics that aren't selected now.
+        // A writable registry that has copies shows an earlier cut-over, maybe of topics that aren't selected now.
         let is_in_use = has_cut_over_topics || missing.len() < source.len();
         if is_writable && !is_in_use {
             self.set_mode(&["mode"], "IMPORT").await?;
         }
         let mut imported = Ok(());
         for (version, _) in missing {
-            // One that fails doesn't hold up the others, of which it may need one.
+            // A failure doesn't stop the later imports, since the failed version may refer to one of them.
             imported = imported.and(match is_writable && is_in_use {
                 true => self.import_alone(version).await,
                 false => self.import(version).await,
@@ -176,7 +176,7 @@ async fn versions(registry: &Endpoint) -> Result<Versions, RestError> {
     Ok(all)
 }
 
-/// Pages overlap. Otherwise a deletion between two would hide a version.
+/// Lists all versions. The pages overlap, since a deletion between two of them would otherwise hide a version.
 async fn list(registry: &Endpoint, filter: &str) -> Result<Versions, RestError> {
     let mut all = Versions::new();
     // A registry without contexts takes the prefix literally.

@@ -51,7 +51,7 @@ impl Mirrored {
         &self.source.metadata.name
     }
 
-    /// Those that both sides have.
+    /// The partitions that both sides have.
     pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> + '_ {
         self.target.partitions()
     }
@@ -64,11 +64,12 @@ impl Mirrored {
 /// What a topic of the source is at the target.
 #[derive(Debug)]
 pub enum Standing {
+    /// The target has no topic of its name.
     Missing(Topic),
     /// An ordinary topic has its name. It can become the mirror if it is empty.
     Unmarked(Topic),
     Mirrored(Mirrored),
-    /// With its source, if that still exists.
+    /// It is cut over. The topic is the source's, if that still shows it.
     CutOver(Option<Topic>),
     /// It can't be mirrored, for this reason.
     Failed(String),
@@ -119,7 +120,7 @@ fn standing(cluster_id: &str, source: Option<Topic>, target: Option<Topic>) -> O
     })
 }
 
-/// The selected topics at one time.
+/// The selected topics of both clusters, as one round has found them.
 pub struct Survey {
     pub began: Instant,
     pub topics: BTreeMap<Arc<str>, Standing>,
@@ -134,7 +135,7 @@ impl Survey {
         is_selected: &dyn Fn(&str) -> bool,
     ) -> Result<Survey, Error> {
         let began = Instant::now();
-        // The target is first, so that it has nothing that is newer than what is known of the source.
+        // The target is read first, so that nothing there is newer than what is known of the source.
         let mut at_target = Listing::of(target, is_selected).await?;
         let mut at_source = Listing::of(source, is_selected).await?;
         if at_source.cluster_id == at_target.cluster_id {
@@ -173,7 +174,7 @@ impl Survey {
         self.topics.keys().filter_map(|name| self.mirror(name))
     }
 
-    /// Creates the missing topics and partitions. Returns the outcome for each topic that has lacked something.
+    /// Creates the missing topics and partitions. Returns the outcome for each topic that needed a change.
     pub async fn prepare_target(
         &self,
         target: &Cluster,
@@ -193,7 +194,8 @@ impl Survey {
         concurrently(each).await.into_iter().flatten().collect()
     }
 
-    /// The other configs follow one by one, since the target may refuse some.
+    /// Creates the mirror with only its marker and cleanup policy. The other configs follow later, since the target may
+    /// refuse some.
     async fn create(
         &self,
         target: &Cluster,
@@ -227,7 +229,7 @@ impl Survey {
         )
     }
 
-    /// If a client writes meanwhile, the logs are found to differ.
+    /// Turns an empty topic into the mirror. If a client writes to it meanwhile, the comparison finds that.
     async fn adopt(&self, target: &Cluster, source: &Topic) -> Result<(), Error> {
         let name = &source.metadata.name;
         let ends = target
@@ -238,7 +240,7 @@ impl Survey {
         let ends = ends.map_err(|error| target.failed(error))?;
         if ends.iter().any(|(_, end)| *end > Offset::ZERO) {
             let reason =
-                "the target has written to a topic of this name. Delete it there, or exclude it";
+                "the target has a topic of this name that isn't empty. Delete it there, or exclude it";
             return Err(Error::Failed(reason.into()));
         }
         let marker = mirror_source(&self.source_cluster_id, source.metadata.id);

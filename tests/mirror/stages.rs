@@ -69,6 +69,8 @@ async fn each_command_names_late_writes_and_verify_says_when_it_cannot_tell() {
         .await
         .unwrap();
     mirror.expect(&["verify"], 1, "orders-0: not compared");
+    at_source.delete_topic("orders");
+    mirror.expect(&["verify"], 1, "topic orders: not compared");
 }
 
 #[test]

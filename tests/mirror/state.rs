@@ -49,7 +49,7 @@ async fn new_topics_partitions_and_configs_follow_and_a_recreated_topic_is_refus
         .run();
     await_output(
         &running,
-        "topic shop-taken: the target has written to a topic of this name",
+        "topic shop-taken: the target has a topic of this name that isn't empty",
     );
     await_output(
         &running,

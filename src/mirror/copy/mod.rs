@@ -28,7 +28,7 @@ struct Shared {
     source: Cluster,
     target: Cluster,
     fetchers: Fetchers,
-    /// Limits the tasks that start at once, each of which has chunks of its own in memory.
+    /// Limits how many tasks start at once, since each reads chunks outside the fetchers' limit.
     starting: Arc<Semaphore>,
 }
 
@@ -51,7 +51,7 @@ struct Task {
     progress: Arc<Mutex<Progress>>,
 }
 
-/// A task is replaced when any of this changes. A leader that hangs would not tell it.
+/// A task is replaced when any of this changes. It couldn't learn of an election from a leader that hangs.
 #[derive(PartialEq)]
 struct Basis {
     source_id: TopicId,

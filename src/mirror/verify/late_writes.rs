@@ -24,30 +24,32 @@ enum Finding {
 pub struct LateWrites(BTreeMap<TopicPartition, (Offset, Finding)>);
 
 impl LateWrites {
-    /// Adds the partitions that were written to, and errors, to the report. Returns a message for each partition that can't
-    /// be compared any more.
+    /// Adds the partitions that were written to, and errors, to the report. Returns a message for each topic or partition
+    /// that can't be compared any more.
     pub async fn check(
         &mut self,
         [source, target]: [&Cluster; 2],
         survey: &Survey,
         report: &mut Report,
     ) -> Vec<String> {
-        let topics = survey
-            .topics
-            .values()
-            .filter_map(|standing| match standing {
-                Standing::CutOver(source) => source.as_ref(),
-                _ => None,
-            });
-        let cleanups =
-            topics.flat_map(|topic| topic.partitions().map(|it| (it, topic.configs.cleanup())));
-        let cleanups = BTreeMap::from_iter(cleanups);
+        let (mut cleanups, mut not_compared) = (BTreeMap::new(), Vec::new());
+        for (name, standing) in &survey.topics {
+            match standing {
+                Standing::CutOver(Some(topic)) => {
+                    cleanups.extend(topic.partitions().map(|it| (it, topic.configs.cleanup())));
+                }
+                Standing::CutOver(None) => not_compared.push(format!(
+                    "topic {name}: not compared, since the source has deleted it, or hides it"
+                )),
+                _ => {}
+            }
+        }
         let partitions = Vec::from_iter(cleanups.keys().cloned());
         let ends = &source.offsets(&partitions, Bound::End).await;
         let known = &std::mem::take(&mut self.0);
         let each = cleanups.iter().map(|(partition, cleanup)| async move {
             let found = async {
-                let end = ends[partition].clone().map_err(|it| source.failed(it))?;
+                let end = ends.of(partition)?;
                 if let Some(known) = known.get(partition).filter(|it| it.0 == end) {
                     return Ok(*known);
                 }
@@ -57,7 +59,6 @@ impl LateWrites {
             };
             (partition, found.await)
         });
-        let mut not_compared = Vec::new();
         for (partition, found) in BTreeMap::from_iter(concurrently(each).await) {
             let subject = format!("partition {}-{}", partition.0, partition.1);
             match &found {

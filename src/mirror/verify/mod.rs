@@ -12,13 +12,13 @@ use klamm_record::Batch;
 
 use crate::cluster::{concurrently, Bound, Cluster};
 use crate::log::{Cleanup, Log};
-use crate::topics::Survey;
+use crate::topics::{Mirrored, Survey};
 use crate::{Error, Report};
 use comparison::Comparison;
 pub use late_writes::LateWrites;
 
-/// How many offsets at the end of a log are compared to find out whether the source has replaced records. It can replace
-/// only all records from some offset on.
+/// How many offsets at the end of a log are compared to find out whether the source has replaced records. The end is
+/// enough, since a truncation replaces everything after some offset.
 const TAIL_OFFSETS: i64 = 1000;
 
 /// How much of each partition is compared.
@@ -147,7 +147,7 @@ impl Cursor<'_> {
     }
 }
 
-/// Returns `next`, unless a read from `from` has got nowhere.
+/// Returns `next`, unless a read from `from` has made no progress.
 fn advanced(log: &Log, from: Offset, next: Offset) -> Result<Offset, Error> {
     let side = log.cluster.side;
     let stuck = || Error::Failed(format!("the {side} returns nothing from offset {from} on"));
@@ -157,8 +157,8 @@ fn advanced(log: &Log, from: Offset, next: Offset) -> Result<Offset, Error> {
 /// The verifications of all mirrored partitions.
 pub struct Verifier {
     depth: Depth,
-    /// Each with the id of the topic at the target.
-    partitions: BTreeMap<TopicPartition, (TopicId, Verification)>,
+    /// Each with the topic's id at the target, and the policy under which it is compared.
+    partitions: BTreeMap<TopicPartition, ((TopicId, Cleanup), Verification)>,
 }
 
 impl Verifier {
@@ -167,14 +167,14 @@ impl Verifier {
         Verifier { depth, partitions }
     }
 
-    /// Forgets what was verified of topics that have been replaced at the target since.
-    pub fn update(&mut self, survey: &Survey) {
+    /// Starts anew where a topic was replaced at the target, or has another cleanup policy.
+    pub fn update<'a>(&mut self, topics: impl Iterator<Item = &'a Mirrored>) {
         let mut before = std::mem::take(&mut self.partitions);
-        for topic in survey.mirrored() {
-            let (id, cleanup) = (topic.target.metadata.id, topic.source.configs.cleanup());
+        for topic in topics {
+            let basis = (topic.target.metadata.id, topic.source.configs.cleanup());
             for partition in topic.partitions() {
-                let known = before.remove(&partition).filter(|(of, _)| *of == id);
-                let new = || (id, Verification::new(cleanup, self.depth));
+                let known = before.remove(&partition).filter(|(it, _)| *it == basis);
+                let new = || (basis, Verification::new(basis.1, self.depth));
                 self.partitions.insert(partition, known.unwrap_or_else(new));
             }
         }
@@ -187,11 +187,11 @@ impl Verifier {
         survey: &Survey,
         report: &Report,
     ) -> BTreeMap<TopicPartition, Error> {
-        self.update(survey);
+        self.update(survey.mirrored());
         let ends = &report.target_ends();
-        let each = (self.partitions.iter_mut()).filter_map(|(partition, (_, verification))| {
+        let each = (self.partitions.iter_mut()).filter_map(|(partition, (basis, verification))| {
             let end = *ends.get(partition)?;
-            let cleanup = survey.mirror(&partition.0)?.source.configs.cleanup();
+            let cleanup = basis.1;
             (verification.verified_to != Some(end)).then_some(async move {
                 let compared = async {
                     let source = Log::locate(source, partition, cleanup, survey.began).await?;
@@ -208,5 +208,52 @@ impl Verifier {
     pub fn has_reached(&self, partition: &TopicPartition, end: Offset) -> bool {
         let found = self.partitions.get(partition);
         found.is_some_and(|(_, verification)| verification.verified_to == Some(end))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use klamm_client::{PartitionMetadata, TopicMetadata};
+    use klamm_model::{ErrorCode, LeaderEpoch};
+
+    use super::*;
+    use crate::configs::{Configs, CLEANUP_POLICY};
+    use crate::topics::Topic;
+
+    fn mirrored(policy: &str) -> Mirrored {
+        let partition = PartitionMetadata {
+            index: 0,
+            leader: None,
+            leader_epoch: LeaderEpoch::NONE,
+            replicas: Vec::new(),
+            in_sync: Vec::new(),
+            offline: Vec::new(),
+            error_code: ErrorCode::None,
+        };
+        let topic = Topic {
+            metadata: TopicMetadata {
+                name: "orders".into(),
+                id: TopicId::NONE,
+                is_internal: false,
+                partitions: vec![partition],
+            },
+            configs: Configs::of(&[(CLEANUP_POLICY, policy)]),
+        };
+        Mirrored {
+            source: topic.clone(),
+            target: topic,
+            mirror_source: "kafka".into(),
+        }
+    }
+
+    #[test]
+    fn a_topic_is_compared_anew_when_its_cleanup_policy_changes() {
+        let (mut verifier, key) = (Verifier::new(Depth::All), ("orders".into(), 0));
+        verifier.update([&mirrored("delete")].into_iter());
+        verifier.partitions.get_mut(&key).unwrap().1.verified_to = Some(Offset(5));
+        for (policy, is_kept) in [("delete", true), ("compact", false)] {
+            verifier.update([&mirrored(policy)].into_iter());
+            assert_eq!(verifier.has_reached(&key, Offset(5)), is_kept, "{policy}");
+        }
     }
 }
