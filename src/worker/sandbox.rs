@@ -14,7 +14,7 @@ const SECRETS_HOME: &str = "secrets";
 /// The sandbox of tasks, and the sources of placeholders. It creates nothing.
 pub fn from_config(config: &Config) -> Result<(Sandbox, Providers), ConfigError> {
     let connect = &config.connect;
-    let home = resolve(&config.node.data_dir).join(HOME);
+    let home = Directories::resolve(&config.node.data_dir).join(HOME);
     for (key, directory) in connect.directories() {
         check_harmless(config, &home, directory)
             .map_err(|reason| ConfigError::value(key, reason))?;
@@ -52,7 +52,10 @@ fn rules(key: &str, list: &List) -> Result<AddressRules, ConfigError> {
 
 /// With the logs, the cluster's secret or the node's key, a connector would get around all ACLs.
 fn check_harmless(config: &Config, home: &Path, directory: &Path) -> Result<(), String> {
-    let (data, resolved) = (resolve(&config.node.data_dir), resolve(directory));
+    let (data, resolved) = (
+        Directories::resolve(&config.node.data_dir),
+        Directories::resolve(directory),
+    );
     let exposes = |what| {
         Err(format!(
             "has {}, which would expose {what} to connectors",
@@ -71,7 +74,7 @@ fn check_harmless(config: &Config, home: &Path, directory: &Path) -> Result<(), 
         ),
         ("tls.key_password_file", tls.key_password_file.as_ref()),
     ];
-    let is_inside = |file: &PathBuf| resolve(file).starts_with(&resolved);
+    let is_inside = |file: &PathBuf| Directories::resolve(file).starts_with(&resolved);
     let exposed = secrets
         .into_iter()
         .find(|(_, file)| file.is_some_and(is_inside));
@@ -80,13 +83,13 @@ fn check_harmless(config: &Config, home: &Path, directory: &Path) -> Result<(), 
 
 /// One user's sink could otherwise change the values in another's config, such as the host that gets a password.
 fn check_unwritable(config: &Config, home: &Path, secrets: &Path) -> Result<(), String> {
-    let resolved = resolve(secrets);
+    let resolved = Directories::resolve(secrets);
     let writable = config
         .connect
         .write_directories
         .0
         .iter()
-        .map(|it| resolve(Path::new(it)));
+        .map(|it| Directories::resolve(Path::new(it)));
     let overlaps = |other: &PathBuf| other.starts_with(&resolved) || resolved.starts_with(other);
     match writable.chain([home.to_owned()]).find(overlaps) {
         Some(other) => Err(format!(
@@ -96,17 +99,6 @@ fn check_unwritable(config: &Config, home: &Path, secrets: &Path) -> Result<(), 
         )),
         None => Ok(()),
     }
-}
-
-/// Resolves the links in as much of the path as exists.
-fn resolve(path: &Path) -> PathBuf {
-    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let resolved = path.ancestors().find_map(|ancestor| {
-        let mut resolved = ancestor.canonicalize().ok()?;
-        resolved.extend(path.strip_prefix(ancestor).ok()?);
-        Some(resolved)
-    });
-    resolved.unwrap_or(path)
 }
 
 #[cfg(test)]

@@ -43,44 +43,62 @@ impl Directories {
         self
     }
 
+    /// The path as the sandbox sees it: absolute, and with the links and `..` resolved in as much of it as exists.
+    pub fn resolve(path: &Path) -> PathBuf {
+        let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+        let resolved = path.ancestors().find_map(|ancestor| {
+            let mut resolved = ancestor.canonicalize().ok()?;
+            resolved.extend(path.strip_prefix(ancestor).ok()?);
+            Some(resolved)
+        });
+        resolved.unwrap_or(path)
+    }
+
     pub(super) fn locate(&self, path: &Path, access: Access) -> Result<Place> {
-        let failed = |directory: &Path, error| {
-            Error::retriable(format!("can't open {}: {error}", directory.display()))
+        let resolved = Directories::resolve(&self.home.join(path));
+        let Some((root, relative)) = self.split(&resolved, access) else {
+            return Err(outside(path, access));
         };
-        std::fs::create_dir_all(&self.home).map_err(|error| failed(&self.home, error))?;
-        let resolved = resolve(&self.home.join(path));
-        let others = self.others.iter().filter(|(_, allowed)| *allowed >= access);
-        for root in [&self.home].into_iter().chain(others.map(|(root, _)| root)) {
-            let Ok(root) = root.canonicalize() else {
-                continue;
-            };
-            let Ok(relative) = resolved.strip_prefix(&root) else {
-                continue;
-            };
-            let handle = Dir::open_ambient_dir(&root, cap_std::ambient_authority());
-            return Ok(Place {
-                root: handle.map_err(|error| failed(&root, error))?,
+        let failed = |error| Error::retriable(format!("can't open {}: {error}", root.display()));
+        match Dir::open_ambient_dir(&root, cap_std::ambient_authority()) {
+            Ok(root) => Ok(Place {
+                root,
                 relative: Path::new(".").join(relative),
                 path: resolved,
-            });
+            }),
+            Err(_) if !self.home.exists() => {
+                std::fs::create_dir_all(&self.home).map_err(failed)?;
+                self.locate(path, access)
+            }
+            Err(error) => Err(failed(error)),
         }
-        let (verb, setting) = match access {
-            Access::Read => ("read", "connect.read_directories"),
-            Access::Write => ("write to", "connect.write_directories"),
+    }
+
+    /// Splits a resolved path into the outermost allowed directory that contains it, and the rest.
+    fn split<'a>(&self, resolved: &'a Path, access: Access) -> Option<(PathBuf, &'a Path)> {
+        let others = self.others.iter().filter(|(_, allowed)| *allowed >= access);
+        let roots = others.map(|(root, _)| root).chain([&self.home]);
+        let find = |prepare: fn(&Path) -> PathBuf| {
+            let roots = roots.clone().map(|root| prepare(root));
+            let splits =
+                roots.filter_map(|root| resolved.strip_prefix(&root).ok().map(|rest| (root, rest)));
+            splits.min_by_key(|(root, _)| root.as_os_str().len())
         };
-        Err(Error::fatal(format!("{} is outside the directories that connectors may {verb}; see {setting} in the node's config", path.display())))
+        // Most directories are configured without links, and need no system calls. The others aren't cached, since a link
+        // such as `current` may change.
+        find(Path::to_path_buf).or_else(|| find(Directories::resolve))
     }
 }
 
-/// Resolves the links and `..` in as much of the path as exists.
-fn resolve(path: &Path) -> PathBuf {
-    let mut ancestors = path.ancestors();
-    let resolved = ancestors.find_map(|ancestor| {
-        let mut resolved = ancestor.canonicalize().ok()?;
-        resolved.extend(path.strip_prefix(ancestor).ok()?);
-        Some(resolved)
-    });
-    resolved.unwrap_or_else(|| path.to_owned())
+fn outside(path: &Path, access: Access) -> Error {
+    let (verb, setting) = match access {
+        Access::Read => ("read", "connect.read_directories"),
+        Access::Write => ("write to", "connect.write_directories"),
+    };
+    Error::fatal(format!(
+        "{} is outside the directories that connectors may {verb}; see {setting} in the node's config",
+        path.display()
+    ))
 }
 
 /// A file or directory within an allowed directory, which may not exist yet. It displays as its path.

@@ -43,6 +43,30 @@ fn paths_and_links_within_the_directories_work() {
 }
 
 #[test]
+fn the_home_is_created_at_its_first_use() {
+    let (top, sandbox) = sandbox();
+    for (path, expected) in [("../logs/b", Some("logs/b")), ("a", None)] {
+        fs::remove_dir_all(top.path().join("files")).unwrap();
+        assert_eq!(read(&sandbox, path).as_deref(), expected);
+        assert!(top.path().join("files").is_dir());
+    }
+}
+
+#[test]
+fn an_allowed_directory_may_be_a_link_that_changes() {
+    let (top, _) = sandbox();
+    let current = top.path().join("current");
+    let directories = Directories::new(top.path().join("home")).with(&current, Access::Read);
+    let sandbox = Sandbox::new(directories);
+    symlink("logs", &current).unwrap();
+    assert_eq!(read(&sandbox, current.join("b")).unwrap(), "logs/b");
+    fs::remove_file(&current).unwrap();
+    symlink("files", &current).unwrap();
+    assert_eq!(read(&sandbox, current.join("a")).unwrap(), "files/a");
+    assert_eq!(read(&sandbox, top.path().join("logs/b")), None);
+}
+
+#[test]
 fn nothing_leads_out() {
     let (top, sandbox) = sandbox();
     symlink("../secret", top.path().join("files/link")).unwrap();
