@@ -6,24 +6,24 @@
 //! | `state` | the pure core: connectors, and the places and states of their tasks |
 //! | `store` | replays the state from `_klamm_connect`, and appends changes to it |
 //! | `supervision` | starts, restarts and stops the tasks that the state gives this node |
-//! | [`config`] | parses a connector's config |
-//! | [`task`] | runs one task |
-//! | [`offsets`] | reads and changes a connector's offsets |
+//! | `config` | parses a connector's config |
+//! | `task` | runs one task |
+//! | `offsets` | reads and changes a connector's offsets |
 //! | `secrets`, `sandbox` | passwords and placeholders; the files and addresses that the node allows |
 //!
 //! Until the first connector is created there is no topic, no connection and no thread.
 
-pub mod config;
+mod config;
 mod limits;
 mod metrics;
-pub mod offsets;
+mod offsets;
 mod rest;
 mod sandbox;
 mod secrets;
 mod state;
 mod store;
 mod supervision;
-pub mod task;
+mod task;
 mod thread;
 mod worker;
 

@@ -19,21 +19,19 @@ use klamm_record::Codec;
 
 pub use plugins::Plugins;
 
-pub(crate) use converters::ConverterConfigs;
-pub(crate) use sink::{SinkConfig, StartPolicy, Topics};
-pub(crate) use topic_creation::{TopicCreation, TopicTemplate};
+pub use converters::ConverterConfigs;
+pub use sink::{SinkConfig, StartPolicy, Topics};
+pub use topic_creation::{TopicCreation, TopicTemplate};
 
 use crate::task::{Host, Owner};
 
-/// A config that is known to be valid. Clones are cheap.
-#[derive(Clone)]
-pub struct ConnectorConfig(pub(crate) Arc<Parsed>);
-
-pub(crate) struct Parsed {
+/// A config that is known to be valid.
+pub struct ConnectorConfig {
     pub name: Arc<str>,
     pub connector: &'static Connector,
     /// The connector's own keys.
     pub settings: Settings,
+    /// `tasks.max`, or fewer if a source can't use that many.
     pub tasks: usize,
     /// The keys of the transforms and predicates.
     pub transforms: Config,
@@ -45,12 +43,12 @@ pub(crate) struct Parsed {
 }
 
 /// What only a source or only a sink has.
-pub(crate) enum Role {
+pub enum Role {
     Source(SourceConfig),
     Sink(SinkConfig),
 }
 
-pub(crate) struct SourceConfig {
+pub struct SourceConfig {
     pub factory: &'static dyn SourceFactory,
     pub topic_creation: TopicCreation,
     pub codec: Codec,
@@ -59,7 +57,7 @@ pub(crate) struct SourceConfig {
 
 /// The keys `errors.*`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ErrorPolicy {
+pub struct ErrorPolicy {
     pub is_tolerant: bool,
     /// `None` retries without a limit.
     pub retry_timeout: Option<Duration>,
@@ -114,40 +112,12 @@ fn duration_if_set(keys: &Settings, key: &str) -> Option<Duration> {
 }
 
 impl ConnectorConfig {
-    /// The connector's name.
-    pub fn name(&self) -> &str {
-        &self.0.name
-    }
-
-    /// What `connector.class` names.
-    pub fn connector(&self) -> &'static Connector {
-        self.0.connector
-    }
-
-    /// How many tasks it has: `tasks.max`, or fewer if a source can't use that many.
-    pub fn tasks(&self) -> usize {
-        self.0.tasks
-    }
-
     /// Checks what needs the node or the other system. Rights are left to the tasks, since they may be granted
     /// later.
     pub async fn validate(&self, host: &Host, owner: &Owner) -> Vec<ConfigError> {
-        let config = &*self.0;
-        let mut errors = Vec::new();
-        errors.extend(
-            config
-                .converters
-                .create(&host.environment(owner))
-                .err()
-                .into_iter()
-                .flatten(),
-        );
-        errors.extend(
-            config
-                .connector
-                .validate(&config.settings, &host.sandbox)
-                .await,
-        );
+        let converters = self.converters.create(&host.environment(owner));
+        let mut errors = converters.err().unwrap_or_default();
+        errors.extend(self.connector.validate(&self.settings, &host.sandbox).await);
         errors
     }
 }

@@ -1,18 +1,14 @@
 //! [`Plugins`]: finds the owner of each key of a config, and lets it check its keys.
 
-use std::sync::Arc;
-
 use klamm_connect::{Config, ConfigError, Connector, Direction, Key, Plugin, Settings, Usage};
 use klamm_transforms::Chain;
 
 use super::keys::{CLASS, COMMON, NAME, SINK, SOURCE};
 use super::{
-    converters, ConnectorConfig, ConverterConfigs, ErrorPolicy, Parsed, Role, SinkConfig,
-    SourceConfig,
+    converters, ConnectorConfig, ConverterConfigs, ErrorPolicy, Role, SinkConfig, SourceConfig,
 };
 
 /// The connectors of a node, and its default converters.
-#[derive(Clone)]
 pub struct Plugins {
     /// What `connector.class` can name.
     pub connectors: &'static [&'static Connector],
@@ -90,7 +86,7 @@ impl Plugins {
             ),
             Role::Sink(_) => (tasks_max, "consumer.override.client.id"),
         };
-        Ok(ConnectorConfig(Arc::new(Parsed {
+        Ok(ConnectorConfig {
             name: common.text(NAME).into(),
             connector,
             settings,
@@ -100,7 +96,7 @@ impl Plugins {
             errors: ErrorPolicy::new(&common),
             client_id: of_role.get(client_id).map(str::to_owned),
             role,
-        })))
+        })
     }
 
     fn connector_of(&self, config: &Config) -> Result<&'static Connector, ConfigError> {

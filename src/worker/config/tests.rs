@@ -224,7 +224,7 @@ fn keys_that_only_tune_java_are_accepted() {
 
 #[test]
 fn a_source_gets_no_more_tasks_than_it_can_use() {
-    let tasks = |base, more| parse(base, more).unwrap().tasks();
+    let tasks = |base, more| parse(base, more).unwrap().tasks;
     assert_eq!(
         [
             tasks(SOURCE, ""),
@@ -238,8 +238,8 @@ fn a_source_gets_no_more_tasks_than_it_can_use() {
 #[test]
 fn a_key_that_both_declare_reaches_both() {
     let parsed = parse(SOURCE, "errors.retry.delay.max.ms=50").unwrap();
-    assert_eq!(parsed.0.errors.retry_delay_max, Duration::from_millis(50));
-    assert_eq!(parsed.0.settings.text("errors.retry.delay.max.ms"), "50");
+    assert_eq!(parsed.errors.retry_delay_max, Duration::from_millis(50));
+    assert_eq!(parsed.settings.text("errors.retry.delay.max.ms"), "50");
 }
 
 #[test]
@@ -284,7 +284,7 @@ fn the_first_matching_group_creates_a_topic() {
                 topic.creation.a.include=x.*,y topic.creation.a.exclude=x1 topic.creation.a.cleanup.policy=compact \
                 topic.creation.a.b.include=x.* topic.creation.a.b.partitions=-1";
     let parsed = parse(SOURCE, more).unwrap();
-    let Role::Source(source) = &parsed.0.role else {
+    let Role::Source(source) = &parsed.role else {
         panic!()
     };
     let of = |topic| {

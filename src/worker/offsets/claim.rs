@@ -31,10 +31,10 @@ pub struct Claim {
 impl Claim {
     /// The id of one of several tasks has the revision, so that fencing an earlier config's tasks spares those of this one.
     pub fn of_task(config: &ConnectorConfig, number: usize, revision: u64) -> Claim {
-        match config.tasks() {
-            1 => Claim::new(config.name(), &number.to_string(), None),
+        match config.tasks {
+            1 => Claim::new(&config.name, &number.to_string(), None),
             _ => Claim::new(
-                config.name(),
+                &config.name,
                 &format!("{number}.{revision}"),
                 Some(revision),
             ),

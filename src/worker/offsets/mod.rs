@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use klamm_connect::{Error, Properties, Result, SourceFactory};
 
-pub(crate) use claim::{take_over, Claim};
-pub(crate) use stored::StoredOffset;
+pub use claim::{take_over, Claim};
+pub use stored::StoredOffset;
 
 use crate::config::{ConnectorConfig, Role};
 use crate::task::{Host, Owner};
@@ -32,10 +32,10 @@ pub struct Entry {
 
 /// The committed offsets. Of a sink, only those that its user could read as a client.
 pub async fn read(host: &Host, config: &ConnectorConfig, owner: &Owner) -> Result<Vec<Entry>> {
-    match &config.0.role {
+    match &config.role {
         Role::Sink(sink) => sink::read(host, sink, owner).await,
         Role::Source(_) => {
-            let mut reader = Reader::open(&host.broker.client, config.name()).await?;
+            let mut reader = Reader::open(&host.broker.client, &config.name).await?;
             reader.read_to_end().await?;
             let offsets = reader.ledger.offsets()?.into_iter();
             Ok(offsets
@@ -55,14 +55,14 @@ pub async fn alter(
     owner: &Owner,
     entries: Vec<Entry>,
 ) -> Result<()> {
-    match &config.0.role {
+    match &config.role {
         Role::Sink(sink) => sink::alter(host, config, sink, owner, &entries).await,
         Role::Source(source) => {
             let changes = entries
                 .iter()
-                .map(|entry| stored(config.name(), source.factory, entry));
+                .map(|entry| stored(&config.name, source.factory, entry));
             let changes = changes.collect::<Result<_>>()?;
-            Editor::open(&host.broker.client, config.name())
+            Editor::open(&host.broker.client, &config.name)
                 .await?
                 .commit(changes)
                 .await
@@ -72,10 +72,10 @@ pub async fn alter(
 
 /// Removes all offsets of a stopped connector.
 pub async fn reset(host: &Host, config: &ConnectorConfig, owner: &Owner) -> Result<()> {
-    match &config.0.role {
+    match &config.role {
         Role::Sink(sink) => sink::reset(host, config, sink, owner).await,
         Role::Source(_) => {
-            let editor = Editor::open(&host.broker.client, config.name()).await?;
+            let editor = Editor::open(&host.broker.client, &config.name).await?;
             let removals = editor.ledger().removals();
             editor.commit(removals).await
         }

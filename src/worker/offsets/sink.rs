@@ -115,7 +115,7 @@ async fn remove_tasks(admin: &Admin, config: &ConnectorConfig, sink: &SinkConfig
     for member in group.into_iter().flat_map(|group| group.members) {
         let Some(instance) = member
             .instance_id
-            .filter(|id| task_of_member(config.name(), id).is_some())
+            .filter(|id| task_of_member(&config.name, id).is_some())
         else {
             return Err(Error::data(format!(
                 "group {} has a member that isn't one of the connector's tasks: {}",
@@ -160,9 +160,9 @@ async fn forget(
     sink: &SinkConfig,
     partitions: Option<&[TopicPartition]>,
 ) -> Result<()> {
-    let context = TaskContext::new(config.name(), host.sandbox.clone());
+    let context = TaskContext::new(&config.name, host.sandbox.clone());
     sink.factory
-        .forget_offsets(&config.0.settings, partitions, context)
+        .forget_offsets(&config.settings, partitions, context)
         .await
 }
 

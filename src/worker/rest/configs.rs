@@ -176,7 +176,7 @@ async fn complete(worker: Arc<Worker>, definition: Definition, runs_here: bool) 
         true => parsed.validate(&worker.host, &definition.owner).await,
         false => Vec::new(),
     };
-    let tasks = parsed.tasks();
+    let tasks = parsed.tasks;
     match errors.is_empty() {
         true => Ok(Definition {
             tasks,

@@ -35,36 +35,36 @@ pub struct Host {
 }
 
 impl Host {
-    pub(crate) fn context(&self) -> &ApiContext {
+    pub fn context(&self) -> &ApiContext {
         &self.broker.context
     }
 
-    pub(crate) fn image(&self) -> Arc<MetadataImage> {
+    pub fn image(&self) -> Arc<MetadataImage> {
         self.context().cluster.image()
     }
 
     /// Reports the changes of the metadata from now on.
-    pub(crate) fn image_changes(&self) -> ImageChanges {
+    pub fn image_changes(&self) -> ImageChanges {
         let mut images = self.context().cluster.images.clone();
         images.mark_unchanged();
         ImageChanges(images)
     }
 
     /// The metadata with all changes that any node has acknowledged.
-    pub(crate) async fn current_image(&self) -> Result<Arc<MetadataImage>> {
+    pub async fn current_image(&self) -> Result<Arc<MetadataImage>> {
         let current = self.context().cluster.controller.current_image().await;
         current.map_err(Error::retriable)
     }
 
     /// A duration from the node's config, by its name in Kafka.
-    pub(crate) fn setting(&self, name: &str) -> Option<Duration> {
+    pub fn setting(&self, name: &str) -> Option<Duration> {
         let mut configs = self.context().replicas.settings.static_configs.iter();
         let value = configs.find(|config| config.name == name)?.value.as_ref()?;
         value.parse().ok().map(Duration::from_millis)
     }
 
     /// A client with all rights, whose connections live on the caller's runtime.
-    pub(crate) fn new_client(&self, client_id: &str) -> Client {
+    pub fn new_client(&self, client_id: &str) -> Client {
         let fitting = client_id
             .char_indices()
             .take_while(|(at, char)| at + char.len_utf8() <= CLIENT_ID_BYTES_MAX);
@@ -76,7 +76,7 @@ impl Host {
     }
 
     /// What the converters of this user's connector may use.
-    pub(crate) fn environment(&self, owner: &Owner) -> Environment {
+    pub fn environment(&self, owner: &Owner) -> Environment {
         let registry = RegistryOfUser {
             broker: self.broker.clone(),
             caller: owner.caller(),
@@ -88,7 +88,7 @@ impl Host {
     }
 
     /// Waits until this node knows all schemas that any node has registered.
-    pub(crate) async fn catch_up_with_schemas(&self) -> Result<()> {
+    pub async fn catch_up_with_schemas(&self) -> Result<()> {
         let schemas = self.context().replicas.schemas.clone();
         let caught_up = self
             .runtime
@@ -100,7 +100,7 @@ impl Host {
     }
 }
 
-pub(crate) struct ImageChanges(watch::Receiver<Arc<MetadataImage>>);
+pub struct ImageChanges(watch::Receiver<Arc<MetadataImage>>);
 
 impl ImageChanges {
     /// The metadata after their next change. Cancel-safe.

@@ -27,11 +27,11 @@ use klamm_transforms::Chain;
 pub use host::Host;
 pub use rights::Owner;
 
-pub(crate) use converters::Converters;
-pub(crate) use errors::{client_error, transaction_error};
-pub(crate) use rights::Rights;
-pub(crate) use sink::task_of_member;
-pub(crate) use target::check_writable;
+pub use converters::Converters;
+pub use errors::{client_error, transaction_error};
+pub use rights::Rights;
+pub use sink::task_of_member;
+pub use target::check_writable;
 
 use crate::config::{ConnectorConfig, Role};
 use errors::ErrorHandler;
@@ -82,7 +82,7 @@ pub async fn run(task: Task) -> Result<()> {
     rights.check_user().await?;
     let attempt = Attempt::new(&task, &rights);
     let work = async {
-        match &task.config.0.role {
+        match &task.config.role {
             Role::Source(config) => source::run(&attempt, config).await,
             Role::Sink(config) => sink::run(&attempt, config).await,
         }
@@ -112,7 +112,7 @@ struct Attempt<'a> {
 
 impl<'a> Attempt<'a> {
     fn new(task: &'a Task, rights: &'a Rights) -> Attempt<'a> {
-        let config = &task.config.0;
+        let config = &task.config;
         let (name, number) = (&config.name, task.number);
         // As in Kafka Connect.
         let client_id = config
@@ -140,13 +140,13 @@ impl<'a> Attempt<'a> {
             ..
         } = self.task;
         let mut context =
-            TaskContext::new(config.name(), host.sandbox.clone()).with_reporter(reporter);
-        (context.task, context.tasks) = (*number, config.tasks());
+            TaskContext::new(&config.name, host.sandbox.clone()).with_reporter(reporter);
+        (context.task, context.tasks) = (*number, config.tasks);
         context
     }
 
     fn transforms(&self) -> Result<Chain> {
-        let mut chain = Chain::new(&self.task.config.0.transforms)?;
+        let mut chain = Chain::new(&self.task.config.transforms)?;
         chain.set_warnings(self.warnings());
         Ok(chain)
     }
@@ -158,7 +158,7 @@ impl<'a> Attempt<'a> {
             owner,
             ..
         } = self.task;
-        let mut all = config.0.converters.create(&host.environment(owner))?;
+        let mut all = config.converters.create(&host.environment(owner))?;
         for converter in [&mut all.key, &mut all.value, &mut all.header] {
             converter.set_warnings(self.warnings());
         }

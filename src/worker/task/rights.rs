@@ -51,12 +51,12 @@ impl Owner {
     }
 
     /// Whether the caller is this user, and not a later one of the same name.
-    pub(crate) fn is(&self, caller: &Caller, broker: &Broker) -> bool {
+    pub fn is(&self, caller: &Caller, broker: &Broker) -> bool {
         let created = || creation_of(&caller.principal, &broker.context.cluster.image());
         self.principal == caller.principal && (self.created.is_none() || self.created == created())
     }
 
-    pub(crate) fn caller(&self) -> Caller {
+    pub fn caller(&self) -> Caller {
         Caller::new(self.principal.clone(), self.address).with_roles(self.roles.iter().cloned())
     }
 

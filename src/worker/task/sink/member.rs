@@ -58,7 +58,7 @@ impl RebalanceListener for Listener {
 
 /// `None` while there is no topic to read.
 pub(super) fn instance_id(attempt: &Attempt<'_>, subscription: &Subscription) -> Option<String> {
-    let (connector, number) = (attempt.task.config.name(), attempt.task.number);
+    let (connector, number) = (&attempt.task.config.name, attempt.task.number);
     (subscription.topics().len() > 0)
         .then(|| format!("{connector}-{number}-{:08x}", subscription.fingerprint()))
 }
@@ -149,8 +149,8 @@ async fn try_remove_obsolete(
         .iter()
         .filter(|instance| Some(instance.as_str()) != own)
     {
-        let number = task_of_member(task.config.name(), instance);
-        if number.is_some_and(|number| number == task.number || number >= task.config.tasks()) {
+        let number = task_of_member(&task.config.name, instance);
+        if number.is_some_and(|number| number == task.number || number >= task.config.tasks) {
             admin
                 .remove_static_member(group, instance)
                 .await

@@ -13,7 +13,7 @@ use klamm_connect::{Result, Sink};
 use klamm_model::{Operation, Resource};
 use klamm_transforms::Chain;
 
-pub(crate) use member::task_of_member;
+pub use member::task_of_member;
 
 use super::{Attempt, Converters};
 use crate::config::SinkConfig;
@@ -55,7 +55,7 @@ async fn start(attempt: &Attempt<'_>, config: &SinkConfig) -> Result<Pipeline> {
     let rejects = Arc::new(Rejects::open(attempt, config).await?);
     let (converters, chain) = (attempt.converters()?, attempt.transforms()?);
     let sink = config.factory.start(
-        &attempt.task.config.0.settings,
+        &attempt.task.config.settings,
         attempt.context(rejects.clone()),
     );
     Ok(Pipeline {

@@ -60,14 +60,14 @@ impl Rejects {
                     ..ProducerConfig::default()
                 }),
                 topic: config.topic.clone(),
-                connector: task.config.0.name.clone(),
+                connector: task.config.name.clone(),
                 task: task.number,
                 has_context_headers: config.has_context_headers,
             });
         }
         Ok(Rejects {
             errors: attempt.errors.clone(),
-            class: task.config.connector().plugin.class,
+            class: task.config.connector.plugin.class,
             dead_letters,
             polled: Mutex::default(),
         })

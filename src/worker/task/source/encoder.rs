@@ -89,7 +89,7 @@ impl<'a> Encoder<'a> {
         self.record_bytes = encoded.bytes.len().div_ceil(count.max(1));
         for (partition, offset) in &batch.offsets {
             encoded.offsets.push(StoredOffset::new(
-                task.config.name(),
+                &task.config.name,
                 partition,
                 offset.as_ref(),
             ));

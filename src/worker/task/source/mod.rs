@@ -113,10 +113,10 @@ async fn start<'a>(
     let offsets = offsets::take_over(&attempt.client, producer, &claim).await?;
     let reporter = SourceReporter {
         errors: attempt.errors.clone(),
-        class: connector.connector().plugin.class,
+        class: connector.connector.plugin.class,
     };
     let source = config.factory.start(
-        &connector.0.settings,
+        &connector.settings,
         offsets,
         attempt.context(Arc::new(reporter)),
     );
