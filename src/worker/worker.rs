@@ -71,7 +71,7 @@ impl Worker {
     }
 
     pub fn membership(&self) -> Membership {
-        let cluster = &self.host.broker.context.cluster;
+        let cluster = &self.host.context().cluster;
         let image = cluster.image();
         let active = image.brokers().filter(|broker| image.is_active(broker.id));
         Membership {
@@ -109,8 +109,7 @@ impl Worker {
     pub async fn create_offsets_topic(&self) -> Result<(), StoreError> {
         let created = self
             .host
-            .broker
-            .context
+            .context()
             .ensure_internal_topic(CONNECT_OFFSETS_TOPIC)
             .await;
         created.map_err(|refusal| {

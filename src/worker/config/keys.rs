@@ -4,6 +4,7 @@ use klamm_connect::{Key, Plugin};
 
 pub const NAME: &str = "name";
 pub const CLASS: &str = "connector.class";
+pub const NODE: &str = "klamm.node";
 pub const TOPICS: &str = "topics";
 pub const TOPICS_REGEX: &str = "topics.regex";
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
@@ -29,7 +30,7 @@ pub static COMMON: Plugin = Plugin::new(
         Key::ignored("connector.plugin.version"),
         Key::integer("tasks.max", 1, INT_MAX, "The most tasks that the connector gets.").default("1"),
         Key::ignored("tasks.max.enforce"),
-        Key::string("klamm.node", "The id of the node that runs the tasks."),
+        Key::string(NODE, "The id of the node that runs the tasks."),
         Key::choice("config.action.reload", &["none", "restart"], "Has no effect, since no config provider reports changes.").default("restart"),
         Key::choice("errors.tolerance", &["none", "all"], "Whether a record that can't be handled fails the task (none) or is skipped (all).").default("none"),
         Key::integer("errors.retry.timeout", -1, i64::MAX, "How long a conversion is retried while the schema registry is unavailable, before its record counts as failed. 0 and -1 set no limit.").default("0"),

@@ -17,9 +17,9 @@ use std::time::Duration;
 use klamm_connect::{Config, ConfigError, Connector, Settings, SourceFactory};
 use klamm_record::Codec;
 
-pub use plugins::Plugins;
-
 pub use converters::ConverterConfigs;
+pub use keys::{CLASS, NODE};
+pub use plugins::Plugins;
 pub use sink::{SinkConfig, StartPolicy, Topics};
 pub use topic_creation::{TopicCreation, TopicTemplate};
 

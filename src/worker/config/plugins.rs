@@ -100,18 +100,19 @@ impl Plugins {
     }
 
     fn connector_of(&self, config: &Config) -> Result<&'static Connector, ConfigError> {
-        let class = config
-            .get(CLASS)
-            .ok_or_else(|| ConfigError::new(CLASS, "this key is required"))?;
-        self.connector(class).ok_or_else(|| {
-            let classes: Vec<_> = self.connectors.iter().map(|it| it.plugin.class).collect();
-            let message = format!(
-                "Klamm has no connector {class:?}. Other connectors run in Kafka Connect's Java workers, which work with \
-                 Klamm. These are built in: {}",
-                classes.join(", ")
-            );
-            ConfigError::new(CLASS, message)
-        })
+        let class = config.get(CLASS);
+        let class = class.ok_or_else(|| ConfigError::new(CLASS, "this key is required"))?;
+        self.connector(class)
+            .ok_or_else(|| ConfigError::new(CLASS, self.unknown_class(class)))
+    }
+
+    /// The message for a class that isn't built in. It begins as in Java, since programs match that.
+    pub fn unknown_class(&self, class: &str) -> String {
+        let classes = Vec::from_iter(self.connectors.iter().map(|it| it.plugin.class)).join(", ");
+        format!(
+            "Failed to find any class that implements Connector and which name matches {class}. Klamm itself runs \
+             these: {classes}. Other connectors run in Kafka Connect's Java workers, which work with Klamm"
+        )
     }
 }
 

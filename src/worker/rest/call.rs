@@ -64,7 +64,7 @@ impl Call<'_> {
 
     /// Whether a listing shows the connector.
     pub fn may_read(&self, connector: &Connector) -> bool {
-        let authorizer = &self.worker.host.broker.context.security.authorizer;
+        let authorizer = &self.worker.host.context().security.authorizer;
         authorizer.mode() != Authorization::Acls || self.has_any(self.rights_to_read(connector))
     }
 
@@ -100,7 +100,7 @@ impl Call<'_> {
     }
 
     fn has_any(&self, operations: &[Operation]) -> bool {
-        let security = &self.worker.host.broker.context.security;
+        let security = &self.worker.host.context().security;
         let (access, policy) = (security.access(), security.authorizer.policy());
         let has = |it: &Operation| {
             access
@@ -129,7 +129,7 @@ impl Call<'_> {
         event: ChangeEvent,
         change: impl Future<Output = Result<T, HttpError>>,
     ) -> Result<T, HttpError> {
-        let audit = &self.worker.host.broker.context.security.audit;
+        let audit = &self.worker.host.context().security.audit;
         let mut pending = audit.begin_changes(&self.caller, ACTION, || [event]);
         let outcome = change.await;
         pending.finish(match &outcome {

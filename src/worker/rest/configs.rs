@@ -13,6 +13,7 @@ use serde_json::json;
 use super::body::{self, Entries, NewConnector};
 use super::call::{event, no_connector};
 use super::{bad_request, conflict, ok, Answer, Call};
+use crate::config::NODE;
 use crate::limits::{CONFIG_BYTES_MAX, CONFIG_KEYS_MAX, NAME_BYTES_MAX, TRANSFORMS_MAX};
 use crate::state::{Connector, Definition, Kind, Pin, State, Target};
 use crate::task::Owner;
@@ -21,7 +22,6 @@ use klamm_connect::{Config, ConfigError, Direction};
 use klamm_model::BrokerId;
 use klamm_web::HttpError;
 
-const NODE_KEY: &str = "klamm.node";
 /// How long the first connector waits for the other nodes to find the new topic, so that its tasks spread over all.
 const WORKERS_WAIT_MAX: Duration = Duration::from_secs(2);
 const ESCAPED_IN_PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
@@ -220,9 +220,9 @@ fn check_name(config: &Config) -> Result<(), Vec<ConfigError>> {
 }
 
 fn pin(worker: &Worker, config: &Config, is_local: bool) -> Result<Pin, Vec<ConfigError>> {
-    let cluster = &worker.host.broker.context.cluster;
+    let cluster = &worker.host.context().cluster;
     let nodes = Vec::from_iter(cluster.image().brokers().map(|broker| broker.id));
-    match config.get(NODE_KEY).map_or("", |value| value.trim()) {
+    match config.get(NODE).map_or("", |value| value.trim()) {
         "" if is_local => Ok(Pin::Initially(cluster.node)),
         value if value.is_empty() || value.eq_ignore_ascii_case("any") => Ok(Pin::Anywhere),
         value => match value.parse().map(BrokerId) {
@@ -230,7 +230,7 @@ fn pin(worker: &Worker, config: &Config, is_local: bool) -> Result<Pin, Vec<Conf
             _ => {
                 let nodes = Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ");
                 Err(vec![ConfigError::new(
-                    NODE_KEY,
+                    NODE,
                     format!("must be any, or the id of a node: {nodes}"),
                 )])
             }

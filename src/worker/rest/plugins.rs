@@ -6,13 +6,13 @@ use serde_json::{json, Value};
 
 use super::body::{self, Entries};
 use super::{bad_request, not_found, ok, Answer, Call, VERSION};
+use crate::config::CLASS;
 use crate::secrets::declaration;
 use klamm_connect::{Config, ConfigError, Connector, Direction, Key, KeyType, Plugin, Usage};
 use klamm_converters::CONVERTERS;
 use klamm_transforms::{PREDICATES, TRANSFORMS};
 use klamm_web::HttpError;
 
-const CLASS_KEY: &str = "connector.class";
 /// The group of the common keys with this beginning. Consoles make a section of each.
 const GROUPS: [(&str, &str); 5] = [
     ("transforms", "Transforms"),
@@ -46,7 +46,7 @@ impl Call<'_> {
         let plugin = plugin.ok_or_else(|| not_found(format!("Unknown plugin {class}.")))?;
         let mut keys = Vec::from_iter(plugin.keys.iter().map(|key| (key.name.to_owned(), key)));
         if connector.is_some() {
-            keys.extend(plugins.keys(&Config::from([(CLASS_KEY.into(), class.into())])));
+            keys.extend(plugins.keys(&Config::from([(CLASS.into(), class.into())])));
         }
         let describe = |(index, (name, key))| definition(name, key, group(&plugin, name), index);
         ok(listed(&keys).enumerate().map(describe).collect())
@@ -54,7 +54,7 @@ impl Call<'_> {
 
     pub(super) async fn validate(&self, class: &str) -> Answer {
         let config = body::parse::<Entries>(self.body)?.applied_to(Config::new());
-        let (plugin, included) = (self.class_of(&config)?.plugin, &config[CLASS_KEY]);
+        let (plugin, included) = (self.class_of(&config)?.plugin, &config[CLASS]);
         if !plugin.is_named(class) {
             return Err(bad_request(format!(
                 "Included connector type {included} does not match request type {class}"
@@ -111,18 +111,15 @@ impl Call<'_> {
     }
 
     pub(super) fn class_of(&self, config: &Config) -> Result<&'static Connector, HttpError> {
-        let Some(class) = config.get(CLASS_KEY) else {
+        let Some(class) = config.get(CLASS) else {
             return Err(bad_request(format!(
-                "Connector config contains no connector type: set {CLASS_KEY}"
+                "Connector config contains no connector type: set {CLASS}"
             )));
         };
-        self.worker.settings.plugins.connector(class).ok_or_else(|| {
-            let classes = Vec::from_iter(self.connector_plugins().iter().map(|(it, _)| it.class)).join(", ");
-            bad_request(format!(
-                "Failed to find any class that implements Connector and which name matches {class}. Klamm itself runs \
-                 these: {classes}. Other connectors run in Kafka Connect's Java workers, which work with Klamm"
-            ))
-        })
+        let plugins = &self.worker.settings.plugins;
+        plugins
+            .connector(class)
+            .ok_or_else(|| bad_request(plugins.unknown_class(class)))
     }
 
     fn connector_plugins(&self) -> Vec<(Plugin, &'static str)> {

@@ -20,6 +20,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -96,6 +97,11 @@ impl TaskId {
         let connector = connector.to_owned();
         TaskId { connector, number }
     }
+
+    /// The range of a connector's tasks.
+    pub fn all_of(connector: &str) -> RangeInclusive<TaskId> {
+        TaskId::new(connector, 0)..=TaskId::new(connector, usize::MAX)
+    }
 }
 
 impl fmt::Display for TaskId {
@@ -144,13 +150,6 @@ impl State {
     /// The tasks of a connector, including those that are still stopping.
     pub fn tasks_of(&self, connector: &str) -> impl Iterator<Item = (&TaskId, &Task)> {
         self.tasks.range(TaskId::all_of(connector))
-    }
-}
-
-impl TaskId {
-    /// The range of a connector's tasks.
-    pub fn all_of(connector: &str) -> std::ops::RangeInclusive<TaskId> {
-        TaskId::new(connector, 0)..=TaskId::new(connector, usize::MAX)
     }
 }
 

@@ -50,7 +50,7 @@ impl ConnectorActor {
 async fn run(worker: Arc<Worker>, name: String, orders: watch::Receiver<Orders>) {
     let gauges = Arc::new(TaskCount(orders.clone()));
     let status = ActorStatus::new(Kind::Connector, name.clone(), gauges);
-    let _listed = worker.host.broker.context.registry.register(status.clone());
+    let _listed = worker.host.context().registry.register(status.clone());
     loop {
         status.started();
         let work = Box::pin(supervise(&worker, &name, orders.clone()));

@@ -1,11 +1,12 @@
 //! [`LocalTasks`]: what the tasks of this node have to report, shared between their threads and their supervisors.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use tokio::sync::watch;
 
 use crate::limits::{TOPICS_MAX, TRACE_BYTES_MAX};
+use crate::lock;
 use crate::state::{Activity, Report, Reports, State, TaskId};
 use klamm_actors::status::{values_in_words, Gauges};
 
@@ -131,8 +132,4 @@ fn shortened(text: &str) -> String {
     } else {
         kept + "…"
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -84,7 +84,7 @@ impl Supervisor {
 /// Writes to the state whenever the metadata, the state or this node's tasks call for it.
 async fn maintain_state(worker: &Worker) {
     let (mut states, mut tasks) = (worker.store.subscribe(), worker.tasks.subscribe());
-    let mut images = worker.host.broker.context.cluster.images.clone();
+    let mut images = worker.host.context().cluster.images.clone();
     loop {
         let mut warned = Instant::now();
         while let Err(error) = maintain_once(worker).await {

@@ -44,7 +44,7 @@ impl TaskActor {
         let local = worker.tasks.add(id.clone());
         let status = ActorStatus::new(Kind::ConnectorTask, id.to_string(), local.clone());
         TaskActor {
-            _listed: worker.host.broker.context.registry.register(status.clone()),
+            _listed: worker.host.context().registry.register(status.clone()),
             worker: worker.clone(),
             id,
             orders,

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::fmt::Display;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::{sleep, Instant};
@@ -13,6 +13,7 @@ use klamm_model::ErrorCode;
 
 use super::Observer;
 use crate::config::ErrorPolicy;
+use crate::lock;
 
 /// Without `errors.log.enable`, the time between two skipped records that are logged.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -120,20 +121,13 @@ impl ErrorHandler {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Increases a counter, and returns its new value.
     pub fn count(&self, name: &'static str, amount: usize) -> i64 {
-        let total = *self
-            .state()
-            .counters
-            .entry(name)
-            .and_modify(|total| *total += amount as i64)
-            .or_insert(amount as i64);
-        self.observer.gauge(name, total);
-        total
+        let mut state = lock(&self.state);
+        let total = state.counters.entry(name).or_default();
+        *total += amount as i64;
+        self.observer.gauge(name, *total);
+        *total
     }
 
     pub fn warn(&self, message: impl Display) {
@@ -212,7 +206,7 @@ impl ErrorHandler {
     }
 
     fn is_log_due(&self) -> bool {
-        let logged_at = &mut self.state().logged_at;
+        let logged_at = &mut lock(&self.state).logged_at;
         let is_due = logged_at.is_none_or(|at| at.elapsed() >= LOG_INTERVAL);
         if is_due {
             *logged_at = Some(Instant::now());

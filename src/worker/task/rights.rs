@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +20,7 @@ use klamm_security::Guard;
 use klamm_services::Broker;
 
 use super::Host;
+use crate::lock;
 
 /// Stands for the request in the log and in the audit.
 const ACTION: &str = "Connector";
@@ -118,16 +119,11 @@ impl Rights {
         })
     }
 
-    fn used(&self) -> MutexGuard<'_, BTreeSet<(Operation, ResourceType, String)>> {
-        self.used.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Fails if the user may not do this. A denial is counted, logged and audited.
     pub fn require(&self, operation: Operation, resource: Resource<'_>) -> Result<()> {
         self.check(&|guard| guard.require(operation, resource))?;
         if self.guard(&[]).enforces_acls() {
-            self.used()
-                .insert((operation, resource.kind, resource.name.to_owned()));
+            lock(&self.used).insert((operation, resource.kind, resource.name.to_owned()));
         }
         Ok(())
     }
@@ -191,7 +187,7 @@ impl Rights {
 
     /// The ACLs of a deleted topic may be deleted too.
     fn check_used(&self, image: &MetadataImage) -> Result<()> {
-        let mut used = self.used();
+        let mut used = lock(&self.used);
         used.retain(|(_, kind, name)| {
             *kind != ResourceType::Topic || image.topic_by_name(name).is_some()
         });

@@ -1,6 +1,6 @@
 //! [`Rejects`]: the records that a sink task can't handle, and its dead letter topic.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use klamm_client::{Batches, FetchedBatch, ProduceError, Producer, ProducerConfig, ProducerRecord};
@@ -9,6 +9,7 @@ use klamm_model::{cut_message, Operation, Timestamp};
 use klamm_record::{Codec, Header, RecordView};
 
 use crate::config::SinkConfig;
+use crate::lock;
 use crate::task::errors::{Contents, ErrorHandler, Fault, Stage};
 use crate::task::target::Target;
 use crate::task::{Attempt, Host, Rights};
@@ -37,10 +38,6 @@ struct DeadLetters {
     connector: Arc<str>,
     task: usize,
     has_context_headers: bool,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Rejects {
