@@ -89,17 +89,18 @@ impl Store {
     }
 
     /// Waits until the state satisfies a condition. Returns whether it did in time.
-    pub async fn reaches(&self, time_max: Duration, condition: impl Fn(&State) -> bool) -> bool {
+    pub async fn reaches(&self, time_max: Duration, condition: &dyn Fn(&State) -> bool) -> bool {
         let mut states = self.subscribe();
         let reached = timeout(time_max, states.wait_for(|state| condition(state))).await;
         reached.is_ok()
     }
 
-    /// Lets `decide` edit a copy of the state, and stores the difference. If another node was faster, it decides again.
-    pub async fn change<T, E: From<StoreError>>(
+    /// Lets `decide` edit a copy of the state, stores the difference, and returns that copy. If another node was faster, it
+    /// decides again.
+    pub async fn change<E: From<StoreError>>(
         &self,
-        decide: impl Fn(&mut State) -> Result<T, E>,
-    ) -> Result<T, E> {
+        decide: &mut dyn FnMut(&mut State) -> Result<(), E>,
+    ) -> Result<State, E> {
         let mut appender = self.appender.lock().await;
         let deadline = Instant::now() + RETRY_TIME_MAX;
         while Instant::now() < deadline {
@@ -109,10 +110,10 @@ impl Store {
                 .map_err(StoreError::from)?;
             let old = self.known();
             let mut new = State::clone(&old);
-            let answer = decide(&mut new)?;
+            decide(&mut new)?;
             let records = old.records_for(&new);
             if records.is_empty() || self.append(&mut appender, &old, &records).await? {
-                return Ok(answer);
+                return Ok(new);
             }
         }
         let message = "timed out, because other nodes kept changing connectors";

@@ -24,20 +24,21 @@ pub type Work<T> = Box<dyn FnOnce() -> LocalBoxFuture<'static, T> + Send>;
 /// Dropping it aborts the job.
 pub struct Job<T> {
     abort: CancellationToken,
-    outcome: oneshot::Receiver<io::Result<Option<T>>>,
+    ended: oneshot::Receiver<io::Result<()>>,
+    output: oneshot::Receiver<T>,
 }
 
 impl<T: Send + 'static> Job<T> {
     pub fn start(thread_name: &str, work: Work<T>) -> Result<Job<T>> {
-        let (sender, outcome) = oneshot::channel();
+        let (sender, output) = oneshot::channel();
+        let work = async move || drop(sender.send(work().await));
         let abort = CancellationToken::new();
-        let aborted = abort.clone();
-        let thread = std::thread::Builder::new().name(thread_name.into());
-        let started = thread.stack_size(STACK_BYTES).spawn(move || {
-            let _ = sender.send(run(work, &aborted));
-        });
-        started.map_err(not_started)?;
-        Ok(Job { abort, outcome })
+        let ended = spawn(thread_name, Box::new(|| Box::pin(work())), abort.clone())?;
+        Ok(Job {
+            abort,
+            ended,
+            output,
+        })
     }
 
     /// Drops the future when it next yields. A thread that blocks can't be ended.
@@ -47,9 +48,11 @@ impl<T: Send + 'static> Job<T> {
 
     /// Waits until the future and all tasks that it has spawned are dropped. It must not be called again after that.
     pub async fn outcome(&mut self) -> Result<T> {
-        match (&mut self.outcome).await {
-            Ok(Ok(Some(output))) => Ok(output),
-            Ok(Ok(None)) => Err(Error::retriable("it was aborted")),
+        match (&mut self.ended).await {
+            Ok(Ok(())) => self
+                .output
+                .try_recv()
+                .map_err(|_| Error::retriable("it was aborted")),
             Ok(Err(error)) => Err(not_started(error)),
             Err(_) => Err(Error::retriable("its thread panicked")),
         }
@@ -62,7 +65,21 @@ impl<T> Drop for Job<T> {
     }
 }
 
-fn run<T>(work: Work<T>, aborted: &CancellationToken) -> io::Result<Option<T>> {
+/// It isn't generic, so that the runtime is compiled only once.
+fn spawn(
+    thread_name: &str,
+    work: Work<()>,
+    aborted: CancellationToken,
+) -> Result<oneshot::Receiver<io::Result<()>>> {
+    let (sender, ended) = oneshot::channel();
+    let thread = std::thread::Builder::new().name(thread_name.into());
+    let started = thread
+        .stack_size(STACK_BYTES)
+        .spawn(move || drop(sender.send(run(work, &aborted))));
+    started.map(|_| ended).map_err(not_started)
+}
+
+fn run(work: Work<()>, aborted: &CancellationToken) -> io::Result<()> {
     if let Err(error) = platform().lower_thread_priority() {
         log::debug!("can't lower the priority of a connector's thread: {error}");
     }
@@ -71,15 +88,15 @@ fn run<T>(work: Work<T>, aborted: &CancellationToken) -> io::Result<Option<T>> {
         .enable_all()
         .max_blocking_threads(BLOCKING_THREADS_MAX)
         .build()?;
-    let output = LocalSet::new().block_on(&runtime, async {
+    LocalSet::new().block_on(&runtime, async {
         tokio::select! {
             biased;
-            () = aborted.cancelled() => None,
-            output = work() => Some(output),
+            () = aborted.cancelled() => {}
+            () = work() => {}
         }
     });
     runtime.shutdown_background();
-    Ok(output)
+    Ok(())
 }
 
 fn not_started(error: io::Error) -> Error {

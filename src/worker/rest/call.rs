@@ -140,6 +140,15 @@ impl Call<'_> {
         outcome
     }
 
+    /// Changes the state, records that in the audit, and returns the new state.
+    pub async fn store_change(
+        &self,
+        event: ChangeEvent,
+        decide: &mut dyn FnMut(&mut State) -> Result<(), HttpError>,
+    ) -> Result<State, HttpError> {
+        self.audited(event, self.worker.store.change(decide)).await
+    }
+
     /// Runs code that may block, on a thread of its own. One that hangs keeps its place among the jobs.
     pub async fn run_job<T: Send + 'static>(&self, work: Work<T>) -> Result<T, HttpError> {
         let job = async {

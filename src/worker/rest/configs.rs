@@ -84,7 +84,8 @@ impl Call<'_> {
                 .replacing(json!({ "config": shown, "owner": old.owner.principal })),
             None => event("create_connector", name, details),
         };
-        let change = self.worker.store.change(|state| {
+        let mut is_new = false;
+        let mut define = |state: &mut State| {
             let current = self.replaced(state, name, edit)?;
             let revision = |it: &Option<Arc<Connector>>| it.as_ref().map(|it| it.revision);
             if builds_on_old && revision(&current) != revision(&old) {
@@ -92,13 +93,13 @@ impl Call<'_> {
                     "Connector {name} was changed during the request. Try again"
                 )));
             }
+            is_new = current.is_none();
             state
                 .define(name, new.clone(), initial)
-                .map_err(bad_request)?;
-            Ok((current.is_none(), state.connectors[name].clone()))
-        });
-        let (is_new, connector) = self.audited(event, change).await?;
-        let info = self.info(name, &connector);
+                .map_err(bad_request)
+        };
+        let state = self.store_change(event, &mut define).await?;
+        let info = self.info(name, &state.connectors[name]);
         if !is_new {
             return ok(info);
         }
@@ -164,7 +165,7 @@ impl Call<'_> {
         let is_ready = |state: &State| {
             !state.connectors.is_empty() || state.has_all_workers(&worker.membership())
         };
-        store.reaches(WORKERS_WAIT_MAX, is_ready).await;
+        store.reaches(WORKERS_WAIT_MAX, &is_ready).await;
         Ok(())
     }
 }

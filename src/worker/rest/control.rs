@@ -27,10 +27,10 @@ impl Call<'_> {
             Target::Paused => ("pause_connector", StatusCode::ACCEPTED),
             Target::Stopped => ("stop_connector", StatusCode::NO_CONTENT),
         };
-        let unknown = || not_found(format!("Unknown connector {name}"));
+        let unknown = |name: &str| not_found(format!("Unknown connector {name}"));
         let old = self.manage(name, unknown).await?;
         let event = event(action, name, json!({})).replacing(json!({ "state": old.target }));
-        self.change(name, event, |state| state.set_target(name, target))
+        self.change(name, event, &|state| state.set_target(name, target))
             .await?;
         if target == Target::Stopped && old.target != target {
             self.end_tasks(name, &old).await;
@@ -40,18 +40,19 @@ impl Call<'_> {
 
     /// Its offsets remain, as in Java.
     pub(super) async fn delete(&self, name: &str) -> Answer {
-        let old = self.manage(name, || no_connector(name)).await?;
+        let old = self.manage(name, no_connector).await?;
         let before =
             json!({ "config": self.worker.shown(&old.config), "owner": old.owner.principal });
         let event = event("delete_connector", name, json!({})).replacing(before);
-        self.change(name, event, |state| state.delete(name)).await?;
+        self.change(name, event, &|state| state.delete(name))
+            .await?;
         self.end_tasks(name, &old).await;
         Ok(StatusCode::NO_CONTENT.into_response())
     }
 
     /// KIP-745. A connector has no state besides its tasks, so restarting it alone does nothing.
     pub(super) async fn restart(&self, name: &str) -> Answer {
-        self.manage(name, || unknown_connector(name)).await?;
+        self.manage(name, unknown_connector).await?;
         let [includes_tasks, only_failed] =
             ["includeTasks", "onlyFailed"].map(|it| self.flag(it) == Some(true));
         if !includes_tasks && !only_failed {
@@ -65,11 +66,9 @@ impl Call<'_> {
                     state.restart(&TaskId::new(name, number));
                 }
             }
-            self.status(state, name)
         };
-        let mut status = self
-            .change(name, event("restart_connector", name, details), restart)
-            .await?;
+        let event = event("restart_connector", name, details);
+        let mut status = self.status(&self.change(name, event, &restart).await?, name);
         if !only_failed {
             status["connector"]["state"] = json!(Activity::Restarting);
         }
@@ -78,27 +77,21 @@ impl Call<'_> {
 
     pub(super) async fn restart_task(&self, id: &TaskId) -> Answer {
         let name = &id.connector;
-        if id.number
-            >= self
-                .manage(name, || unknown_connector(name))
-                .await?
-                .wanted_tasks()
-        {
+        let connector = self.manage(name, unknown_connector).await?;
+        if id.number >= connector.wanted_tasks() {
             return Err(not_found(format!("Unknown task: {id}")));
         }
         let event = event("restart_connector", name, json!({ "task": id.number }));
-        self.change(name, event, |state| state.restart(id)).await?;
+        self.change(name, event, &|state| state.restart(id)).await?;
         Ok(StatusCode::NO_CONTENT.into_response())
     }
 
     /// As in Java, it succeeds for an unknown connector.
     pub(super) async fn reset_topics(&self, name: &str) -> Answer {
-        if self
-            .manageable(&*self.worker.store.current().await?, name)?
-            .is_some()
-        {
+        let state = self.worker.store.current().await?;
+        if self.manageable(&state, name)?.is_some() {
             let event = event("reset_connector_topics", name, json!({}));
-            self.change(name, event, |state| state.topics.remove(name))
+            self.change(name, event, &|state| drop(state.topics.remove(name)))
                 .await?;
         }
         Ok(StatusCode::ACCEPTED.into_response())
@@ -108,25 +101,26 @@ impl Call<'_> {
     pub(super) async fn manage(
         &self,
         name: &str,
-        missing: impl FnOnce() -> HttpError,
+        missing: fn(&str) -> HttpError,
     ) -> Result<Arc<Connector>, HttpError> {
         let state = self.worker.store.current().await?;
-        self.manageable(&state, name)?.ok_or_else(missing)
+        self.manageable(&state, name)?.ok_or_else(|| missing(name))
     }
 
     /// The connector may have been deleted or replaced meanwhile, so the rights are checked again.
-    async fn change<T>(
+    async fn change(
         &self,
         name: &str,
         event: ChangeEvent,
-        edit: impl Fn(&mut State) -> T,
-    ) -> Result<T, HttpError> {
-        let change = self.worker.store.change(|state| {
+        edit: &dyn Fn(&mut State),
+    ) -> Result<State, HttpError> {
+        let mut decide = |state: &mut State| {
             self.manageable(state, name)?
                 .ok_or_else(|| no_connector(name))?;
-            Ok(edit(state))
-        });
-        self.audited(event, change).await
+            edit(state);
+            Ok(())
+        };
+        self.store_change(event, &mut decide).await
     }
 
     /// Waits until a stopped or deleted connector has no tasks. Returns whether it has none.
@@ -140,7 +134,7 @@ impl Call<'_> {
         };
         let store = &self.worker.store;
         store
-            .reaches(TASKS_END_MAX, |state| has_none(state) || is_resumed(state))
+            .reaches(TASKS_END_MAX, &|state| has_none(state) || is_resumed(state))
             .await;
         has_none(&store.known())
     }

@@ -50,7 +50,7 @@ impl Call<'_> {
         name: &str,
         entries: Option<Vec<Entry>>,
     ) -> Result<(), HttpError> {
-        let connector = self.manage(name, || no_connector(name)).await?;
+        let connector = self.manage(name, no_connector).await?;
         if connector.target != Target::Stopped {
             return Err(bad_request(format!(
                 "Connectors must be in the STOPPED state before their offsets can be modified. This can be done for the \

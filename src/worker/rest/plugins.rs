@@ -1,6 +1,6 @@
 //! Lists the classes that configs can name, describes their keys, and validates a config key by key.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
 use serde_json::{json, Value};
 
@@ -70,7 +70,7 @@ impl Call<'_> {
             .err()
             .unwrap_or_default();
         let configs = self.key_by_key(&plugin, &config, &errors);
-        let mut seen = BTreeSet::new();
+        let mut seen = HashSet::new();
         let groups = configs
             .iter()
             .filter_map(|it| it["definition"]["group"].as_str());
@@ -92,7 +92,7 @@ impl Call<'_> {
                 declaration(&keys, &error.key).unwrap_or(&UNDECLARED),
             )
         });
-        let mut seen = BTreeSet::new();
+        let mut seen = HashSet::new();
         let all = listed(&keys)
             .chain(faulty)
             .filter(|(name, _)| seen.insert(*name));
@@ -155,7 +155,7 @@ fn other_plugins() -> impl Iterator<Item = (Plugin, &'static str)> {
 
 /// The keys for which a console should show a field, each once.
 fn listed<'a>(keys: &'a [(String, &'static Key)]) -> impl Iterator<Item = (&'a str, &'a Key)> {
-    let mut seen = BTreeSet::new();
+    let mut seen = HashSet::new();
     let keys = keys.iter().map(|(name, key)| (name.as_str(), *key));
     keys.filter(move |(name, key)| {
         key.usage != Usage::Ignored && !name.ends_with('*') && seen.insert(*name)

@@ -1,6 +1,6 @@
 //! [`ConnectorActor`]: supervises the tasks that one connector has on this node.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,11 +38,10 @@ impl ConnectorActor {
         }
     }
 
-    /// Returns when its tasks have stopped.
-    pub async fn stop(self) {
+    /// Stops its tasks. The handle completes when they have stopped.
+    pub fn stop(self) -> JoinHandle<()> {
         self.order(Orders::new());
-        drop(self.orders);
-        let _ = self.ended.await;
+        self.ended
     }
 }
 
@@ -68,7 +67,7 @@ async fn supervise(
     name: &str,
     mut orders: watch::Receiver<Orders>,
 ) -> Result<(), String> {
-    let (mut actors, mut numbers) = (FuturesUnordered::new(), BTreeSet::new());
+    let (mut actors, mut numbers) = (FuturesUnordered::new(), HashSet::new());
     let mut expects_orders = true;
     while expects_orders || !actors.is_empty() {
         let ordered = Vec::from_iter(orders.borrow_and_update().keys().copied());

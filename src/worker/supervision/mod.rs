@@ -8,15 +8,14 @@ mod connector;
 mod local;
 mod task;
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use tokio::time::{sleep, Instant};
 use tokio_util::sync::CancellationToken;
 
-use crate::state::Order;
+use crate::state::{Order, State};
 use crate::store::StoreError;
 use crate::Worker;
 use connector::ConnectorActor;
@@ -28,12 +27,12 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The tasks that a connector should have on this node, by their numbers.
-type Orders = BTreeMap<usize, Order>;
+type Orders = HashMap<usize, Order>;
 
 /// The state of the service. The connectors keep running if it fails.
 #[derive(Default)]
 pub struct Supervisor {
-    connectors: BTreeMap<String, ConnectorActor>,
+    connectors: HashMap<String, ConnectorActor>,
 }
 
 impl Supervisor {
@@ -44,8 +43,10 @@ impl Supervisor {
             () = self.follow_state(worker) => {}
             () = maintain_state(worker) => {}
         }
-        let connectors = std::mem::take(&mut self.connectors);
-        join_all(connectors.into_values().map(ConnectorActor::stop)).await;
+        let stopping = Vec::from_iter(self.connectors.drain().map(|(_, actor)| actor.stop()));
+        for ended in stopping {
+            let _ = ended.await;
+        }
     }
 
     async fn follow_state(&mut self, worker: &Arc<Worker>) {
@@ -61,7 +62,7 @@ impl Supervisor {
 
     fn give_orders(&mut self, worker: &Arc<Worker>) {
         let (state, cluster) = (worker.store.known(), worker.membership());
-        let mut all = BTreeMap::<&str, Orders>::new();
+        let mut all = HashMap::<&str, Orders>::new();
         for (id, order) in state.orders(&cluster) {
             all.entry(&id.connector)
                 .or_default()
@@ -105,11 +106,11 @@ async fn maintain_state(worker: &Worker) {
 async fn maintain_once(worker: &Worker) -> Result<(), StoreError> {
     let store = &worker.store;
     if store.has_topic() {
-        let maintained = store.change(|state| {
+        let mut maintain = |state: &mut State| {
             state.maintain(&worker.membership(), &worker.tasks.reports());
             Ok::<_, StoreError>(())
-        });
-        maintained.await?;
+        };
+        store.change(&mut maintain).await?;
         worker.tasks.forget_recorded_topics(&store.known());
     }
     Ok(())
