@@ -11,6 +11,7 @@ use klamm_model::{Offset, Operation, Resource};
 use super::Entry;
 use crate::config::{ConnectorConfig, SinkConfig};
 use crate::task::{client_error, task_of_member, Host, Owner, Rights};
+use crate::thread::Job;
 
 const TOPIC: &str = "kafka_topic";
 const PARTITION: &str = "kafka_partition";
@@ -65,7 +66,7 @@ pub async fn alter(
     let admin = host.broker.client.admin();
     remove_tasks(&admin, config, sink).await?;
     change_group(&admin, &sink.group, changes).await?;
-    forget(host, config, sink, Some(&partitions)).await
+    forget(host, config, sink, Some(partitions)).await
 }
 
 pub async fn reset(
@@ -158,12 +159,18 @@ async fn forget(
     host: &Host,
     config: &ConnectorConfig,
     sink: &SinkConfig,
-    partitions: Option<&[TopicPartition]>,
+    partitions: Option<Vec<TopicPartition>>,
 ) -> Result<()> {
     let context = TaskContext::new(&config.name, host.sandbox.clone());
-    sink.factory
-        .forget_offsets(&config.settings, partitions, context)
-        .await
+    let (factory, settings) = (sink.factory, config.settings.clone());
+    let forget = async move || {
+        factory
+            .forget_offsets(&settings, partitions.as_deref(), context)
+            .await
+    };
+    Job::start("connect-offsets", Box::new(|| Box::pin(forget())))?
+        .outcome()
+        .await?
 }
 
 fn parse(entry: &Entry) -> Result<((String, i32), Option<Offset>)> {
