@@ -10,7 +10,7 @@ use klamm_services::{Labels, Series};
 /// The gauges of tasks that Kafka Connect has in its group `task-error-metrics`.
 const ERROR_GAUGE_PREFIX: &str = "total_";
 
-/// There are none before the first connector.
+/// The metrics of this node. There are none before the first connector.
 pub fn series(worker: &Worker) -> Vec<Series> {
     match worker.store.has_topic() {
         true => statuses(worker).into_iter().chain(gauges(worker)).collect(),

@@ -6,7 +6,7 @@ use crate::secrets::Providers;
 use klamm_config::{Config, ConfigError, List};
 use klamm_connect::{Access, AddressRules, Directories, Sandbox};
 
-/// In the data directory. Relative paths begin there.
+/// The directory, within the data directory, in which the relative paths of connectors begin.
 const HOME: &str = "files";
 /// The same for placeholders. It isn't `files`, where every connector may write.
 const SECRETS_HOME: &str = "secrets";
@@ -50,7 +50,8 @@ fn rules(key: &str, list: &List) -> Result<AddressRules, ConfigError> {
     rules.map_err(|reason| ConfigError::value(key, format!("is invalid: {reason}")))
 }
 
-/// With the logs, the cluster's secret or the node's key, a connector would get around all ACLs.
+/// Fails if the directory contains the logs, the cluster's secret or the node's key, with which a connector would get
+/// around all ACLs.
 fn check_harmless(config: &Config, home: &Path, directory: &Path) -> Result<(), String> {
     let (data, resolved) = (
         Directories::resolve(&config.node.data_dir),
@@ -81,7 +82,8 @@ fn check_harmless(config: &Config, home: &Path, directory: &Path) -> Result<(), 
     exposed.map_or(Ok(()), |(what, _)| exposes(what))
 }
 
-/// One user's sink could otherwise change the values in another's config, such as the host that gets a password.
+/// Fails if connectors may write to this directory of secrets. One user's sink could then change the values in another's
+/// config, such as the host that gets a password.
 fn check_unwritable(config: &Config, home: &Path, secrets: &Path) -> Result<(), String> {
     let resolved = Directories::resolve(secrets);
     let writable = config

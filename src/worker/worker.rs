@@ -15,7 +15,7 @@ use klamm_connect::{Config, ConfigError, Error, Sandbox};
 use klamm_model::{Incarnation, CONNECT_OFFSETS_TOPIC};
 use klamm_services::Broker;
 
-/// What follows from `[connect]` in the node's config.
+/// The parsed `[connect]` of the node's config.
 pub struct NodeSettings {
     pub plugins: Plugins,
     providers: Providers,
@@ -65,7 +65,7 @@ impl Worker {
             settings,
             store: Store::new(broker),
             tasks: LocalTasks::default(),
-            // Without a registration it is never active.
+            // A broker that isn't registered is never active, so its incarnation doesn't matter.
             incarnation: incarnation.unwrap_or_else(Incarnation::random),
         }
     }

@@ -76,7 +76,7 @@ fn value_of<'a>(config: &'a Config, key: &str) -> Option<&'a str> {
         .filter(|value| !value.is_empty())
 }
 
-/// Later topics take precedence.
+/// Reads a source's offsets from these topics. Later topics take precedence.
 async fn source_offsets(
     client: &Client,
     topics: impl Iterator<Item = &str>,

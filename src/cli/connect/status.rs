@@ -57,7 +57,7 @@ pub async fn run(args: &Args) -> Result<(), CliError> {
     })
 }
 
-/// Waits until the connector and its tasks are in one of these states, and says so. Fails as soon as one of them has.
+/// Waits until the connector and its tasks are in one of these states, and says so. Fails as soon as one has failed.
 pub async fn wait_for(client: &ConnectClient, name: &str, states: &[&str]) -> Result<(), CliError> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
@@ -94,7 +94,7 @@ impl Status {
             .or(lacks_tasks.then_some(&self.connector))
     }
 
-    /// Stopping a connector removes its failed tasks a moment later.
+    /// Whether it has failed for good. The failed tasks of a stopped connector don't count, since they are about to go.
     fn has_given_up(&self, part: &State) -> bool {
         part.state == FAILED && self.connector.state != "STOPPED"
     }

@@ -46,7 +46,7 @@ fn typed(text: &str) -> Option<Data> {
     scalar(text)
 }
 
-/// At each separator outside of quotes.
+/// Splits the text at each separator outside of quotes.
 fn split(text: &str, separator: char) -> impl Iterator<Item = &str> {
     let mut is_quoted = false;
     text.split(move |character| {
@@ -87,7 +87,7 @@ fn scalar(text: &str) -> Option<Data> {
     is_numeric.then(|| time(text).or_else(|| fraction(text)))?
 }
 
-/// In the smallest type that holds `widest`.
+/// The number in the smallest type that holds `widest`.
 fn integer(number: i64, widest: i64) -> Data {
     let (kind, value) = match widest {
         -0x80..0x80 => (Type::Int8, Value::Int8(number as i8)),
@@ -98,7 +98,7 @@ fn integer(number: i64, widest: i64) -> Data {
     Data::new(&Schema::of(kind), value)
 }
 
-/// In the first type that keeps its digits.
+/// The number in the first type that keeps its digits.
 fn fraction(text: &str) -> Option<Data> {
     let number: f64 = text.parse().ok()?;
     let floats = [

@@ -133,7 +133,7 @@ impl Place {
         self.root.open_dir(&self.relative)
     }
 
-    /// Without blocking, since opening a pipe would wait for its other end.
+    /// Opens a regular file. It doesn't block, since opening a pipe would wait for its other end.
     fn open_with(&self, options: &mut OpenOptions) -> io::Result<File> {
         options.custom_flags(OFlags::NONBLOCK.bits() as i32);
         let file = self.root.open_with(&self.relative, options)?.into_std();

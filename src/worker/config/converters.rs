@@ -12,7 +12,7 @@ const SIMPLE_HEADERS: &str = "org.apache.kafka.connect.storage.SimpleHeaderConve
 /// Chooses among the installed versions of a class in Java.
 const VERSION: Key = Key::ignored("plugin.version");
 
-/// With the converters of the worker properties that Kafka ships.
+/// The keys that name the classes. Their defaults are those of the worker properties that Kafka ships.
 static CLASSES: [(Key, Part); 3] = [
     (
         Key::string("key.converter", "The class that converts the keys.").default(JSON),

@@ -42,7 +42,7 @@ pub struct ConnectorConfig {
     pub role: Role,
 }
 
-/// What only a source or only a sink has.
+/// The settings that are specific to sources or to sinks.
 pub enum Role {
     Source(SourceConfig),
     Sink(SinkConfig),

@@ -3,7 +3,7 @@
 //! A producer fences the one that had its transactional id. That is enough while a connector has one task. Several tasks may
 //! share the work differently after a change of the config, and a user who alters the offsets replaces all of them. So each
 //! writer stores a claim beside the offsets, then reads the others, and fences those that aren't tasks of the same config.
-//! Of any two rivals the later one sees the claim of the earlier one, so at most one of them can still commit.
+//! The later of two rivals always sees the earlier one's claim, so at most one of them can still commit.
 
 use std::time::Duration;
 
@@ -29,7 +29,8 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// The id of one of several tasks has the revision, so that fencing an earlier config's tasks spares those of this one.
+    /// If the connector has several tasks, their transactional ids include the revision. Fencing the tasks of an earlier
+    /// config then leaves those of this one alone.
     pub fn of_task(config: &ConnectorConfig, number: usize, revision: u64) -> Claim {
         match config.tasks {
             1 => Claim::new(&config.name, &number.to_string(), None),

@@ -24,13 +24,13 @@ use reader::Reader;
 /// A partition with its offset.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Entry {
-    /// Of a sink: `kafka_topic` and `kafka_partition`.
+    /// A sink's has the fields `kafka_topic` and `kafka_partition`.
     pub partition: Properties,
-    /// Of a sink: `kafka_offset`. `None` removes the partition's offset.
+    /// A sink's has the field `kafka_offset`. `None` removes the partition's offset.
     pub offset: Option<Properties>,
 }
 
-/// The committed offsets. Of a sink, only those that its user could read as a client.
+/// The committed offsets. A sink's are limited to those that its user could read as a client.
 pub async fn read(host: &Host, config: &ConnectorConfig, owner: &Owner) -> Result<Vec<Entry>> {
     match &config.role {
         Role::Sink(sink) => sink::read(host, sink, owner).await,
@@ -82,7 +82,7 @@ pub async fn reset(host: &Host, config: &ConnectorConfig, owner: &Owner) -> Resu
     }
 }
 
-/// Fences the tasks of a deleted source, and aborts their transactions. Its offsets stay, as in Kafka Connect.
+/// Fences the tasks of a stopped or deleted source, and aborts their transactions. Its offsets stay, as in Kafka Connect.
 pub async fn fence(host: &Host, connector: &str) -> Result<()> {
     Editor::open(&host.broker.client, connector)
         .await?

@@ -11,7 +11,8 @@ use klamm_model::{Offset, Outcome, CONNECT_OFFSETS_TOPIC as TOPIC};
 use super::ledger::Ledger;
 use crate::task::client_error;
 
-/// Below the topic's `delete.retention.ms`. A slower reader could miss the tombstone or the marker of a record that it has read.
+/// How long reading may take. It is below the topic's `delete.retention.ms`, since a slower reader could miss the
+/// tombstone or the marker of a record that it has read.
 const READ_TIME_MAX: Duration = Duration::from_secs(300);
 /// How long an empty topic takes to read.
 const FETCH_WAIT: Duration = Duration::from_millis(50);
@@ -45,8 +46,8 @@ impl Reader {
         })
     }
 
-    /// The end is that of the last fetch, since compaction may have removed a record in favour of one that was written while
-    /// the topic was being read.
+    /// Reads up to the high watermark of the latest fetch. The one at the start isn't enough, since compaction may have
+    /// removed a record in favour of one that was written meanwhile.
     pub async fn read_to_end(&mut self) -> Result<()> {
         loop {
             let end = self.consumer.high_watermark(TOPIC, 0);

@@ -154,7 +154,8 @@ async fn change_group(admin: &Admin, group: &str, changes: Changes) -> Result<()
     Ok(())
 }
 
-/// This comes last. If it fails, the offsets in the other system still apply, and those of the group don't matter.
+/// Removes the offsets that the sink stores in the other system. They override the group's, so this is the last step: if it
+/// fails, the sink continues where it was.
 async fn forget(
     host: &Host,
     config: &ConnectorConfig,

@@ -13,7 +13,7 @@ use klamm_client::ProducerRecord;
 use klamm_connect::Properties;
 use klamm_model::CONNECT_OFFSETS_TOPIC;
 
-/// The most that a user can set for one partition.
+/// The largest partition and offset that a user can set, together.
 pub const BYTES_MAX: usize = 512 * 1024;
 
 /// What a key is about.
@@ -34,7 +34,7 @@ impl Subject {
 /// The value of a claim.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimValue {
-    /// The config of which the task is one of several. `None` if it shares the offsets with nobody.
+    /// The revision of the config if the connector has several tasks. `None` if the writer is the only one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<u64>,
 }

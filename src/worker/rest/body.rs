@@ -33,7 +33,7 @@ pub struct NewConnector {
 }
 
 impl NewConnector {
-    /// KIP-980.
+    /// The state in which the connector is created (KIP-980).
     pub fn initial_state(&self) -> Result<Target, HttpError> {
         match self
             .initial_state

@@ -26,7 +26,7 @@ use klamm_model::{Authorization, Caller, ErrorCode, Operation, Resource};
 use klamm_security::audit::ChangeEvent;
 use klamm_web::HttpError;
 
-/// For the log and the audit.
+/// Names these requests in the log and the audit.
 const ACTION: &str = "Connect";
 /// Validation may wait for another system to accept a connection, and then to answer.
 const JOB_TIMEOUT: Duration = Duration::from_secs(20);
@@ -54,7 +54,7 @@ impl Call<'_> {
         Some(self.parameter(name).first()?.eq_ignore_ascii_case("true"))
     }
 
-    /// Without it, a caller doesn't even learn which names exist.
+    /// Fails unless the caller has some right on connectors. It comes first, so that others don't learn which names exist.
     pub fn require_any_right(&self, only_reads: bool) -> Result<(), HttpError> {
         match only_reads {
             true => self.require(&[DescribeConfigs, Write, Alter]),
@@ -149,7 +149,7 @@ impl Call<'_> {
         self.audited(event, self.worker.store.change(decide)).await
     }
 
-    /// Runs code that may block, on a thread of its own. One that hangs keeps its place among the jobs.
+    /// Runs code that may block, on a thread of its own. A job that hangs keeps counting towards the limit of jobs.
     pub async fn run_job<T: Send + 'static>(&self, work: Work<T>) -> Result<T, HttpError> {
         let job = async {
             let place = self.jobs.clone().acquire_owned().await;

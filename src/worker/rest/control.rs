@@ -16,7 +16,7 @@ use crate::state::{Activity, Connector, Kind, State, Target, TaskId};
 use klamm_security::audit::ChangeEvent;
 use klamm_web::HttpError;
 
-/// Longer than the supervisor waits for a task.
+/// How long a request waits for tasks to stop. It is longer than their supervisor waits.
 const TASKS_END_MAX: Duration = Duration::from_secs(8);
 const FENCING_MAX: Duration = Duration::from_secs(5);
 
@@ -38,7 +38,7 @@ impl Call<'_> {
         Ok(status.into_response())
     }
 
-    /// Its offsets remain, as in Java.
+    /// The connector's offsets remain, as in Java.
     pub(super) async fn delete(&self, name: &str) -> Answer {
         let old = self.manage(name, no_connector).await?;
         let before =
@@ -50,7 +50,8 @@ impl Call<'_> {
         Ok(StatusCode::NO_CONTENT.into_response())
     }
 
-    /// KIP-745. A connector has no state besides its tasks, so restarting it alone does nothing.
+    /// Restarts the tasks that the query selects (KIP-745). A connector has no state besides them, so restarting it alone
+    /// does nothing.
     pub(super) async fn restart(&self, name: &str) -> Answer {
         self.manage(name, unknown_connector).await?;
         let [includes_tasks, only_failed] =
@@ -139,7 +140,8 @@ impl Call<'_> {
         has_none(&store.known())
     }
 
-    /// A source on a lost node has no successor that would abort its transaction, for which consumers wait.
+    /// Waits for the tasks to stop, and fences those of a source. A task on a lost node would otherwise leave its
+    /// transaction open, which holds up consumers.
     async fn end_tasks(&self, name: &str, old: &Connector) {
         if self.await_no_tasks(name).await && old.kind == Kind::Source {
             if let Ok(Err(error)) =

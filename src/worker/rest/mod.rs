@@ -54,7 +54,7 @@ const BODY_BYTES_MAX: usize = 1 << 20;
 const REQUESTS_MAX: usize = 256;
 /// The threads on which requests run the code of connectors.
 const JOBS_MAX: usize = 8;
-/// Below the listener's default, so that the client learns the cause.
+/// It is shorter than the listener's default timeout, so that the client learns the cause.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(28);
 
 type Answer = Result<Response, HttpError>;
@@ -84,7 +84,7 @@ pub fn mount(setup: &mut Setup<'_>, worker: Arc<SetOnce<Arc<Worker>>>) {
         .mount_subtrees(FIRST_SEGMENTS, any(answer).with_state(api));
 }
 
-/// For a node without connectors.
+/// Answers all requests with the reason why this node has no connectors.
 pub fn mount_refusal(setup: &mut Setup<'_>) {
     let refuse = || async {
         not_found("Connectors are turned off on this node; see connect.enabled in its config")

@@ -13,7 +13,7 @@ use klamm_converters::CONVERTERS;
 use klamm_transforms::{PREDICATES, TRANSFORMS};
 use klamm_web::HttpError;
 
-/// The group of the common keys with this beginning. Consoles make a section of each.
+/// The prefixes of the common keys, with the names of their groups. Consoles show a section for each group.
 const GROUPS: [(&str, &str); 5] = [
     ("transforms", "Transforms"),
     ("predicates", "Predicates"),
@@ -162,7 +162,7 @@ fn listed<'a>(keys: &'a [(String, &'static Key)]) -> impl Iterator<Item = (&'a s
     })
 }
 
-/// As in Java, a plugin's own keys have none.
+/// The group of a key. As in Java, a plugin's own keys have none.
 fn group(plugin: &Plugin, name: &str) -> Option<&'static str> {
     let group = GROUPS.iter().find(|(start, _)| name.starts_with(start));
     group

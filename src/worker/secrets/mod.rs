@@ -18,7 +18,7 @@ pub use placeholders::Providers;
 /// What is shown in place of a password, as in Kafka's logs.
 pub const HIDDEN: &str = "[hidden]";
 
-/// Shorter values occur in any message by chance.
+/// Shorter secrets aren't removed from messages, since they occur in any text by chance.
 const REDACTED_BYTES_MIN: usize = 4;
 
 /// Removes secrets from messages. Connectors don't quote passwords, but other systems may, and a connector can't know

@@ -49,7 +49,7 @@ impl Passwords {
         config.iter().map(hide).collect()
     }
 
-    /// What [`Passwords::hide`] hides.
+    /// The texts that [`Passwords::hide`] hides.
     pub fn values<'a>(&'a self, config: &'a Config) -> impl Iterator<Item = String> + 'a {
         config.iter().flat_map(|(key, value)| {
             let secrets = self.secrets(key, value).into_iter();
@@ -177,7 +177,7 @@ fn secrets_in_urls(value: &str) -> Vec<Range<usize>> {
     found
 }
 
-/// In `user:password@host…`, but not in `host:80/a@b`.
+/// Finds the password in `user:password@host…`. There is none in `host:80/a@b`.
 fn password_in_authority(text: &str) -> Option<Range<usize>> {
     let (start, end) = (text.find(':')? + 1, text.rfind('@')?);
     let (user, password) = (&text[..start], text.get(start..end)?);
@@ -188,7 +188,7 @@ fn password_in_authority(text: &str) -> Option<Range<usize>> {
     (!user.contains(['/', '[']) && !is_port).then_some(start..end)
 }
 
-/// In `…?password=…&token=…`.
+/// Finds the secret values in `…?password=…&token=…`.
 fn secret_parameters(value: &str) -> Vec<Range<usize>> {
     let starts = value.match_indices(['?', '&', ';']);
     let secret = |(index, separator): (usize, &str)| {

@@ -104,7 +104,7 @@ impl State {
         }
     }
 
-    /// Those that are still stopping start again on their nodes, so that they never run twice.
+    /// Starts the connector's tasks anew. Those that are still stopping stay on their nodes, so that they never run twice.
     fn renew_tasks(&mut self, name: &str) {
         for (_, task) in self.tasks.range_mut(TaskId::all_of(name)) {
             task.renew(self.next, Activity::Unassigned);

@@ -17,9 +17,9 @@ use klamm_model::{BrokerId, Incarnation};
 /// The cluster according to one node's metadata.
 #[derive(Clone, Debug)]
 pub struct Membership {
-    /// That node.
+    /// The node whose view this is.
     pub me: BrokerId,
-    /// Its process.
+    /// Identifies that node's process.
     pub incarnation: Incarnation,
     /// The version of the metadata image.
     pub version: u64,
@@ -165,7 +165,7 @@ impl State {
         self.topics.get(connector).is_none_or(lacks) && self.connectors.contains_key(connector)
     }
 
-    /// For a task that runs nowhere.
+    /// Moves a task that runs nowhere to the node where it belongs, or removes it if it should no longer exist.
     fn relocate(&mut self, id: TaskId) {
         let Some(connector) = self.connector_of(&id) else {
             self.tasks.remove(&id);
@@ -202,7 +202,7 @@ impl State {
         }
     }
 
-    /// `None` if the task should no longer exist.
+    /// The task's connector, or `None` if the task should no longer exist.
     pub(super) fn connector_of(&self, id: &TaskId) -> Option<&Arc<Connector>> {
         let connector = self.connectors.get(&id.connector);
         connector.filter(|it| id.number < it.wanted_tasks())
@@ -214,7 +214,7 @@ impl State {
             .or(Some(task.home).filter(|home| self.is_alive(*home)))
     }
 
-    /// Among equals, the one with the fewest tasks of this connector.
+    /// The live node with the fewest tasks. A tie goes to the one with the fewest of this connector.
     fn least_loaded(&self, connector: &str) -> Option<BrokerId> {
         let load = |node: &BrokerId| {
             let is_there = |(_, task): &(&TaskId, &Task)| task.node == *node;

@@ -49,7 +49,7 @@ impl State {
         })
     }
 
-    /// Those of all tasks that a connector should have, by their numbers.
+    /// The statuses of all tasks that a connector should have, in the order of their numbers.
     pub fn task_statuses(&self, name: &str, cluster: &Membership) -> Vec<Status> {
         let status = |number| self.task_status(&TaskId::new(name, number), cluster);
         (0..).map_while(status).collect()
@@ -63,7 +63,7 @@ impl State {
         }
     }
 
-    /// The metadata may know of a loss before the state does.
+    /// Whether the node is alive. The metadata may know of its loss before the state does.
     fn is_up(&self, node: BrokerId, cluster: &Membership) -> bool {
         let worker = self.workers.get(&node);
         worker.is_some_and(|it| it.is_alive && !it.is_lost(node, cluster))

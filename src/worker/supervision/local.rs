@@ -53,7 +53,7 @@ impl LocalTasks {
             .collect()
     }
 
-    /// Otherwise they would return after a user has reset the connector's topics.
+    /// Removes from the reports the topics that the state has. They would otherwise return after a user has reset them.
     pub(super) fn forget_recorded_topics(&self, state: &State) {
         for (id, task) in lock(&self.tasks).iter() {
             let topics = &mut lock(&task.report).new_topics;
@@ -122,7 +122,7 @@ impl Gauges for LocalTask {
     }
 }
 
-/// Control characters become spaces, since JSON would need six bytes for each.
+/// Cuts a trace to its limit. Control characters become spaces, since JSON would need six bytes for each.
 fn shortened(text: &str) -> String {
     let end = (0..=TRACE_BYTES_MAX).rfind(|end| text.is_char_boundary(*end));
     let (kept, rest) = text.split_at(end.unwrap_or_default());

@@ -23,7 +23,7 @@ use connector::ConnectorActor;
 pub use local::LocalTasks;
 
 const RETRY_DELAY: Duration = Duration::from_millis(50);
-/// Between two warnings that the state can't be written, and before the first, since elections are normal.
+/// The time between two warnings that the state can't be written, and before the first, since elections are normal.
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The tasks that a connector should have on this node, by their numbers.

@@ -26,7 +26,7 @@ const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
 const HEALTHY_RUN: Duration = Duration::from_secs(30);
 /// How long a task may take to stop. Then its future is dropped.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long that may take. Then its thread is abandoned.
+/// How long dropping its future may take. Then its thread is abandoned.
 const ABORT_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub struct TaskActor {
@@ -146,7 +146,8 @@ impl TaskActor {
         Ok(())
     }
 
-    /// A node that is behind must not start a task that has moved, since it would fence the successor.
+    /// Returns only if the order is still current. A node that is behind must not start a task that has moved, since it
+    /// would fence the successor.
     async fn confirm(&self, order: &Order) -> Result<()> {
         let state = self
             .worker

@@ -35,7 +35,7 @@ pub enum Stage {
 }
 
 impl Stage {
-    /// As in Kafka Connect.
+    /// The stage's name in Kafka Connect.
     pub fn name(self) -> &'static str {
         match self {
             Stage::Poll => "TASK_POLL",
@@ -134,8 +134,8 @@ impl ErrorHandler {
         self.observer.warn(&message.to_string());
     }
 
-    /// Waits for the next attempt if the fault is temporary, and returns it otherwise. After `errors.retry.timeout` it becomes
-    /// the record's own.
+    /// Waits for the next attempt if the fault is temporary, and returns it otherwise. After `errors.retry.timeout` it
+    /// becomes a data error.
     pub async fn await_retry(&self, fault: Fault, retries: &mut Retries) -> Result<(), Fault> {
         if fault.error.kind() != ErrorKind::Retriable {
             return Err(fault);
@@ -235,7 +235,8 @@ impl Display for Contents {
     }
 }
 
-/// A member that another has replaced may start again: if it is no longer meant to run, its node stops it.
+/// Decides whether the task starts again. It does if another member has replaced it in its group: if it is no longer
+/// meant to run, its node stops it.
 pub fn client_error(error: ClientError) -> Error {
     match error.is_retriable() || error.code() == Some(ErrorCode::FencedInstanceId) {
         true => Error::retriable(error),
@@ -243,8 +244,8 @@ pub fn client_error(error: ClientError) -> Error {
     }
 }
 
-/// The same holds for a producer that is fenced. A topic that refuses records has changed since they were checked, so the
-/// next attempt finds the ones that are to blame.
+/// Decides whether the task starts again. As with [`client_error`], it does after it was fenced. It also does if a topic
+/// refuses records: the topic has changed since they were checked, so the next attempt finds the faulty ones.
 pub fn transaction_error(error: TransactionError) -> Error {
     match &error {
         TransactionError::Fenced { .. }

@@ -48,9 +48,9 @@ pub struct Task {
     pub config: ConnectorConfig,
     /// Whose rights it has.
     pub owner: Owner,
-    /// From 0.
+    /// The task's number, from 0.
     pub number: usize,
-    /// Tells this config from the connector's earlier and later ones. It is the same on all nodes.
+    /// Distinguishes this config from the connector's earlier and later ones. It is the same on all nodes.
     pub revision: u64,
     /// Receives what the task reports.
     pub observer: Arc<dyn Observer>,
@@ -58,7 +58,7 @@ pub struct Task {
     pub stop: CancellationToken,
 }
 
-/// Is told what a task does.
+/// Receives what a task reports.
 pub trait Observer: Send + Sync {
     /// The connector has started the task.
     fn started(&self);

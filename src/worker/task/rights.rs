@@ -35,7 +35,7 @@ pub struct Owner {
     /// The roles that the user's token named. They only restrict the tasks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     roles: Vec<Principal>,
-    /// For a user with a password, the version of the metadata that created it. A later user of the same name has another.
+    /// The version of the metadata that created the user, if it has a password. A later user of the same name has another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     created: Option<u64>,
 }
@@ -185,7 +185,7 @@ impl Rights {
         }
     }
 
-    /// The ACLs of a deleted topic may be deleted too.
+    /// Checks the rights that the task has used again. It skips deleted topics, whose ACLs may be deleted too.
     fn check_used(&self, image: &MetadataImage) -> Result<()> {
         let mut used = lock(&self.used);
         used.retain(|(_, kind, name)| {

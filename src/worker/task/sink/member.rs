@@ -56,7 +56,7 @@ impl RebalanceListener for Listener {
     }
 }
 
-/// `None` while there is no topic to read.
+/// The task's instance id in its group. `None` while there is no topic to read.
 pub(super) fn instance_id(attempt: &Attempt<'_>, subscription: &Subscription) -> Option<String> {
     let (connector, number) = (&attempt.task.config.name, attempt.task.number);
     (subscription.topics().len() > 0)

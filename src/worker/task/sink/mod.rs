@@ -21,7 +21,7 @@ use rejects::Rejects;
 use session::Session;
 use subscription::Subscription;
 
-/// What lasts from one subscription to the next.
+/// The parts of a task that are kept when its subscription changes.
 struct Pipeline {
     converters: Converters,
     chain: Chain,

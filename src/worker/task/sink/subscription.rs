@@ -51,7 +51,7 @@ impl Subscription {
         self.topics.keys().map(String::as_str)
     }
 
-    /// Is the same on all nodes, and changes when the subscription does.
+    /// A hash that is the same on all nodes, and changes when the subscription does.
     pub fn fingerprint(&self) -> u32 {
         let topics = self.topics.values();
         let bytes = topics.flat_map(|(id, partitions)| {
@@ -60,7 +60,8 @@ impl Subscription {
         klamm_client::murmur2(&bytes.collect::<Vec<u8>>()) as u32
     }
 
-    /// Fails for any other topic: the group's leader may be a client that assigns what the user may not read.
+    /// Looks up an assigned partition. Fails unless its topic is subscribed, since the group's leader may be a client that
+    /// assigns what the user may not read.
     pub fn partition(
         &self,
         (topic, partition): &klamm_client::TopicPartition,
