@@ -142,10 +142,12 @@ fn a_sink_needs_the_rights_on_its_group_its_topics_and_its_dead_letter_topic() {
         site.create_topic(topic, &[]);
         site.connect.produce(topic, [topic]);
     }
-    apply(&site, &site.sink(json!({ "topics": "in-other" })));
+    // Its right is needed before there is anything to read.
+    site.create_topic("in-empty", &[]);
+    apply(&site, &site.sink(json!({ "topics": "in-empty" })));
     assert_fails(&site, "may not read group connect-c");
     grant_and_restart(&site, "--user alice read group connect-c");
-    assert_fails(&site, "may not read topic in-other");
+    assert_fails(&site, "may not read topic in-empty");
     apply(
         &site,
         &site.sink(json!({ "topics.regex": "in-.*", "errors.deadletterqueue.topic.name": "dead" })),
@@ -158,6 +160,10 @@ fn a_sink_needs_the_rights_on_its_group_its_topics_and_its_dead_letter_topic() {
     assert_eq!(site.await_output(1), ["in-own"]);
     await_audit(&site, &["read topic=in-own"]);
 
+    site.klamm("acl add --user alice describe topic in-empty");
+    assert_fails(&site, "may not read topic in-empty");
+    grant_and_restart(&site, "--user alice read topic in-empty");
+    site.connect.await_tasks("c", "RUNNING");
     site.klamm("acl remove --user alice read group connect-c");
     assert_fails(&site, "may not read group connect-c");
 }
@@ -170,12 +176,11 @@ fn the_offsets_of_a_sink_are_read_and_changed_with_the_rights_of_its_user() {
     site.admin(async |admin| admin.set_group_offsets("connect-c", &offsets).await);
     apply(&site, &site.sink(json!({ "topics": "own" })));
     site.connect.act("c", "stop");
-    let request = |method| {
-        site.connect
-            .request(method, "/connectors/c/offsets", &Value::Null)
-    };
+
     let assert_refused = |method, expected: &str| {
-        let (status, body) = request(method);
+        let (status, body) =
+            site.connect
+                .request(method, "/connectors/c/offsets", &sink_offset("t", 5));
         assert!(
             status == 400 && body.to_string().contains(expected),
             "{body}"
@@ -183,16 +188,11 @@ fn the_offsets_of_a_sink_are_read_and_changed_with_the_rights_of_its_user() {
     };
     assert_refused("GET", "may not describe group connect-c");
     assert_refused("DELETE", "may not read group connect-c");
+    assert_refused("PATCH", "may not read group connect-c");
     site.klamm("acl add --user alice read group connect-c");
     assert_eq!(site.offsets("c"), json!([]));
     assert_refused("DELETE", "may not read topic t");
-    let (status, body) =
-        site.connect
-            .request("PATCH", "/connectors/c/offsets", &sink_offset("t", 5));
-    assert!(
-        status == 400 && body.to_string().contains("may not read topic t"),
-        "{body}"
-    );
+    assert_refused("PATCH", "may not read topic t");
     site.klamm("acl add --user alice describe topic t");
     assert_eq!(site.offsets("c"), sink_offset("t", 0)["offsets"]);
 }
