@@ -1,6 +1,6 @@
 //! The offsets of a sink: those of its group, and those that it may store in the other system.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ const PARTITION: &str = "kafka_partition";
 const OFFSET: &str = "kafka_offset";
 
 /// `None` removes an offset.
-type Changes = BTreeMap<(String, i32), Option<Offset>>;
+type Changes = HashMap<(String, i32), Option<Offset>>;
 
 pub async fn read(host: &Host, sink: &SinkConfig, owner: &Owner) -> Result<Vec<Entry>> {
     // As for OffsetFetch.
@@ -132,7 +132,7 @@ async fn remove_tasks(admin: &Admin, config: &ConnectorConfig, sink: &SinkConfig
 }
 
 async fn change_group(admin: &Admin, group: &str, changes: Changes) -> Result<()> {
-    let (mut set, mut removed) = (GroupOffsets::new(), BTreeMap::<String, Vec<i32>>::new());
+    let (mut set, mut removed) = (GroupOffsets::new(), HashMap::<String, Vec<i32>>::new());
     for ((topic, partition), offset) in changes {
         match offset {
             Some(offset) => drop(set.insert((topic, partition), offset)),

@@ -1,6 +1,6 @@
 //! The JSON of requests.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use serde::de::{DeserializeOwned, Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer};
@@ -52,7 +52,7 @@ impl NewConnector {
 }
 
 /// The keys of a config. Numbers and booleans count as the text with which they are written, and null removes a key.
-pub struct Entries(BTreeMap<String, Option<String>>);
+pub struct Entries(Vec<(String, Option<String>)>);
 
 impl Entries {
     /// The config that results if these entries are set in `base`.
@@ -79,7 +79,7 @@ impl<'de> Deserialize<'de> for Entries {
             )),
             _ => Ok((key, Some(value.get().to_owned()))),
         };
-        let written = BTreeMap::deserialize(deserializer)?;
+        let written = HashMap::<_, _>::deserialize(deserializer)?;
         written
             .into_iter()
             .map(entry)

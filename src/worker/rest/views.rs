@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde_json::{json, Map, Value};
+use serde_json::{json, Value};
 
 use super::call::no_connector;
 use super::{not_found, ok, Answer, Call, VERSION};
@@ -18,12 +18,17 @@ impl Call<'_> {
             return ok(visible.map(|(name, _)| name.as_str()).collect());
         }
         let wants = |part: &str| expansions.iter().any(|it| it == part);
-        let expand = |(name, connector): (&String, &Arc<Connector>)| {
-            let status = wants("status").then(|| ("status".into(), self.status(&state, name)));
-            let info = wants("info").then(|| ("info".into(), self.info(name, connector)));
-            (name.clone(), Map::from_iter(status.into_iter().chain(info)))
-        };
-        ok(visible.map(expand).collect())
+        let mut all = json!({});
+        for (name, connector) in visible {
+            all[name] = json!({});
+            if wants("status") {
+                all[name]["status"] = self.status(&state, name);
+            }
+            if wants("info") {
+                all[name]["info"] = self.info(name, connector);
+            }
+        }
+        ok(all)
     }
 
     pub(super) async fn show(&self, name: &str) -> Answer {

@@ -45,8 +45,13 @@ pub struct Passwords(pub Vec<(String, &'static Key)>);
 impl Passwords {
     /// The config as users may see it. Placeholders stay, since they only say where a password is.
     pub fn hide(&self, config: &Config) -> Config {
-        let hide = |(key, value): (&String, &String)| (key.clone(), self.hide_value(key, value));
-        config.iter().map(hide).collect()
+        let mut shown = config.clone();
+        for (key, value) in &mut shown {
+            for range in self.secrets(key, value).into_iter().rev() {
+                value.replace_range(range, HIDDEN);
+            }
+        }
+        shown
     }
 
     /// The texts that [`Passwords::hide`] hides.
@@ -95,14 +100,6 @@ impl Passwords {
             true => Ok(config),
             false => Err(errors),
         }
-    }
-
-    fn hide_value(&self, key: &str, value: &str) -> String {
-        let mut shown = value.to_owned();
-        for range in self.secrets(key, value).into_iter().rev() {
-            shown.replace_range(range, HIDDEN);
-        }
-        shown
     }
 
     /// The secret parts of a value, in order.

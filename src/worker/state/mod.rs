@@ -86,7 +86,7 @@ pub enum Target {
     Stopped,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskId {
     pub connector: String,
     pub number: usize,

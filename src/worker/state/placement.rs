@@ -7,7 +7,7 @@
 //! Every node applies these rules, in [`State::maintain`]. They depend on nothing but the state, so nodes whose metadata
 //! differ for a moment don't undo each other's decisions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use super::{Activity, Connector, State, Target, Task, TaskId, Worker};
@@ -24,7 +24,7 @@ pub struct Membership {
     /// The version of the metadata image.
     pub version: u64,
     /// The brokers that are neither fenced nor shutting down.
-    pub active: BTreeMap<BrokerId, Incarnation>,
+    pub active: HashMap<BrokerId, Incarnation>,
 }
 
 /// What a node has to do with a task.
@@ -47,7 +47,7 @@ impl PartialEq for Order {
 }
 
 /// The tasks that exist on a node, including those that are stopping.
-pub type Reports = BTreeMap<TaskId, Report>;
+pub type Reports = HashMap<TaskId, Report>;
 
 /// What a node knows of one of its tasks.
 #[derive(Clone, Debug, Default, PartialEq)]

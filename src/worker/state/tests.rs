@@ -1,5 +1,7 @@
 //! Nodes that share a state through its records.
 
+use std::collections::HashMap;
+
 use proptest::prelude::*;
 use serde_json::json;
 
@@ -14,7 +16,7 @@ struct Cluster {
     state: State,
     log: Vec<Record>,
     version: u64,
-    active: BTreeMap<BrokerId, Incarnation>,
+    active: HashMap<BrokerId, Incarnation>,
     reports: BTreeMap<BrokerId, Reports>,
 }
 

@@ -4,7 +4,7 @@
 //! A task outlasts the token with which its user has logged in, so the roles of that token give it no rights. ACLs that deny
 //! something to those roles still apply. Hence each right is checked twice: with the roles, and without them.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
@@ -84,7 +84,7 @@ fn creation_of(principal: &Principal, image: &MetadataImage) -> Option<u64> {
 pub struct Rights {
     host: Host,
     owner: Owner,
-    used: Mutex<BTreeSet<(Operation, ResourceType, String)>>,
+    used: Mutex<HashSet<(Operation, ResourceType, String)>>,
 }
 
 impl Rights {
