@@ -110,13 +110,9 @@ impl Rights {
         if roles.is_empty() {
             return Ok(());
         }
-        check(&self.guard(&[])).map_err(|refusal| {
-            let denial = refusal.to_string();
-            Error::fatal(format!(
-                "{}. The roles of a token give connectors no rights; `klamm role add` makes the user a member",
-                denial.trim_end_matches('.')
-            ))
-        })
+        let hint =
+            "the roles of a token give connectors no rights, unlike those from `klamm role add`";
+        check(&self.guard(&[])).map_err(|refusal| Error::fatal(refusal).context(hint))
     }
 
     /// Fails if the user may not do this. A denial is counted, logged and audited.
