@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Output;
 
-use klamm_harness::connect::{append, STRING_CONVERTER};
+use klamm_harness::connect::{append, start_node, STRING_CONVERTER};
 use klamm_harness::{eventually, http, Connect, Node};
 use serde_json::{json, Value};
 
@@ -34,10 +34,9 @@ fn run(connect: &Connect, args: &[&str]) -> Output {
 
 /// A node with the file `in.txt`, and the path of a config that copies it to the topic `lines`.
 fn node_with_config(name: &str) -> (Node, Connect, String) {
-    let node = Node::start();
+    let node = start_node(&[]);
     let files = node.data_dir().join("files");
-    fs::create_dir_all(&files).unwrap();
-    fs::write(files.join("in.txt"), "one\ntwo\n").unwrap();
+    append(files.join("in.txt"), "one\ntwo\n");
     let config = json!({"name": name, "config": {
         "connector.class": "FileStreamSource", "file": "in.txt", "topic": "lines", "value.converter": STRING_CONVERTER,
     }});
@@ -158,7 +157,7 @@ fn restarting_only_failed_tasks_leaves_a_running_one_alone() {
 
 #[test]
 fn plugins_are_listed_with_their_keys() {
-    let node = Node::start();
+    let node = start_node(&[]);
     let connect = Connect::of(&node);
     assert!(
         stdout(&connect, &["plugins"]).contains("org.apache.kafka.connect.transforms.Cast$Value")

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use klamm_harness::connect::{append, start_java_worker};
-use klamm_harness::{eventually, Connect, Node};
+use klamm_harness::connect::{append, start_java_worker, start_node};
+use klamm_harness::{eventually, Connect};
 use serde_json::json;
 
 use crate::command_line::{stderr, stdout};
@@ -12,8 +12,7 @@ use crate::command_line::{stderr, stdout};
 fn only_a_stopped_connector_is_taken_over_and_only_at_its_position() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name).display().to_string();
-    let nodes =
-        [(); 2].map(|()| Node::start_with(&[("KLAMM__CONNECT__WRITE_DIRECTORIES", &path(""))]));
+    let nodes = [(); 2].map(|()| start_node(&[("KLAMM__CONNECT__WRITE_DIRECTORIES", &path(""))]));
     let [old, new] = nodes.each_ref().map(Connect::of);
     let (from, worker_config) = (nodes[0].http.to_string(), path("worker.properties"));
     let import = |name| {
@@ -63,7 +62,7 @@ fn only_a_stopped_connector_is_taken_over_and_only_at_its_position() {
 fn connectors_of_apache_kafka_continue_at_their_positions() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name).display().to_string();
-    let node = Node::start_with(&[("KLAMM__CONNECT__WRITE_DIRECTORIES", &path(""))]);
+    let node = start_node(&[("KLAMM__CONNECT__WRITE_DIRECTORIES", &path(""))]);
     let (mut worker, java) = start_java_worker(directory.path(), &node);
     let (connect, java) = (Connect::of(&node), java.to_string());
     let at_java = |args: &[&str]| stdout(&connect, &[args, &["--url", &java]].concat());

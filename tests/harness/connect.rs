@@ -15,9 +15,12 @@ use serde_json::{json, Value};
 
 use crate::node::free_address;
 use crate::process::Process;
+use crate::raw_producer::STATE_PARTITIONS;
 use crate::{binary, http, Cluster, Node, WAIT_MAX};
 
 pub const STRING_CONVERTER: &str = "org.apache.kafka.connect.storage.StringConverter";
+/// The first source would have to wait for 50 partitions.
+pub const FEW_PARTITIONS: (&str, &str) = (STATE_PARTITIONS, "3");
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The first start downloads Kafka.
 const JAVA_START_MAX: Duration = Duration::from_secs(300);
@@ -222,6 +225,13 @@ impl Connect {
             .expect("a runtime starts")
             .block_on(async { work(&Client::connect(&*self.bootstrap).await?).await })
     }
+}
+
+/// Starts a node with these variables, and waits for its REST API, which is ready a moment after its listeners.
+pub fn start_node(settings: &[(&str, &str)]) -> Node {
+    let node = Node::start_with(&[settings, &[FEW_PARTITIONS]].concat());
+    Connect::of(&node).request("GET", "/connectors", &Value::Null);
+    node
 }
 
 /// Appends to a file. Creates it and its directory if they are missing.

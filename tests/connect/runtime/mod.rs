@@ -8,18 +8,10 @@ mod upgrade;
 
 use std::path::Path;
 
-use klamm_harness::connect::STRING_CONVERTER;
-use klamm_harness::raw_producer::STATE_PARTITIONS;
+use klamm_harness::connect::{start_node, FEW_PARTITIONS, STRING_CONVERTER};
 use klamm_harness::wire::Wire;
 use klamm_harness::{Cluster, Node};
 use serde_json::{json, Value};
-
-/// The first source would have to wait for 50 partitions.
-const FEW_PARTITIONS: (&str, &str) = (STATE_PARTITIONS, "3");
-
-fn start_node(settings: &[(&str, &str)]) -> Node {
-    Node::start_with(&[settings, &[FEW_PARTITIONS]].concat())
-}
 
 fn start_cluster(settings: &[(&str, &str)]) -> Cluster {
     Cluster::start_with(
