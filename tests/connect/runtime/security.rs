@@ -203,6 +203,8 @@ fn secrets_are_used_but_never_shown() {
         validation,
         connect.ok("PUT", "/connectors/a/config", &edited),
     ]);
+    let path = "/connector-plugins/FileStreamSource/config/validate";
+    seen.push(connect.ok("PUT", path, &config));
     let elsewhere = json!({ "value.converter.schema.registry.url": format!("http://registry.localhost:{port}") });
     let (status, refusal) = connect.request("PATCH", "/connectors/a/config", &elsewhere);
     assert!(
