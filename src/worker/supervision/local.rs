@@ -99,6 +99,11 @@ impl LocalTask {
         }
     }
 
+    /// Called for each attempt, or a counter would keep the value of an earlier one until it next changes.
+    pub fn clear_gauges(&self) {
+        lock(&self.gauges).clear();
+    }
+
     pub fn set_gauge(&self, name: &'static str, value: i64) {
         lock(&self.gauges).insert(name, value);
     }

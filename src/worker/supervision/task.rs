@@ -119,6 +119,7 @@ impl TaskActor {
             () = self.superseded(order) => return Ok(()),
             confirmed = self.confirm(order) => confirmed?,
         }
+        self.local.clear_gauges();
         let stop = CancellationToken::new();
         let _stops_when_dropped = stop.clone().drop_guard();
         let attempt = Attempt {

@@ -89,6 +89,20 @@ fn a_failed_task_stays_so_until_it_is_restarted() {
 }
 
 #[test]
+fn the_counters_of_a_task_begin_again_when_it_is_restarted() {
+    let (node, connect, _file) = copying();
+    let has_written = || {
+        http::get(node.http, "/metrics")
+            .1
+            .contains(r#"records_written{connector="a",task="0"} 1"#)
+    };
+    eventually("the record is counted", has_written);
+    connect.ok("POST", "/connectors/a/tasks/0/restart", &Value::Null);
+    connect.await_tasks("a", "RUNNING");
+    assert!(!has_written());
+}
+
+#[test]
 fn a_task_that_hangs_holds_up_nothing() {
     let (mut node, connect, file) = copying();
     let mut wire = wire(&node);
