@@ -35,11 +35,11 @@ pub enum Type {
     Float64,
     String,
     Bytes,
-    /// With the schema of its elements.
+    /// An array, with the schema of its elements.
     Array(Schema),
-    /// With the schemas of its keys and its values.
+    /// A map, with the schemas of its keys and its values.
     Map(Schema, Schema),
-    /// With its fields, whose names are distinct.
+    /// A struct, with its fields, whose names are distinct.
     Struct(Vec<Field>),
 }
 
@@ -154,23 +154,23 @@ impl Schema {
         Schema::of(Type::Struct(fields.into_iter().collect()))
     }
 
-    /// For [`Value::Decimal`].
+    /// The schema of a [`Value::Decimal`].
     pub fn decimal(scale: i32) -> Schema {
         Schema::logical(Type::Bytes, logical::DECIMAL)
             .with_parameter(logical::SCALE, scale.to_string())
     }
 
-    /// For [`Value::Date`].
+    /// The schema of a [`Value::Date`].
     pub fn date() -> Schema {
         Schema::logical(Type::Int32, logical::DATE)
     }
 
-    /// For [`Value::Time`].
+    /// The schema of a [`Value::Time`].
     pub fn time() -> Schema {
         Schema::logical(Type::Int32, logical::TIME)
     }
 
-    /// For [`Value::Timestamp`].
+    /// The schema of a [`Value::Timestamp`].
     pub fn timestamp() -> Schema {
         Schema::logical(Type::Int64, logical::TIMESTAMP)
     }

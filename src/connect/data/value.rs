@@ -172,7 +172,7 @@ impl Struct {
         &self.values
     }
 
-    /// For changing values in place.
+    /// The values, to change them in place.
     pub fn values_mut(&mut self) -> &mut [Value] {
         &mut self.values
     }

@@ -16,9 +16,9 @@ use klamm_config::properties;
 use klamm_connect::{Access, Config, ConfigError, ErrorKind, Sandbox};
 
 const FILE_BYTES_MAX: usize = 256 << 10;
-/// In one config.
+/// The most placeholders in one config.
 const PLACEHOLDERS_MAX: usize = 100;
-/// These configure the node, and may hold the cluster's secret.
+/// Variables with this prefix configure the node, and may hold the cluster's secret.
 const NODE_VARIABLES: &str = "KLAMM_";
 
 /// The sources of values that a node allows.
