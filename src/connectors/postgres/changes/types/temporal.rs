@@ -41,7 +41,7 @@ pub fn date(mode: TimeMode) -> Codec {
     let (schema, convert): (_, fn(i32) -> Value) = match mode {
         TimeMode::Connect => (Schema::date(), Value::Date),
         TimeMode::IsoString => (semantic(Type::String, "time.IsoDate"), |days| {
-            format!("{}Z", write_date(days.into())).into()
+            in_utc(|text| write_date(text, days.into()))
         }),
         _ => (semantic(Type::Int32, "time.Date"), Value::Int32),
     };
@@ -55,7 +55,7 @@ pub fn time(precision: i32, mode: TimeMode) -> Codec {
     let (schema, convert): (_, fn(i64) -> Value) = match (mode, precision) {
         (TimeMode::Connect, _) => (Schema::time(), |micros| Value::Time((micros / 1000) as i32)),
         (TimeMode::IsoString, _) => (semantic(Type::String, "time.IsoTime"), |micros| {
-            format!("{}Z", write_time(micros % MICROS_PER_DAY, 0)).into()
+            in_utc(|text| write_time(text, micros % MICROS_PER_DAY, 0))
         }),
         (TimeMode::Nanoseconds, _) => (semantic(Type::Int64, "time.NanoTime"), |micros| {
             (micros * 1000).into()
@@ -81,7 +81,7 @@ pub fn zoned_time() -> Codec {
             (time, 0) => time,
             (time, ahead) => (time - ahead).rem_euclid(MICROS_PER_DAY),
         };
-        Some(format!("{}Z", write_time(utc, 0)).into())
+        Some(in_utc(|text| write_time(text, utc, 0)))
     })
 }
 
@@ -129,7 +129,7 @@ fn iso_timestamp() -> Codec {
     Codec::new(schema, "1970-01-01", move |text| {
         let infinite = infinite(text, INFINITE_MILLIS).map(split);
         let timestamp = infinite.or_else(|| parse_timestamp(text))?;
-        Some(write_timestamp(timestamp, 0))
+        Some(timestamp_text(timestamp, 0))
     })
 }
 
@@ -139,9 +139,9 @@ pub fn zoned_timestamp(precision: i32) -> Codec {
     let schema = semantic(Type::String, "time.ZonedTimestamp");
     let codec = Codec::new(schema, "", move |text| match text.ends_with("infinity") {
         true => Some(text.clone().into()),
-        false => Some(write_timestamp(parse_timestamp(text)?, digits)),
+        false => Some(timestamp_text(parse_timestamp(text)?, digits)),
     });
-    let zero = write_timestamp((0, 0), 0);
+    let zero = timestamp_text((0, 0), 0);
     Codec { zero, ..codec }
 }
 
@@ -163,11 +163,10 @@ pub fn interval_string() -> Codec {
     Codec::new(schema, "00:00:00", |text| {
         let [years, months, days, hours, minutes, micros] = parse_interval(text)?;
         let sign = if micros < 0 { "-" } else { "" };
-        let (whole, fraction) = (
-            micros.abs() / MICROS_PER_SECOND,
-            write_fraction(micros.abs(), 0),
-        );
-        Some(format!("P{years}Y{months}M{days}DT{hours}H{minutes}M{sign}{whole}{fraction}S").into())
+        let seconds = micros.abs() / MICROS_PER_SECOND;
+        let mut text = format!("P{years}Y{months}M{days}DT{hours}H{minutes}M{sign}{seconds}");
+        write_fraction(&mut text, micros.abs(), 0);
+        Some((text + "S").into())
     })
 }
 
@@ -244,14 +243,23 @@ fn parse_interval(text: &str) -> Option<[i64; 6]> {
     Some(parts)
 }
 
-fn write_timestamp((days, micros): (i64, i64), digits_min: usize) -> Value {
-    [&write_date(days), "T", &write_time(micros, digits_min), "Z"]
-        .concat()
-        .into()
+fn timestamp_text((days, micros): (i64, i64), digits_min: usize) -> Value {
+    in_utc(|text| {
+        write_date(text, days);
+        text.push('T');
+        write_time(text, micros, digits_min);
+    })
+}
+
+/// What `write` writes, followed by the letter for UTC.
+fn in_utc(write: impl FnOnce(&mut String)) -> Value {
+    let mut text = String::with_capacity("2024-02-29T12:00:00.000000Z".len());
+    write(&mut text);
+    (text + "Z").into()
 }
 
 /// As ISO 8601 has it: 1 BC is year 0, and a year of more than four digits has a sign.
-fn write_date(days: i64) -> String {
+fn write_date(text: &mut String, days: i64) {
     let days = days + DAYS_BEFORE_1970;
     let estimate = (days * 400).div_euclid(DAYS_PER_CYCLE) + 1;
     let year = (estimate - 2..=estimate)
@@ -270,26 +278,39 @@ fn write_date(days: i64) -> String {
         0..10_000 => "",
         _ => "+",
     };
-    format!("{sign}{:04}-{month:02}-{day:02}", year.abs())
+    write_padded(text, sign, year.abs(), 4);
+    write_padded(text, "-", month, 2);
+    write_padded(text, "-", day, 2);
 }
 
-fn write_time(micros: i64, digits_min: usize) -> String {
+fn write_time(text: &mut String, micros: i64, digits_min: usize) {
     let seconds = micros / MICROS_PER_SECOND;
-    format!(
-        "{:02}:{:02}:{:02}{}",
-        seconds / 3600,
-        seconds / 60 % 60,
-        seconds % 60,
-        write_fraction(micros, digits_min)
-    )
+    write_padded(text, "", seconds / 3600, 2);
+    write_padded(text, ":", seconds / 60 % 60, 2);
+    write_padded(text, ":", seconds % 60, 2);
+    write_fraction(text, micros, digits_min);
 }
 
 /// The point and the digits after it, if there are any.
-fn write_fraction(micros: i64, digits_min: usize) -> String {
-    let mut fraction = format!(".{:06}", micros % MICROS_PER_SECOND);
-    let digits = (fraction.trim_end_matches('0').len() - 1).max(digits_min);
-    fraction.truncate(if digits == 0 { 0 } else { digits + 1 });
-    fraction
+fn write_fraction(text: &mut String, micros: i64, digits_min: usize) {
+    let (mut fraction, mut digits) = (micros % MICROS_PER_SECOND, DIGITS_MAX);
+    while digits > digits_min && fraction % 10 == 0 {
+        (fraction, digits) = (fraction / 10, digits - 1);
+    }
+    if digits > 0 {
+        write_padded(text, ".", fraction, digits);
+    }
+}
+
+/// Like `{prefix}{number:0width$}`, which takes several times as long.
+fn write_padded(text: &mut String, prefix: &str, number: i64, width: usize) {
+    let mut buffer = itoa::Buffer::new();
+    let digits = buffer.format(number);
+    text.push_str(prefix);
+    for _ in digits.len()..width {
+        text.push('0');
+    }
+    text.push_str(digits);
 }
 
 #[cfg(test)]
@@ -304,7 +325,9 @@ mod tests {
             .zip(-135_140..157_100)
         {
             assert_eq!(parse_timestamp(&date.to_string()), Some((days, 0)));
-            assert_eq!(write_date(days), date.to_string());
+            let mut text = String::new();
+            write_date(&mut text, days);
+            assert_eq!(text, date.to_string());
         }
     }
 }
