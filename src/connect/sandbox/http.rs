@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::uri::{Authority, Scheme};
 use http::{header, HeaderValue, Request, Response, Uri};
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::client::conn::http1::{handshake, SendRequest};
 use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
@@ -76,8 +76,14 @@ impl HttpClient {
             .map_err(|error| failed(server, &error))?
             .into_parts();
         let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
-        let body = body.map_err(|error| {
-            Error::retriable(format!("can't read the response of {}: {error}", server.1))
+        let body = body.map_err(|error| match error.is::<LengthLimitError>() {
+            // The same request would get the same response again.
+            true => Error::fatal(format!(
+                "the response of {} has more than {} MiB",
+                server.1,
+                RESPONSE_BYTES_MAX >> 20
+            )),
+            false => Error::retriable(format!("can't read the response of {}: {error}", server.1)),
         })?;
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         if idle.len() == IDLE_CONNECTIONS_MAX {

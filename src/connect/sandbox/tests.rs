@@ -178,3 +178,25 @@ async fn http_requests_share_a_connection() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_request_is_not_repeated_for_a_response_that_is_too_large() {
+    let (_top, sandbox) = sandbox();
+    let listener = sandbox
+        .listen_tcp(([127, 0, 0, 1], 0).into())
+        .await
+        .unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        let (mut socket, _) = listener.accept().await.unwrap();
+        assert!(socket.read(&mut [0; 1024]).await.unwrap() > 0);
+        let mut response = b"HTTP/1.1 200 OK\r\n\r\n".to_vec();
+        response.extend(vec![b'x'; RESPONSE_BYTES_MAX + 1]);
+        socket.write_all(&response).await.unwrap();
+    });
+    let request = ::http::Request::get(format!("http://{address}/")).body(Default::default());
+    let client = HttpClient::new(sandbox, Duration::from_secs(30));
+    let error = client.send(request.unwrap()).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Fatal);
+    assert!(error.to_string().ends_with("has more than 16 MiB"));
+}
