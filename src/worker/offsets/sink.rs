@@ -1,8 +1,10 @@
 //! The offsets of a sink: those of its group, and those that it may store in the other system.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
 use serde_json::Value;
+use tokio::time::{sleep, Instant};
 
 use klamm_client::{Admin, GroupOffsets};
 use klamm_connect::{Error, Properties, Result, TaskContext, TopicPartition};
@@ -16,6 +18,9 @@ use crate::thread::Job;
 const TOPIC: &str = "kafka_topic";
 const PARTITION: &str = "kafka_partition";
 const OFFSET: &str = "kafka_offset";
+/// How long a change waits for the group to become empty.
+const EMPTY_TIMEOUT: Duration = Duration::from_secs(15);
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// `None` removes an offset.
 type Changes = HashMap<(String, i32), Option<Offset>>;
@@ -64,7 +69,7 @@ pub async fn alter(
     });
     let partitions = partitions.collect::<Result<Vec<_>>>()?;
     let admin = host.broker.client.admin();
-    remove_tasks(&admin, config, sink).await?;
+    empty_group(&admin, config, sink).await?;
     change_group(&admin, &sink.group, changes).await?;
     forget(host, config, sink, Some(partitions)).await
 }
@@ -77,7 +82,7 @@ pub async fn reset(
 ) -> Result<()> {
     let admin = host.broker.client.admin();
     check_group(host, sink, owner).await?;
-    remove_tasks(&admin, config, sink).await?;
+    empty_group(&admin, config, sink).await?;
     let committed = admin
         .group_offsets(&sink.group)
         .await
@@ -107,13 +112,32 @@ fn check_topics(host: &Host, owner: &Owner, changes: &Changes) -> Result<()> {
     changes.keys().try_for_each(require).map_err(Error::data)
 }
 
-/// Stopped tasks remain members until their sessions end.
-async fn remove_tasks(admin: &Admin, config: &ConnectorConfig, sink: &SinkConfig) -> Result<()> {
+/// Stopped tasks remain members until their sessions end. Even without members, a group accepts no offsets until the delay
+/// of its first rebalance is over.
+async fn empty_group(admin: &Admin, config: &ConnectorConfig, sink: &SinkConfig) -> Result<()> {
+    let deadline = Instant::now() + EMPTY_TIMEOUT;
+    while remove_tasks(admin, config, sink).await? {
+        if Instant::now() > deadline {
+            return Err(Error::retriable(format!(
+                "group {} is still rebalancing. Try again",
+                sink.group
+            )));
+        }
+        sleep(CHECK_INTERVAL).await;
+    }
+    Ok(())
+}
+
+/// Returns whether the group was still active.
+async fn remove_tasks(admin: &Admin, config: &ConnectorConfig, sink: &SinkConfig) -> Result<bool> {
     let group = admin
         .group_members(&sink.group)
         .await
         .map_err(client_error)?;
-    for member in group.into_iter().flat_map(|group| group.members) {
+    let Some(group) = group.filter(|group| !matches!(&*group.state, "Empty" | "Dead")) else {
+        return Ok(false);
+    };
+    for member in group.members {
         let Some(instance) = member
             .instance_id
             .filter(|id| task_of_member(&config.name, id).is_some())
@@ -128,7 +152,7 @@ async fn remove_tasks(admin: &Admin, config: &ConnectorConfig, sink: &SinkConfig
             .await
             .map_err(client_error)?;
     }
-    Ok(())
+    Ok(true)
 }
 
 async fn change_group(admin: &Admin, group: &str, changes: Changes) -> Result<()> {

@@ -114,6 +114,27 @@ fn the_offset_passes_aborted_records_and_can_be_altered_and_reset() {
 }
 
 #[test]
+fn offsets_can_be_altered_during_the_delay_of_the_first_rebalance() {
+    let site = Site::start_with(&[("KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS", "3000")]);
+    site.create_topic("t", &[]);
+    site.connect
+        .start("c", &site.sink(json!({ "topics": "t" })));
+    eventually("the task is joining", || members(&site).len() == 1);
+    site.connect.act("c", "stop");
+    site.connect
+        .ok("PATCH", "/connectors/c/offsets", &sink_offset("t", 1));
+    site.await_offset("c", 1);
+}
+
+#[test]
+fn the_log_names_a_topic_that_the_sink_waits_for() {
+    let site = Site::start();
+    site.connect
+        .start("c", &site.sink(json!({ "topics": "lnes" })));
+    site.brokers.wait_for_log("waits for topic lnes");
+}
+
+#[test]
 fn records_that_were_deleted_before_they_were_read_fail_the_task_unless_it_is_tolerant() {
     let site = Site::start();
     site.create_topic("t", &[]);

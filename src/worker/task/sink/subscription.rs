@@ -19,7 +19,7 @@ pub struct Subscription {
 }
 
 impl Subscription {
-    /// Fails if the user may not read one of the topics.
+    /// Fails if the user may not read one of the topics. Logs the named ones that are missing.
     pub fn current(attempt: &Attempt<'_>, config: &SinkConfig) -> Result<Subscription> {
         let image = attempt.task.host.image();
         let topics = find_topics(attempt, config, &image)?;
@@ -31,6 +31,13 @@ impl Subscription {
         match &config.topics {
             Topics::Named(names) => names.iter().try_for_each(require)?,
             Topics::Matching(_) => topics.keys().try_for_each(require)?,
+        }
+        if let Topics::Named(names) = &config.topics {
+            for name in names.iter().filter(|name| !topics.contains_key(*name)) {
+                attempt
+                    .errors
+                    .warn(format_args!("waits for topic {name}, which doesn't exist"));
+            }
         }
         Ok(Subscription { topics, image })
     }
