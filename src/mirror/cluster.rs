@@ -95,6 +95,11 @@ pub struct Bounds {
 }
 
 impl Bounds {
+    /// Whether the partition was asked for.
+    pub fn has(&self, partition: &TopicPartition) -> bool {
+        self.found.contains_key(partition)
+    }
+
     /// The partition must be one of those that were asked for.
     pub fn of(&self, partition: &TopicPartition) -> Result<Offset, Error> {
         (self.found[partition].clone()).map_err(|error| Error::Cluster(self.side, error))

@@ -37,7 +37,7 @@ pub struct TopicReport {
     pub state: TopicState,
     /// The sum of the partitions' lags.
     pub lag: i64,
-    /// Empty unless it is mirrored. If a partition is missing, a problem says why.
+    /// The source's partitions, unless it is cut over or has failed. If one is missing, a problem says why.
     pub partitions: Vec<PartitionReport>,
 }
 
@@ -55,7 +55,7 @@ pub enum TopicState {
     Failed,
 }
 
-/// A partition of a mirror topic.
+/// A partition of a selected topic.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct PartitionReport {
     /// Its number.
@@ -72,6 +72,9 @@ pub struct PartitionReport {
     pub target_end: Offset,
     /// The number of the source's offsets that the target lacks.
     pub lag: i64,
+    /// Whether the target has no mirror of it yet. The target's offsets are then 0.
+    #[serde(skip)]
+    pub(crate) is_new: bool,
 }
 
 /// A consumer group, as far as it concerns the mirror topics.
@@ -141,9 +144,10 @@ impl Report {
         self.notes.push(format!("{subject}: {text}"));
     }
 
+    /// The partitions that both sides have.
     pub(crate) fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &PartitionReport)> {
         self.topics.iter().flat_map(|topic| {
-            let partitions = topic.partitions.iter();
+            let partitions = topic.partitions.iter().filter(|it| !it.is_new);
             partitions.map(|it| ((topic.name.clone(), it.partition), it))
         })
     }

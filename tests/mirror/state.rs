@@ -261,3 +261,13 @@ fn schemas_keep_their_ids_through_the_rest_api() {
     pair.mirror(".*").with(&registries).cut_over();
     assert_same_schemas(&pair);
 }
+
+#[test]
+fn status_shows_the_partitions_and_the_lag_of_a_topic_that_is_not_mirrored_yet() {
+    let pair = Pair::start();
+    let (mut at_source, _) = pair.wires();
+    at_source.create_topic("orders", 2, &[]);
+    at_source.append("orders", &["a"; 10]);
+    pair.mirror("orders")
+        .expect(&["status"], 0, "orders  new             2   10");
+}
