@@ -63,7 +63,7 @@ fn a_connector_is_managed_from_creation_to_deletion() {
     assert!(stdout(&connect, &["show", name]).contains(r#""file": "in.txt""#));
 
     assert!(stdout(&connect, &["pause", name]).contains("is paused"));
-    assert!(stderr(&connect, &["offsets", name, "--reset"]).contains("STOPPED"));
+    assert!(stderr(&connect, &["offsets", name, "--reset"]).contains("`klamm connect stop logs"));
     assert!(stdout(&connect, &["stop", name]).contains("is stopped"));
     let offsets = stdout(&connect, &["offsets", name, "--output", "json"]);
     let mut offsets: Value = serde_json::from_str(&offsets).unwrap();
@@ -103,6 +103,12 @@ fn an_invalid_config_changes_nothing_and_each_error_names_its_key() {
     let invalid = format!("{file}.properties");
     fs::write(&invalid, "name=other\nconnector.class=FileStreamSource").unwrap();
     assert!(stderr(&connect, &["apply", &file, &invalid]).contains("connector other has"));
+    fs::write(&invalid, "connector.class=FileStreamSource").unwrap();
+    let unnamed = String::from_utf8(run(&connect, &["apply", &file, &invalid]).stderr).unwrap();
+    assert!(
+        unnamed.contains(".properties: the config has no name"),
+        "{unnamed}"
+    );
     assert!(stdout(&connect, &["apply", &file, "--dry-run"]).contains("is valid"));
     assert_eq!(stdout(&connect, &["list", "--output", "json"]), "[]\n");
 }
@@ -117,9 +123,11 @@ fn a_failed_task_is_shown_with_its_cause_until_a_restart_succeeds() {
     connect.await_failure("logs");
     let status = run(&connect, &["status", "logs"]);
     assert_eq!(status.status.code(), Some(1));
+    let text = String::from_utf8_lossy(&status.stdout);
     assert!(
-        String::from_utf8_lossy(&status.stdout).contains("in.txt"),
-        "{status:?}"
+        text.starts_with("connector logs is running, but its task has failed")
+            && text.contains("in.txt"),
+        "{text}"
     );
 
     let restarted = stderr(&connect, &["restart", "logs", "--task", "1"]);

@@ -39,9 +39,14 @@ pub async fn run(args: &Args) -> Result<(), CliError> {
         definitions.push(Definition::default());
     }
     let client = args.target.client()?;
-    for definition in &mut definitions {
+    for (index, definition) in definitions.iter_mut().enumerate() {
         args.overrides.apply(&mut definition.config);
-        validate(&client, definition).await?;
+        match (validate(&client, definition).await, args.files.get(index)) {
+            (Err(CliError::Usage(reason)), Some(file)) => {
+                return Err(CliError::Usage(format!("{}: {reason}", file.display())))
+            }
+            (validated, _) => validated?,
+        }
     }
     for definition in &definitions {
         let name = definition.required("name")?;

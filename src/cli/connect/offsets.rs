@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use klamm_rest::Method;
+use klamm_rest::{Method, RestError};
 
 use super::client::Offsets;
 use super::definition::read_input;
@@ -28,13 +28,26 @@ pub struct Args {
 
 pub async fn run(args: &Args) -> Result<(), CliError> {
     let (client, name) = (args.connector.target.client()?, &args.connector.name);
+    let advise = |error| {
+        match error {
+        RestError::Refused(400, reason) if reason.contains("must be in the STOPPED state") => {
+            CliError::failed(format!(
+                "only the offsets of a stopped connector can be changed: run `klamm connect stop {name}` first"
+            ))
+        }
+        error => error.into(),
+    }
+    };
     if let Some(file) = &args.alter {
         let offsets: Result<Offsets, _> = serde_json::from_str(&read_input(file)?);
         let offsets =
             offsets.map_err(|error| CliError::failed(format!("{}: {error}", file.display())))?;
-        client.alter_offsets(name, &offsets).await?;
+        client.alter_offsets(name, &offsets).await.map_err(advise)?;
     } else if args.reset {
-        client.act(Method::DELETE, name, &["offsets"], "").await?;
+        client
+            .act(Method::DELETE, name, &["offsets"], "")
+            .await
+            .map_err(advise)?;
     }
     let current = client.offsets(name).await?;
     args.output.print(&current, || {

@@ -112,9 +112,13 @@ impl Status {
             self.name,
             self.connector.state.to_lowercase()
         );
-        match self.tasks.len() {
-            0 => summary,
-            tasks => format!("{summary}, with {}", plural(tasks, "task")),
+        let failed = self.tasks.iter().filter(|it| it.state == FAILED).count();
+        match (self.tasks.len(), failed) {
+            (0, _) => summary,
+            (tasks, 0) => format!("{summary}, with {}", plural(tasks, "task")),
+            (1, _) => format!("{summary}, but its task has failed"),
+            (tasks, 1) => format!("{summary}, but 1 of its {tasks} tasks has failed"),
+            (tasks, _) => format!("{summary}, but {failed} of its {tasks} tasks have failed"),
         }
     }
 

@@ -135,7 +135,11 @@ impl Providers {
         let text = place
             .open()
             .and_then(|file| io::read_to_string(file.take(FILE_BYTES_MAX as u64 + 1)));
-        match text.map_err(|error| format!("can't read {shown}: {error}"))? {
+        let home = match path.is_relative() {
+            true => " in the data directory's secrets/",
+            false => "",
+        };
+        match text.map_err(|error| format!("can't read {shown}{home}: {error}"))? {
             text if text.len() > FILE_BYTES_MAX => {
                 Err(format!("{shown} is larger than {FILE_BYTES_MAX} bytes"))
             }

@@ -83,6 +83,19 @@ impl Fault {
     pub fn is_of_record(&self) -> bool {
         self.error.kind() == ErrorKind::Data
     }
+
+    /// Completes "a record …". For a converter, it names the config key that chooses another.
+    fn failure(&self) -> String {
+        let failure = self.stage.failure();
+        let part = match self.stage {
+            Stage::KeyConverter => "key",
+            Stage::ValueConverter => "value",
+            Stage::HeaderConverter => "header",
+            _ => return failure.into(),
+        };
+        let class = self.class.rsplit('.').next().unwrap_or_default();
+        format!("{failure} with {part}.converter={class}")
+    }
 }
 
 impl From<klamm_transforms::Failure> for Fault {
@@ -182,7 +195,7 @@ impl ErrorHandler {
         }
         self.count("total_record_failures", 1);
         self.count("total_record_errors", 1);
-        let message = format!("{record} {}: {}", fault.stage.failure(), fault.error);
+        let message = format!("{record} {}: {}", fault.failure(), fault.error);
         let logged = |message: &str| match self.policy.logs_contents {
             true => format!("{message} ({})", contents()),
             false => message.to_owned(),

@@ -63,7 +63,7 @@ fn a_failed_task_stays_so_until_it_is_restarted() {
     connect.ok("POST", "/connectors/a/tasks/0/restart", &Value::Null);
     assert!(connect
         .await_failure("a")
-        .starts_with("topic: can't read names"));
+        .starts_with("topic: can't read names in the data directory's secrets/"));
     assert_eq!(wire(&node).actor("connector_task", "a-0").state, "offline");
 
     // A node handles changes in order, so it has acted on the earlier ones when a new connector runs.

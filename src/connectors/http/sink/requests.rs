@@ -141,7 +141,7 @@ impl Requests {
             _ => {
                 return Err(ConfigError::new(
                     "bearer.token",
-                    "BEARER requires a token of visible ASCII, and no connection.user",
+                    "BEARER requires an ASCII token without spaces or control characters, and no connection.user",
                 ))
             }
         };
