@@ -111,7 +111,10 @@ impl<'a> Lexer<'a> {
     #[inline]
     fn skip(&mut self, byte: u8) -> bool {
         let is_next = self.current() == byte;
-        self.position += usize::from(is_next);
+        // Rust 1.95 miscompiles `+= usize::from(is_next)` (rust-lang/rust#158206).
+        if is_next {
+            self.position += 1;
+        }
         is_next
     }
 
