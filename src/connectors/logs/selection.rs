@@ -85,6 +85,10 @@ impl Selection {
         self.patterns.iter().map(|pattern| pattern.root.as_str())
     }
 
+    pub fn patterns(&self) -> impl Iterator<Item = &str> {
+        (self.patterns.iter()).map(|it| it.literal.as_deref().unwrap_or(it.files.glob().glob()))
+    }
+
     /// Whether a pattern matches the file, and no exclusion does.
     pub fn matches(&self, path: &str) -> bool {
         let is_hidden = file_name(path).starts_with('.');

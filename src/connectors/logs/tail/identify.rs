@@ -189,7 +189,11 @@ impl Tail {
         let file = self.file_mut(id);
         file.absences = file.absences.saturating_add(is_absent.into());
         match (file.state, stat) {
-            (State::Stored, _) => self.lose(id, Loss::RemovedWhileStopped),
+            (State::Stored, _) => {
+                // Its path may have been vacant for any length of time.
+                file.absences = u8::MAX;
+                self.lose(id, Loss::RemovedWhileStopped);
+            }
             (State::Present, Some(stat)) => {
                 file.observe(stat, now);
                 (file.state, file.changed_at, file.due_at) = (State::Detached, now, Some(now));

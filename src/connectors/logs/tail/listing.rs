@@ -66,8 +66,9 @@ impl Tail {
             listing.failed.push(path);
         }
         if listing.files.is_empty() && self.files.is_empty() && listing.failed.is_empty() {
+            let sought = Vec::from_iter(self.rules.selection.patterns()).join(", ");
             self.problems
-                .warn_of_condition("there is no file to read yet".into());
+                .warn_of_condition(format!("there is no file to read yet at {sought}"));
         }
         listing
     }

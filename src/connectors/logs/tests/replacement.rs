@@ -5,14 +5,16 @@ use std::io::Write;
 
 use super::{gzip, many_lines, Home, Run, NOTHING};
 
-/// Lets a small and a large `a.log` be replaced three times, the last time while the task is down. Only the added lines must arrive.
+/// Lets a small and a large `a.log` be replaced twice, and the large one again while the task is down. Only the added lines
+/// must arrive.
 fn assert_continues(replace: impl Fn(&Home, &mut Run, &str)) {
-    for text in ["one\n".into(), many_lines()] {
+    let steps = ["running", "again", "restarted"];
+    for (text, steps) in [("one\n".into(), &steps[..2]), (many_lines(), &steps[..])] {
         let (home, mut text) = (Home::new(), text);
         home.write("a.log", &text);
         let mut run = Run::new(&home, &[]);
         assert_eq!(run.read().len(), text.lines().count());
-        for line in ["running", "again", "restarted"] {
+        for &line in steps {
             if line == "restarted" {
                 run.restart();
             }
@@ -78,7 +80,7 @@ fn what_is_still_written_to_a_replaced_file_is_read() {
 
 #[test]
 fn a_new_file_that_begins_like_its_predecessor_is_read_whole() {
-    let rotations: [fn(&Home, &mut Run); 6] = [
+    let rotations: [fn(&Home, &mut Run); 7] = [
         |home, _| home.rename("a.log", "a.log.1"),
         |home, _| home.rename("a.log", "archived"),
         |home, _| {
@@ -88,6 +90,10 @@ fn a_new_file_that_begins_like_its_predecessor_is_read_whole() {
         |home, run| {
             home.remove("a.log");
             run.read();
+        },
+        |home, run| {
+            run.restart();
+            home.remove("a.log");
         },
         |home, run| {
             home.write("a.log", "");
