@@ -40,7 +40,10 @@ const LINUX_ONLY: &[&str] = &[
 #[test]
 fn only_the_platform_crate_depends_on_linux() {
     let is_exempt = |file: &PathBuf| {
-        file.starts_with("src/platform") || file.iter().any(|part| part == "tests")
+        let is_test = file
+            .iter()
+            .any(|part| part == "tests" || part == "tests.rs");
+        file.starts_with("src/platform") || is_test
     };
     let mut files = sources(Path::new("src"));
     files.retain(|file| !is_exempt(file));

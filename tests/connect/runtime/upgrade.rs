@@ -3,7 +3,7 @@
 use klamm::model::CONNECT_TOPIC;
 use klamm_harness::{binary, eventually, http, Connect, Node, NODES};
 
-use super::{file_source, start_cluster, start_node, wire};
+use super::{file_source, start_cluster, wire};
 
 const VERSION_MAX: &str = "KLAMM_METADATA_VERSION_MAX";
 
@@ -36,7 +36,7 @@ fn connectors_wait_for_the_last_node_to_be_upgraded() {
 #[test]
 #[ignore = "builds release 0.2.0 from the repository's history"]
 fn a_cluster_of_release_0_2_keeps_a_users_topic_with_the_name_of_the_state() {
-    let mut node = start_node(&[(binary::OVERRIDE, &binary::release("0.2.0"))]);
+    let mut node = Node::start_with(&[(binary::OVERRIDE, &binary::release("0.2.0"))]);
     let connect = Connect::of(&node);
     connect.create_topic(CONNECT_TOPIC, 1);
     connect.produce(CONNECT_TOPIC, ["before"]);

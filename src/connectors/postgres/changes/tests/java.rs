@@ -271,6 +271,8 @@ async fn records_equal_those_of_debezium_across_restarts_and_from_its_offsets() 
     server.sql(TABLES);
     server
         .sql("ALTER SYSTEM SET max_replication_slots = 20; ALTER SYSTEM SET max_wal_senders = 30;");
+    // Only one task is polled at a time, so the others may be silent for long.
+    server.sql("ALTER SYSTEM SET wal_sender_timeout = 0");
     // A hundred logins with SCRAM would take seconds.
     server.write("pg_hba.conf", "host all all all trust");
     server.restart();
