@@ -42,11 +42,11 @@ compare-transactions:
 
 # Connectors beside the same ones in Kafka Connect, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-connect:
-    benches/compare-connect.sh
+    benches/write-section.sh docs/PERFORMANCE.md connectors benches/compare-connect.sh
 
 # klamm mirror beside MirrorMaker 2, as a table
 compare-mirror:
-    benches/compare-mirror.sh
+    benches/write-section.sh docs/PERFORMANCE.md mirror benches/compare-mirror.sh
 
 # What TLS costs the broker, beside Kafka, as a table
 compare-tls:
