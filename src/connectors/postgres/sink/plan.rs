@@ -21,10 +21,27 @@ const BATCH_BYTES: usize = 8 * 1024 * 1024;
 #[derive(Default)]
 pub struct Batch<'r> {
     pub statements: Vec<(Action, String)>,
+    /// For each statement, its table and the indices of the key's parameters.
+    keys: Vec<(TableName, Vec<usize>)>,
     /// In the order of the records.
     pub changes: Vec<Change<'r>>,
     /// The size of all parameters.
     bytes: usize,
+}
+
+impl Batch<'_> {
+    /// The table and the key of the row that a change updates or deletes, if it does.
+    pub fn row(&self, index: usize) -> Option<(&TableName, Vec<&Option<Text>>)> {
+        let change = &self.changes[index];
+        let (table, key) = &self.keys[change.statement];
+        let inserts = self.statements[change.statement].0 == Action::Write(InsertMode::Insert);
+        (!inserts).then(|| {
+            (
+                table,
+                key.iter().map(|&it| &change.parameters[it]).collect(),
+            )
+        })
+    }
 }
 
 pub struct Change<'r> {
@@ -250,6 +267,8 @@ impl Plan {
             batch
                 .statements
                 .push((action, sql(action, &self.table, &written)));
+            let key = (0..written.len()).filter(|&it| written[it].0.is_key);
+            batch.keys.push((self.table.clone(), key.collect()));
             batch.statements.len() - 1
         });
         batch.bytes += bytes;

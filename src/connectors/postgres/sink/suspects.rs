@@ -4,7 +4,7 @@
 //! its parent. But the server's message names the key, so if the whole batch fails with a suspect's message, that suspect is to
 //! blame. Changes are never reordered, only left out.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use klamm_connect::Result;
 
@@ -14,6 +14,7 @@ use crate::postgres::connection::{Connection, SqlError};
 
 /// As in `Key (id)=(7)`, in any language. The server hides the key from a role that may not read it.
 const SHOWS_KEY: &str = ")=(";
+const UNIQUE_VIOLATION: &str = "23505";
 
 /// Whether the error `$1` names a foreign key to a table that this transaction hasn't written to, not even through a trigger.
 const HAS_UNTOUCHED_PARENT: &str = "
@@ -42,6 +43,7 @@ impl Suspects {
         if !self.explains(violation) {
             self.errors = find(connection, batch, rejected).await?;
         }
+        let overwritten = overwritten(batch, rejected);
         // If the batch has no parents at all, its orphans needn't be found one by one.
         let kind = violation.summary();
         if self.examined.insert(kind.into()) {
@@ -51,16 +53,24 @@ impl Suspects {
                 .query_with(HAS_UNTOUCHED_PARENT, &[Some(kind)])
                 .await?;
             connection.query("ROLLBACK").await?;
-            if rows.iter().any(|row| row.flag(0))
-                && self.errors.values().any(|it| it.summary() == kind)
-            {
-                return Ok(self.take(|error| error.summary() == kind));
+            let mut orphans = self.matching(|error| error.summary() == kind);
+            orphans.retain(|it| !overwritten.contains(it));
+            if rows.iter().any(|row| row.flag(0)) && !orphans.is_empty() {
+                return Ok(self.take(&orphans));
             }
         }
         if !self.explains(violation) {
             self.narrow(connection, batch, rejected).await?;
         }
-        Ok(self.take(|error| error.message == violation.message))
+        let mut culprits = self.matching(|error| error.message == violation.message);
+        if culprits.iter().any(|it| !overwritten.contains(it)) {
+            culprits.retain(|it| !overwritten.contains(it));
+        }
+        // One of the changes that claim a unique value may have it.
+        if violation.state == UNIQUE_VIOLATION {
+            culprits = Vec::from_iter(culprits.pop());
+        }
+        Ok(self.take(&culprits))
     }
 
     fn explains(&self, violation: &SqlError) -> bool {
@@ -71,11 +81,16 @@ impl Suspects {
                 .any(|it| it.message == violation.message)
     }
 
-    fn take(&mut self, is_guilty: impl Fn(&SqlError) -> bool) -> BTreeMap<usize, SqlError> {
-        let errors = std::mem::take(&mut self.errors).into_iter();
-        let culprits;
-        (culprits, self.errors) = errors.partition(|(_, error)| is_guilty(error));
-        culprits
+    fn matching(&self, is_match: impl Fn(&SqlError) -> bool) -> Vec<usize> {
+        let matches = self.errors.iter().filter(|(_, error)| is_match(error));
+        matches.map(|(&index, _)| index).collect()
+    }
+
+    fn take(&mut self, indices: &[usize]) -> BTreeMap<usize, SqlError> {
+        indices
+            .iter()
+            .filter_map(|it| self.errors.remove_entry(it))
+            .collect()
     }
 
     /// Tries the batch with one suspect at a time. That clears the suspect, or shows the message with which it fails the batch,
@@ -104,6 +119,17 @@ impl Suspects {
             }
         }
     }
+}
+
+/// The changes whose rows are changed again later in the batch.
+fn overwritten(batch: &Batch<'_>, rejected: &BTreeSet<usize>) -> HashSet<usize> {
+    let mut later = HashSet::new();
+    let indices = (0..batch.changes.len())
+        .rev()
+        .filter(|it| !rejected.contains(it));
+    indices
+        .filter(|&it| batch.row(it).is_some_and(|row| !later.insert(row)))
+        .collect()
 }
 
 /// Writes the batch with a check after each change, and rolls it back.

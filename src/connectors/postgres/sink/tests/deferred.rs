@@ -78,3 +78,38 @@ async fn a_batch_without_parents_isnt_written_again_for_each_orphan() {
     write(&server, "", records).await.assert_rejected(&orphans);
     assert_eq!(server.sql("SELECT id, attempt < 500 FROM a"), "0|t");
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn only_the_last_claim_to_a_unique_value_is_rejected() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE a (id int PRIMARY KEY, note int UNIQUE DEFERRABLE INITIALLY DEFERRED);
+         INSERT INTO a VALUES (1, 10), (2, 20)",
+    );
+    let reports = write(&server, UPSERT, links("1>20 2>10 3>20")).await;
+    assert_eq!(rows(&server, "a"), "1|20 2|10");
+    reports.assert_rejected(&[(2, "unique")]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_change_that_its_batch_corrects_isnt_rejected() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE parents (id int PRIMARY KEY); INSERT INTO parents VALUES (1);
+         CREATE TABLE a (id int PRIMARY KEY, note int REFERENCES parents DEFERRABLE INITIALLY DEFERRED)",
+    );
+    let cases: [(_, &[i64], _); 3] = [
+        ("1>98 1>1 2>99", &[2], "1|1"),
+        ("1>98 1>1 2>98", &[2], "1|1"),
+        ("1>98 1>99 2>1", &[0, 1], "2|1"),
+    ];
+    for (records, rejected, expected) in cases {
+        server.sql("TRUNCATE a");
+        let rejected: Vec<_> = rejected.iter().map(|&it| (it, "foreign key")).collect();
+        let reports = write(&server, UPSERT, links(records)).await;
+        assert_eq!(rows(&server, "a"), expected, "{records}");
+        reports.assert_rejected(&rejected);
+    }
+}
