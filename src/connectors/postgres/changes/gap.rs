@@ -10,23 +10,37 @@ use super::server::{Server, LOG_END};
 use super::slot::{self, SlotState};
 use super::witness;
 
-/// Describes the gap, if there is one.
+/// With its description.
+pub enum Gap {
+    /// The slot can't continue at the offset.
+    Lost(String),
+    /// It can, but the publication may have withheld some changes.
+    Withheld(String),
+}
+
 pub async fn find(
     server: &mut Server,
     history: &History,
     publication: &Revision,
     offset: &Offset,
-) -> Result<Option<String>> {
+) -> Result<Option<Gap>> {
     if let Some(gap) = history
         .divergence(offset)
         .or(in_slot(server, offset).await?)
     {
-        return Ok(Some(gap));
+        return Ok(Some(Gap::Lost(gap)));
     }
-    match publication.gap_since(offset, server).await? {
-        None => witness::gap(server, offset).await,
-        gap => Ok(gap),
+    let withheld = publication.gap_since(offset, server).await?;
+    // The server can't apply a publication to changes that are older than it.
+    if offset
+        .publication
+        .as_ref()
+        .is_some_and(|it| it.oid() != publication.oid())
+    {
+        return Ok(withheld.map(Gap::Lost));
     }
+    let lost = witness::gap(server, offset).await?;
+    Ok(lost.map(Gap::Lost).or(withheld.map(Gap::Withheld)))
 }
 
 /// Describes why the slot doesn't continue at the offset, if it doesn't.

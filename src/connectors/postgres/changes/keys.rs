@@ -35,6 +35,7 @@ pub const KEYS: &[Key] = &[
     Key::choice("plugin.name", &["pgoutput"], "The server's output plugin.").default("pgoutput"),
     Key::string("slot.name", "The replication slot, which no other connector may use.").default("debezium"),
     Key::boolean("slot.failover", "Whether standbys copy a new slot. Needs PostgreSQL 17.").default("false"),
+    Key::boolean("klamm.slot.take.over", "Whether a slot that exists is this connector's, even if its offset doesn't show that.").default("false"),
     Key::string("publication.name", "The publication whose tables are streamed.").default("dbz_publication"),
     Key::choice("publication.autocreate.mode", &["all_tables", "filtered", "no_tables", "disabled"], "Which tables a missing publication is created for.").default("all_tables"),
     Key::boolean("publish.via.partition.root", "Whether a new publication reports changes of partitions as those of their table.").default("false"),

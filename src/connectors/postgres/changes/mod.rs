@@ -10,6 +10,7 @@
 //! [`Cursor`]: offset::Cursor
 
 mod catalog;
+mod claim;
 mod events;
 mod gap;
 mod history;
@@ -43,10 +44,13 @@ use klamm_connect::{
     Settings, Source, SourceOffsets, TaskContext,
 };
 
+use claim::{Claim, Step};
 use events::Events;
+use gap::Gap;
 use history::History;
 use offset::{Offset, Stored};
-use options::{Options, SnapshotMode};
+use options::{Options, PublicationMode, SnapshotMode};
+use revision::Revision;
 use server::Server;
 use slot::{Purpose, SlotState};
 use snapshot::Snapshot;
@@ -69,6 +73,20 @@ struct PostgresSource {
     snapshot: Option<Snapshot>,
     /// Closed while the snapshot is read, since the server ends a stream that isn't read.
     stream: Option<Stream>,
+    /// Whether the first snapshot has yet to create the slot.
+    needs_slot: bool,
+    claim: Option<Claim>,
+    /// Offsets keep it until the snapshot that makes up for it begins, so that a successor takes one too.
+    outdated: Option<Revision>,
+}
+
+/// Where a task begins.
+#[derive(Default)]
+struct Beginning {
+    offset: Offset,
+    snapshot: Option<Snapshot>,
+    needs_slot: bool,
+    outdated: Option<Revision>,
 }
 
 #[async_trait]
@@ -81,25 +99,48 @@ impl Source for PostgresSource {
         let options = Arc::new(Options::new(settings)?);
         let mut server = Server::connect(options.clone(), context).await?;
         let stored = stored_offset(&server, offsets)?;
-        let (offset, snapshot) = match options.streams() {
+        let beginning = match options.streams() {
             true => begin_with_changes(&mut server, stored).await?,
             false => begin_without_changes(&mut server, stored).await?,
         };
-        let events = Events::new(options, offset, &uuid::Uuid::new_v4().to_string());
+        let events = Events::new(options, beginning.offset, &uuid::Uuid::new_v4().to_string());
         Ok(PostgresSource {
             server,
             events,
-            snapshot,
+            snapshot: beginning.snapshot,
             stream: None,
+            needs_slot: beginning.needs_slot,
+            claim: None,
+            outdated: beginning.outdated,
         })
     }
 
     async fn poll(&mut self) -> Result<Batch> {
         let (server, events) = (&mut self.server, &mut self.events);
+        if self.needs_slot {
+            match claim::step(server, self.claim.take()).await? {
+                Step::Commit(batch, claim) => {
+                    self.claim = Some(claim);
+                    return Ok(batch);
+                }
+                Step::Read(snapshot) => {
+                    let offset = &mut events.position.offset;
+                    *offset = Offset {
+                        timeline: offset.timeline,
+                        publication: offset.publication.take(),
+                        ..Offset::of_new_slot(snapshot.lsn)
+                    };
+                    (self.snapshot, self.needs_slot) = (Some(*snapshot), false);
+                }
+            }
+        }
         let lsn = events.position.offset.lsn;
         match &mut self.snapshot {
             Some(snapshot) if lsn >= snapshot.lsn => {
                 self.stream = None;
+                if self.outdated.take().is_some() {
+                    events.position.offset.cursor = None;
+                }
                 server.watch(Some(lsn), snapshot.read(events)).await?;
                 self.snapshot.take_if(|snapshot| snapshot.is_finished());
             }
@@ -123,7 +164,8 @@ impl Source for PostgresSource {
             .warnings
             .drain(..)
             .for_each(|warning| server.context.warn(&warning));
-        let offset = &events.position.offset;
+        let mut offset = events.position.offset.clone();
+        offset.publication = self.outdated.clone().or(offset.publication);
         let batch = Batch::of(std::mem::take(&mut events.records));
         Ok(batch
             .with_offset(server.options.partition(), offset.to_properties())
@@ -144,63 +186,99 @@ impl Source for PostgresSource {
     }
 }
 
-/// Sets up the publication and the slot. Returns where the task begins, and the snapshot if it needs one.
-async fn begin_with_changes(
-    server: &mut Server,
-    mut stored: Option<Offset>,
-) -> Result<(Offset, Option<Snapshot>)> {
-    let mode = server.options.snapshot_mode;
+/// Sets up the publication, and checks the slot.
+async fn begin_with_changes(server: &mut Server, stored: Option<Stored>) -> Result<Beginning> {
+    let options = server.options.clone();
+    if let (Some(Stored::Resumable(offset)), PublicationMode::Filtered) =
+        (&stored, options.publication_mode)
+    {
+        // Fails if another connector has taken the publication, before this one takes it back.
+        Revision::read(server)
+            .await?
+            .gap_since(offset, server)
+            .await?;
+    }
     let publication = publication::prepare(server).await?;
     let history = History::read(server).await?;
-    if let Some(offset) = &stored {
-        if let Some(gap) = gap::find(server, &history, &publication, offset).await? {
-            if mode != SnapshotMode::WhenNeeded {
-                return Err(gap::error(&server.options, &gap));
-            }
-            server.context.warn(&format!(
-                "{gap}; taking a new snapshot, which doesn't report the rows deleted meanwhile"
-            ));
-            stored = None;
+    let mut beginning = match stored {
+        Some(Stored::Resumable(offset)) => {
+            let gap = gap::find(server, &history, &publication, &offset).await?;
+            resume(server, offset, gap).await?
         }
-    }
-    let (mut offset, snapshot) = match (stored, mode) {
-        (Some(offset), SnapshotMode::Never) => (
-            Offset {
-                cursor: None,
-                ..offset
-            },
-            None,
-        ),
-        (Some(offset), _) if offset.cursor.is_none() && mode != SnapshotMode::Always => {
-            (offset, None)
-        }
-        (Some(offset), _) => (
-            offset,
-            Some(Snapshot::take(server, Some(Purpose::Snapshot)).await?),
-        ),
-        (None, SnapshotMode::Never) => match slot::state(server).await? {
-            SlotState::At(lsn) => (Offset::at(lsn), None),
-            _ => (Offset::of_new_slot(slot::create(server).await?), None),
-        },
-        (None, _) => {
-            // If the slot begins at the snapshot, a slot that is found before it must be from a restore.
-            slot::remove(server).await?;
-            let snapshot = Snapshot::take(server, Some(Purpose::ChangesAndSnapshot)).await?;
-            (Offset::of_new_slot(snapshot.lsn), Some(snapshot))
-        }
+        Some(Stored::AbandonedSnapshot) => begin_anew(server, true).await?,
+        Some(Stored::Claim(slot)) => begin_anew(server, slot == options.slot).await?,
+        None => begin_anew(server, false).await?,
     };
-    (offset.timeline, offset.publication) = (Some(history.current), Some(publication));
-    Ok((offset, snapshot))
+    beginning.offset.timeline = Some(history.current);
+    beginning.offset.publication = Some(publication);
+    Ok(beginning)
 }
 
-/// The same for `snapshot.mode=initial_only`, which needs neither.
-async fn begin_without_changes(
-    server: &mut Server,
-    stored: Option<Offset>,
-) -> Result<(Offset, Option<Snapshot>)> {
+async fn resume(server: &mut Server, mut offset: Offset, gap: Option<Gap>) -> Result<Beginning> {
+    let mode = server.options.snapshot_mode;
+    if let Some(Gap::Lost(cause) | Gap::Withheld(cause)) = &gap {
+        if mode != SnapshotMode::WhenNeeded {
+            return Err(gap::error(&server.options, cause));
+        }
+        server.context.warn(&format!(
+            "{cause}; taking a new snapshot, which doesn't report the deletes that were missed"
+        ));
+    }
+    if let Some(Gap::Lost(_)) = gap {
+        // This connector never advances its slot past its offset.
+        let is_ahead = matches!(slot::state(server).await?, SlotState::At(lsn) if lsn > offset.lsn);
+        return begin_anew(server, !is_ahead).await;
+    }
+    offset.cursor.take_if(|_| mode == SnapshotMode::Never);
+    let snapshot = match gap.is_some() || offset.cursor.is_some() || mode == SnapshotMode::Always {
+        true => Some(Snapshot::take(server, Some(Purpose::Snapshot)).await?),
+        false => None,
+    };
+    Ok(Beginning {
+        outdated: gap.and(offset.publication.clone()),
+        offset,
+        snapshot,
+        needs_slot: false,
+    })
+}
+
+/// `owns_slot` is whether a slot that exists is known to be this connector's.
+async fn begin_anew(server: &mut Server, owns_slot: bool) -> Result<Beginning> {
+    let options = server.options.clone();
+    let mut beginning = Beginning::default();
+    match (slot::state(server).await?, options.snapshot_mode) {
+        (SlotState::At(_), _) if !owns_slot && !options.takes_slot_over => {
+            return Err(Error::fatal(format!(
+                "the replication slot {0} exists, and may belong to another connector: choose another slot.name. If it \
+                 is meant for this one, as after a reset of its offsets, set klamm.slot.take.over=true, or run \
+                 SELECT pg_drop_replication_slot('{0}') and restart the task",
+                options.slot
+            )));
+        }
+        (SlotState::At(lsn), SnapshotMode::Never) => beginning.offset = Offset::at(lsn),
+        (_, SnapshotMode::Never) => {
+            beginning.offset = Offset::of_new_slot(slot::create(server).await?)
+        }
+        _ => {
+            // If the slot begins at the snapshot, a slot that is found before it must be from a restore.
+            slot::remove(server).await?;
+            beginning.needs_slot = true;
+        }
+    }
+    Ok(beginning)
+}
+
+/// For `snapshot.mode=initial_only`, which needs neither a publication nor a slot.
+async fn begin_without_changes(server: &mut Server, stored: Option<Stored>) -> Result<Beginning> {
     let cursor = match stored {
-        Some(offset) if offset.cursor.is_none() => return Ok((offset, None)),
-        stored => stored.and_then(|it| it.cursor),
+        Some(Stored::Resumable(offset)) if offset.cursor.is_none() => {
+            return Ok(Beginning {
+                offset,
+                ..Beginning::default()
+            })
+        }
+        Some(Stored::Resumable(offset)) => offset.cursor,
+        _ => None,
     };
     let mut snapshot = Snapshot::take(server, None).await?;
     if let Some(cursor) = &cursor {
@@ -208,27 +286,26 @@ async fn begin_without_changes(
             .watch(None, snapshot.check_that_no_row_has_moved(cursor))
             .await?;
     }
-    Ok((
-        Offset {
+    Ok(Beginning {
+        offset: Offset {
             cursor,
             ..Offset::at(snapshot.lsn)
         },
-        Some(snapshot),
-    ))
+        snapshot: Some(snapshot),
+        ..Beginning::default()
+    })
 }
 
-fn stored_offset(server: &Server, offsets: SourceOffsets) -> Result<Option<Offset>> {
+fn stored_offset(server: &Server, offsets: SourceOffsets) -> Result<Option<Stored>> {
     let partition = server.options.partition();
     let Some((_, offset)) = offsets.iter().find(|(it, _)| *it == partition) else {
         return Ok(None);
     };
-    match Stored::parse(offset)? {
-        Stored::Resumable(offset) => Ok(Some(offset)),
-        Stored::AbandonedSnapshot => {
-            server.context.warn("Debezium didn't finish its snapshot, so the rows that it has written will be written again");
-            Ok(None)
-        }
+    let stored = Stored::parse(offset)?;
+    if stored == Stored::AbandonedSnapshot {
+        server.context.warn("Debezium didn't finish its snapshot, so the rows that it has written will be written again");
     }
+    Ok(Some(stored))
 }
 
 /// Nanoseconds since 1970.

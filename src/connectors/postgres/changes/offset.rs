@@ -1,5 +1,5 @@
 //! [`Offset`]: where to continue. It is stored in Debezium's form, with more keys: `lsn_resume`, `snapshot_cursor`,
-//! `system_id`, `timeline`, `publication`, `witness_lsn` and `witness`.
+//! `system_id`, `timeline`, `publication`, `witness_lsn` and `witness`. Before the first snapshot it has only `claimed_slot`.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,6 +12,7 @@ use serde_json::Value as Json;
 use super::revision::Revision;
 use super::witness::Witness;
 
+pub const CLAIMED_SLOT: &str = "claimed_slot";
 const COUNT_PREFIX: &str = "transaction_data_collection_order_";
 
 /// A position in the write-ahead log.
@@ -130,10 +131,15 @@ pub enum Stored {
     Resumable(Offset),
     /// Debezium was stopped during its snapshot, and doesn't record how far it had come.
     AbandonedSnapshot,
+    /// A task was about to create the slot with this name.
+    Claim(String),
 }
 
 impl Stored {
     pub fn parse(offset: &Properties) -> Result<Stored> {
+        if let Some(slot) = offset.get(CLAIMED_SLOT).and_then(Json::as_str) {
+            return Ok(Stored::Claim(slot.into()));
+        }
         let number = |key: &str| match offset.get(key) {
             None | Some(Json::Null) => Ok(None),
             Some(value) => value

@@ -24,6 +24,7 @@ pub struct Options {
     pub transaction_topic: Text,
     pub slot: String,
     pub slot_fails_over: bool,
+    pub takes_slot_over: bool,
     pub publication: String,
     pub publication_mode: PublicationMode,
     pub publishes_via_root: bool,
@@ -95,6 +96,7 @@ impl Options {
                 .into(),
             slot: slot(settings)?,
             slot_fails_over: settings.boolean("slot.failover"),
+            takes_slot_over: settings.boolean("klamm.slot.take.over"),
             publication: publication(settings)?,
             publication_mode: match settings.text("publication.autocreate.mode") {
                 "all_tables" => PublicationMode::AllTables,

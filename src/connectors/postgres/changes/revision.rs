@@ -6,10 +6,11 @@
 
 use std::collections::HashSet;
 
-use klamm_connect::{Result, Text};
+use klamm_connect::{Error, Result, Text};
 
 use super::catalog::{self, Listed};
 use super::offset::Offset;
+use super::options::PublicationMode;
 use super::publication;
 use super::server::Server;
 
@@ -39,43 +40,67 @@ impl Revision {
         Ok(Revision(rows.first().map_or("", |row| row.text(0)).into()))
     }
 
+    pub fn oid(&self) -> &str {
+        self.0.split('/').next().unwrap_or_default()
+    }
+
     /// Describes what has changed since the offset's revision, if that matters. New entries don't, nor do those whose tables
-    /// have been dropped or aren't read.
+    /// have been dropped or aren't read. A filtered publication that has lost tables is an error, since connectors that share
+    /// it would take it from each other forever.
     pub async fn gap_since(&self, offset: &Offset, server: &mut Server) -> Result<Option<String>> {
         let Some(earlier) = offset.publication.as_ref().filter(|it| *it != self) else {
             return Ok(None);
         };
-        let change = match self.0.split(' ').next() == earlier.0.split(' ').next() {
-            true => (self.tables_lost_since(earlier, server).await?)
-                .map(|names| format!("has dropped {names}, or changed their rows or columns")),
-            false => Some("has been altered, dropped or replaced".into()),
-        };
-        Ok(change.map(|change| {
+        let options = server.options.clone();
+        let describe = |change: &str| {
             format!(
                 "the publication {} {change} (to continue anyway, remove the key publication from the offset)",
-                server.options.publication
+                options.publication
             )
-        }))
+        };
+        if self.0.split(' ').next() != earlier.0.split(' ').next() {
+            return Ok(Some(describe("has been altered, dropped or replaced")));
+        }
+        let gap = (self.tables_lost_since(earlier, server).await?).map(|names| {
+            describe(&format!(
+                "has dropped {names}, or changed their rows or columns"
+            ))
+        });
+        match (gap, options.publication_mode) {
+            (Some(gap), PublicationMode::Filtered) => Err(Error::fatal(format!(
+                "changes may be missing: {gap}; with publication.autocreate.mode=filtered each connector needs its own \
+                 publication.name, and a reset of its offsets takes a new snapshot"
+            ))),
+            (gap, _) => Ok(gap),
+        }
     }
 
-    /// The names of the captured tables whose entries are gone.
+    /// The names of the captured tables whose entries are gone, unless their schema has been published all along.
     async fn tables_lost_since(
         &self,
         earlier: &Revision,
         server: &mut Server,
     ) -> Result<Option<String>> {
         let entries: HashSet<_> = self.0.split(' ').collect();
-        let gone = earlier.0.split(' ').filter(|it| !entries.contains(it));
-        let mut lost: HashSet<u32> = gone
-            .filter_map(|it| it.split_once(':')?.0.parse().ok())
-            .collect();
+        let oids = |are_kept: bool| -> HashSet<u32> {
+            let chosen = earlier
+                .0
+                .split(' ')
+                .filter(|it| entries.contains(it) == are_kept);
+            chosen
+                .filter_map(|it| it.split_once(':')?.0.parse().ok())
+                .collect()
+        };
+        let (kept, mut lost) = (oids(true), oids(false));
         let tables = catalog::list(&mut server.connection).await?;
         for table in &tables {
             if lost.contains(&table.schema_oid) {
                 lost.insert(table.oid);
             }
         }
-        let is_lost = |table: &&Listed| table.lineage().any(|it| lost.contains(it));
+        let is_lost = |table: &&Listed| {
+            !kept.contains(&table.schema_oid) && table.lineage().any(|it| lost.contains(it))
+        };
         let captured = publication::captured(&server.options, &tables)?;
         Ok(catalog::enumerate(captured.into_iter().filter(is_lost)))
     }

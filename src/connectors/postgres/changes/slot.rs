@@ -70,10 +70,14 @@ pub async fn start(server: &Server, from: Lsn) -> Result<Connection> {
 /// Drops the slot if it exists.
 pub async fn remove(server: &mut Server) -> Result<()> {
     if state(server).await? != SlotState::Missing {
-        let sql = format!(
-            "SELECT pg_drop_replication_slot({})",
-            literal(&server.options.slot)
-        );
+        let (name, quoted) = (&server.options.slot, literal(&server.options.slot));
+        let sql = format!("SELECT FROM pg_replication_slots s WHERE slot_name = {quoted} AND to_jsonb(s)->>'failover' = 'true'");
+        if !server.options.slot_fails_over && !server.connection.query(&sql).await?.is_empty() {
+            return Err(Error::fatal(format!(
+                "the replication slot {name} has to be replaced, and standbys wouldn't copy the new one: set slot.failover=true"
+            )));
+        }
+        let sql = format!("SELECT pg_drop_replication_slot({quoted})");
         let began = Instant::now();
         while let Err(error) = server.connection.query(&sql).await {
             wait_if_in_use(error, began).await?;

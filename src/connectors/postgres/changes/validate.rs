@@ -7,6 +7,7 @@ use klamm_connect::{ConfigError, Error, ErrorKind, Result, Sandbox, Settings, Ta
 use super::options::{Options, SnapshotMode};
 use super::server::Server;
 use super::{catalog, publication, slot};
+use crate::postgres::connection::is_about_password;
 
 pub async fn validate(settings: &Settings, sandbox: &Sandbox) -> Vec<ConfigError> {
     let options = match Options::new(settings) {
@@ -16,6 +17,9 @@ pub async fn validate(settings: &Settings, sandbox: &Sandbox) -> Vec<ConfigError
     let server =
         &mut match Server::connect(options.clone(), TaskContext::new("", sandbox.clone())).await {
             Ok(server) => server,
+            Err(error) if is_about_password(&error) => {
+                return vec![ConfigError::new("database.password", error)]
+            }
             Err(error) => return vec![ConfigError::new("database.hostname", error)],
         };
     let mut outcomes = Vec::new();

@@ -34,6 +34,15 @@ const SESSION: [(&str, &str); 4] = [
     ("TimeZone", "UTC"),
 ];
 
+const NO_PASSWORD: &str = "the server asks for a password, but none is set";
+const WRONG_PASSWORD: &str = "(SQLSTATE 28P01)";
+
+/// Whether a login has failed because the password is wrong or missing.
+pub fn is_about_password(error: &Error) -> bool {
+    let message = error.to_string();
+    message.contains(NO_PASSWORD) || message.contains(WRONG_PASSWORD)
+}
+
 /// A database, and how to log in to it. It has no `Debug`, since it holds passwords.
 #[derive(Clone)]
 pub struct Endpoint {
@@ -299,7 +308,7 @@ fn authenticate(
 
     let password = || {
         let password = endpoint.password.as_deref().map(str::as_bytes);
-        password.ok_or_else(|| Error::fatal("the server asks for a password, but none is set"))
+        password.ok_or_else(|| Error::fatal(NO_PASSWORD))
     };
     let mut reader = Reader::new(body.clone());
     let answered = match (reader.u32()?, scram.take()) {

@@ -281,7 +281,10 @@ async fn a_snapshot_continues_only_if_its_rows_have_the_same_order() {
         r#"text COLLATE "en-x-icu""#,
         r#"text COLLATE "en-x-icu" USING reverse(id)"#,
     ] {
-        let mut task = Task::new(&server, &[("max.batch.size", "3")]);
+        let mut task = Task::new(
+            &server,
+            &[("max.batch.size", "3"), ("klamm.slot.take.over", "true")],
+        );
         for harmless in [
             "VACUUM FULL items",
             "ALTER TABLE items ALTER id SET STATISTICS 5",

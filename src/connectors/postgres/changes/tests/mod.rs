@@ -87,7 +87,7 @@ impl Task {
         self.source = None;
     }
 
-    /// A batch that isn't committed yet.
+    /// A batch that isn't committed yet. The claim to the slot is committed at once.
     async fn poll(&mut self) -> Result<Batch> {
         if self.source.is_none() {
             let context =
@@ -95,10 +95,18 @@ impl Task {
             self.source =
                 Some(PostgresSource::start(&self.settings(), self.offsets.clone(), context).await?);
         }
-        let polled = tokio::time::timeout(WAIT_MAX, self.source.as_mut().unwrap().poll()).await;
-        polled
-            .unwrap_or_else(|_| panic!("no batch after {} records", self.records.len()))
-            .inspect_err(|_| self.stop())
+        loop {
+            let source = self.source.as_mut().unwrap();
+            let polled = tokio::time::timeout(WAIT_MAX, source.poll()).await;
+            let is_claim = source.needs_slot;
+            let batch = polled
+                .unwrap_or_else(|_| panic!("no batch after {} records", self.records.len()))
+                .inspect_err(|_| self.stop())?;
+            match is_claim {
+                true => self.commit(batch),
+                false => return Ok(batch),
+            }
+        }
     }
 
     fn commit(&mut self, batch: Batch) {
@@ -106,7 +114,7 @@ impl Task {
         self.offsets = batch
             .offsets
             .into_iter()
-            .map(|(partition, offset)| (partition, offset.unwrap()))
+            .filter_map(|(partition, offset)| Some((partition, offset?)))
             .collect();
         batch.on_commit.unwrap()();
     }
@@ -146,9 +154,9 @@ impl Task {
     }
 
     fn is_in_snapshot(&self) -> bool {
-        self.offsets
-            .first()
-            .is_none_or(|(_, offset)| offset.contains_key("snapshot"))
+        self.offsets.first().is_none_or(|(_, offset)| {
+            offset.contains_key("snapshot") || offset.contains_key(offset::CLAIMED_SLOT)
+        })
     }
 
     fn has_warned(&self, part: &str) -> bool {

@@ -169,3 +169,65 @@ async fn a_publication_may_gain_tables_and_lose_those_that_arent_read() {
     server.sql("ALTER PUBLICATION dbz_publication DROP TABLE added");
     task.assert_fails("public.added").await;
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn when_needed_reads_the_slot_before_it_makes_up_for_the_publication() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)");
+    let keys = [("snapshot.mode", "when_needed"), ("max.batch.size", "1")];
+    let mut task = Task::new(&server, &keys);
+    task.read(2).await;
+    task.stop();
+    server.sql(
+        "DELETE FROM t WHERE id = 1; CREATE USER dba SUPERUSER; ALTER PUBLICATION dbz_publication OWNER TO dba",
+    );
+    task.read(3).await;
+    assert_eq!(task.summary()[2], "d 1");
+    // The snapshot is still due after an interruption.
+    task.stop();
+    task.read(5).await;
+    task.stop();
+    server.sql("INSERT INTO t VALUES (3)");
+    task.read(6).await;
+    assert_eq!(task.summary()[2..], ["d 1", "r 2", "c 3"]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn connectors_dont_take_turns_at_filtering_one_publication() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); INSERT INTO a VALUES (1)");
+    let [mut first, mut second] = ["a", "b"].map(|name| {
+        let keys = [
+            ("publication.autocreate.mode", "filtered"),
+            ("snapshot.mode", "when_needed"),
+            ("table.include.list", &format!("public.{name}")),
+            ("slot.name", name),
+        ];
+        Task::new(&server, &keys)
+    });
+    first.step().await;
+    second.step().await;
+    // The running task, and then its successor.
+    first.assert_fails("its own publication.name").await;
+    first.assert_fails("its own publication.name").await;
+    assert_eq!(
+        server.sql("SELECT tablename FROM pg_publication_tables"),
+        "b"
+    );
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_table_may_be_dropped_from_a_publication_that_has_its_schema() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE t (id int PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR TABLE t, TABLES IN SCHEMA public",
+    );
+    let mut task = Task::new(&server, &[]);
+    task.step().await;
+    server.sql("ALTER PUBLICATION dbz_publication DROP TABLE t; INSERT INTO t VALUES (1)");
+    task.read(1).await;
+    assert_eq!(task.summary(), ["c 1"]);
+}

@@ -40,7 +40,7 @@ async fn validation_names_what_is_missing_and_changes_nothing() {
     task.set("database.password", "wrong");
     assert!(problems(&task)
         .await
-        .contains("password authentication failed"));
+        .starts_with("database.password: PostgreSQL: password authentication failed"));
 
     server.sql("ALTER SYSTEM SET wal_level = replica");
     server.restart();

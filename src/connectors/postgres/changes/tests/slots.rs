@@ -250,3 +250,53 @@ async fn a_server_that_starts_from_a_copy_of_its_files_is_fatal() {
     ));
     task.assert_fails("restored").await;
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_connector_leaves_the_slot_of_another_alone() {
+    let server = PostgreSql::start();
+    let mut owner = started(&server, &[]).await;
+    server.sql("DELETE FROM items");
+    for mode in ["initial", "when_needed", "no_data"] {
+        let mut other = Task::new(&server, &[("snapshot.mode", mode)]);
+        other.assert_fails("may belong to another connector").await;
+    }
+    owner.read(2).await;
+    assert_eq!(owner.summary(), ["r 1", "d 1"]);
+
+    // Its slot is dropped, and another connector takes the name.
+    release_slot(&server, &mut owner).await;
+    server.sql("SELECT pg_drop_replication_slot('debezium'); INSERT INTO items VALUES (2)");
+    Task::new(&server, &[]).step().await;
+    owner.set("snapshot.mode", "when_needed");
+    owner.assert_fails("may belong to another connector").await;
+    owner.set("klamm.slot.take.over", "true");
+    owner.read(owner.records.len() + 1).await;
+    assert_eq!(owner.summary()[2], "r 2");
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_first_snapshot_starts_again_if_none_of_it_was_committed() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1)");
+    let mut task = Task::new(&server, &[]);
+    drop(task.poll().await.unwrap());
+    task.stop();
+    server.sql("INSERT INTO items VALUES (2)");
+    task.read(2).await;
+    assert_eq!(task.summary(), ["r 1", "r 2"]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_claim_is_withdrawn_if_another_connector_is_quicker() {
+    let server = PostgreSql::start();
+    let mut slower = Task::new(&server, &[]);
+    let context = TaskContext::new("slower", slower.sandbox.clone());
+    let source = PostgresSource::start(&slower.settings(), Vec::new(), context).await;
+    slower.source = Some(source.unwrap());
+    started(&server, &[]).await;
+    slower.assert_fails("already exists").await;
+    slower.assert_fails("may belong to another connector").await;
+}
