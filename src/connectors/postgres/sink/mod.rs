@@ -26,7 +26,7 @@ use klamm_connect::{
     Sandbox, Settings, Sink, TaskContext, TopicPartition,
 };
 
-use super::connection::{Connection, SqlError};
+use super::connection::{is_about_password, Connection, SqlError};
 use keys::Options;
 use offsets::Offsets;
 use plan::{Batch, Planner};
@@ -187,8 +187,15 @@ impl Sink for PostgresSink {
         Ok(())
     }
 
-    async fn validate(settings: &Settings, _: &Sandbox) -> Vec<ConfigError> {
-        Options::new(settings).err().into_iter().collect()
+    /// A database that is down is no error, since the task waits for it.
+    async fn validate(settings: &Settings, sandbox: &Sandbox) -> Vec<ConfigError> {
+        let options = match Options::new(settings) {
+            Ok(options) => options,
+            Err(error) => return vec![error],
+        };
+        let login = Connection::open(&options.endpoint, sandbox).await;
+        let error = login.err().filter(is_about_password);
+        Vec::from_iter(error.map(|error| ConfigError::new("connection.password", error)))
     }
 
     async fn forget_offsets(
