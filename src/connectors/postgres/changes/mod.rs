@@ -76,7 +76,7 @@ struct PostgresSource {
     /// Whether the first snapshot has yet to create the slot.
     needs_slot: bool,
     claim: Option<Claim>,
-    /// Offsets keep it until the snapshot that makes up for it begins, so that a successor takes one too.
+    /// Offsets keep it until the snapshot that makes up for it is complete, so that a successor takes one too.
     outdated: Option<Revision>,
 }
 
@@ -85,6 +85,7 @@ struct PostgresSource {
 struct Beginning {
     offset: Offset,
     snapshot: Option<Snapshot>,
+    repeats_snapshot: bool,
     needs_slot: bool,
     outdated: Option<Revision>,
 }
@@ -103,7 +104,8 @@ impl Source for PostgresSource {
             true => begin_with_changes(&mut server, stored).await?,
             false => begin_without_changes(&mut server, stored).await?,
         };
-        let events = Events::new(options, beginning.offset, &uuid::Uuid::new_v4().to_string());
+        let mut events = Events::new(options, beginning.offset, &uuid::Uuid::new_v4().to_string());
+        events.awaits_new_snapshot = beginning.repeats_snapshot;
         Ok(PostgresSource {
             server,
             events,
@@ -138,11 +140,13 @@ impl Source for PostgresSource {
         match &mut self.snapshot {
             Some(snapshot) if lsn >= snapshot.lsn => {
                 self.stream = None;
-                if self.outdated.take().is_some() {
+                if std::mem::take(&mut events.awaits_new_snapshot) {
                     events.position.offset.cursor = None;
                 }
                 server.watch(Some(lsn), snapshot.read(events)).await?;
-                self.snapshot.take_if(|snapshot| snapshot.is_finished());
+                if snapshot.is_finished() {
+                    (self.snapshot, self.outdated) = (None, None);
+                }
             }
             None if !server.options.streams() => std::future::pending().await,
             snapshot => {
@@ -230,7 +234,8 @@ async fn resume(server: &mut Server, mut offset: Offset, gap: Option<Gap>) -> Re
         return begin_anew(server, !is_ahead).await;
     }
     offset.cursor.take_if(|_| mode == SnapshotMode::Never);
-    let snapshot = match gap.is_some() || offset.cursor.is_some() || mode == SnapshotMode::Always {
+    let repeats_snapshot = gap.is_some() || mode == SnapshotMode::Always;
+    let snapshot = match repeats_snapshot || offset.cursor.is_some() {
         true => Some(Snapshot::take(server, Some(Purpose::Snapshot)).await?),
         false => None,
     };
@@ -238,6 +243,7 @@ async fn resume(server: &mut Server, mut offset: Offset, gap: Option<Gap>) -> Re
         outdated: gap.and(offset.publication.clone()),
         offset,
         snapshot,
+        repeats_snapshot,
         needs_slot: false,
     })
 }

@@ -36,6 +36,7 @@ impl Streamed {
             return Ok(None);
         }
         let coverage = match &events.position.offset.cursor {
+            _ if events.awaits_new_snapshot => Coverage::All,
             Some(cursor) if oid > cursor.table && server.options.snapshots(schema, name)? => {
                 Coverage::None
             }

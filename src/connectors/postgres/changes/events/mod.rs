@@ -31,6 +31,9 @@ pub struct Events {
     pub warnings: Vec<String>,
     /// The time at which events are made, in nanoseconds since 1970.
     pub now_ns: i64,
+    /// Whether a snapshot is going to read all rows again. The cursor of an earlier one doesn't apply then, because the
+    /// topics may have any row from the snapshots before it.
+    pub awaits_new_snapshot: bool,
     schemas: Arc<Schemas>,
     database: Text,
     headers: Vec<Header>,
@@ -110,6 +113,7 @@ impl Events {
             records: Vec::new(),
             warnings: Vec::new(),
             now_ns: 0,
+            awaits_new_snapshot: false,
             unknown_columns: HashSet::new(),
             schemas: Arc::new(Schemas::new(&options)),
             database: options.endpoint.database.as_str().into(),

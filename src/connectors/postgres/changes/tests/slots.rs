@@ -169,6 +169,24 @@ async fn each_snapshot_mode_reads_what_it_promises() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
+async fn a_repeated_snapshot_that_is_interrupted_misses_no_delete() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)");
+    let keys = [("snapshot.mode", "always"), ("max.batch.size", "1")];
+    let mut task = Task::new(&server, &keys);
+    task.read(3).await;
+    task.stop();
+    task.read(4).await;
+    task.stop();
+    server.sql("DELETE FROM t WHERE id = 3");
+    task.read(5).await;
+    assert_eq!(task.summary()[3..], ["r 1", "d 3"]);
+    task.read(8).await;
+    assert_eq!(task.summary()[5..], ["r 1", "r 2"]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_server_with_another_history_is_fatal() {
     let mut server = PostgreSql::start();
     let mut task = started(&server, &[]).await;
