@@ -150,18 +150,20 @@ files() {
 # The p99 of a producer of another topic, without and with a file that is being read as fast as possible.
 neighbour() {
     local idle busy goal
-    idle=$(p99)
-    goal=$(($(end_offset lines) + 3 * lines))
-    for _ in 1 2 3; do append "$work/lines" log; done
-    busy=$(p99)
-    if reaches lines $goal; then
-        say 'the connector was done before the producer, so that figure is left out'
-    else
-        row "another producer's p99, connector idle, ms" "$idle"
-        row "another producer's p99, connector busy, ms" "$busy"
-    fi
-    wait_until $load_seconds_max "${brokers[0]}" /dev/null reaches lines $goal
-    forget_data
+    for _ in $(seq $repetitions); do
+        idle=$(p99)
+        goal=$(($(end_offset lines) + lines))
+        append "$work/lines" log
+        busy=$(p99)
+        if reaches lines $goal; then
+            say 'the connector was done before the producer, so that figure is left out'
+        else
+            row "another producer's p99, connector idle, ms" "$idle"
+            row "another producer's p99, connector busy, ms" "$busy"
+        fi
+        wait_until $load_seconds_max "${brokers[0]}" /dev/null reaches lines $goal
+        forget_data
+    done
 }
 
 p99() {
