@@ -202,10 +202,11 @@ async fn begin_with_changes(server: &mut Server, stored: Option<Stored>) -> Resu
             .gap_since(offset, server)
             .await?;
     }
-    let publication = publication::prepare(server).await?;
+    let mut publication = publication::prepare(server).await?;
     let history = History::read(server).await?;
     let mut beginning = match stored {
         Some(Stored::Resumable(offset)) => {
+            publication = publication.with_vacant_names(&offset, server).await?;
             let gap = gap::find(server, &history, &publication, &offset).await?;
             resume(server, offset, gap).await?
         }

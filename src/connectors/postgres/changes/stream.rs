@@ -181,6 +181,7 @@ impl Stream {
 /// Fails if the publication has been changed so that it may withhold changes. Otherwise the offset gets its current revision.
 async fn follow_publication(server: &mut Server, offset: &mut Offset) -> Result<()> {
     let current = Revision::read(server).await?;
+    let current = current.with_vacant_names(offset, server).await?;
     if offset.publication.as_ref() != Some(&current) {
         if let Some(gap) = current.gap_since(offset, server).await? {
             return Err(gap::error(&server.options, &gap));

@@ -231,3 +231,61 @@ async fn a_table_may_be_dropped_from_a_publication_that_has_its_schema() {
     task.read(1).await;
     assert_eq!(task.summary(), ["c 1"]);
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_table_that_takes_a_published_name_is_fatal_unless_it_was_published() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE ready (LIKE t INCLUDING ALL); CREATE SCHEMA s;
+         CREATE PUBLICATION dbz_publication FOR TABLE t, ready, TABLES IN SCHEMA s",
+    );
+    let keys = [
+        ("table.include.list", "public.t,s.t"),
+        ("status.update.interval.ms", "5"),
+    ];
+    let mut task = Task::new(&server, &keys);
+    task.step().await;
+    server.sql("DROP TABLE t; ALTER TABLE ready RENAME TO t; INSERT INTO t VALUES (1)");
+    task.read(1).await;
+    for (swap, cause) in [
+        (
+            "CREATE TABLE n (LIKE t); ALTER TABLE t RENAME TO old; ALTER TABLE n RENAME TO t",
+            "replaced public.t",
+        ),
+        (
+            "ALTER SCHEMA s RENAME TO old; CREATE SCHEMA s; CREATE TABLE s.t (id int)",
+            "replaced s.t",
+        ),
+    ] {
+        server.sql(swap);
+        // The running task, and then its successor.
+        task.assert_fails(cause).await;
+        task.assert_fails(cause).await;
+        task.offsets[0].1.remove("publication");
+        task.step().await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_filtered_publication_doesnt_hide_that_a_table_was_created_again() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE other (id int PRIMARY KEY)");
+    let mut task = Task::new(&server, &[("publication.autocreate.mode", "filtered")]);
+    task.step().await;
+    // Two tasks store offsets while no table has the name.
+    server.sql("DROP TABLE t");
+    for id in 1..=2 {
+        server.sql(&format!("INSERT INTO other VALUES ({id})"));
+        task.read(id).await;
+        task.stop();
+    }
+    server.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (3)");
+    task.assert_fails("replaced public.t").await;
+    task.set("snapshot.mode", "when_needed");
+    task.read(5).await;
+    server.sql("INSERT INTO t VALUES (4)");
+    task.read(6).await;
+    assert_eq!(task.summary()[2..], ["r 1", "r 2", "r 3", "c 4"]);
+}
