@@ -153,18 +153,18 @@ pub async fn describe(
         name: name.into(),
         columns,
         key: names(indexes.first()),
+        key_index: rows.first().map_or(Ok(0), |row| row.parse(0))?,
         identity: names(flagged(2).or(flagged(3))),
     })
 }
 
 /// A table as it was when a change was made. The log has its columns and their types. Their constraints and defaults
-/// have to be taken from the catalog, although they may have changed since.
+/// have to be taken from the catalog, although they may have changed since. The key is still the current one.
 pub async fn describe_relation(
     connection: &mut Connection,
     relation: &Relation,
+    mut definition: Definition,
 ) -> Result<Definition> {
-    let mut definition =
-        describe(connection, relation.oid, &relation.schema, &relation.name).await?;
     let current = std::mem::take(&mut definition.columns);
     for column in &relation.columns {
         let data_type = data_type(connection, &current, column.type_oid, column.modifier).await?;
@@ -177,18 +177,6 @@ pub async fn describe_relation(
                 },
                 None => Column::new(&column.name, data_type),
             });
-    }
-    if definition.key.is_empty()
-        || definition
-            .key
-            .iter()
-            .any(|name| definition.position(name).is_none())
-    {
-        let identity = relation
-            .columns
-            .iter()
-            .filter(|it| it.is_identity && !relation.has_full_identity);
-        definition.key = identity.map(|it| it.name.clone()).collect();
     }
     Ok(definition)
 }

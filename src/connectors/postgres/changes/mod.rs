@@ -24,6 +24,7 @@ mod position;
 mod publication;
 mod published;
 mod revision;
+mod row_key;
 mod server;
 mod slot;
 mod snapshot;

@@ -51,9 +51,17 @@ pub struct Relation {
     pub oid: u32,
     pub schema: String,
     pub name: String,
-    /// Whether updates and deletes have the whole old row.
-    pub has_full_identity: bool,
+    pub identity: Identity,
     pub columns: Vec<RelationColumn>,
+}
+
+/// A table's replica identity: what updates and deletes have of the old row.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Identity {
+    PrimaryKey,
+    Full,
+    /// An index, or nothing.
+    Other,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -201,7 +209,11 @@ fn relation(reader: &mut Reader) -> Result<Relation, SqlError> {
         oid,
         schema,
         name,
-        has_full_identity: identity == b'f',
+        identity: match identity {
+            b'd' => Identity::PrimaryKey,
+            b'f' => Identity::Full,
+            _ => Identity::Other,
+        },
         columns,
     })
 }

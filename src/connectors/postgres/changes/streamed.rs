@@ -7,6 +7,7 @@ use super::events::Events;
 use super::offset::{Cursor, Lsn};
 use super::order::{self, Order};
 use super::pgoutput::{Cell, Change, Relation};
+use super::row_key::{self, Doubt};
 use super::server::Server;
 use super::table::Table;
 use crate::postgres::connection::Connection;
@@ -15,6 +16,7 @@ pub struct Streamed {
     relation: Relation,
     table: Table,
     coverage: Coverage,
+    doubt: Option<Doubt>,
 }
 
 /// Which rows of a table are in its topic. The snapshot will read the others as they are after this stream.
@@ -35,25 +37,25 @@ impl Streamed {
         if !server.options.captures(schema, name)? {
             return Ok(None);
         }
+        let current = catalog::describe(&mut server.connection, oid, schema, name).await?;
         let coverage = match &events.position.offset.cursor {
             _ if events.awaits_new_snapshot => Coverage::All,
             Some(cursor) if oid > cursor.table && server.options.snapshots(schema, name)? => {
                 Coverage::None
             }
-            Some(cursor) if oid == cursor.table => {
-                match catalog::describe(&mut server.connection, oid, schema, name).await? {
-                    dropped if dropped.columns.is_empty() => Coverage::All,
-                    current => Coverage::UpToCursor(Order::resume(&current, cursor)?),
-                }
+            Some(cursor) if oid == cursor.table && !current.columns.is_empty() => {
+                Coverage::UpToCursor(Order::resume(&current, cursor)?)
             }
             _ => Coverage::All,
         };
-        let table =
-            events.table(catalog::describe_relation(&mut server.connection, &relation).await?)?;
+        let mut logged =
+            catalog::describe_relation(&mut server.connection, &relation, current.clone()).await?;
+        let doubt = row_key::restore(server, events, &relation, &current, &mut logged).await?;
         Ok(Some(Streamed {
             relation,
-            table,
+            table: events.table(logged)?,
             coverage,
+            doubt,
         }))
     }
 
@@ -70,8 +72,11 @@ impl Streamed {
             .1
             .is_some_and(|new| self.table.lacks_label(new))
         {
+            let (connection, relation) = (&mut server.connection, &self.relation);
             let current =
-                catalog::describe_relation(&mut server.connection, &self.relation).await?;
+                catalog::describe(connection, relation.oid, &relation.schema, &relation.name)
+                    .await?;
+            let current = catalog::describe_relation(connection, relation, current).await?;
             self.table.update_labels(&current)?;
         }
         let change = match (&self.coverage, &mut events.position.offset.cursor) {
@@ -85,9 +90,11 @@ impl Streamed {
         if let Some(Change::Insert(cells)) = &change {
             self.check_completeness(events, cells)?;
         }
-        change.map_or(Ok(()), |change| {
-            events.change(&mut self.table, lsn, &change)
-        })
+        match (change, &self.doubt) {
+            (None, _) => Ok(()),
+            (Some(change), Some(doubt)) if !doubt.admits(events, &self.table, &change)? => Ok(()),
+            (Some(change), _) => events.change(&mut self.table, lsn, &change),
+        }
     }
 
     /// An update is an insert if it moves its row before the cursor or into the publication's row filter. A large value that it

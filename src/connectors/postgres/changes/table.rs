@@ -18,6 +18,8 @@ pub struct Definition {
     pub columns: Vec<Column>,
     /// The columns of the primary key, or else of a unique index.
     pub key: Vec<String>,
+    /// The OID of the index of that key, or 0.
+    pub key_index: u32,
     /// The columns of the replica identity's index, or else of the primary key.
     pub identity: Vec<String>,
 }
@@ -36,6 +38,20 @@ pub struct Column {
 impl Definition {
     pub fn position(&self, column: &str) -> Option<usize> {
         self.columns.iter().position(|it| it.name == column)
+    }
+
+    /// The positions of the columns that `message.key.columns` names.
+    pub fn configured_key(&self, options: &Options) -> Result<Vec<usize>> {
+        let mut key = Vec::new();
+        for pattern in &options.key_columns {
+            for (index, column) in self.columns.iter().enumerate() {
+                let name = format!("{}.{}.{}", self.schema, self.name, column.name);
+                if pattern.matches(&name)? && !key.contains(&index) {
+                    key.push(index);
+                }
+            }
+        }
+        Ok(key)
     }
 }
 
@@ -90,7 +106,7 @@ impl Table {
             .iter()
             .map(|it| format!("{full_name}.{}", it.name))
             .collect();
-        let (mut values, mut keys, mut unknown_columns) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut values, mut unknown_columns) = (Vec::new(), Vec::new());
         for (index, name) in names.iter().enumerate() {
             if options.columns.includes(name)? {
                 match Codec::of(&definition.columns[index].data_type, &options.modes) {
@@ -99,13 +115,7 @@ impl Table {
                 }
             }
         }
-        for pattern in &options.key_columns {
-            for (index, name) in names.iter().enumerate() {
-                if pattern.matches(name)? && !keys.contains(&index) {
-                    keys.push(index);
-                }
-            }
-        }
+        let mut keys = definition.configured_key(&options)?;
         if keys.is_empty() {
             keys.extend(
                 definition

@@ -4,6 +4,7 @@ mod exactly_once;
 mod formats;
 mod java;
 mod publications;
+mod row_keys;
 mod setup;
 mod slots;
 mod values;
