@@ -6,7 +6,7 @@
 use klamm_connect::{Batch, Error, ErrorKind, Properties, Result};
 use tokio::sync::oneshot;
 
-use super::offset::CLAIMED_SLOT;
+use super::offset::{Offset, CLAIMED_SLOT, REPEATED};
 use super::server::Server;
 use super::slot::Purpose;
 use super::snapshot::Snapshot;
@@ -23,9 +23,9 @@ pub enum Step {
 }
 
 /// Makes the claim, or continues once it is committed.
-pub async fn step(server: &mut Server, claim: Option<Claim>) -> Result<Step> {
+pub async fn step(server: &mut Server, offset: &Offset, claim: Option<Claim>) -> Result<Step> {
     let Some(Claim { committed, failure }) = claim else {
-        return Ok(commit(server, None));
+        return Ok(commit(server, offset, None));
     };
     (committed.await).map_err(|_| Error::retriable("the offset hasn't been committed"))?;
     if let Some(error) = failure {
@@ -33,14 +33,17 @@ pub async fn step(server: &mut Server, claim: Option<Claim>) -> Result<Step> {
     }
     match Snapshot::take(server, Some(Purpose::ChangesAndSnapshot)).await {
         // Another connector may have been quicker.
-        Err(error) if error.kind() == ErrorKind::Fatal => Ok(commit(server, Some(error))),
+        Err(error) if error.kind() == ErrorKind::Fatal => Ok(commit(server, offset, Some(error))),
         snapshot => Ok(Step::Read(Box::new(snapshot?))),
     }
 }
 
-fn commit(server: &Server, failure: Option<Error>) -> Step {
+fn commit(server: &Server, offset: &Offset, failure: Option<Error>) -> Step {
     let options = &server.options;
-    let offset = Properties::from([(CLAIMED_SLOT.into(), options.slot.clone().into())]);
+    let offset = Properties::from([
+        (CLAIMED_SLOT.into(), options.slot.clone().into()),
+        (REPEATED.into(), offset.is_repeat.into()),
+    ]);
     let mut batch = Batch::default();
     batch.offsets = vec![(options.partition(), failure.is_none().then_some(offset))];
     let (sender, committed) = oneshot::channel();

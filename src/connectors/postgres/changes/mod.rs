@@ -121,7 +121,7 @@ impl Source for PostgresSource {
     async fn poll(&mut self) -> Result<Batch> {
         let (server, events) = (&mut self.server, &mut self.events);
         if self.needs_slot {
-            match claim::step(server, self.claim.take()).await? {
+            match claim::step(server, &events.position.offset, self.claim.take()).await? {
                 Step::Commit(batch, claim) => {
                     self.claim = Some(claim);
                     return Ok(batch);
@@ -129,6 +129,7 @@ impl Source for PostgresSource {
                 Step::Read(snapshot) => {
                     let offset = &mut events.position.offset;
                     *offset = Offset {
+                        is_repeat: offset.is_repeat,
                         timeline: offset.timeline,
                         publication: offset.publication.take(),
                         ..Offset::of_new_slot(snapshot.lsn)
@@ -205,6 +206,16 @@ async fn begin_with_changes(server: &mut Server, stored: Option<Stored>) -> Resu
     }
     let mut publication = publication::prepare(server).await?;
     let history = History::read(server).await?;
+    let is_repeat = matches!(
+        stored,
+        Some(
+            Stored::AbandonedSnapshot
+                | Stored::Claim {
+                    is_repeat: true,
+                    ..
+                }
+        )
+    );
     let mut beginning = match stored {
         Some(Stored::Resumable(offset)) => {
             publication = publication.with_vacant_names(&offset, server).await?;
@@ -212,9 +223,10 @@ async fn begin_with_changes(server: &mut Server, stored: Option<Stored>) -> Resu
             resume(server, offset, gap).await?
         }
         Some(Stored::AbandonedSnapshot) => begin_anew(server, true).await?,
-        Some(Stored::Claim(slot)) => begin_anew(server, slot == options.slot).await?,
+        Some(Stored::Claim { slot, .. }) => begin_anew(server, slot == options.slot).await?,
         None => begin_anew(server, false).await?,
     };
+    beginning.offset.is_repeat |= is_repeat;
     beginning.offset.timeline = Some(history.current);
     beginning.offset.publication = Some(publication);
     Ok(beginning)
@@ -233,10 +245,14 @@ async fn resume(server: &mut Server, mut offset: Offset, gap: Option<Gap>) -> Re
     if let Some(Gap::Lost(_)) = gap {
         // This connector never advances its slot past its offset.
         let is_ahead = matches!(slot::state(server).await?, SlotState::At(lsn) if lsn > offset.lsn);
-        return begin_anew(server, !is_ahead).await;
+        let mut beginning = begin_anew(server, !is_ahead).await?;
+        beginning.offset.is_repeat = true;
+        return Ok(beginning);
     }
     offset.cursor.take_if(|_| mode == SnapshotMode::Never);
-    let repeats_snapshot = gap.is_some() || mode == SnapshotMode::Always;
+    let is_interrupted_repeat = offset.is_repeat && offset.cursor.is_some();
+    let repeats_snapshot = gap.is_some() || mode == SnapshotMode::Always || is_interrupted_repeat;
+    offset.is_repeat = repeats_snapshot;
     let snapshot = match repeats_snapshot || offset.cursor.is_some() {
         true => Some(Snapshot::take(server, Some(Purpose::Snapshot)).await?),
         false => None,

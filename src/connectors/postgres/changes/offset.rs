@@ -1,5 +1,6 @@
 //! [`Offset`]: where to continue. It is stored in Debezium's form, with more keys: `lsn_resume`, `snapshot_cursor`,
-//! `system_id`, `timeline`, `publication`, `witness_lsn` and `witness`. Before the first snapshot it has only `claimed_slot`.
+//! `snapshot_repeated`, `system_id`, `timeline`, `publication`, `witness_lsn` and `witness`. Before a snapshot creates the slot, it
+//! is only a claim.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -13,6 +14,7 @@ use super::revision::Revision;
 use super::witness::Witness;
 
 pub const CLAIMED_SLOT: &str = "claimed_slot";
+pub const REPEATED: &str = "snapshot_repeated";
 const COUNT_PREFIX: &str = "transaction_data_collection_order_";
 
 /// A position in the write-ahead log.
@@ -45,6 +47,8 @@ pub struct Offset {
     pub partial: Option<Partial>,
     /// During a snapshot, the topics have only the rows up to here.
     pub cursor: Option<Cursor>,
+    /// Whether they may also have the rows after the cursor, from an earlier snapshot. Stored only with a cursor or a claim.
+    pub is_repeat: bool,
     /// Where the last transaction ended, for the field `sequence` of events.
     pub last_commit: Option<Lsn>,
     /// When the current or last transaction was committed, in microseconds since 1970.
@@ -132,14 +136,14 @@ pub enum Stored {
     /// Debezium was stopped during its snapshot, and doesn't record how far it had come.
     AbandonedSnapshot,
     /// A task was about to create the slot with this name.
-    Claim(String),
+    Claim {
+        slot: String,
+        is_repeat: bool,
+    },
 }
 
 impl Stored {
     pub fn parse(offset: &Properties) -> Result<Stored> {
-        if let Some(slot) = offset.get(CLAIMED_SLOT).and_then(Json::as_str) {
-            return Ok(Stored::Claim(slot.into()));
-        }
         let number = |key: &str| match offset.get(key) {
             None | Some(Json::Null) => Ok(None),
             Some(value) => value
@@ -148,6 +152,13 @@ impl Stored {
                 .ok_or_else(|| invalid(key, "a number that isn't negative")),
         };
         let is_true = |key| offset.get(key) == Some(&Json::Bool(true));
+        let is_repeat = is_true(REPEATED);
+        if let Some(slot) = offset.get(CLAIMED_SLOT).and_then(Json::as_str) {
+            return Ok(Stored::Claim {
+                slot: slot.into(),
+                is_repeat,
+            });
+        }
         if offset.contains_key("incremental_snapshot_collections") {
             return Err(Error::fatal("the offset is in the middle of an incremental snapshot, which Debezium has to finish"));
         }
@@ -212,6 +223,7 @@ impl Stored {
             lsn,
             partial,
             cursor: cursor.transpose()?,
+            is_repeat,
             last_commit,
             time_us: offset.get("ts_usec").and_then(Json::as_i64).unwrap_or(0),
             timeline: timeline.map(|(system, number)| Timeline { system, number }),
@@ -287,6 +299,9 @@ impl Offset {
         if let Some(cursor) = &self.cursor {
             put("snapshot", "INITIAL".into());
             put("snapshot_completed", false.into());
+            if self.is_repeat {
+                put(REPEATED, true.into());
+            }
             put(
                 "snapshot_cursor",
                 serde_json::to_string(cursor)

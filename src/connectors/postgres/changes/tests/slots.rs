@@ -185,6 +185,43 @@ async fn a_repeated_snapshot_that_is_interrupted_misses_no_delete() {
     assert_eq!(task.summary()[5..], ["r 1", "r 2"]);
 }
 
+/// Interrupts a second snapshot of the rows 1 to 3 after its first row, and continues with `initial`.
+async fn assert_repeat_misses_no_delete(server: &PostgreSql, task: &mut Task) {
+    task.read(4).await;
+    task.set("snapshot.mode", "initial");
+    server.sql("DELETE FROM items WHERE id = 3");
+    while task.is_in_snapshot() {
+        task.step().await;
+    }
+    assert_eq!(task.summary()[3..], ["r 1", "d 3", "r 1", "r 2"]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_snapshot_remains_a_repeat_in_another_mode() {
+    let server = PostgreSql::start();
+    let mut task = started(&server, &[("max.batch.size", "1")]).await;
+    server.sql("INSERT INTO items VALUES (2), (3)");
+    task.set("snapshot.mode", "always");
+    assert_repeat_misses_no_delete(&server, &mut task).await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_snapshot_after_the_loss_of_the_slot_is_a_repeat() {
+    let server = PostgreSql::start();
+    let mut task = started(&server, &[("max.batch.size", "1")]).await;
+    server.sql("INSERT INTO items VALUES (2), (3)");
+    task.read(3).await;
+    release_slot(&server, &mut task).await;
+    server.sql("SELECT pg_drop_replication_slot('debezium')");
+    task.set("snapshot.mode", "when_needed");
+    // This task commits only its claim.
+    drop(task.poll().await.unwrap());
+    task.stop();
+    assert_repeat_misses_no_delete(&server, &mut task).await;
+}
+
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_server_with_another_history_is_fatal() {
