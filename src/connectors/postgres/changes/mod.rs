@@ -53,7 +53,7 @@ use offset::{Offset, Stored};
 use options::{Options, PublicationMode, SnapshotMode};
 use revision::Revision;
 use server::Server;
-use slot::{Purpose, SlotState};
+use slot::SlotState;
 use snapshot::Snapshot;
 use stream::Stream;
 
@@ -223,7 +223,10 @@ async fn begin_with_changes(server: &mut Server, stored: Option<Stored>) -> Resu
             resume(server, offset, gap).await?
         }
         Some(Stored::AbandonedSnapshot) => begin_anew(server, true).await?,
-        Some(Stored::Claim { slot, .. }) => begin_anew(server, slot == options.slot).await?,
+        Some(Stored::Claim { slot, lsn, .. }) => {
+            let is_at_claim = lsn.map(SlotState::At) == Some(slot::state(server).await?);
+            begin_anew(server, slot == options.slot && is_at_claim).await?
+        }
         None => begin_anew(server, false).await?,
     };
     beginning.offset.is_repeat |= is_repeat;
@@ -254,7 +257,7 @@ async fn resume(server: &mut Server, mut offset: Offset, gap: Option<Gap>) -> Re
     let repeats_snapshot = gap.is_some() || mode == SnapshotMode::Always || is_interrupted_repeat;
     offset.is_repeat = repeats_snapshot;
     let snapshot = match repeats_snapshot || offset.cursor.is_some() {
-        true => Some(Snapshot::take(server, Some(Purpose::Snapshot)).await?),
+        true => Some(Snapshot::take(server).await?),
         false => None,
     };
     Ok(Beginning {
@@ -304,7 +307,7 @@ async fn begin_without_changes(server: &mut Server, stored: Option<Stored>) -> R
         Some(Stored::Resumable(offset)) => offset.cursor,
         _ => None,
     };
-    let mut snapshot = Snapshot::take(server, None).await?;
+    let mut snapshot = Snapshot::take(server).await?;
     if let Some(cursor) = &cursor {
         server
             .watch(None, snapshot.check_that_no_row_has_moved(cursor))

@@ -14,6 +14,7 @@ use super::revision::Revision;
 use super::witness::Witness;
 
 pub const CLAIMED_SLOT: &str = "claimed_slot";
+pub const CLAIMED_LSN: &str = "claimed_lsn";
 pub const REPEATED: &str = "snapshot_repeated";
 const COUNT_PREFIX: &str = "transaction_data_collection_order_";
 
@@ -138,6 +139,8 @@ pub enum Stored {
     /// A task was about to create the slot with this name.
     Claim {
         slot: String,
+        /// Where it begins, once that is known.
+        lsn: Option<Lsn>,
         is_repeat: bool,
     },
 }
@@ -156,6 +159,7 @@ impl Stored {
         if let Some(slot) = offset.get(CLAIMED_SLOT).and_then(Json::as_str) {
             return Ok(Stored::Claim {
                 slot: slot.into(),
+                lsn: number(CLAIMED_LSN)?.map(Lsn),
                 is_repeat,
             });
         }

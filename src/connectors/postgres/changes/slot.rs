@@ -6,7 +6,7 @@ use klamm_connect::{Error, Result};
 use tokio::time::{sleep, Instant};
 
 use super::offset::Lsn;
-use super::options::{Options, FOREVER};
+use super::options::FOREVER;
 use super::server::Server;
 use crate::postgres::connection::{identifier, literal, Connection, SqlError};
 
@@ -99,43 +99,44 @@ pub async fn create(server: &mut Server) -> Result<Lsn> {
     remove(server).await?;
     let mut session = server.session().await?;
     session.set_timeout(FOREVER);
-    let options = server.options.clone();
+    let slot = identifier(&server.options.slot);
+    let arguments = match fails_over(server) {
+        true => format!("{slot} LOGICAL pgoutput (SNAPSHOT 'nothing', FAILOVER)"),
+        false => format!("{slot} LOGICAL pgoutput NOEXPORT_SNAPSHOT"),
+    };
     server
-        .watch(None, create_in(&mut session, &options, Purpose::Changes))
+        .watch(None, create_in(&mut session, &arguments))
         .await
 }
 
-#[derive(Clone, Copy)]
-pub enum Purpose {
-    Changes,
-    /// The session's transaction then sees exactly what was committed before the slot's beginning.
-    ChangesAndSnapshot,
-    /// Likewise, but with a slot that ends with the session.
-    Snapshot,
+/// A slot that ends with the session, whose transaction then sees exactly what was committed before the returned position.
+pub async fn create_temporary(session: &mut Connection, name: &str) -> Result<Lsn> {
+    let arguments = format!("{name} TEMPORARY LOGICAL pgoutput USE_SNAPSHOT");
+    create_in(session, &arguments).await
+}
+
+/// Creates the connector's slot at the position of a temporary one.
+pub async fn copy(server: &mut Server, temporary: &str) -> Result<()> {
+    let slot = &server.options.slot;
+    let sql = format!(
+        "SELECT pg_copy_logical_replication_slot('{temporary}', {}, false)",
+        literal(slot)
+    );
+    let outcome = server.connection.query(&sql).await;
+    outcome.map_err(|error| Error::from(error).context("can't create a replication slot"))?;
+    if fails_over(server) {
+        let command = format!("ALTER_REPLICATION_SLOT {} (FAILOVER)", identifier(slot));
+        server.session().await?.query(&command).await?;
+    }
+    Ok(())
+}
+
+fn fails_over(server: &Server) -> bool {
+    server.options.slot_fails_over && server.connection.version() >= FAILOVER_VERSION_MIN
 }
 
 /// Returns where the new slot begins. The server first waits for the transactions that are running.
-pub async fn create_in(
-    session: &mut Connection,
-    options: &Options,
-    purpose: Purpose,
-) -> Result<Lsn> {
-    let slot = identifier(&options.slot);
-    let fails_over = options.slot_fails_over && session.version() >= FAILOVER_VERSION_MIN;
-    let arguments = match purpose {
-        Purpose::Changes if fails_over => {
-            format!("{slot} LOGICAL pgoutput (SNAPSHOT 'nothing', FAILOVER)")
-        }
-        Purpose::Changes => format!("{slot} LOGICAL pgoutput NOEXPORT_SNAPSHOT"),
-        Purpose::ChangesAndSnapshot if fails_over => {
-            format!("{slot} LOGICAL pgoutput (SNAPSHOT 'use', FAILOVER)")
-        }
-        Purpose::ChangesAndSnapshot => format!("{slot} LOGICAL pgoutput USE_SNAPSHOT"),
-        Purpose::Snapshot => format!(
-            "klamm_{} TEMPORARY LOGICAL pgoutput USE_SNAPSHOT",
-            uuid::Uuid::new_v4().simple()
-        ),
-    };
+async fn create_in(session: &mut Connection, arguments: &str) -> Result<Lsn> {
     let rows = session
         .query(&format!("CREATE_REPLICATION_SLOT {arguments}"))
         .await;

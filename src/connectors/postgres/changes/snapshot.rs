@@ -12,7 +12,7 @@ use super::order::Order;
 use super::pgoutput::Cell;
 use super::published::Published;
 use super::server::{Server, LOG_END};
-use super::slot::{self, Purpose};
+use super::slot;
 use super::table::Table;
 use super::{now_ns, BATCH_BYTES};
 use crate::postgres::connection::{identifier, literal, Connection, Row, SqlError};
@@ -24,6 +24,8 @@ pub struct Snapshot {
     /// It has the transactions that were committed before this position.
     pub lsn: Lsn,
     session: Connection,
+    /// The name of its temporary slot.
+    slot: String,
     time_us: i64,
     /// The first transaction that it doesn't have.
     xid: i64,
@@ -50,8 +52,8 @@ struct Reading {
 }
 
 impl Snapshot {
-    /// Its position in the log is exact only if it creates a slot.
-    pub async fn take(server: &mut Server, slot: Option<Purpose>) -> Result<Snapshot> {
+    /// Its position in the log is exact only if changes are read, since that takes a slot.
+    pub async fn take(server: &mut Server) -> Result<Snapshot> {
         let options = server.options.clone();
         let mut session = server.session().await?;
         // The server is silent while it waits for a lock or sorts a table.
@@ -60,8 +62,9 @@ impl Snapshot {
             .query("BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ")
             .await?;
         let mut lsn = None;
-        if let Some(purpose) = slot {
-            let creation = slot::create_in(&mut session, &options, purpose);
+        let slot = format!("klamm_{}", uuid::Uuid::new_v4().simple());
+        if options.streams() {
+            let creation = slot::create_temporary(&mut session, &slot);
             lsn = Some(server.watch(None, creation).await?);
         }
         // Early releases of PostgreSQL 12 take only one statement at a time in a replication session.
@@ -76,6 +79,7 @@ impl Snapshot {
         Ok(Snapshot {
             lsn,
             session,
+            slot,
             time_us: now_ns() / 1000,
             xid,
             horizon: row.parse(2)?,
@@ -83,6 +87,17 @@ impl Snapshot {
             published,
             reading: None,
         })
+    }
+
+    /// Turns its temporary slot into the connector's slot.
+    pub async fn keep_slot(&mut self, server: &mut Server) -> Result<()> {
+        slot::copy(server, &self.slot).await?;
+        let sql = format!("SELECT pg_drop_replication_slot('{}')", self.slot);
+        server
+            .watch(None, async {
+                Ok(self.session.query(&sql).await.map(drop)?)
+            })
+            .await
     }
 
     /// Without the log, a row whose key has moved it across the cursor looks like any other that has been written since. So

@@ -355,3 +355,42 @@ async fn a_claim_is_withdrawn_if_another_connector_is_quicker() {
     slower.assert_fails("already exists").await;
     slower.assert_fails("may belong to another connector").await;
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_claim_doesnt_cover_a_slot_that_another_connector_creates_later() {
+    let server = PostgreSql::start();
+    // It is stopped before it has its snapshot, or before it has copied the snapshot's slot.
+    for (slot, commits) in [("early", 1), ("late", 2)] {
+        let keys = [("slot.name", slot)];
+        let mut stopped = Task::new(&server, &keys);
+        let context = TaskContext::new("stopped", stopped.sandbox.clone());
+        let source = PostgresSource::start(&stopped.settings(), Vec::new(), context).await;
+        let mut source = source.unwrap();
+        for _ in 0..commits {
+            stopped.commit(source.poll().await.unwrap());
+        }
+        drop(source);
+        Task::new(&server, &keys).step().await;
+        let error = stopped.poll().await.err().expect("it has taken the slot");
+        assert!(
+            error.to_string().contains("may belong to another"),
+            "{error}"
+        );
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_first_snapshot_keeps_one_slot_which_fails_over() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)");
+    let mut task = Task::new(
+        &server,
+        &[("max.batch.size", "1"), ("slot.failover", "true")],
+    );
+    task.step().await;
+    // Only PostgreSQL 17 and later have the column.
+    let slots = "SELECT slot_name, temporary, coalesce(to_jsonb(s)->>'failover', 'true') FROM pg_replication_slots s";
+    assert_eq!(server.sql(slots), "debezium|f|true");
+}
