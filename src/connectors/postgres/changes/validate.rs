@@ -1,27 +1,44 @@
 //! Asks the server whether a config will work, without changing anything.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use klamm_connect::{ConfigError, Error, ErrorKind, Result, Sandbox, Settings, TaskContext};
+use tokio::time::timeout;
 
 use super::options::{Options, SnapshotMode};
 use super::server::Server;
 use super::{catalog, publication, slot};
-use crate::postgres::connection::is_about_password;
+use crate::postgres::connection::{is_about_password, VALIDATION_LOGIN_TIMEOUT};
+
+/// Together with the login, this stays within the 20 s that the runtime allows.
+const CHECKS_TIMEOUT: Duration = Duration::from_secs(13);
 
 pub async fn validate(settings: &Settings, sandbox: &Sandbox) -> Vec<ConfigError> {
     let options = match Options::new(settings) {
         Ok(options) => Arc::new(options),
         Err(error) => return vec![error],
     };
-    let server =
-        &mut match Server::connect(options.clone(), TaskContext::new("", sandbox.clone())).await {
-            Ok(server) => server,
-            Err(error) if is_about_password(&error) => {
-                return vec![ConfigError::new("database.password", error)]
-            }
-            Err(error) => return vec![ConfigError::new("database.hostname", error)],
-        };
+    let login = Server::connect(options, TaskContext::new("", sandbox.clone()));
+    let mut server = match timeout(VALIDATION_LOGIN_TIMEOUT, login).await {
+        Ok(Ok(server)) => server,
+        Ok(Err(error)) if is_about_password(&error) => {
+            return vec![ConfigError::new("database.password", error)]
+        }
+        Ok(Err(error)) => return vec![ConfigError::new("database.hostname", error)],
+        Err(_) => return no_answer(VALIDATION_LOGIN_TIMEOUT),
+    };
+    let errors = timeout(CHECKS_TIMEOUT, check(&mut server)).await;
+    errors.unwrap_or_else(|_| no_answer(CHECKS_TIMEOUT))
+}
+
+fn no_answer(limit: Duration) -> Vec<ConfigError> {
+    let message = format!("the server hasn't answered within {} s", limit.as_secs());
+    vec![ConfigError::new("database.hostname", message)]
+}
+
+async fn check(server: &mut Server) -> Vec<ConfigError> {
+    let options = server.options.clone();
     let mut outcomes = Vec::new();
     if options.snapshot_mode != SnapshotMode::Never {
         outcomes.push(("database.user", may_read(server).await));

@@ -20,6 +20,8 @@ use super::{Connection, Reader, SqlError};
 
 /// How long a login may take in all.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long it may take while a config is validated, for which the runtime allows 20 s.
+pub const VALIDATION_LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// A host that answers none of this many TCP probes at this interval is gone.
 const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 const PROBES: u32 = 3;

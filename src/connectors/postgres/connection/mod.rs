@@ -17,7 +17,7 @@ use klamm_connect::{Result, Sandbox};
 use postgres_protocol::message::frontend;
 
 pub use error::SqlError;
-pub use login::{is_about_password, Endpoint, SslMode, Tls};
+pub use login::{is_about_password, Endpoint, SslMode, Tls, VALIDATION_LOGIN_TIMEOUT};
 pub use pipeline::Pipeline;
 pub use postgres_protocol::escape::{escape_identifier as identifier, escape_literal as literal};
 pub use row::{Reader, Row};

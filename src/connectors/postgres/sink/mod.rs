@@ -26,7 +26,7 @@ use klamm_connect::{
     Sandbox, Settings, Sink, TaskContext, TopicPartition,
 };
 
-use super::connection::{is_about_password, Connection, SqlError};
+use super::connection::{is_about_password, Connection, SqlError, VALIDATION_LOGIN_TIMEOUT};
 use keys::Options;
 use offsets::Offsets;
 use plan::{Batch, Planner};
@@ -187,12 +187,13 @@ impl Sink for PostgresSink {
         Ok(())
     }
 
-    /// A database that is down is no error, since the task waits for it.
+    /// A database that is down or hangs is no error, since the task waits for it.
     async fn validate(settings: &Settings, sandbox: &Sandbox) -> Vec<ConfigError> {
-        let options = match Options::new(settings) {
+        let mut options = match Options::new(settings) {
             Ok(options) => options,
             Err(error) => return vec![error],
         };
+        options.endpoint.timeout = VALIDATION_LOGIN_TIMEOUT;
         let login = Connection::open(&options.endpoint, sandbox).await;
         let error = login.err().filter(is_about_password);
         Vec::from_iter(error.map(|error| ConfigError::new("connection.password", error)))

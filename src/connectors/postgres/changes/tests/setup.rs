@@ -102,3 +102,27 @@ async fn a_filtered_publication_follows_the_config_with_few_rights() {
         "a\nb"
     );
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn validation_reports_a_server_that_hangs() {
+    let server = PostgreSql::start();
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = silent.local_addr().unwrap().port().to_string();
+    let at_login = Task::new(&server, &[("database.port", &port)]);
+    let at_query = Task::new(&server, &[]);
+    let mut locker = connect(&server).await;
+    locker
+        .query("BEGIN; ALTER VIEW pg_replication_slots SET (security_barrier)")
+        .await
+        .unwrap();
+    let both = async { tokio::join!(problems(&at_login), problems(&at_query)) };
+    // The runtime's limit.
+    let found = tokio::time::timeout(Duration::from_secs(20), both).await;
+    for found in <[String; 2]>::from(found.unwrap()) {
+        assert!(
+            found.starts_with("database.hostname: the server hasn't answered"),
+            "{found}"
+        );
+    }
+}

@@ -78,3 +78,13 @@ async fn a_wrong_password_is_refused_but_not_a_server_that_is_down() {
     server.kill();
     assert!(PostgresSink::validate(&wrong, &sandbox).await.is_empty());
 }
+
+#[tokio::test]
+async fn validation_doesnt_wait_for_a_server_that_hangs() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let sandbox = Arc::<Reports>::default().context().sandbox;
+    let settings = settings(silent.local_addr().unwrap().port(), "");
+    let validation = PostgresSink::validate(&settings, &sandbox);
+    let errors = tokio::time::timeout(std::time::Duration::from_secs(15), validation).await;
+    assert!(errors.unwrap().is_empty());
+}
