@@ -321,13 +321,18 @@ impl Cursor {
     /// Whether a row that is deleted is in the topic, given how it compares with the cursor.
     pub fn covers_removal(&mut self, ordering: Ordering) -> bool {
         let is_counted = ordering.is_eq() && self.count > 0;
-        self.count -= u64::from(is_counted);
+        // Rust 1.95 may miscompile a comparison that is both cast to a number and branched on (rust-lang/rust#158206).
+        if is_counted {
+            self.count -= 1;
+        }
         ordering.is_lt() || is_counted
     }
 
     /// Whether a row that is inserted belongs in the topic already, given how it compares with the cursor.
     pub fn covers_addition(&mut self, ordering: Ordering) -> bool {
-        self.count += u64::from(ordering.is_eq());
+        if ordering.is_eq() {
+            self.count += 1;
+        }
         ordering.is_le()
     }
 }
