@@ -131,7 +131,10 @@ impl Parser<'_> {
 
     fn skip(&mut self, byte: u8) -> bool {
         let is_next = self.peek() == Some(byte);
-        self.position += usize::from(is_next);
+        // Rust 1.95 miscompiles `+= usize::from(is_next)` (rust-lang/rust#158206).
+        if is_next {
+            self.position += 1;
+        }
         is_next
     }
 

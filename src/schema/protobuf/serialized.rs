@@ -40,7 +40,9 @@ fn remove_imports(file: &mut DynamicMessage, missing: &[String]) {
     imports.retain(|import| {
         let is_known = !missing.contains(import.as_str().unwrap_or_default());
         new_places.push(is_known.then_some(Value::I32(kept)));
-        kept += i32::from(is_known);
+        if is_known {
+            kept += 1;
+        }
         is_known
     });
     file.set_field_by_name("dependency", Value::List(imports));
