@@ -1,7 +1,8 @@
 //! Recognises a file that is replaced by a longer version of itself, as editors, `rsync` and `cp` do it.
 //!
 //! The new file then begins with all of the old one. But so does a new log after one that had only its banner. Therefore a
-//! small file counts as replaced only if nothing suggests a rotation, and the new one has taken its place at once.
+//! small file counts as replaced only if nothing suggests a rotation, and the new one has taken its place at once. Or it was
+//! restored from a backup, with its size and modification time.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use super::candidate::Candidate;
 use super::copies::UNMISTAKABLE_BYTES;
 use super::identify::Series;
 use super::problems::Postponed;
-use super::{CursorId, Followed, State, Tail};
+use super::{CursorId, Followed, Loss, State, Tail};
 use crate::logs::content::{Content, Mark};
 use crate::logs::names;
 
@@ -67,7 +68,11 @@ impl Tail {
         let is_unrotated = is_alone
             && file.cursor.path.trim_end_matches('~') == candidate.path.trim_end_matches('~')
             && names::uncompressed(&candidate.path) == names::uncompressed(&candidate.origin);
-        let bytes_min = match is_unrotated && file.absences <= ABSENCES_MAX {
+        let is_restored = file.cursor.path == candidate.path
+            && (file.cursor.size, file.cursor.modified)
+                == (candidate.stat.size, candidate.stat.modified)
+            && file.state == State::Lost(Loss::RemovedWhileStopped);
+        let bytes_min = match is_restored || (is_unrotated && file.absences <= ABSENCES_MAX) {
             true => 1,
             false => UNMISTAKABLE_BYTES,
         };

@@ -117,3 +117,19 @@ fn a_new_file_that_begins_like_its_predecessor_is_read_whole() {
         assert_eq!(lines, ["banner", "new"], "{index}");
     }
 }
+
+#[test]
+fn a_small_file_that_was_restored_while_the_task_was_down_is_not_read_again() {
+    let home = Home::new();
+    home.write("a.log", "one\n");
+    let mut run = Run::new(&home, &[]);
+    assert_eq!(run.read(), ["one"]);
+    run.restart();
+    let modified = home.path("a.log").metadata().unwrap().modified().unwrap();
+    home.write("backup", "one\n");
+    home.set_modified("backup", modified);
+    home.rename("backup", "a.log");
+    assert_eq!(run.read(), NOTHING);
+    home.append("a.log", "two\n");
+    assert_eq!(run.read(), ["two"]);
+}
