@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use klamm::client::ProducerRecord;
 use klamm_harness::connect::{append, start_java_worker, start_node};
 use klamm_harness::{eventually, Connect};
 use serde_json::json;
@@ -53,6 +54,41 @@ fn only_a_stopped_connector_is_taken_over_and_only_at_its_position() {
     assert!(stderr(&new, &import("sink")).contains("has other offsets in this cluster"));
     assert_eq!(
         new.ok("GET", "/connectors", &json!(null)),
+        json!(["source"])
+    );
+}
+
+#[test]
+fn mirrored_topics_neither_prove_that_the_workers_are_down_nor_give_a_sink_its_position() {
+    let node = start_node(&[]);
+    let connect = Connect::of(&node);
+    connect.create_topic("offsets", 1);
+    let mut create = connect.klamm(&["topic", "create", "configs"]);
+    create.args(["--config", "klamm.mirror.source=kafka/configs"]);
+    create.args(["--config", "klamm.mirror.cut.over=true"]);
+    assert!(create.status().unwrap().success());
+    let source = json!({"connector.class": "FileStreamSource", "file": "in", "topic": "t"});
+    let sink = json!({"connector.class": "FileStreamSink", "file": "out", "topics": "t"});
+    for (key, config) in [("connector-source", source), ("connector-sink", sink)] {
+        let value = json!({"properties": config}).to_string();
+        connect.produce_records([ProducerRecord::to("configs")
+            .key(key.as_bytes())
+            .value(value.as_bytes())]);
+    }
+    let worker_config = tempfile::NamedTempFile::new().unwrap();
+    let worker_config = worker_config.path().to_str().unwrap();
+    append(
+        worker_config,
+        "group.id=workers\nconfig.storage.topic=configs\noffset.storage.topic=offsets",
+    );
+    let import = |name| ["import", name, "--worker-config", worker_config];
+    let import_from_down = |name| [&import(name)[..], &["--workers-down"]].concat();
+
+    assert!(stderr(&connect, &import("source")).contains("may still run"));
+    stdout(&connect, &import_from_down("source"));
+    assert!(stderr(&connect, &import_from_down("sink")).contains("has no offsets in this cluster"));
+    assert_eq!(
+        connect.ok("GET", "/connectors", &json!(null)),
         json!(["source"])
     );
 }

@@ -21,13 +21,16 @@ const CONVERTERS: [&str; 3] = ["key.converter", "value.converter", "header.conve
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The connector's name
-    name: String,
+    pub name: String,
     /// The workers' .properties file, which names their default converters and their topics
     #[arg(long, value_name = "FILE")]
     worker_config: PathBuf,
     /// Address of a worker's REST API
     #[arg(long, value_name = "URL")]
     from: Option<String>,
+    /// Confirm that all workers are shut down, if their topics were mirrored and the connector wasn't stopped
+    #[arg(long, conflicts_with = "from")]
+    pub workers_down: bool,
     #[command(flatten)]
     overrides: Overrides,
     /// Only check the config, and print the offsets
@@ -54,7 +57,7 @@ pub async fn run(args: &Args) -> Result<(), CliError> {
     })?;
     let mut exported = match &args.from {
         Some(address) => ask_worker(address, &args.name).await?,
-        None => java_topics::export(&args.bootstrap.connect().await?, &worker, &args.name).await?,
+        None => java_topics::export(&args.bootstrap.connect().await?, &worker, args).await?,
     };
     inherit_converters(&mut exported.config, &worker);
     exported.config.remove("offsets.storage.topic");
@@ -130,7 +133,12 @@ async fn take_position(
     exported: &Exported,
 ) -> Result<(), CliError> {
     let Some(wanted) = &exported.offsets else {
-        return Ok(());
+        let has_offsets = !client.offsets(name).await?.offsets.is_empty();
+        return has_offsets.then_some(()).ok_or_else(|| {
+            CliError::failed(format!(
+                "the consumer group of connector {name} has no offsets in this cluster; copy it with `klamm mirror`, or start from the beginning with `klamm connect apply`"
+            ))
+        });
     };
     if exported.is_sink {
         // Offsets of another cluster would skip or repeat records, so they are only compared.

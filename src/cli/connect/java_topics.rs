@@ -9,12 +9,13 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use klamm_client::{Client, ConsumerConfig, StartAt};
+use klamm_client::{Client, ConsumerConfig, Resource, StartAt};
+use klamm_model::MIRROR_SOURCE_CONFIG;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use serde_json::Value;
 
 use super::client::{Config, Offsets, PartitionOffset};
-use super::import::Exported;
+use super::import::{Args, Exported};
 use crate::error::CliError;
 
 /// How long reading may make no progress. A dead worker's transaction is aborted after a minute.
@@ -23,7 +24,8 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(75);
 /// The latest value of each key.
 type Table = BTreeMap<Vec<u8>, Value>;
 
-pub async fn export(client: &Client, worker: &Config, name: &str) -> Result<Exported, CliError> {
+pub async fn export(client: &Client, worker: &Config, args: &Args) -> Result<Exported, CliError> {
+    let name = &args.name;
     let setting = |key| {
         let missing = || {
             CliError::failed(format!(
@@ -49,6 +51,11 @@ pub async fn export(client: &Client, worker: &Config, name: &str) -> Result<Expo
             "connector {name} still runs on the workers of group {group}; stop it there, or shut them down"
         )));
     }
+    if !is_stopped && !args.workers_down && is_mirrored(client, config_topic).await? {
+        return Err(CliError::failed(format!(
+            "connector {name} may still run on the cluster from which topic {config_topic} was mirrored; stop it there, or shut down the workers and add --workers-down"
+        )));
+    }
 
     let is_sink = ["topics", "topics.regex"]
         .iter()
@@ -66,6 +73,20 @@ pub async fn export(client: &Client, worker: &Config, name: &str) -> Result<Expo
         offsets,
         is_sink,
     })
+}
+
+/// Also after the cut-over, which doesn't move the workers.
+async fn is_mirrored(client: &Client, topic: &str) -> Result<bool, CliError> {
+    let configs = client
+        .admin()
+        .describe_configs(&Resource::Topic(topic.into()))
+        .await?;
+    let source = configs
+        .into_iter()
+        .find(|it| it.name == MIRROR_SOURCE_CONFIG);
+    Ok(source
+        .and_then(|it| it.value)
+        .is_some_and(|it| !it.is_empty()))
 }
 
 fn value_of<'a>(config: &'a Config, key: &str) -> Option<&'a str> {
