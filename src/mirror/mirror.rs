@@ -80,7 +80,8 @@ impl Mirror {
     /// Compares the clusters, and changes nothing.
     pub async fn status(&self) -> Result<Report, Error> {
         let mut report = Report::default();
-        let survey = self.survey().await?;
+        let mut survey = self.survey().await?;
+        survey.check_unmarked(&self.target).await;
         self.measure(&survey, &mut report).await;
         let mut late_writes = LateWrites::default();
         let not_compared = late_writes
@@ -185,6 +186,11 @@ impl Mirror {
                 "topics",
                 "none that the source shows to this user is selected",
             );
+        } else {
+            let names = survey.topics.keys().map(|name| &**name);
+            for pattern in self.settings.topics.unused_patterns(names) {
+                report.note("topics", format_args!("`{pattern}` selects none"));
+            }
         }
         let copies_schemas =
             self.settings.registries.is_some() || survey.topics.contains_key(SCHEMAS_TOPIC);

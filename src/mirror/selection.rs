@@ -1,5 +1,7 @@
 //! Chooses topics or groups by their names.
 
+use std::collections::HashSet;
+
 use regex::RegexSet;
 
 use crate::Error;
@@ -7,6 +9,8 @@ use crate::Error;
 /// The names that match one of some regular expressions as a whole, and none of some others.
 #[derive(Clone, Debug)]
 pub struct Selection {
+    /// The patterns of `included`, as they were given.
+    patterns: Vec<String>,
     included: RegexSet,
     excluded: RegexSet,
 }
@@ -15,6 +19,7 @@ impl Selection {
     /// Fails if a pattern isn't a regular expression.
     pub fn new(included: &[String], excluded: &[String]) -> Result<Selection, Error> {
         Ok(Selection {
+            patterns: included.to_vec(),
             included: compile(included)?,
             excluded: compile(excluded)?,
         })
@@ -22,6 +27,13 @@ impl Selection {
 
     pub(crate) fn has(&self, name: &str) -> bool {
         self.included.is_match(name) && !self.excluded.is_match(name)
+    }
+
+    /// The patterns that include none of these names, and so may be mistyped.
+    pub(crate) fn unused_patterns<'a>(&self, names: impl Iterator<Item = &'a str>) -> Vec<&str> {
+        let used: HashSet<usize> = names.flat_map(|name| self.included.matches(name)).collect();
+        let unused = (0..self.patterns.len()).filter(|index| !used.contains(index));
+        unused.map(|index| self.patterns[index].trim()).collect()
     }
 }
 

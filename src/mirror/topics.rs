@@ -229,27 +229,41 @@ impl Survey {
         )
     }
 
+    /// Marks the topics as failed that can't be adopted, without changing the target.
+    pub async fn check_unmarked(&mut self, target: &Cluster) {
+        for (name, standing) in &mut self.topics {
+            if let Standing::Unmarked(_) = standing {
+                if let Err(error) = require_empty(target, name).await {
+                    *standing = Standing::Failed(error.to_string());
+                }
+            }
+        }
+    }
+
     /// Turns an empty topic into the mirror. If a client writes to it meanwhile, the comparison finds that.
     async fn adopt(&self, target: &Cluster, source: &Topic) -> Result<(), Error> {
         let name = &source.metadata.name;
-        let ends = target
-            .client
-            .admin()
-            .list_offsets(name, LATEST_TIMESTAMP)
-            .await;
-        let ends = ends.map_err(|error| target.failed(error))?;
-        if ends.iter().any(|(_, end)| *end > Offset::ZERO) {
-            let reason =
-                "the target has a topic of this name that isn't empty. Delete it there, or exclude it";
-            return Err(Error::Failed(reason.into()));
-        }
+        let partitions = require_empty(target, name).await?;
         let marker = mirror_source(&self.source_cluster_id, source.metadata.id);
         set_config(target, name, MIRROR_SOURCE_CONFIG, marker).await?;
-        match ends.len() < source.partition_count() {
+        match partitions < source.partition_count() {
             true => add_partitions(target, source).await,
             false => Ok(()),
         }
     }
+}
+
+/// Returns the topic's number of partitions.
+async fn require_empty(target: &Cluster, topic: &str) -> Result<usize, Error> {
+    let admin = target.client.admin();
+    let ends = admin.list_offsets(topic, LATEST_TIMESTAMP).await;
+    let ends = ends.map_err(|error| target.failed(error))?;
+    if ends.iter().any(|(_, end)| *end > Offset::ZERO) {
+        let reason =
+            "the target has a topic of this name that isn't empty. Delete it there, or exclude it";
+        return Err(Error::Failed(reason.into()));
+    }
+    Ok(ends.len())
 }
 
 async fn add_partitions(target: &Cluster, source: &Topic) -> Result<(), Error> {

@@ -5,6 +5,7 @@ use std::net::TcpStream;
 
 use klamm::client::{ClientConfig, Security};
 use klamm::model::{Acl, AclFilter, Operation, Principal, Resource};
+use klamm_harness::binary;
 use klamm_harness::node::free_address;
 use klamm_harness::security::Certificates;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
@@ -287,5 +288,21 @@ fn the_old_message_formats_of_the_unit_test_are_javas() {
         expected,
         "{}",
         text(&output.stderr)
+    );
+}
+
+#[test]
+#[ignore = "needs Apache Kafka"]
+fn clients_switch_over_in_the_example() {
+    let mut example = Command::new("examples/mirror/run");
+    let output = example
+        .arg("--faults")
+        .env("KLAMM", binary::path())
+        .output()
+        .unwrap();
+    let (said, errors) = (text(&output.stdout), text(&output.stderr));
+    assert!(
+        output.status.success() && said.contains("ok: the consumer got each"),
+        "{said}{errors}"
     );
 }

@@ -43,6 +43,11 @@ async fn new_topics_partitions_and_configs_follow_and_a_recreated_topic_is_refus
     at_target.create_topic("shop-empty", 1, &[]);
     at_target.create_topic("shop-taken", 1, &[]);
     at_target.append("shop-taken", &["its own"]);
+    let (_, status) = pair.mirror("shop-.*,typo").output(&["status"]);
+    assert!(
+        status.contains("isn't empty") && status.contains("`typo` selects none"),
+        "{status}"
+    );
     let running = pair
         .mirror("shop-.*")
         .with(&["--exclude-topics", ".*-tmp"])
