@@ -1,11 +1,12 @@
 //! Webhooks into a topic, and records out as requests.
 
+use std::collections::HashSet;
 use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 
-use klamm_harness::connect::STRING_CONVERTER;
+use klamm_harness::connect::{start_node, STRING_CONVERTER};
 use klamm_harness::node::{free_address, Node};
-use klamm_harness::Connect;
+use klamm_harness::{eventually, Connect};
 use serde_json::{json, Value};
 
 const JSON_CONVERTER: &str = "org.apache.kafka.connect.json.JsonConverter";
@@ -27,6 +28,18 @@ fn start_source(connect: &Connect, name: &str) -> String {
     });
     connect.start(name, &config);
     address
+}
+
+fn sink(topic: &str, address: &str) -> Value {
+    json!({
+        "connector.class": "io.confluent.connect.http.HttpSinkConnector",
+        "topics": topic,
+        "http.api.url": format!("http://{address}/"),
+        "http.request.timeout.ms": 600_000,
+        "retry.backoff.ms": 100,
+        "key.converter": STRING_CONVERTER,
+        "value.converter": STRING_CONVERTER,
+    })
 }
 
 fn post(address: &str, body: &Value) -> String {
@@ -93,4 +106,74 @@ fn the_sink_delivers_in_order_and_a_refused_record_becomes_a_dead_letter() {
     );
     assert!(stored[1].key.as_ref().unwrap().starts_with(b"orders:0:2:"));
     assert_eq!(connect.await_texts("refused", 1), ["no JSON"]);
+}
+
+#[test]
+fn the_sink_loses_nothing_when_its_node_or_its_target_is_killed() {
+    const COUNT: usize = 100;
+    let mut nodes = [start_node(&[]), start_node(&[])];
+    let [sender, target] = nodes.each_ref().map(Connect::of);
+    let address = start_source(&target, "received");
+    sender.create_topic("orders", 1);
+    sender.start("out", &sink("orders", &address));
+    let order = |id| json!({"id": id}).to_string();
+
+    for (round, victim) in nodes.iter_mut().enumerate() {
+        let (first, end) = (round * COUNT, (round + 1) * COUNT);
+        let await_order = |id| {
+            target.read_until("received", |all| {
+                all.iter().any(|it| it.text() == order(id))
+            })
+        };
+        sender.produce("orders", (first..end).map(order));
+        await_order(first);
+        victim.kill_and_restart();
+
+        // A request that is repeated has the same idempotency key.
+        let (received, mut keys) = (await_order(end - 1), HashSet::new());
+        let distinct = received.iter().filter(|it| keys.insert(&it.key));
+        assert_eq!(
+            Vec::from_iter(distinct.map(|it| it.text())),
+            Vec::from_iter((0..end).map(order))
+        );
+    }
+}
+
+#[test]
+fn a_target_that_hangs_holds_up_only_its_own_sink_which_stops_fetching() {
+    const MIB: usize = 1024 * 1024;
+    let node = start_node(&[]);
+    let connect = Connect::of(&node);
+    connect.create_topic("backlog", 1);
+    connect.produce("backlog", std::iter::repeat_n(&vec![b'x'; MIB / 2], 200));
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    silent.set_nonblocking(true).unwrap();
+    connect.start(
+        "stuck",
+        &sink("backlog", &silent.local_addr().unwrap().to_string()),
+    );
+    let mut unanswered = None;
+    eventually("the sink has connected", || {
+        unanswered = silent.accept().ok();
+        unanswered.is_some()
+    });
+
+    connect.create_topic("orders", 1);
+    connect.start("out", &sink("orders", &start_source(&connect, "received")));
+    connect.produce("orders", [r#"{"id":1}"#]);
+    assert_eq!(connect.await_texts("received", 1), [r#"{"id":1}"#]);
+
+    let (_, metrics) = klamm_harness::http::request(node.http, "GET", "/metrics", "").unwrap();
+    let name = r#"kafka_server_brokertopicmetrics_bytesout_total{topic="backlog"} "#;
+    let fetched = metrics.lines().find_map(|line| line.strip_prefix(name));
+    let fetched: usize = fetched.unwrap().parse().unwrap();
+    assert!((1..=16 * MIB).contains(&fetched), "{fetched}");
+    connect.ok("DELETE", "/connectors/stuck", &Value::Null);
+    eventually("the task has ended", || {
+        let tasks = connect
+            .klamm(&["actors", "--kind", "connector_task"])
+            .output()
+            .unwrap();
+        tasks.status.success() && !String::from_utf8_lossy(&tasks.stdout).contains("stuck")
+    });
 }
