@@ -126,7 +126,10 @@ pub async fn run(command: Command) -> Result<(), CliError> {
                 .client()?
                 .act(Method::DELETE, &args.name, &[], "")
                 .await?;
-            print(&format!("deleted connector {}", args.name))
+            print(&format!(
+                "deleted connector {}; a new one of this name would continue at its offsets",
+                args.name
+            ))
         }
         Command::Offsets(args) => offsets::run(&args).await,
         Command::Plugins(args) => plugins(&args).await,

@@ -47,12 +47,20 @@ pub struct Definition {
 impl Definition {
     /// `-` is stdin.
     pub fn read(file: &Path) -> Result<Definition, CliError> {
-        let failed = |reason| CliError::failed(format!("{}: {reason}", file.display()));
+        let failed = |reason: String| CliError::failed(format!("{}: {reason}", file.display()));
+        if file
+            .extension()
+            .is_some_and(|it| it == "yaml" || it == "yml")
+        {
+            return Err(failed(
+                "YAML isn't supported; use JSON or Java's properties".into(),
+            ));
+        }
         Definition::parse(&read_input(file)?).map_err(failed)
     }
 
     fn parse(text: &str) -> Result<Definition, String> {
-        if !text.trim_start().starts_with(['{', '[']) {
+        if !text.trim_start().starts_with(['{', '[', '/']) {
             return Ok(Definition {
                 config: parse_properties(text)?,
                 initial_state: None,
@@ -151,6 +159,7 @@ mod tests {
             ("{\n\"name\": \"a\",}", "line 2"),
             (r#"{"topics": ["a", "b"]}"#, "topics must be a string"),
             (r#"{"name": "a", "config": {"name": "b"}}"#, "differs"),
+            ("// A comment.\n{}", "invalid JSON"),
             ("[]", "one JSON object"),
         ] {
             let error = Definition::parse(text).unwrap_err();

@@ -55,6 +55,12 @@ impl Directories {
     }
 
     pub(super) fn locate(&self, path: &Path, access: Access) -> Result<Place> {
+        if path.starts_with("~") {
+            return Err(Error::fatal(format!(
+                "{}: ~ isn't expanded; write the full path",
+                path.display()
+            )));
+        }
         let resolved = Directories::resolve(&self.home.join(path));
         let Some((root, relative)) = self.split(&resolved, access) else {
             return Err(outside(path, access));

@@ -1,12 +1,16 @@
 //! [`Plugins`]: finds the owner of each key of a config, and lets it check its keys.
 
 use klamm_connect::{Config, ConfigError, Connector, Direction, Key, Plugin, Settings, Usage};
+use klamm_model::TopicName;
 use klamm_transforms::Chain;
 
 use super::keys::{CLASS, COMMON, NAME, SINK, SOURCE};
 use super::{
     converters, ConnectorConfig, ConverterConfigs, ErrorPolicy, Role, SinkConfig, SourceConfig,
 };
+
+/// The key in which most sources name their topic.
+const TOPIC: &str = "topic";
 
 /// The connectors of a node, and its default converters.
 pub struct Plugins {
@@ -78,6 +82,16 @@ impl Plugins {
         else {
             return Err(errors);
         };
+        // A transform may route the records elsewhere.
+        if matches!(role, Role::Source(_)) && parts.transforms.is_empty() {
+            if let Some(Err(error)) = parts
+                .own
+                .get(TOPIC)
+                .map(|it| it.trim().parse::<TopicName>())
+            {
+                return Err(vec![ConfigError::new(TOPIC, error)]);
+            }
+        }
         let tasks_max = common.integer("tasks.max");
         let (tasks, client_id) = match &role {
             Role::Source(source) => (

@@ -8,14 +8,14 @@ use serde_json::value::RawValue;
 
 use super::bad_request;
 use crate::state::Target;
+use klamm_config::text_file;
 use klamm_connect::Config;
 use klamm_web::HttpError;
 
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
-
 pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, HttpError> {
-    let parsed = serde_json::from_slice(body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body));
-    parsed.map_err(|error| bad_request(format!("The body isn't valid: {error}")))
+    let invalid = |reason| bad_request(format!("The body isn't valid: {reason}"));
+    let text = text_file::read_from(body).map_err(invalid)?;
+    serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))
 }
 
 /// The body of `POST /connectors`.

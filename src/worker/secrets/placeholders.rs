@@ -9,7 +9,7 @@
 //! Other text in `${…}` stays as it is, since connectors have templates of their own. Unlike in Kafka, a value that
 //! doesn't exist is an error.
 
-use std::io::{self, Read};
+use std::io::Read;
 use std::path::Path;
 
 use klamm_config::properties;
@@ -102,13 +102,14 @@ impl Providers {
             Placeholder::Directory { path: "", .. } => {
                 Err("the placeholder must be ${directory:PATH:NAME}".into())
             }
-            Placeholder::File { path, key } => {
-                properties::parse(self.read(Path::new(path))?.as_bytes())
-                    .map_err(|reason| format!("{path}: {reason}"))?
-                    .remove(key)
-                    .ok_or_else(|| format!("{path} has no key {key}"))
+            Placeholder::File { path, key } => properties::parse(&self.read(Path::new(path))?)
+                .map_err(|reason| format!("{path}: {reason}"))?
+                .remove(key)
+                .ok_or_else(|| format!("{path} has no key {key}")),
+            Placeholder::Directory { path, name } => {
+                String::from_utf8(self.read(&Path::new(path).join(name))?)
+                    .map_err(|_| format!("{path}/{name} isn't UTF-8"))
             }
-            Placeholder::Directory { path, name } => self.read(&Path::new(path).join(name)),
             Placeholder::Variable(name) => self.variable(name),
         }
     }
@@ -126,24 +127,25 @@ impl Providers {
         std::env::var(name).map_err(|_| format!("the variable {name} isn't set, or isn't UTF-8"))
     }
 
-    fn read(&self, path: &Path) -> Result<String, String> {
+    fn read(&self, path: &Path) -> Result<Vec<u8>, String> {
         let shown = path.display();
         let place = self.files.locate(path, Access::Read).map_err(|error| match error.kind() {
             ErrorKind::Fatal => format!("{shown} isn't in a directory for secrets; see connect.secret_directories in the node's config"),
             _ => error.to_string(),
         })?;
-        let text = place
+        let mut bytes = Vec::new();
+        let size = place
             .open()
-            .and_then(|file| io::read_to_string(file.take(FILE_BYTES_MAX as u64 + 1)));
+            .and_then(|file| file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes));
         let home = match path.is_relative() {
             true => " in the data directory's secrets/",
             false => "",
         };
-        match text.map_err(|error| format!("can't read {shown}{home}: {error}"))? {
-            text if text.len() > FILE_BYTES_MAX => {
+        match size.map_err(|error| format!("can't read {shown}{home}: {error}"))? {
+            size if size > FILE_BYTES_MAX => {
                 Err(format!("{shown} is larger than {FILE_BYTES_MAX} bytes"))
             }
-            text => Ok(text),
+            _ => Ok(bytes),
         }
     }
 }
