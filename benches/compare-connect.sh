@@ -21,6 +21,7 @@ rows_per_transaction=1000
 latency_seconds=$(scaled 20)
 # The first repetition of each load only warms the JVM up.
 repetitions=3
+p99_repetitions=5
 # As in Kafka's connect-distributed.sh.
 worker_heap=(-Xms256M -Xmx2G)
 load_seconds_max=300
@@ -147,19 +148,26 @@ files() {
     "$klamm" connect delete file >&2
 }
 
-# The p99 of a producer of another topic, without and with a file that is being read as fast as possible.
+# The p99 of a producer of another topic, without and with a connector that has a backlog.
 neighbour() {
-    local idle busy goal
-    for _ in $(seq $repetitions); do
-        idle=$(p99)
+    local idle busy goal began from rate
+    for _ in $(seq $p99_repetitions); do
         goal=$(($(end_offset lines) + lines))
+        # The producer must not wait for this script's own writes.
+        "$klamm" connect pause file >&2
         append "$work/lines" log
+        sync
+        idle=$(p99)
+        "$klamm" connect resume file >&2
+        began=$(now_ms) from=$(end_offset lines)
         busy=$(p99)
+        rate=$((($(end_offset lines) - from) * 1000 / ($(now_ms) - began)))
         if reaches lines $goal; then
             say 'the connector was done before the producer, so that figure is left out'
         else
             row "another producer's p99, connector idle, ms" "$idle"
             row "another producer's p99, connector busy, ms" "$busy"
+            row 'the busy connector meanwhile: records/s' $rate
         fi
         wait_until $load_seconds_max "${brokers[0]}" /dev/null reaches lines $goal
         forget_data
@@ -167,7 +175,7 @@ neighbour() {
 }
 
 p99() {
-    "$klamm" perf latency --records 1000 --rate 1000 --output json | awk '/"p99_us":/ { print $2 / 1000; exit }'
+    "$klamm" perf latency --records "$(scaled 5000)" --rate 1000 --output json | awk '/"p99_us":/ { print $2 / 1000; exit }'
 }
 
 sql() {

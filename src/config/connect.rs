@@ -4,8 +4,11 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::checks::require;
+use super::checks::{key, require};
 use super::{Config, ConfigError};
+
+/// A slower source would keep its transactions open for too long.
+const PACED_BYTES_PER_SECOND_MIN: u64 = 1024 * 1024;
 
 section! {
     /// `[connect]`: connectors, and Kafka Connect's REST API on the HTTP listener.
@@ -29,6 +32,8 @@ section! {
         secret_variables: List = List::default(),
         /// The converters of connectors that name none, and their keys, each as `KEY=VALUE`.
         defaults: List = List::default(),
+        /// How fast a source or a file sink may write while other topics of its node are being written. 0 sets no limit.
+        paced_bytes_per_second: u64 = 16 * 1024 * 1024,
     }
 }
 
@@ -83,6 +88,10 @@ impl Config {
 }
 
 pub(super) fn validate(connect: &Connect) -> Result<(), ConfigError> {
+    key!(connect.paced_bytes_per_second).require(
+        |rate| rate == 0 || rate >= PACED_BYTES_PER_SECOND_MIN,
+        format!("must be 0 or at least {PACED_BYTES_PER_SECOND_MIN}"),
+    )?;
     let has_values = connect.default_entries().count() == connect.defaults.0.len();
     require(
         has_values,

@@ -1,7 +1,6 @@
 //! [`Job`]: a future on a thread of its own.
 //!
-//! The code of connectors may block on a file or compute for long. So it never runs on the threads of partitions, and
-//! yields the CPU to them.
+//! The code of connectors may block on a file or compute for long. So it never runs on the threads of partitions.
 
 use std::io;
 
@@ -80,9 +79,6 @@ fn spawn(
 }
 
 fn run(work: Work<()>, aborted: &CancellationToken) -> io::Result<()> {
-    if let Err(error) = platform().lower_thread_priority() {
-        log::debug!("can't lower the priority of a connector's thread: {error}");
-    }
     let mut runtime = Builder::new_current_thread();
     let runtime = runtime
         .enable_all()
@@ -97,6 +93,13 @@ fn run(work: Work<()>, aborted: &CancellationToken) -> io::Result<()> {
     });
     runtime.shutdown_background();
     Ok(())
+}
+
+/// Makes the calling job yield the CPU to the partitions. That can't be undone.
+pub fn lower_priority() {
+    if let Err(error) = platform().lower_thread_priority() {
+        log::debug!("can't lower the priority of a connector's thread: {error}");
+    }
 }
 
 fn not_started(error: io::Error) -> Error {

@@ -1,5 +1,6 @@
 //! [`Worker`]: what the REST API and the supervisors of one node share.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
@@ -20,6 +21,7 @@ pub struct NodeSettings {
     pub plugins: Plugins,
     providers: Providers,
     sandbox: Sandbox,
+    paced_bytes_per_second: Option<NonZeroU64>,
 }
 
 impl NodeSettings {
@@ -36,6 +38,7 @@ impl NodeSettings {
             plugins,
             providers,
             sandbox,
+            paced_bytes_per_second: NonZeroU64::new(config.connect.paced_bytes_per_second),
         })
     }
 }
@@ -60,6 +63,7 @@ impl Worker {
             host: Host {
                 broker: broker.clone(),
                 sandbox: settings.sandbox.clone(),
+                paced_bytes_per_second: settings.paced_bytes_per_second,
                 runtime: Handle::current(),
             },
             settings,

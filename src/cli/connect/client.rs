@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use klamm_model::Timestamp;
 use klamm_rest::{Endpoint, Method, Request, RestError};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,15 @@ pub struct State {
     pub worker_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trace: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<Warning>,
+}
+
+/// A recent warning of a task. Java's workers report none.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Warning {
+    pub timestamp: Timestamp,
+    pub message: String,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -71,7 +81,8 @@ impl ConnectClient {
     }
 
     pub async fn status(&self, name: &str) -> Result<Status, RestError> {
-        self.get(&["connectors", name, "status"], "").await
+        self.get(&["connectors", name, "status"], "warnings=true")
+            .await
     }
 
     pub async fn config(&self, name: &str) -> Result<Config, RestError> {

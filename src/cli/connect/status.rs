@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use klamm_model::plural;
+use klamm_model::{plural, Timestamp};
 use klamm_rest::RestError;
 
 use super::client::{ConnectClient, State, Status};
@@ -115,6 +115,9 @@ impl Status {
         let failed = self.tasks.iter().filter(|it| it.state == FAILED).count();
         match (self.tasks.len(), failed) {
             (0, _) => summary,
+            (_, 0) if self.tasks.iter().any(|it| it.state == "RESTARTING") => {
+                format!("{summary}, but a task is restarting")
+            }
             (tasks, 0) => format!("{summary}, with {}", plural(tasks, "task")),
             (1, _) => format!("{summary}, but its task has failed"),
             (tasks, 1) => format!("{summary}, but 1 of its {tasks} tasks has failed"),
@@ -147,6 +150,14 @@ impl Status {
             text.push(Text::from_iter(
                 trace.lines().map(|line| format!("  {}", line.trim())),
             ));
+        }
+        for (part, warning) in self
+            .parts()
+            .filter_map(|it| Some((it, it.warning.as_ref()?)))
+        {
+            let seconds = (Timestamp::now() - warning.timestamp).max(0) / 1000;
+            text.push_paragraph(format!("{} warned {seconds} s ago:", self.title(part)));
+            text.push(format!("  {}", warning.message));
         }
         text
     }

@@ -27,6 +27,8 @@ const KEYS: &[Key] = &[Key::string(
 
 /// How much is read at a time in search of the last line break.
 const SEARCH_BYTES: u64 = 64 * 1024;
+/// This much is synced without waiting for the next commit. A large sync would hold up the partitions on the same disk.
+const UNSYNCED_BYTES_MAX: usize = 64 * 1024;
 
 struct FileSink {
     path: String,
@@ -74,6 +76,9 @@ impl Sink for FileSink {
             }
             self.output.append(&self.lines).map_err(failed)?;
         }
+        if self.output.unsynced_bytes >= UNSYNCED_BYTES_MAX {
+            self.output.sync().map_err(failed)?;
+        }
         Ok(())
     }
 
@@ -96,7 +101,7 @@ struct Output {
     directory: Dir,
     /// `None` once the marker is removed, or has to stay.
     marker: Option<String>,
-    is_synced: bool,
+    unsynced_bytes: usize,
 }
 
 impl Output {
@@ -133,7 +138,7 @@ impl Output {
             place,
             file,
             marker: Some(marker),
-            is_synced: true,
+            unsynced_bytes: 0,
         })
     }
 
@@ -144,7 +149,7 @@ impl Output {
     }
 
     fn append(&mut self, lines: &[u8]) -> io::Result<()> {
-        self.is_synced = false;
+        self.unsynced_bytes += lines.len();
         locked(&self.file, || {
             (&self.file).write_all(lines).inspect_err(|_| {
                 if end_last_line(&self.file, true).is_err() {
@@ -155,9 +160,9 @@ impl Output {
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        if !self.is_synced {
+        if self.unsynced_bytes > 0 {
             self.file.sync_data().inspect_err(|_| self.marker = None)?;
-            self.is_synced = true;
+            self.unsynced_bytes = 0;
         }
         Ok(())
     }

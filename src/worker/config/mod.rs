@@ -112,6 +112,12 @@ fn duration_if_set(keys: &Settings, key: &str) -> Option<Duration> {
 }
 
 impl ConnectorConfig {
+    /// Whether its input can be read again later. Only then may its tasks be slowed down for the sake of other producers:
+    /// one that receives messages could lose them.
+    pub fn can_catch_up(&self) -> bool {
+        matches!(self.role, Role::Sink(_)) || self.connector.is_exactly_once
+    }
+
     /// Checks what needs the node or the other system. Rights are left to the tasks, since they may be granted
     /// later.
     pub async fn validate(&self, host: &Host, owner: &Owner) -> Vec<ConfigError> {

@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 use super::{internal_error, not_found};
 use crate::state::{Connector, State};
-use crate::thread::{Job, Work};
+use crate::thread::{lower_priority, Job, Work};
 use crate::Worker;
 use klamm_model::Operation::{Alter, DescribeConfigs, Write};
 use klamm_model::{Authorization, Caller, ErrorCode, Operation, Resource};
@@ -156,6 +156,7 @@ impl Call<'_> {
             let work: Work<T> = Box::new(|| {
                 Box::pin(async {
                     let _place = place;
+                    lower_priority();
                     work().await
                 })
             });

@@ -59,7 +59,7 @@ impl Call<'_> {
         let state = self.worker.store.current().await?;
         self.readable(&state, &id.connector)?;
         match state.task_status(id, &self.worker.membership()) {
-            Some(status) => ok(task_status((id.number, status))),
+            Some(status) => ok(self.task_status(id.number, status)),
             None => Err(not_found(format!("No status found for task {id}"))),
         }
     }
@@ -94,9 +94,20 @@ impl Call<'_> {
         json!({
             "name": name,
             "connector": state.connector_status(name, &cluster).map(status),
-            "tasks": Vec::from_iter(tasks.map(task_status)),
+            "tasks": Vec::from_iter(tasks.map(|(number, task)| self.task_status(number, task))),
             "type": state.connectors.get(name).map(|it| it.kind),
         })
+    }
+
+    /// The warning has to be asked for, since Kafka Connect's clients may refuse an unknown field.
+    fn task_status(&self, number: usize, mut task: Status) -> Value {
+        let warning = task.warning.take();
+        let mut shown = status(task);
+        shown["id"] = number.into();
+        if warning.is_some() && self.flag("warnings") == Some(true) {
+            shown["warning"] = json!(warning);
+        }
+        shown
     }
 }
 
@@ -109,11 +120,5 @@ fn status(status: Status) -> Value {
     if let Some(trace) = status.trace {
         shown["trace"] = (*trace).into();
     }
-    shown
-}
-
-fn task_status((number, task): (usize, Status)) -> Value {
-    let mut shown = status(task);
-    shown["id"] = number.into();
     shown
 }

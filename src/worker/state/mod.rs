@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::task::Owner;
 use klamm_connect::Config;
-use klamm_model::{BrokerId, Incarnation};
+use klamm_model::{BrokerId, Incarnation, Timestamp};
 
 pub use changes::{Definition, Pin};
 pub use placement::{Membership, Order, Report, Reports};
@@ -121,6 +121,15 @@ pub struct Task {
     state: Activity,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     trace: Option<Arc<str>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    warning: Option<Warning>,
+}
+
+/// A problem that didn't make a task fail, such as a missing file or a skipped record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Warning {
+    pub timestamp: Timestamp,
+    pub message: Arc<str>,
 }
 
 /// The state of a connector or a task, by Kafka Connect's names.
@@ -166,6 +175,6 @@ impl Connector {
 impl Task {
     /// Makes its node start it again. It shows this state until then.
     fn renew(&mut self, run: u64, state: Activity) {
-        (self.run, self.state, self.trace) = (run, state, None);
+        (self.run, self.state, self.trace, self.warning) = (run, state, None, None);
     }
 }

@@ -10,7 +10,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::{Activity, Connector, State, Target, Task, TaskId, Worker};
+use super::{Activity, Connector, State, Target, Task, TaskId, Warning, Worker};
 use crate::limits::TOPICS_MAX;
 use klamm_model::{BrokerId, Incarnation};
 
@@ -54,6 +54,8 @@ pub type Reports = HashMap<TaskId, Report>;
 pub struct Report {
     /// The run, its state, and the cause of its last failure. `None` until there is something to say.
     pub status: Option<(u64, Activity, Option<Arc<str>>)>,
+    /// A recent warning, and the run that it is from.
+    pub warning: Option<(u64, Warning)>,
     /// Topics that it has used and that the state may lack.
     pub new_topics: BTreeSet<String>,
 }
@@ -150,6 +152,8 @@ impl State {
             return;
         };
         (task.state, task.trace) = (state, trace);
+        let warning = report.warning.as_ref().filter(|(from, _)| *from == run);
+        task.warning = warning.map(|(_, warning)| warning.clone());
         for topic in &report.new_topics {
             if self.lacks_topic(&id.connector, topic) {
                 let topics = self.topics.entry(id.connector.clone()).or_default();
@@ -197,6 +201,7 @@ impl State {
                 run: self.next,
                 state: Activity::Unassigned,
                 trace: None,
+                warning: None,
             };
             self.tasks.insert(id, task);
         }

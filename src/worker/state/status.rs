@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Activity, Membership, State, Target, TaskId};
+use super::{Activity, Membership, State, Target, TaskId, Warning};
 use klamm_model::BrokerId;
 
 /// The state of a connector or a task.
@@ -12,6 +12,7 @@ pub struct Status {
     pub node: BrokerId,
     /// The cause of the last failure.
     pub trace: Option<Arc<str>>,
+    pub warning: Option<Warning>,
 }
 
 impl State {
@@ -33,6 +34,7 @@ impl State {
             state,
             node: node.unwrap_or_else(|| self.first_worker(cluster)),
             trace: None,
+            warning: None,
         })
     }
 
@@ -46,6 +48,7 @@ impl State {
             state: reported.map_or(Activity::Unassigned, |task| task.state),
             node,
             trace: reported.and_then(|task| task.trace.clone()),
+            warning: reported.and_then(|task| task.warning.clone()),
         })
     }
 

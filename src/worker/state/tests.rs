@@ -88,6 +88,7 @@ impl Cluster {
     fn obey(&mut self, node: BrokerId) -> bool {
         let cluster = self.membership(node);
         let report = |order: Order| Report {
+            warning: None,
             status: Some((
                 order.run,
                 if order.is_paused() {

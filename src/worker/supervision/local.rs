@@ -7,8 +7,12 @@ use tokio::sync::watch;
 
 use crate::limits::{TOPICS_MAX, TRACE_BYTES_MAX};
 use crate::lock;
-use crate::state::{Activity, Report, Reports, State, TaskId};
+use crate::state::{Activity, Report, Reports, State, TaskId, Warning};
 use klamm_actors::status::{values_in_words, Gauges};
+use klamm_model::Timestamp;
+
+/// The least time between two warnings in a task's status, since each is written to Connect's topic.
+const WARNING_INTERVAL_MS: i64 = 5_000;
 
 /// The tasks that exist on this node, including those that are paused, have failed or are stopping.
 #[derive(Default)]
@@ -90,6 +94,18 @@ impl LocalTask {
             *trace = None;
         }
         self.changes.send_replace(());
+    }
+
+    pub fn set_warning(&self, run: u64, message: &str) {
+        let (shown, timestamp) = (&mut lock(&self.report).warning, Timestamp::now());
+        let is_recent = |(from, warning): &(u64, Warning)| {
+            *from == run && (0..WARNING_INTERVAL_MS).contains(&(timestamp - warning.timestamp))
+        };
+        if !shown.as_ref().is_some_and(is_recent) {
+            let message = shortened(message).into();
+            *shown = Some((run, Warning { timestamp, message }));
+            self.changes.send_replace(());
+        }
     }
 
     pub fn add_topic(&self, topic: &str) {

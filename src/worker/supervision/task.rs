@@ -13,7 +13,7 @@ use super::Orders;
 use crate::secrets::Redactor;
 use crate::state::{Activity, Order, TaskId};
 use crate::task::{self, Observer, Task};
-use crate::thread::Job;
+use crate::thread::{lower_priority, Job};
 use crate::Worker;
 use klamm_actors::service::guarded;
 use klamm_actors::status::{ActorStatus, Kind, Registration};
@@ -214,6 +214,9 @@ impl Attempt {
     async fn run(self) -> Result<()> {
         let (worker, connector) = (self.worker.clone(), self.order.connector.clone());
         let (config, redactor) = worker.parse(&connector.config)?;
+        if config.can_catch_up() {
+            lower_priority();
+        }
         let observer = Arc::new(Progress {
             attempt: self,
             redactor,
@@ -278,12 +281,19 @@ impl Observer for Progress {
         }
     }
 
-    fn warn(&self, message: &str) {
-        log::warn!(
-            "task {}: {}",
-            self.attempt.id,
-            one_line(&self.redact(message))
-        );
+    fn warn(&self, message: &str, contents: Option<&str>) {
+        let Attempt {
+            id, order, local, ..
+        } = &self.attempt;
+        let message = one_line(&self.redact(message));
+        match contents {
+            Some(contents) => log::warn!(
+                "task {id}: {message} ({})",
+                one_line(&self.redact(contents))
+            ),
+            None => log::warn!("task {id}: {message}"),
+        }
+        local.set_warning(order.run, &message);
     }
 
     fn redact(&self, message: &str) -> String {

@@ -144,7 +144,7 @@ impl ErrorHandler {
     }
 
     pub fn warn(&self, message: impl Display) {
-        self.observer.warn(&message.to_string());
+        self.observer.warn(&message.to_string(), None);
     }
 
     /// Waits for the next attempt if the fault is temporary, and returns it otherwise. After `errors.retry.timeout` it
@@ -196,24 +196,21 @@ impl ErrorHandler {
         self.count("total_record_failures", 1);
         self.count("total_record_errors", 1);
         let message = format!("{record} {}: {}", fault.failure(), fault.error);
-        let logged = |message: &str| match self.policy.logs_contents {
-            true => format!("{message} ({})", contents()),
-            false => message.to_owned(),
+        let warn = |message: &str| {
+            let contents = self.policy.logs_contents.then(|| contents().to_string());
+            self.observer.warn(message, contents.as_deref());
         };
         if !self.policy.is_tolerant {
             if self.policy.logs_each {
-                self.warn(logged(&message));
+                warn(&message);
             }
             return Err(Error::fatal(format!(
-                "{message} (errors.tolerance=all would skip it)"
+                "{message} (if the config is right, errors.tolerance=all skips all such records)"
             )));
         }
         let skipped = self.count("total_records_skipped", 1);
         if self.policy.logs_each || self.is_log_due() {
-            self.warn(format_args!(
-                "{}; it is skipped ({skipped} so far)",
-                logged(&message)
-            ));
+            warn(&format!("{message}; it is skipped ({skipped} so far)"));
         }
         Ok(())
     }

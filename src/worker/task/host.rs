@@ -1,5 +1,7 @@
 //! [`Host`]: the node as its tasks see it.
 
+use std::collections::HashMap;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +14,7 @@ use klamm_client::{Client, ClientConfig};
 use klamm_connect::{async_trait, Error, Result, Sandbox};
 use klamm_converters::{Environment, LocalRegistry};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::Caller;
+use klamm_model::{Caller, TopicId};
 use klamm_services::Broker;
 
 use super::Owner;
@@ -29,6 +31,8 @@ pub struct Host {
     pub broker: Broker,
     /// The files and addresses that connectors may use.
     pub sandbox: Sandbox,
+    /// How fast a task may write to the disks while other producers are active.
+    pub paced_bytes_per_second: Option<NonZeroU64>,
     /// A runtime that lasts as long as the node. Whatever uses the node's client runs there, since the connections that it
     /// opens would otherwise end with the task's thread.
     pub runtime: Handle,
@@ -54,6 +58,22 @@ impl Host {
     pub async fn current_image(&self) -> Result<Arc<MetadataImage>> {
         let current = self.context().cluster.controller.current_image().await;
         current.map_err(Error::retriable)
+    }
+
+    /// For each topic that isn't internal, the sum of the high watermarks of its replicas on this node.
+    pub fn progress_of_topics(&self) -> HashMap<TopicId, i64> {
+        let (image, replicas) = (self.image(), self.context().replicas.partitions.current());
+        let ordinary = replicas
+            .topics()
+            .filter(|(name, _)| image.internal_topic(name.as_str()).is_none());
+        let progress = ordinary.map(|(_, topic)| {
+            let ends = topic
+                .partitions
+                .values()
+                .map(|it| it.gauges().high_watermark().0);
+            (topic.id, ends.fold(0, i64::saturating_add))
+        });
+        progress.collect()
     }
 
     /// A duration from the node's config, by its name in Kafka.

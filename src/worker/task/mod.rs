@@ -7,6 +7,7 @@
 mod converters;
 mod errors;
 mod host;
+mod pacer;
 mod quota;
 mod rights;
 mod sink;
@@ -17,7 +18,7 @@ use std::cell::OnceCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::timeout;
+use tokio::time::{sleep_until, timeout, Instant};
 use tokio_util::sync::CancellationToken;
 
 use klamm_client::{Client, Producer};
@@ -35,6 +36,7 @@ pub use target::check_writable;
 
 use crate::config::{ConnectorConfig, Role};
 use errors::ErrorHandler;
+use pacer::Pacer;
 use quota::Quota;
 
 /// How long a source that has failed waits for the abort of its transaction, which holds up consumers.
@@ -69,8 +71,9 @@ pub trait Observer: Send + Sync {
     /// The task writes or reads this topic. It is repeated as long as that lasts, since a user can reset the list.
     fn topic_used(&self, topic: &str);
 
-    /// Logs a message, which may contain control characters and the config's secrets.
-    fn warn(&self, message: &str);
+    /// Logs a message, and shows it in the task's status. The `contents` of a record are only logged. Both may contain
+    /// control characters and the config's secrets.
+    fn warn(&self, message: &str, contents: Option<&str>);
 
     /// The message without the config's secrets.
     fn redact(&self, message: &str) -> String;
@@ -143,6 +146,27 @@ impl<'a> Attempt<'a> {
             TaskContext::new(&config.name, host.sandbox.clone()).with_reporter(reporter);
         (context.task, context.tasks) = (*number, config.tasks);
         context
+    }
+
+    /// `None` unless the task writes to the node's disks and may be slowed down.
+    fn pacer(&self) -> Option<Pacer> {
+        let Task { host, config, .. } = self.task;
+        let uses_disks = matches!(config.role, Role::Source(_)) || config.connector.is_local;
+        let rate = host
+            .paced_bytes_per_second
+            .filter(|_| uses_disks && config.can_catch_up())?;
+        Some(Pacer::new(rate, Instant::now(), host.progress_of_topics()))
+    }
+
+    /// Counts a record, and returns until when it has to wait, if at all.
+    fn pace(&self, pacer: Option<&mut Pacer>, bytes: usize) -> Option<Instant> {
+        pacer?.add_record(bytes, Instant::now, || self.task.host.progress_of_topics())
+    }
+
+    /// A task that is stopping doesn't wait.
+    async fn give_way(&self, until: Instant) {
+        self.errors.count("pacing_waits", 1);
+        self.task.stop.run_until_cancelled(sleep_until(until)).await;
     }
 
     fn transforms(&self) -> Result<Chain> {

@@ -1,5 +1,6 @@
 //! The connectors for files and syslog.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
@@ -135,6 +136,28 @@ fn syslog_messages_that_were_sent_before_a_shutdown_are_committed() {
         (records.len(), &records[1999].json()["message"]),
         (2000, &json!("1999"))
     );
+}
+
+#[test]
+fn only_a_source_that_can_catch_up_yields_the_cpu() {
+    let node = Node::start();
+    let connect = Connect::of(&node);
+    let niceness_of_tasks = || {
+        let threads = fs::read_dir(format!("/proc/{}/task", node.id())).unwrap();
+        let stats = threads.filter_map(|it| fs::read_to_string(it.ok()?.path().join("stat")).ok());
+        let tasks = stats.filter(|stat| stat.contains("(connect-task)"));
+        BTreeSet::from_iter(
+            tasks.map(|stat| stat.split(' ').nth(18).unwrap().parse::<i32>().unwrap()),
+        )
+    };
+    let normal = rustix::process::getpriority_process(None).unwrap();
+    let syslog =
+        json!({ "connector.class": "klamm.SyslogSource", "listen": free_address(), "topic": "t" });
+    connect.start("syslog", &syslog);
+    assert_eq!(niceness_of_tasks(), [normal].into());
+    let file = json!({ "connector.class": "FileStreamSource", "file": "in", "topic": "t" });
+    connect.start("file", &file);
+    assert_eq!(niceness_of_tasks(), [normal, (normal + 10).min(19)].into());
 }
 
 #[test]

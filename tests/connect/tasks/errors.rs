@@ -3,6 +3,7 @@
 use klamm::client::ProducerRecord;
 use klamm::model::Timestamp;
 use klamm::record::Header;
+use klamm_harness::connect::append;
 use klamm_harness::{eventually, http};
 use serde_json::{json, Value};
 
@@ -216,5 +217,58 @@ fn neither_a_dead_letter_nor_the_log_has_a_secret_that_the_error_quotes() {
         &logged,
     ] {
         assert!(message.contains("there is no field [hidden]"), "{message}");
+    }
+}
+
+#[test]
+fn the_status_shows_that_records_are_skipped_but_not_their_contents() {
+    let site = Site::start();
+    site.create_topic("t", &[]);
+    site.connect
+        .produce_records([ProducerRecord::to("t").key(b"confidential").value(b"{")]);
+    let config = json!({ "errors.tolerance": "all", "errors.log.enable": true, "errors.log.include.messages": true });
+    site.connect.start("c", &json_sink(&site, config));
+    let status = || site.klamm("connect status c");
+    eventually("the status has the warning", || {
+        status().contains("it is skipped (1 so far)")
+    });
+    assert!(!status().contains("confidential"), "{}", status());
+    assert_eq!(site.connect.status("c")["tasks"][0].get("warning"), None);
+
+    site.klamm("connect restart c");
+    assert!(!status().contains("skipped"), "{}", status());
+}
+
+#[test]
+fn a_config_that_would_not_work_as_intended_is_refused() {
+    let site = Site::start();
+    let secrets = site.brokers.data_dir().join("secrets/names");
+    append(
+        secrets,
+        Vec::from_iter(
+            "\u{feff}topic=a b"
+                .encode_utf16()
+                .flat_map(u16::to_le_bytes),
+        ),
+    );
+    let source = |more| site.source("t", more);
+    let ignored_schema = json!({ "value.converter.schema.content": r#"{"type":"int8"}"# });
+    for (config, cause) in [
+        (source(json!({ "topic": "my topic" })), "topic name"),
+        (
+            source(json!({ "topic": "${file:names:topic}" })),
+            "topic name",
+        ),
+        (source(json!({ "file": "~/app.log" })), "~ isn't expanded"),
+        (
+            json_sink(&site, ignored_schema),
+            "only with schemas.enable=true",
+        ),
+    ] {
+        let (status, answer) = site.connect.request("PUT", "/connectors/c/config", &config);
+        assert!(
+            status == 400 && answer.to_string().contains(cause),
+            "{answer}"
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! What the runtime does for every source and sink, shown with the connectors for files.
 
 mod errors;
+mod pacing;
 mod rights;
 mod sinks;
 mod sources;

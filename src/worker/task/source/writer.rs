@@ -14,6 +14,7 @@ use klamm_model::{ErrorCode, Operation, Timestamp};
 use super::encoded::Encoded;
 use super::Queued;
 use crate::config::SourceConfig;
+use crate::task::pacer::Pacer;
 use crate::task::target::Target;
 use crate::task::{transaction_error, Attempt};
 
@@ -43,6 +44,7 @@ impl<'a> Writer<'a> {
 
     /// Runs until the queue is closed and empty.
     pub async fn commit_all(&self, mut queue: mpsc::UnboundedReceiver<Queued<'_>>) -> Result<()> {
+        let mut pacer = self.attempt.pacer();
         let mut queued = Vec::new();
         while queue.recv_many(&mut queued, usize::MAX).await > 0 {
             // Their room is free for the batches of the next transaction.
@@ -51,7 +53,7 @@ impl<'a> Writer<'a> {
                 .iter()
                 .any(|it| !it.records.is_empty() || !it.offsets.is_empty())
             {
-                self.commit(&batches).await?;
+                self.commit(&batches, pacer.as_mut()).await?;
             }
             for on_commit in batches.into_iter().filter_map(|batch| batch.on_commit) {
                 on_commit();
@@ -60,7 +62,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    async fn commit(&self, batches: &[Encoded]) -> Result<()> {
+    async fn commit(&self, batches: &[Encoded], mut pacer: Option<&mut Pacer>) -> Result<()> {
         let Attempt {
             task,
             rights,
@@ -72,13 +74,18 @@ impl<'a> Writer<'a> {
                 .records
                 .chunk_by(|a, b| Rc::ptr_eq(&a.target, &b.target))
         });
-        let topics: BTreeSet<&str> = runs.map(|run| run[0].target.name()).collect();
+        let mut topics = BTreeSet::new();
+        for target in runs.map(|run| &run[0].target) {
+            if let (true, Some(pacer)) = (topics.insert(target.name()), &mut pacer) {
+                pacer.add_own_topic(target.topic.id);
+            }
+        }
         topics
             .iter()
             .try_for_each(|topic| rights.access(Operation::Write, topic))?;
         tokio::select! {
             biased;
-            committed = self.repeat_until_committed(batches) => committed?,
+            committed = self.repeat_until_committed(batches, pacer) => committed?,
             error = self.watch(&topics) => return Err(error),
         }
         topics
@@ -93,9 +100,14 @@ impl<'a> Writer<'a> {
     }
 
     /// A transaction that is known to be aborted is repeated, since not every source can deliver its records again.
-    async fn repeat_until_committed(&self, batches: &[Encoded]) -> Result<()> {
+    /// Only the first attempt is paced, in case that has made it time out.
+    async fn repeat_until_committed(
+        &self,
+        batches: &[Encoded],
+        mut pacer: Option<&mut Pacer>,
+    ) -> Result<()> {
         let (mut delay, delay_max) = RETRY_DELAYS;
-        while let Err(error) = self.transact(batches).await {
+        while let Err(error) = self.transact(batches, pacer.take()).await {
             if !error.is_retriable() || error.is_outcome_unknown() || lacks_partition(&error) {
                 return Err(transaction_error(error));
             }
@@ -109,7 +121,11 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    async fn transact(&self, batches: &[Encoded]) -> Result<(), TransactionError> {
+    async fn transact(
+        &self,
+        batches: &[Encoded],
+        mut pacer: Option<&mut Pacer>,
+    ) -> Result<(), TransactionError> {
         let transaction = self.producer.begin().await?;
         let now = Timestamp::now();
         // The last offset of each partition. They go first, so that their partition joins the transaction with the others.
@@ -120,7 +136,11 @@ impl<'a> Writer<'a> {
         }
         let mut headers = Vec::new();
         for batch in batches {
+            let record_bytes = batch.bytes.len().div_ceil(batch.records.len().max(1));
             for record in &batch.records {
+                if let Some(until) = self.attempt.pace(pacer.as_deref_mut(), record_bytes) {
+                    self.attempt.give_way(until).await;
+                }
                 let view = batch
                     .view(record, &mut headers)
                     .timestamp(record.timestamp.unwrap_or(now));

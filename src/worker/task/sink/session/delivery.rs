@@ -25,6 +25,11 @@ impl Session<'_> {
         for topic in topics {
             rights.access(Operation::Read, topic)?;
             task.observer.topic_used(topic);
+            if let (Some(pacer), Some(topic)) =
+                (&mut self.pacer, task.host.image().topic_by_name(topic))
+            {
+                pacer.add_own_topic(topic.id);
+            }
         }
         let bytes = batches.iter().map(|batch| batch.header().size()).sum();
         if bytes > 0
@@ -43,9 +48,14 @@ impl Session<'_> {
                 .subscription
                 .partition(&(batch.topic().clone(), batch.partition()))?;
             for read in batch.records() {
-                if self.pending.len() >= self.config.records_max {
+                let bytes = read.value.map_or(0, <[u8]>::len);
+                let pause = self.attempt.pace(self.pacer.as_mut(), bytes);
+                if pause.is_some() || self.pending.len() >= self.config.records_max {
                     self.positions.insert(partition.clone(), read.offset.0);
                     self.put().await?;
+                    if let Some(until) = pause {
+                        self.attempt.give_way(until).await;
+                    }
                     if task.stop.is_cancelled() {
                         return Ok(());
                     }
