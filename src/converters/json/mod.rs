@@ -75,18 +75,11 @@ pub struct JsonConverter {
 
 impl JsonConverter {
     pub fn new(settings: &Settings) -> Result<JsonConverter, ConfigError> {
-        let has_schemas = settings.boolean("schemas.enable");
-        if !has_schemas && settings.get(SCHEMA_CONTENT).is_some() {
-            return Err(ConfigError::new(
-                SCHEMA_CONTENT,
-                "it applies only with schemas.enable=true",
-            ));
-        }
         let nulls = Nulls::of(settings);
         let schema = (settings.get(SCHEMA_CONTENT)).map(|text| schema::parse(text, nulls));
         let invalid = |fault: Fault| ConfigError::new(SCHEMA_CONTENT, Error::from(fault));
         Ok(JsonConverter {
-            has_schemas,
+            has_schemas: settings.boolean("schemas.enable"),
             schema: schema.transpose().map_err(invalid)?,
             decimals: Decimals::of(settings),
             nulls,

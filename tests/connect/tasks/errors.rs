@@ -252,7 +252,6 @@ fn a_config_that_would_not_work_as_intended_is_refused() {
         ),
     );
     let source = |more| site.source("t", more);
-    let ignored_schema = json!({ "value.converter.schema.content": r#"{"type":"int8"}"# });
     for (config, cause) in [
         (source(json!({ "topic": "my topic" })), "topic name"),
         (
@@ -260,10 +259,6 @@ fn a_config_that_would_not_work_as_intended_is_refused() {
             "topic name",
         ),
         (source(json!({ "file": "~/app.log" })), "~ isn't expanded"),
-        (
-            json_sink(&site, ignored_schema),
-            "only with schemas.enable=true",
-        ),
     ] {
         let (status, answer) = site.connect.request("PUT", "/connectors/c/config", &config);
         assert!(

@@ -242,7 +242,7 @@ impl Draft {
                 ParquetFile::new(schema, name, name == "value", *compression).map(Body::Parquet)
             }
             (Format::Parquet(_), None) => Err(Error::data(
-                "Parquet needs a schema; use a converter that provides one, or give JsonConverter one in schema.content",
+                "Parquet needs a schema; use a converter that provides one, such as JsonConverter with schemas.enable=true and schema.content",
             )),
         };
         Ok(Draft {
