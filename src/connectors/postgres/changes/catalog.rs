@@ -158,6 +158,15 @@ pub async fn describe(
     })
 }
 
+/// Changes when a table that could be published is created, renamed or dropped.
+pub async fn names_digest(connection: &mut Connection) -> Result<String> {
+    let sql =
+        "SELECT concat(sum(hashtextextended(concat(relnamespace::regnamespace, '.', relname), 0)))
+               FROM pg_class WHERE relkind IN ('r', 'p') AND relpersistence = 'p'";
+    let rows = connection.query(sql).await?;
+    Ok(rows.first().map_or("", |row| row.text(0)).into())
+}
+
 /// A table as it was when a change was made. The log has its columns and their types. Their constraints and defaults
 /// have to be taken from the catalog, although they may have changed since. The key is still the current one.
 pub async fn describe_relation(

@@ -6,6 +6,7 @@ use futures_util::FutureExt;
 use klamm_connect::{Error, Result};
 use tokio::time::Interval;
 
+use super::catalog;
 use super::events::Events;
 use super::offset::{Lsn, Offset};
 use super::options::FOREVER;
@@ -23,6 +24,8 @@ pub struct Stream {
     until: Option<Lsn>,
     /// By OID. `None` for a table that isn't captured.
     tables: HashMap<u32, Option<Streamed>>,
+    /// Stands for the names of all tables, as of the last check of the publication.
+    names_digest: Option<String>,
     heartbeats: Interval,
     /// The position of the last batch.
     reported: Option<Lsn>,
@@ -42,6 +45,7 @@ impl Stream {
             session: session?,
             until,
             tables: HashMap::new(),
+            names_digest: None,
             heartbeats,
             reported: None,
             is_report_due: true,
@@ -114,6 +118,12 @@ impl Stream {
         self.is_report_due = true;
         self.session.queue_copy_data(&server.status_update(true))?;
         follow_publication(server, &mut events.position.offset).await?;
+        // A new table that the publication lacks shows neither in the log nor in the revision.
+        let digest = Some(catalog::names_digest(&mut server.connection).await?);
+        if digest != self.names_digest {
+            publication::check(server).await?;
+            self.names_digest = digest;
+        }
         server.measure(events.position.offset.lsn).await
     }
 

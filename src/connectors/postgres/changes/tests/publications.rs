@@ -289,3 +289,25 @@ async fn a_filtered_publication_doesnt_hide_that_a_table_was_created_again() {
     task.read(6).await;
     assert_eq!(task.summary()[2..], ["r 1", "r 2", "r 3", "c 4"]);
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_running_task_warns_of_a_new_table_that_the_publication_lacks() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE t (id int PRIMARY KEY)");
+    let keys = [
+        ("publication.autocreate.mode", "filtered"),
+        ("status.update.interval.ms", "5"),
+    ];
+    let mut task = Task::new(&server, &keys);
+    task.step().await;
+    let mut rows = 1..100;
+    for table in ["first", "second"] {
+        server.sql(&format!("CREATE TABLE {table} (id int PRIMARY KEY)"));
+        while !task.has_warned(&format!("public.{table}")) {
+            let row = rows.next().expect("the task warns");
+            server.sql(&format!("INSERT INTO t VALUES ({row})"));
+            task.read(row).await;
+        }
+    }
+}
