@@ -14,7 +14,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use super::listeners::NATIVE_LISTENER;
-use klamm_actors::peer::{ClientLaneError, Peers};
+use klamm_actors::peer::{ClientLaneError, ClientSocket, Peers};
 use klamm_api::Cluster;
 use klamm_client::node::{Dialing, NodeDialer, NodeRoute};
 use klamm_client::{BrokerAddress, Security};
@@ -53,7 +53,11 @@ impl Dialer {
         }
         let peers = self.peers.as_ref().ok_or("cluster.nodes isn't set")?;
         match peers.connect_as_client(broker).await {
-            Ok(stream) => Ok(NodeRoute::Open(Box::new(stream))),
+            Ok(ClientSocket::Direct(stream)) => Ok(NodeRoute::Open(Box::new(stream))),
+            Ok(ClientSocket::Checksummed(socket)) => {
+                let socket = socket.open().map_err(|error| error.to_string())?;
+                Ok(NodeRoute::Open(Box::new(socket)))
+            }
             Err(ClientLaneError::Unreachable(reason)) => Err(reason),
             Err(error @ ClientLaneError::Unsupported) => (self.native_listener(broker))
                 .ok_or_else(|| format!("{error}, and it has no native listener")),

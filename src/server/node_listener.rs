@@ -13,11 +13,10 @@ use super::budget::Budget;
 use super::listener::{all_closed, Accepted, ConnectionPermit, ListenerState};
 use super::reader::ConnectionLimits;
 use super::socket::{Socket, TcpSocket};
-use klamm_actors::peer::ClientService;
+use klamm_actors::peer::{ClientService, ClientSocket};
 use klamm_api::ApiContext;
 use klamm_model::Principal;
 use klamm_security::authentication::ListenerSettings;
-use klamm_transport::Stream;
 
 /// Far more than the services of the largest cluster open.
 const CONNECTIONS_MAX: usize = 10_000;
@@ -94,13 +93,21 @@ impl NodeListener {
 }
 
 impl ClientService for NodeListener {
-    fn accept(&self, stream: Stream) -> io::Result<()> {
-        let (tcp, tls) = stream.into_parts();
-        let peer = tcp.peer_addr()?;
-        let socket = TcpSocket {
-            tcp: tcp.into_std()?,
-            tls: tls.map(Box::new),
-        };
-        self.start(socket, peer)
+    fn accept(&self, socket: ClientSocket) -> io::Result<()> {
+        match socket {
+            ClientSocket::Checksummed(socket) => {
+                let peer = socket.tcp().peer_addr()?;
+                self.start(socket, peer)
+            }
+            ClientSocket::Direct(stream) => {
+                let (tcp, tls) = stream.into_parts();
+                let peer = tcp.peer_addr()?;
+                let socket = TcpSocket {
+                    tcp: tcp.into_std()?,
+                    tls: tls.map(Box::new),
+                };
+                self.start(socket, peer)
+            }
+        }
     }
 }

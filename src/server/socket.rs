@@ -10,6 +10,7 @@ use bytes::BytesMut;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{tcp, unix, TcpStream, UnixStream};
 
+use klamm_actors::peer::Checksummed;
 use klamm_protocol::{try_receive, Pieces};
 use klamm_transport::rustls::Connection;
 
@@ -58,6 +59,13 @@ impl Socket for TcpSocket {
 impl Socket for std::os::unix::net::UnixStream {
     fn into_split(self) -> io::Result<(SocketReader, SocketWriter)> {
         let (reader, writer) = UnixStream::from_std(self)?.into_split();
+        Ok((SocketReader::Local(reader), SocketWriter::Local(writer)))
+    }
+}
+
+impl Socket for Checksummed {
+    fn into_split(self) -> io::Result<(SocketReader, SocketWriter)> {
+        let (reader, writer) = self.open()?.into_split();
         Ok((SocketReader::Local(reader), SocketWriter::Local(writer)))
     }
 }

@@ -9,10 +9,18 @@ use tokio::time::timeout;
 use super::handshake::dial_as_client;
 use super::link::resolve;
 use super::state::{DialError, LinkState};
-use super::Peers;
+use super::{Checksummed, Peers};
 use klamm_model::BrokerId;
 use klamm_protocol::peer::CLIENT_LANE_VERSION;
 use klamm_transport::Stream;
+
+/// A connection that is ready for the first request.
+pub enum ClientSocket {
+    /// TLS protects its bytes, or the other node's build has no checksums for them.
+    Direct(Stream),
+    /// Plaintext.
+    Checksummed(Checksummed),
+}
 
 /// Why there is no connection.
 #[derive(Debug, Error)]
@@ -27,7 +35,7 @@ pub enum ClientLaneError {
 
 impl Peers {
     /// Opens a connection on which the node answers the requests of clients, with all rights.
-    pub async fn connect_as_client(&self, node: BrokerId) -> Result<Stream, ClientLaneError> {
+    pub async fn connect_as_client(&self, node: BrokerId) -> Result<ClientSocket, ClientLaneError> {
         let unreachable = |reason: &str| ClientLaneError::Unreachable(reason.into());
         let hub = &self.hub;
         let (links, address) = (hub.links(node).zip(hub.address(node)))

@@ -9,10 +9,9 @@ use bytes::Bytes;
 use tokio::sync::watch;
 
 use super::session::{Received, Session};
-use super::PeerIdentity;
+use super::{ClientSocket, PeerIdentity};
 use klamm_protocol::peer::{CallError, Kind};
 use klamm_protocol::Segments;
-use klamm_transport::Stream;
 
 /// Answers requests of one kind, several at the same time.
 #[async_trait]
@@ -32,7 +31,7 @@ pub trait PeerReceiver: Send + Sync + 'static {
 /// Serves other nodes as clients.
 pub trait ClientService: Send + Sync + 'static {
     /// Takes over a connection whose other side has proved that it is a node. Must not block.
-    fn accept(&self, stream: Stream) -> io::Result<()>;
+    fn accept(&self, socket: ClientSocket) -> io::Result<()>;
 }
 
 /// The handlers of a node. They may be registered after the links have started: until then requests are refused, and
@@ -74,9 +73,9 @@ impl Handlers {
         self.0.clients.get_or_init(|| service);
     }
 
-    pub(super) fn accept_client(&self, stream: Stream) -> io::Result<()> {
+    pub(super) fn accept_client(&self, socket: ClientSocket) -> io::Result<()> {
         match self.0.clients.get() {
-            Some(service) => service.accept(stream),
+            Some(service) => service.accept(socket),
             None => Err(io::Error::other("the broker is starting")),
         }
     }

@@ -11,14 +11,14 @@ use uuid::Uuid;
 
 use super::drive::Connection;
 use super::tls::TlsRecords;
-use super::PeerIdentity;
+use super::{Checksummed, ClientSocket, PeerIdentity};
 use klamm_config::TlsMode;
 use klamm_model::{BrokerId, ClusterId, Incarnation};
 use klamm_protocol::frame::FrameError;
 use klamm_protocol::peer::{
     decode_ready, decode_welcome, ready, split_handshake_frame, welcome, Challenge, FrameReader,
     FrameWriter, HandshakeFrameError, Hello, Lane, PeerFrameError, PeerSecret, Proof, Refusal,
-    RefusalCode, SessionKeys, Transcript,
+    RefusalCode, SessionKeys, Transcript, CLIENT_CHECKSUMS_VERSION,
 };
 use klamm_transport::Stream;
 
@@ -84,7 +84,7 @@ pub struct Established {
 pub enum Opened {
     Link(Box<Established>),
     /// A connection on [`Lane::Client`].
-    Client(Stream),
+    Client(ClientSocket),
 }
 
 /// What the side that connects knows after the handshake.
@@ -116,17 +116,17 @@ pub async fn dial(
     })
 }
 
-/// The same on [`Lane::Client`]. Returns the socket, which is ready for the first request.
+/// The same on [`Lane::Client`].
 pub async fn dial_as_client(
     socket: Stream,
     me: &LocalIdentity,
     to: BrokerId,
-) -> Result<Stream, HandshakeError> {
+) -> Result<ClientSocket, HandshakeError> {
     let mut wire = Wire::new(socket);
-    greet(&mut wire, me, to, Lane::Client, |_| Ok(())).await?;
+    let Dialed { peer, keys, .. } = greet(&mut wire, me, to, Lane::Client, |_| Ok(())).await?;
     // An earlier request could end up in the buffer of the acceptor's handshake.
     decode_ready(&wire.read().await?)?;
-    Ok(wire.socket)
+    Ok(wire.into_client_socket(peer, keys.of_dialer, keys.of_acceptor)?)
 }
 
 async fn greet(
@@ -225,11 +225,12 @@ pub async fn accept(
     wire.write(&welcome(peer.version, me.frame_bytes_max))
         .await?;
     decode_ready(&wire.read().await?)?;
+    let keys = transcript.session_keys();
     if hello.lane == Lane::Client {
         wire.write(&ready()).await?;
-        return Ok(Opened::Client(wire.socket));
+        let socket = wire.into_client_socket(peer, keys.of_acceptor, keys.of_dialer)?;
+        return Ok(Opened::Client(socket));
     }
-    let keys = transcript.session_keys();
     Ok(Opened::Link(Box::new(Established {
         peer,
         lane: hello.lane,
@@ -378,6 +379,20 @@ impl Wire {
         // If it fails, the peer has closed the connection itself.
         let _ = tokio::time::timeout(LINGER, sent).await;
         HandshakeError::Refused(refusal)
+    }
+
+    fn into_client_socket(
+        self,
+        peer: PeerIdentity,
+        write_key: u32,
+        read_key: u32,
+    ) -> io::Result<ClientSocket> {
+        match self.socket {
+            Stream::Plain(tcp) if peer.version >= CLIENT_CHECKSUMS_VERSION => {
+                Checksummed::new(tcp, write_key, read_key).map(ClientSocket::Checksummed)
+            }
+            stream => Ok(ClientSocket::Direct(stream)),
+        }
     }
 
     fn into_connection(

@@ -13,6 +13,7 @@
 //! | `link` | `PeerLink`, the actor that keeps a link to a peer open |
 //! | `connection` | `PeerConnection`, the actor of a connection that a peer has opened |
 //! | `client_lane` | further connections, on which a node is a client of another one |
+//! | `checksummed` | their frames, if they have no TLS |
 //! | `handshake` | both sides prove who they are |
 //! | `tls` | [`LinkTls`]: encryption, if it is configured |
 //! | `drive` | the read and write loops of an open connection |
@@ -28,6 +29,7 @@
 //! [`LinkState`] changes within milliseconds. A process that hangs is noticed after [`Timing::silent_after`].
 
 mod backoff;
+mod checksummed;
 mod client_lane;
 mod connection;
 mod drive;
@@ -55,7 +57,8 @@ use klamm_model::{BrokerId, ClusterId, Incarnation};
 use klamm_protocol::peer::{PeerSecret, VERSIONS};
 use klamm_transport::{Resolver, TlsError};
 
-pub use client_lane::ClientLaneError;
+pub use checksummed::Checksummed;
+pub use client_lane::{ClientLaneError, ClientSocket};
 pub use drive::Timing;
 pub use handle::{PeerError, PeerHandle, PeerSocket, Peers};
 pub use handlers::{ClientService, Handlers, PeerReceiver, PeerService};

@@ -57,10 +57,12 @@ pub use refusal::{Refusal, RefusalCode};
 ///
 /// The format of the metadata log depends on the metadata version instead, on which all nodes agree.
 ///
-/// Version 2 added the largest frame size to the welcome, and version 3 [`Lane::Client`].
-pub const VERSIONS: RangeInclusive<u16> = 1..=3;
+/// Version 2 added the largest frame size to the welcome, version 3 [`Lane::Client`], and version 4 its checksums.
+pub const VERSIONS: RangeInclusive<u16> = 1..=4;
 /// The first version with [`Lane::Client`].
 pub const CLIENT_LANE_VERSION: u16 = 3;
+/// The first version in which that lane, unless it uses TLS, carries its bytes in frames of [`Kind::CLIENT_BYTES`].
+pub const CLIENT_CHECKSUMS_VERSION: u16 = 4;
 
 /// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -118,6 +120,8 @@ impl Kind {
     pub const PUSH: Kind = Kind(16);
     /// A follower's acknowledgement of records. One-way.
     pub const ACK: Kind = Kind(17);
+    /// The next bytes of a connection on [`Lane::Client`]. One-way.
+    pub const CLIENT_BYTES: Kind = Kind(18);
 }
 
 impl fmt::Display for Kind {
@@ -132,6 +136,7 @@ impl fmt::Display for Kind {
             Kind::WRITE_MARKERS => f.write_str("write markers"),
             Kind::PUSH => f.write_str("push"),
             Kind::ACK => f.write_str("ack"),
+            Kind::CLIENT_BYTES => f.write_str("client bytes"),
             Kind(other) => write!(f, "kind {other}"),
         }
     }

@@ -248,8 +248,7 @@ impl Display for Contents {
 /// Decides whether the task starts again. It does if another member has replaced it in its group: if it is no longer
 /// meant to run, its node stops it.
 pub fn client_error(error: ClientError) -> Error {
-    let is_replaced = error.code() == Some(ErrorCode::FencedInstanceId);
-    match error.is_retriable() || is_replaced || is_damaged(&error) {
+    match error.is_retriable() || error.code() == Some(ErrorCode::FencedInstanceId) {
         true => Error::retriable(error),
         false => Error::fatal(error),
     }
@@ -261,52 +260,7 @@ pub fn transaction_error(error: TransactionError) -> Error {
     match &error {
         TransactionError::Fenced { .. }
         | TransactionError::SendFailed(ProduceError::Refused { .. }) => Error::retriable(error),
-        TransactionError::NotBegun(cause)
-        | TransactionError::SendFailed(ProduceError::Client(cause))
-            if is_damaged(cause) =>
-        {
-            Error::retriable(error)
-        }
         _ if error.is_retriable() => Error::retriable(error),
         _ => Error::fatal(error),
-    }
-}
-
-/// Whether an answer may have been damaged on its way from another node, so that the next one will be intact.
-fn is_damaged(error: &ClientError) -> bool {
-    matches!(
-        error,
-        ClientError::Corrupt { .. } | ClientError::Garbled { .. }
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use klamm_model::Offset;
-    use klamm_record::RecordError;
-
-    #[test]
-    fn a_task_starts_again_after_a_damaged_answer() {
-        let corrupt = ClientError::Corrupt {
-            topic: "t".into(),
-            partition: 0,
-            offset: Offset(0),
-            next_offset: Offset(1),
-            error: RecordError::Invalid("a bit has flipped".into()),
-        };
-        let garbled = ClientError::Garbled {
-            address: "node 2".into(),
-            api: "Produce",
-            reason: "a bit has flipped".into(),
-        };
-        let unsent = TransactionError::SendFailed(ProduceError::Client(garbled.clone()));
-        for error in [
-            client_error(corrupt),
-            client_error(garbled),
-            transaction_error(unsent),
-        ] {
-            assert_eq!(error.kind(), ErrorKind::Retriable, "{error}");
-        }
     }
 }

@@ -1,0 +1,94 @@
+//! [`Checksummed`]: protects a plaintext connection on the client lane as the links are protected.
+//!
+//! The protocol of clients has checksums only inside record batches. So its bytes travel in the frames of links, and a
+//! frame that was changed, lost or repeated ends the connection.
+
+use std::io;
+
+use bytes::BytesMut;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::{TcpStream, UnixStream};
+
+use klamm_protocol::peer::{FrameReader, FrameWriter, Kind, Message};
+
+/// The most bytes that one frame carries.
+const BODY_BYTES_MAX: usize = 64 * 1024;
+const FRAME_BYTES_MAX: usize = BODY_BYTES_MAX + 32;
+
+/// A connection after its handshake. It belongs to no thread yet.
+pub struct Checksummed {
+    tcp: std::net::TcpStream,
+    writer: FrameWriter,
+    reader: FrameReader,
+}
+
+impl Checksummed {
+    pub(super) fn new(tcp: TcpStream, write_key: u32, read_key: u32) -> io::Result<Checksummed> {
+        Ok(Checksummed {
+            tcp: tcp.into_std()?,
+            writer: FrameWriter::new(write_key),
+            reader: FrameReader::new(read_key, FRAME_BYTES_MAX),
+        })
+    }
+
+    /// The socket, for its addresses.
+    pub fn tcp(&self) -> &std::net::TcpStream {
+        &self.tcp
+    }
+
+    /// Returns a socket with the unframed bytes. A task on the current runtime relays them until that socket is closed.
+    pub fn open(self) -> io::Result<UnixStream> {
+        let mut tcp = TcpStream::from_std(self.tcp)?;
+        let (socket, mut relay) = UnixStream::pair()?;
+        tokio::spawn(async move {
+            let ((from_peer, to_peer), (from_here, to_here)) = (tcp.split(), relay.split());
+            tokio::select! {
+                _ = send(from_here, self.writer, to_peer) => {}
+                Err(_) = receive(from_peer, self.reader, to_here) => {}
+            }
+        });
+        Ok(socket)
+    }
+}
+
+async fn send(
+    mut from: impl AsyncRead + Unpin,
+    mut frames: FrameWriter,
+    mut to: impl AsyncWrite + Unpin,
+) -> io::Result<()> {
+    let mut buffer = BytesMut::new();
+    while read_some(&mut from, &mut buffer).await? {
+        frames.put(Message::OneWay {
+            kind: Kind::CLIENT_BYTES,
+            body: buffer.split().freeze().into(),
+        });
+        frames.pieces().write_all(&mut to).await?;
+    }
+    Ok(())
+}
+
+async fn receive(
+    mut from: impl AsyncRead + Unpin,
+    mut frames: FrameReader,
+    mut to: impl AsyncWrite + Unpin,
+) -> io::Result<()> {
+    let damaged = |error| {
+        log::warn!("closing a client connection between this node and another: {error}");
+        io::ErrorKind::InvalidData
+    };
+    let mut buffer = BytesMut::new();
+    while read_some(&mut from, &mut buffer).await? {
+        while let Some(message) = frames.next(&mut buffer).map_err(damaged)? {
+            if let Message::OneWay { body, .. } = message {
+                to.write_all(&body).await?;
+            }
+        }
+    }
+    to.shutdown().await
+}
+
+/// Appends at most one frame's worth. Returns `false` at the end of the stream.
+async fn read_some(from: impl AsyncRead + Unpin, buffer: &mut BytesMut) -> io::Result<bool> {
+    buffer.reserve(BODY_BYTES_MAX);
+    Ok(from.take(BODY_BYTES_MAX as u64).read_buf(buffer).await? > 0)
+}
