@@ -14,7 +14,7 @@ mod sink;
 mod source;
 mod target;
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use klamm_client::{Client, Producer};
 use klamm_connect::{Reporter, Result, TaskContext, Warnings};
+use klamm_model::TopicId;
 use klamm_transforms::Chain;
 
 pub use host::Host;
@@ -58,6 +59,18 @@ pub struct Task {
     pub observer: Arc<dyn Observer>,
     /// Makes the task commit what it has, and end.
     pub stop: CancellationToken,
+}
+
+impl Task {
+    /// `None` unless the task writes to the node's disks and may be slowed down.
+    fn pacer(&self) -> Option<Pacer> {
+        let Task { host, config, .. } = self;
+        let uses_disks = matches!(config.role, Role::Source(_)) || config.connector.is_local;
+        let rate = host
+            .paced_bytes_per_second
+            .filter(|_| uses_disks && config.can_catch_up())?;
+        Some(Pacer::new(rate, Instant::now(), host.progress_of_topics()))
+    }
 }
 
 /// Receives what a task reports.
@@ -110,6 +123,7 @@ struct Attempt<'a> {
     /// A source's producer.
     transactional: OnceCell<Producer>,
     quota: Quota,
+    pacer: Option<RefCell<Pacer>>,
     errors: Arc<ErrorHandler>,
 }
 
@@ -131,6 +145,7 @@ impl<'a> Attempt<'a> {
             client: task.host.new_client(&client_id),
             transactional: OnceCell::new(),
             quota: Quota::new(&task.host, &task.owner, &client_id),
+            pacer: task.pacer().map(RefCell::new),
             errors: Arc::new(ErrorHandler::new(config.errors, task.observer.clone())),
         }
     }
@@ -148,19 +163,17 @@ impl<'a> Attempt<'a> {
         context
     }
 
-    /// `None` unless the task writes to the node's disks and may be slowed down.
-    fn pacer(&self) -> Option<Pacer> {
-        let Task { host, config, .. } = self.task;
-        let uses_disks = matches!(config.role, Role::Source(_)) || config.connector.is_local;
-        let rate = host
-            .paced_bytes_per_second
-            .filter(|_| uses_disks && config.can_catch_up())?;
-        Some(Pacer::new(rate, Instant::now(), host.progress_of_topics()))
+    /// The task writes or reads this topic, so it doesn't give way to the topic's producers.
+    fn add_own_topic(&self, topic: TopicId) {
+        if let Some(pacer) = &self.pacer {
+            pacer.borrow_mut().add_own_topic(topic);
+        }
     }
 
     /// Counts a record, and returns until when it has to wait, if at all.
-    fn pace(&self, pacer: Option<&mut Pacer>, bytes: usize) -> Option<Instant> {
-        pacer?.add_record(bytes, Instant::now, || self.task.host.progress_of_topics())
+    fn pace(&self, bytes: usize) -> Option<Instant> {
+        let mut pacer = self.pacer.as_ref()?.borrow_mut();
+        pacer.add_record(bytes, Instant::now, || self.task.host.progress_of_topics())
     }
 
     /// A task that is stopping doesn't wait.

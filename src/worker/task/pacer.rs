@@ -45,7 +45,6 @@ impl Pacer {
         }
     }
 
-    /// The task writes or reads this topic, so it doesn't give way to the topic's producers.
     pub fn add_own_topic(&mut self, topic: TopicId) {
         self.own_topics.insert(topic);
     }

@@ -14,7 +14,6 @@ use klamm_model::{ErrorCode, Operation, Timestamp};
 use super::encoded::Encoded;
 use super::Queued;
 use crate::config::SourceConfig;
-use crate::task::pacer::Pacer;
 use crate::task::target::Target;
 use crate::task::{transaction_error, Attempt};
 
@@ -44,7 +43,6 @@ impl<'a> Writer<'a> {
 
     /// Runs until the queue is closed and empty.
     pub async fn commit_all(&self, mut queue: mpsc::UnboundedReceiver<Queued<'_>>) -> Result<()> {
-        let mut pacer = self.attempt.pacer();
         let mut queued = Vec::new();
         while queue.recv_many(&mut queued, usize::MAX).await > 0 {
             // Their room is free for the batches of the next transaction.
@@ -53,7 +51,7 @@ impl<'a> Writer<'a> {
                 .iter()
                 .any(|it| !it.records.is_empty() || !it.offsets.is_empty())
             {
-                self.commit(&batches, pacer.as_mut()).await?;
+                self.commit(&batches).await?;
             }
             for on_commit in batches.into_iter().filter_map(|batch| batch.on_commit) {
                 on_commit();
@@ -62,7 +60,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    async fn commit(&self, batches: &[Encoded], mut pacer: Option<&mut Pacer>) -> Result<()> {
+    async fn commit(&self, batches: &[Encoded]) -> Result<()> {
         let Attempt {
             task,
             rights,
@@ -76,8 +74,8 @@ impl<'a> Writer<'a> {
         });
         let mut topics = BTreeSet::new();
         for target in runs.map(|run| &run[0].target) {
-            if let (true, Some(pacer)) = (topics.insert(target.name()), &mut pacer) {
-                pacer.add_own_topic(target.topic.id);
+            if topics.insert(target.name()) {
+                self.attempt.add_own_topic(target.topic.id);
             }
         }
         topics
@@ -85,7 +83,7 @@ impl<'a> Writer<'a> {
             .try_for_each(|topic| rights.access(Operation::Write, topic))?;
         tokio::select! {
             biased;
-            committed = self.repeat_until_committed(batches, pacer) => committed?,
+            committed = self.repeat_until_committed(batches) => committed?,
             error = self.watch(&topics) => return Err(error),
         }
         topics
@@ -101,13 +99,11 @@ impl<'a> Writer<'a> {
 
     /// A transaction that is known to be aborted is repeated, since not every source can deliver its records again.
     /// Only the first attempt is paced, in case that has made it time out.
-    async fn repeat_until_committed(
-        &self,
-        batches: &[Encoded],
-        mut pacer: Option<&mut Pacer>,
-    ) -> Result<()> {
+    async fn repeat_until_committed(&self, batches: &[Encoded]) -> Result<()> {
+        let mut is_paced = true;
         let (mut delay, delay_max) = RETRY_DELAYS;
-        while let Err(error) = self.transact(batches, pacer.take()).await {
+        while let Err(error) = self.transact(batches, is_paced).await {
+            is_paced = false;
             if !error.is_retriable() || error.is_outcome_unknown() || lacks_partition(&error) {
                 return Err(transaction_error(error));
             }
@@ -121,11 +117,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    async fn transact(
-        &self,
-        batches: &[Encoded],
-        mut pacer: Option<&mut Pacer>,
-    ) -> Result<(), TransactionError> {
+    async fn transact(&self, batches: &[Encoded], is_paced: bool) -> Result<(), TransactionError> {
         let transaction = self.producer.begin().await?;
         let now = Timestamp::now();
         // The last offset of each partition. They go first, so that their partition joins the transaction with the others.
@@ -138,7 +130,7 @@ impl<'a> Writer<'a> {
         for batch in batches {
             let record_bytes = batch.bytes.len().div_ceil(batch.records.len().max(1));
             for record in &batch.records {
-                if let Some(until) = self.attempt.pace(pacer.as_deref_mut(), record_bytes) {
+                if let Some(until) = self.attempt.pace(record_bytes).filter(|_| is_paced) {
                     self.attempt.give_way(until).await;
                 }
                 let view = batch

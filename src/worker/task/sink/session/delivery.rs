@@ -25,10 +25,8 @@ impl Session<'_> {
         for topic in topics {
             rights.access(Operation::Read, topic)?;
             task.observer.topic_used(topic);
-            if let (Some(pacer), Some(topic)) =
-                (&mut self.pacer, task.host.image().topic_by_name(topic))
-            {
-                pacer.add_own_topic(topic.id);
+            if let Some(topic) = task.host.image().topic_by_name(topic) {
+                self.attempt.add_own_topic(topic.id);
             }
         }
         let bytes = batches.iter().map(|batch| batch.header().size()).sum();
@@ -49,7 +47,7 @@ impl Session<'_> {
                 .partition(&(batch.topic().clone(), batch.partition()))?;
             for read in batch.records() {
                 let bytes = read.value.map_or(0, <[u8]>::len);
-                let pause = self.attempt.pace(self.pacer.as_mut(), bytes);
+                let pause = self.attempt.pace(bytes);
                 if pause.is_some() || self.pending.len() >= self.config.records_max {
                     self.positions.insert(partition.clone(), read.offset.0);
                     self.put().await?;

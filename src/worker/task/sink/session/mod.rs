@@ -16,7 +16,6 @@ use super::member::{self, Change};
 use super::subscription::Subscription;
 use super::Pipeline;
 use crate::config::SinkConfig;
-use crate::task::pacer::Pacer;
 use crate::task::{client_error, Attempt};
 
 /// The least time between two commits, unless the sink has a deadline.
@@ -38,7 +37,6 @@ pub struct Session<'a> {
     /// The records for the next call of `put`.
     pending: Vec<Record>,
     next_commit: Instant,
-    pacer: Option<Pacer>,
 }
 
 impl<'a> Session<'a> {
@@ -60,7 +58,6 @@ impl<'a> Session<'a> {
             committed: Positions::new(),
             pending: Vec::new(),
             next_commit: Instant::now(),
-            pacer: attempt.pacer(),
         })
     }
 
