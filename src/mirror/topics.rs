@@ -231,13 +231,14 @@ impl Survey {
 
     /// Marks the topics as failed that can't be adopted, without changing the target.
     pub async fn check_unmarked(&mut self, target: &Cluster) {
-        for (name, standing) in &mut self.topics {
+        let each = self.topics.iter_mut().map(|(name, standing)| async move {
             if let Standing::Unmarked(_) = standing {
                 if let Err(error) = require_empty(target, name).await {
                     *standing = Standing::Failed(error.to_string());
                 }
             }
-        }
+        });
+        concurrently(each).await;
     }
 
     /// Turns an empty topic into the mirror. If a client writes to it meanwhile, the comparison finds that.
