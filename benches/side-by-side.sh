@@ -170,7 +170,7 @@ table() {
                     swap = numbers[j]; numbers[j] = numbers[j - 1]; numbers[j - 1] = swap
                 }
             if (n == 1) return shown(numbers[1])
-            return shown(numbers[int((n + 1) / 2)]) " (" shown(numbers[1]) " to " shown(numbers[n]) ")"
+            return shown((numbers[int((n + 1) / 2)] + numbers[int(n / 2) + 1]) / 2) " (" shown(numbers[1]) " to " shown(numbers[n]) ")"
         }
         END {
             n = split(systems, names, " ")
