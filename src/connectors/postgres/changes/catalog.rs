@@ -9,7 +9,11 @@ use super::types::DataType;
 use crate::postgres::connection::{identifier, Connection, Row};
 
 /// Smaller OIDs are those of PostgreSQL's own objects.
-const FIRST_USER_OID: u32 = 16_384;
+pub const FIRST_USER_OID: u32 = 16_384;
+/// The indexes that can be a table's key. Debezium makes do with any unique one.
+pub const KEY_CONDITION: &str = "indisunique AND indexprs IS NULL";
+/// The first of them in this order is the key.
+pub const KEY_PREFERENCE: &str = "indisprimary DESC, indisclustered DESC, relname";
 /// How many tables a message names.
 const NAMED_TABLES_MAX: usize = 10;
 
@@ -129,13 +133,12 @@ pub async fn describe(
             ..Column::new(row.text(0), data_type)
         });
     }
-    // The primary key comes first. Debezium makes do with any unique index.
     let sql = format!(
         "SELECT indexrelid, attname, indisreplident, indisprimary
          FROM pg_index JOIN pg_class c ON c.oid = indexrelid, unnest(indkey) WITH ORDINALITY AS key (number, position), pg_attribute
-         WHERE indrelid = {oid} AND indisunique AND indexprs IS NULL AND position <= indnkeyatts
+         WHERE indrelid = {oid} AND {KEY_CONDITION} AND position <= indnkeyatts
              AND (attrelid, attnum) = (indrelid, number)
-         ORDER BY indisprimary DESC, indisclustered DESC, relname, position"
+         ORDER BY {KEY_PREFERENCE}, position"
     );
     let rows = connection.query(&sql).await?;
     let indexes: Vec<_> = rows.chunk_by(|a, b| a.text(0) == b.text(0)).collect();
@@ -153,7 +156,6 @@ pub async fn describe(
         name: name.into(),
         columns,
         key: names(indexes.first()),
-        key_index: rows.first().map_or(Ok(0), |row| row.parse(0))?,
         identity: names(flagged(2).or(flagged(3))),
     })
 }

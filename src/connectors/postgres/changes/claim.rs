@@ -3,6 +3,9 @@
 //! The server doesn't know whom a slot belongs to. By the claim, a task that was killed before its first rows were committed
 //! tells its own slot from another connector's. To know the position in advance, it takes the snapshot with a temporary slot,
 //! and then copies that. A claim without a position covers no slot.
+//!
+//! Two connectors can claim the same position, and one may then replace the other's slot. The new slot is ahead of the other's
+//! offset, which is a gap like any other.
 
 use klamm_connect::{Batch, Error, ErrorKind, Properties, Result};
 use tokio::sync::oneshot;

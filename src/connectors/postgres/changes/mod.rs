@@ -14,6 +14,7 @@ mod claim;
 mod events;
 mod gap;
 mod history;
+mod key_history;
 mod keys;
 mod names;
 mod offset;
@@ -49,7 +50,8 @@ use claim::{Claim, Step};
 use events::Events;
 use gap::Gap;
 use history::History;
-use offset::{Offset, Stored};
+use key_history::KeyHistory;
+use offset::{Lsn, Offset, Stored};
 use options::{Options, PublicationMode, SnapshotMode};
 use revision::Revision;
 use server::Server;
@@ -132,8 +134,10 @@ impl Source for PostgresSource {
                         is_repeat: offset.is_repeat,
                         timeline: offset.timeline,
                         publication: offset.publication.take(),
+                        row_keys: offset.row_keys.clone(),
                         ..Offset::of_new_slot(snapshot.lsn)
                     };
+                    offset.row_keys.look_at_all(server, offset.lsn).await?;
                     (self.snapshot, self.needs_slot) = (Some(*snapshot), false);
                 }
             }
@@ -252,6 +256,7 @@ async fn resume(server: &mut Server, mut offset: Offset, gap: Option<Gap>) -> Re
         beginning.offset.is_repeat = true;
         return Ok(beginning);
     }
+    offset.row_keys.look_at_all(server, offset.lsn).await?;
     offset.cursor.take_if(|_| mode == SnapshotMode::Never);
     let is_interrupted_repeat = offset.is_repeat && offset.cursor.is_some();
     let repeats_snapshot = gap.is_some() || mode == SnapshotMode::Always || is_interrupted_repeat;
@@ -273,6 +278,9 @@ async fn resume(server: &mut Server, mut offset: Offset, gap: Option<Gap>) -> Re
 async fn begin_anew(server: &mut Server, owns_slot: bool) -> Result<Beginning> {
     let options = server.options.clone();
     let mut beginning = Beginning::default();
+    // Before the slot is created, so that none of its changes is older than these keys.
+    let mut row_keys = Arc::<KeyHistory>::default();
+    row_keys.look_at_all(server, Lsn(0)).await?;
     match (slot::state(server).await?, options.snapshot_mode) {
         (SlotState::At(_), _) if !owns_slot && !options.takes_slot_over => {
             return Err(Error::fatal(format!(
@@ -283,7 +291,14 @@ async fn begin_anew(server: &mut Server, owns_slot: bool) -> Result<Beginning> {
             )));
         }
         (SlotState::At(lsn), SnapshotMode::Never) => beginning.offset = Offset::at(lsn),
-        (_, SnapshotMode::Never) => {
+        (SlotState::Invalidated, SnapshotMode::Never) => {
+            return Err(Error::fatal(format!(
+                "changes may be missing: the replication slot {0} has been invalidated by the server; set \
+                 snapshot.mode=initial, or to do without them, run SELECT pg_drop_replication_slot('{0}') and restart the task",
+                options.slot
+            )));
+        }
+        (SlotState::Missing, SnapshotMode::Never) => {
             beginning.offset = Offset::of_new_slot(slot::create(server).await?)
         }
         _ => {
@@ -292,6 +307,7 @@ async fn begin_anew(server: &mut Server, owns_slot: bool) -> Result<Beginning> {
             beginning.needs_slot = true;
         }
     }
+    beginning.offset.row_keys = row_keys;
     Ok(beginning)
 }
 

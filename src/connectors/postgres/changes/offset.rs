@@ -1,15 +1,17 @@
 //! [`Offset`]: where to continue. It is stored in Debezium's form, with more keys: `lsn_resume`, `snapshot_cursor`,
-//! `snapshot_repeated`, `system_id`, `timeline`, `publication`, `witness_lsn` and `witness`. Before a snapshot creates the slot, it
-//! is only a claim.
+//! `snapshot_repeated`, `system_id`, `timeline`, `publication`, `row_keys`, `witness_lsn` and `witness`. Before a snapshot creates
+//! the slot, it is only a claim.
 
 use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Arc;
 
 use klamm_connect::{Error, Properties, Result, Text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
+use super::key_history::KeyHistory;
 use super::revision::Revision;
 use super::witness::Witness;
 
@@ -59,6 +61,7 @@ pub struct Offset {
     pub publication: Option<Revision>,
     /// Stored only together with `publication`, since another one wouldn't repeat it.
     pub witness: Witness,
+    pub row_keys: Arc<KeyHistory>,
 }
 
 /// The log that a position belongs to.
@@ -223,6 +226,10 @@ impl Stored {
             },
             None => Witness::none_since(lsn),
         };
+        let row_keys = offset.get("row_keys").map(|keys| {
+            let keys = keys.as_str().and_then(KeyHistory::parse);
+            keys.ok_or_else(|| invalid("row_keys", "as the connector wrote it"))
+        });
         Ok(Stored::Resumable(Offset {
             lsn,
             partial,
@@ -233,6 +240,7 @@ impl Stored {
             timeline: timeline.map(|(system, number)| Timeline { system, number }),
             publication: publication.map(|it| Revision(it.into())),
             witness,
+            row_keys: Arc::new(row_keys.transpose()?.unwrap_or_default()),
         }))
     }
 }
@@ -285,6 +293,9 @@ impl Offset {
             put("publication", (**revision).into());
             put("witness_lsn", self.witness.from.0.into());
             put("witness", self.witness.stamp.into());
+        }
+        if let Some(keys) = self.row_keys.text() {
+            put("row_keys", keys.into());
         }
         if self.lsn > last {
             put("lsn_resume", self.lsn.0.into());

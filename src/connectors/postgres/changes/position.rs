@@ -27,6 +27,11 @@ impl Position {
         self.received.is_some()
     }
 
+    /// Where the transaction that is being read was committed.
+    pub fn commit_lsn(&self) -> Lsn {
+        self.offset.witness.from
+    }
+
     /// Begins a transaction, and tells whether it is new.
     pub fn begin(&mut self, xid: u32, lsn: Lsn, time_us: i64) -> bool {
         let place = Place { lsn, number: 0 };

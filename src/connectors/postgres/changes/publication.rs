@@ -35,12 +35,21 @@ pub async fn set_up(server: &mut Server) -> Result<Revision> {
     }
     // Before the check, so that no change can slip in between.
     let revision = Revision::read(server).await?;
-    check(server).await?;
+    check(server, &revision).await?;
     Ok(revision)
 }
 
 /// Fails if the publication would lose changes of its tables, and warns of the tables that it lacks.
-pub async fn check(server: &mut Server) -> Result<()> {
+/// Does nothing if neither it nor the tables' names have changed since the last time.
+pub async fn check(server: &mut Server, revision: &Revision) -> Result<()> {
+    // A new table that the publication lacks shows neither in the log nor in the revision.
+    let state = Some((
+        revision.clone(),
+        catalog::names_digest(&mut server.connection).await?,
+    ));
+    if state == server.checked {
+        return Ok(());
+    }
     let options = server.options.clone();
     let tables = catalog::list(&mut server.connection).await?;
     check_operations(server).await?;
@@ -64,6 +73,7 @@ pub async fn check(server: &mut Server) -> Result<()> {
             .context
             .warn("no table matches the connector's include and exclude lists");
     }
+    server.checked = state;
     Ok(())
 }
 

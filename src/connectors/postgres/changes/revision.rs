@@ -17,8 +17,6 @@ use super::publication;
 use super::server::Server;
 
 const SCHEMAS_VERSION_MIN: u32 = 15;
-/// How many names are remembered that no table or schema has any longer.
-const VACANT_NAMES_MAX: usize = 256;
 
 /// The `oid` of each table and schema, with a `tag` that stands for its name: `#` and a short hash.
 const TAGS: &str = "(
@@ -34,6 +32,29 @@ pub struct Revision(pub Text);
 
 impl Revision {
     pub async fn read(server: &mut Server) -> Result<Revision> {
+        Revision::of_entries(server, "true").await
+    }
+
+    /// With only the entries that can publish this table.
+    pub async fn of_table(server: &mut Server, oid: u32) -> Result<Revision> {
+        let condition = format!(
+            "prrelid = ANY (ARRAY(SELECT unnest(ARRAY[oid, relnamespace]) FROM pg_class
+                 WHERE oid = ANY ({oid}::oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors({oid}::oid)))))"
+);
+        Revision::of_entries(server, &condition).await
+    }
+
+    /// Whether the offset's revision has all of this one.
+    pub fn is_part_of(&self, offset: &Offset) -> bool {
+        let Some(Revision(whole)) = &offset.publication else {
+            return false;
+        };
+        self.0
+            .split(' ')
+            .all(|word| whole.split(' ').any(|it| it == word))
+    }
+
+    async fn of_entries(server: &mut Server, condition: &str) -> Result<Revision> {
         let schemas = match server.connection.version() >= SCHEMAS_VERSION_MIN {
             true => {
                 "UNION ALL SELECT pnnspid, oid FROM pg_publication_namespace WHERE pnpubid = p.oid"
@@ -42,9 +63,10 @@ impl Revision {
         };
         let sql = format!(
             "SELECT concat_ws(' ', concat(oid, '/', xmin), (
-                 SELECT string_agg(concat(prrelid, ':', entry.oid, ' ', tag), ' ' ORDER BY entry.oid)
+                 SELECT string_agg(concat(prrelid, ':', entry.oid, ' ', (SELECT min(tag) FROM {TAGS} WHERE oid = prrelid)),
+                     ' ' ORDER BY entry.oid)
                  FROM (SELECT prrelid, oid FROM pg_publication_rel WHERE prpubid = p.oid {schemas}) entry
-                     JOIN {TAGS} ON tags.oid = prrelid))
+                 WHERE {condition}))
              FROM pg_publication p WHERE pubname = $1"
         );
         let name = [Some(&*server.options.publication)];
@@ -59,7 +81,6 @@ impl Revision {
         let mut vacant: Vec<_> = earlier.filter(|it| !own.contains(it)).collect();
         let taken = look_up(server, &vacant).await?;
         vacant.retain(|it| !taken.contains_key(*it));
-        vacant.truncate(VACANT_NAMES_MAX);
         Ok(Revision([vec![&*self.0], vacant].concat().join(" ").into()))
     }
 

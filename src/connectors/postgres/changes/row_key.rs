@@ -1,7 +1,7 @@
 //! Finds the key that a table had when a change was made.
 //!
 //! The log marks the columns of the replica identity, which by default are the primary key. Any other key has to come from the
-//! catalog, which may be newer than the change.
+//! offset's history of what the catalog has shown.
 
 use klamm_connect::Result;
 
@@ -14,8 +14,12 @@ use super::table::{Definition, Table};
 pub enum Doubt {
     /// The log lacks this column of the key.
     Missing(String),
-    /// This transaction created the key, so earlier rows may have shared one.
-    Since(u32),
+    /// The key may be newer than the changes, so rows may have shared one.
+    Added,
+    /// The key may have been dropped before the changes, so rows may come to share one.
+    Dropped,
+    /// The table was dropped before its key had been seen.
+    Unknown,
 }
 
 /// Gives `logged`, which has the relation's columns, the key of its time.
@@ -54,88 +58,85 @@ async fn restore_own(
         .iter()
         .filter(|it| it.is_identity && !is_full);
     let identity: Vec<_> = marked.map(|it| it.name.clone()).collect();
-    let (present, missing): (Vec<_>, Vec<_>) = current
-        .key
-        .iter()
-        .partition(|it| logged.position(it).is_some());
+    // Only the catalog has the order of the key's columns.
+    let is_identity = |key: &[String]| {
+        !key.is_empty() && key.len() == identity.len() && identity.iter().all(|it| key.contains(it))
+    };
+    if is_identity(&current.key) {
+        return Ok(None);
+    }
+    let has_primary_key = relation.identity == Identity::PrimaryKey && !identity.is_empty();
+    let doubt = match has_primary_key {
+        true => None,
+        false => recall(server, events, relation, logged).await?,
+    };
+    let key = logged.key.clone();
+    let (present, missing): (Vec<_>, Vec<_>) =
+        key.iter().partition(|it| logged.position(it).is_some());
     let mut generated = current.columns.iter().filter(|it| it.is_generated);
     if let Some(column) = generated.find(|it| missing.contains(&&it.name)) {
         return Ok(Some(Doubt::Missing(column.name.clone())));
     }
-    if !identity.is_empty() {
-        // Only the catalog has the order of the key's columns.
-        if identity.len() == current.key.len() && identity.iter().all(|it| current.key.contains(it))
-        {
-            return Ok(None);
-        } else if relation.identity == Identity::PrimaryKey
-            || present.is_empty()
-            || !missing.is_empty()
-        {
-            logged.key = identity;
-            return Ok(None);
-        }
+    if is_identity(&key) {
+        return Ok(None);
+    } else if !identity.is_empty() && (has_primary_key || present.is_empty() || !missing.is_empty())
+    {
+        logged.key = identity;
+        return Ok(None);
     }
-    if is_full && current.columns.is_empty() {
-        events.warnings.push(format!(
-            "{}.{} has been dropped, so its last changes have no key",
-            relation.schema, relation.name
-        ));
-    }
-    let creator = newer_creator(server, relation.oid, current.key_index, xid(events)).await?;
     let names = relation.columns.iter().map(|it| &it.name);
     let vanished: Vec<_> = names.filter(|it| current.position(it).is_none()).collect();
+    let is_current = key == current.key;
     match (&missing[..], &vanished[..]) {
         ([], _) => {}
         // The key's column existed then, so it has been renamed.
-        (&[new], &[old]) if creator.is_none() => logged
+        (&[new], &[old]) if is_current && doubt.is_none() => logged
             .key
             .iter_mut()
             .filter(|it| *it == new)
             .for_each(|it| it.clone_from(old)),
         // The key's columns have been added since, or aren't published.
-        (_, []) if present.is_empty() || !is_full => logged.key.clear(),
+        (_, []) if is_current && (present.is_empty() || !is_full) => logged.key.clear(),
         (&[name, ..], _) => return Ok(Some(Doubt::Missing(name.clone()))),
     }
-    Ok(creator.map(Doubt::Since))
+    Ok(doubt)
 }
 
-/// The transaction that created a key, unless it is older than `xid` or also created the table. A constraint's dependencies on
-/// its columns show that, since they outlast a `REINDEX`.
-async fn newer_creator(
+/// Gives `logged` the key that the history has for the transaction that is being read.
+async fn recall(
     server: &mut Server,
-    table: u32,
-    index: u32,
-    xid: u32,
-) -> Result<Option<u32>> {
-    let sql = format!(
-        "WITH dependent AS (SELECT xmin AS creator, objid FROM pg_depend WHERE refclassid = 'pg_class'::regclass AND refobjid = {table})
-         SELECT creator FROM dependent
-         WHERE objid IN (SELECT {index}::oid UNION SELECT oid FROM pg_constraint WHERE conindid = {index} AND contype IN ('p', 'u'))
-             AND age(creator) BETWEEN 0 AND age('{xid}'::xid)
-             AND creator NOT IN (SELECT creator FROM dependent JOIN pg_class c ON reltype = objid WHERE c.oid = {table})"
-    );
-    let rows = server.connection.query(&sql).await?;
-    Ok(rows.first().map(|row| row.parse(0)).transpose()?)
-}
-
-/// The transaction that is being read.
-fn xid(events: &Events) -> u32 {
-    events
-        .position
-        .offset
-        .partial
-        .as_ref()
-        .map_or(0, |it| it.xid)
+    events: &mut Events,
+    relation: &Relation,
+    logged: &mut Definition,
+) -> Result<Option<Doubt>> {
+    let commit = events.position.commit_lsn();
+    let history = &mut events.position.offset.row_keys;
+    history.look_at(server, relation.oid).await?;
+    let Some((earlier, later)) = history.at(relation.oid, commit) else {
+        return Ok((relation.identity == Identity::Full).then_some(Doubt::Unknown));
+    };
+    let fits =
+        |key: &[String]| !key.is_empty() && key.iter().all(|it| logged.position(it).is_some());
+    let (key, doubt) = match later {
+        None => (earlier, None),
+        Some(later) if earlier.columns.is_empty() || fits(&later.columns) => {
+            (later, Some(Doubt::Added))
+        }
+        Some(_) => (earlier, Some(Doubt::Dropped)),
+    };
+    logged.key.clone_from(&key.columns);
+    Ok(doubt)
 }
 
 impl Doubt {
     /// Whether the change is to be written. Fails if its key may be wrong, unless that is tolerated.
     pub fn admits(&self, events: &mut Events, table: &Table, change: &Change) -> Result<bool> {
-        let (operation, frees_key) = match change.rows() {
-            (Some(old), Some(new)) if table.key_differs(&old.cells, new) => (None, true),
-            (_, None) => (Some("d"), true),
-            _ if matches!(change, Change::Insert(_)) => (Some("c"), false),
-            _ => (Some("u"), false),
+        // An update of the key is both a delete and an insert.
+        let operation = match change.rows() {
+            (Some(old), Some(new)) if table.key_differs(&old.cells, new) => None,
+            (_, None) => Some("d"),
+            _ if matches!(change, Change::Insert(_)) => Some("c"),
+            _ => Some("u"),
         };
         let name = &table.full_name;
         match self {
@@ -147,17 +148,34 @@ impl Doubt {
                 );
                 events.tolerate(&problem, "skips the row").map(|()| false)
             }
-            // The ids of transactions wrap around.
-            Doubt::Since(creator) if frees_key && creator.wrapping_sub(xid(events)) as i32 >= 0 => {
+            Doubt::Added if matches!(operation, None | Some("d")) => {
                 let problem = format!(
-                    "a delete from {name} may be older than its key, which another row may then have: name the columns of \
-                     the earlier key in message.key.columns until the task has caught up"
+                    "a delete from {name} may be older than its key, which another row may then have: name columns that \
+                     have told its rows apart all along in message.key.columns until the task has caught up"
                 );
                 events
                     .tolerate(&problem, "uses the current key")
                     .map(|()| true)
             }
-            Doubt::Since(_) => Ok(true),
+            Doubt::Dropped if matches!(operation, None | Some("c")) => {
+                let problem = format!(
+                    "a row may have been added to {name} after its key was dropped, and then share it with another: name \
+                     columns that have told its rows apart all along in message.key.columns until the task has caught up"
+);
+                events
+                    .tolerate(&problem, "uses the dropped key")
+                    .map(|()| true)
+            }
+            Doubt::Unknown => {
+                let problem = format!(
+                    "{name} was dropped before the task saw its key: name the key's columns in message.key.columns, or \
+                     exclude the table"
+);
+                events
+                    .tolerate(&problem, "does without the key")
+                    .map(|()| true)
+            }
+            Doubt::Added | Doubt::Dropped => Ok(true),
         }
     }
 }

@@ -11,16 +11,17 @@ use tokio::time::{interval, Interval, MissedTickBehavior};
 
 use super::offset::Lsn;
 use super::options::Options;
+use super::revision::Revision;
 use super::{now_ns, pgoutput};
 use crate::postgres::connection::{literal, Connection};
 
 const VERSION_MIN: u32 = 12;
 
 /// Fixes the text form of values, and lifts the limits that a role may have for applications. With `row_security` off, a
-/// query fails if a policy would hide rows.
+/// query fails if a policy would hide rows. Compiling a query of the catalog would take longer than running it.
 const SETTINGS: &str = "
     SELECT set_config(name, value, false) FROM pg_settings JOIN (VALUES
-        ('IntervalStyle', 'postgres'), ('bytea_output', 'hex'), ('extra_float_digits', '3'), ('row_security', 'off'),
+        ('IntervalStyle', 'postgres'), ('bytea_output', 'hex'), ('extra_float_digits', '3'), ('row_security', 'off'), ('jit', 'off'),
         ('standard_conforming_strings', 'on'), ('statement_timeout', '0'), ('transaction_timeout', '0'),
         ('idle_in_transaction_session_timeout', '0'), ('idle_session_timeout', '0')
     ) AS wanted (name, value) USING (name)";
@@ -35,6 +36,8 @@ pub struct Server {
     pub connection: Connection,
     /// Ticks at the status interval.
     pub ticks: Interval,
+    /// The publication's revision and the digest of all tables' names, as of the last check of the publication.
+    pub checked: Option<(Revision, String)>,
     /// The position of the last committed offset.
     committed: Arc<AtomicU64>,
 }
@@ -54,6 +57,7 @@ impl Server {
             options,
             context,
             connection,
+            checked: None,
             committed: Arc::default(),
         })
     }

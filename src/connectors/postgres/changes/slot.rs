@@ -94,9 +94,8 @@ async fn wait_if_in_use(error: SqlError, began: Instant) -> Result<()> {
     Ok(())
 }
 
-/// Replaces the connector's slot without taking a snapshot, and returns where the new one begins.
+/// Creates the connector's slot without taking a snapshot, and returns where it begins.
 pub async fn create(server: &mut Server) -> Result<Lsn> {
-    remove(server).await?;
     let mut session = server.session().await?;
     session.set_timeout(FOREVER);
     let slot = identifier(&server.options.slot);

@@ -6,7 +6,6 @@ use futures_util::FutureExt;
 use klamm_connect::{Error, Result};
 use tokio::time::Interval;
 
-use super::catalog;
 use super::events::Events;
 use super::offset::{Lsn, Offset};
 use super::options::FOREVER;
@@ -24,8 +23,6 @@ pub struct Stream {
     until: Option<Lsn>,
     /// By OID. `None` for a table that isn't captured.
     tables: HashMap<u32, Option<Streamed>>,
-    /// Stands for the names of all tables, as of the last check of the publication.
-    names_digest: Option<String>,
     heartbeats: Interval,
     /// The position of the last batch.
     reported: Option<Lsn>,
@@ -45,7 +42,6 @@ impl Stream {
             session: session?,
             until,
             tables: HashMap::new(),
-            names_digest: None,
             heartbeats,
             reported: None,
             is_report_due: true,
@@ -117,14 +113,10 @@ impl Stream {
     async fn tick(&mut self, server: &mut Server, events: &mut Events) -> Result<()> {
         self.is_report_due = true;
         self.session.queue_copy_data(&server.status_update(true))?;
-        follow_publication(server, &mut events.position.offset).await?;
-        // A new table that the publication lacks shows neither in the log nor in the revision.
-        let digest = Some(catalog::names_digest(&mut server.connection).await?);
-        if digest != self.names_digest {
-            publication::check(server).await?;
-            self.names_digest = digest;
-        }
-        server.measure(events.position.offset.lsn).await
+        let offset = &mut events.position.offset;
+        follow_publication(server, offset).await?;
+        offset.row_keys.look_at_all(server, offset.lsn).await?;
+        server.measure(offset.lsn).await
     }
 
     async fn handle(
@@ -151,9 +143,11 @@ impl Stream {
             Message::Commit => events.commit(lsn),
             Message::Origin { name, lsn } => events.position.origin = Some((name.into(), lsn)),
             Message::Relation(relation) => {
-                // The table may be new to the publication.
-                follow_publication(server, &mut events.position.offset).await?;
                 let oid = relation.oid;
+                // The table may be new to the publication.
+                if !Revision::of_table(server, oid).await?.is_part_of(offset) {
+                    follow_publication(server, offset).await?;
+                }
                 self.tables
                     .insert(oid, Streamed::describe(server, events, relation).await?);
             }
@@ -190,15 +184,13 @@ impl Stream {
 
 /// Fails if the publication has been changed so that it may withhold changes. Otherwise the offset gets its current revision.
 async fn follow_publication(server: &mut Server, offset: &mut Offset) -> Result<()> {
-    let current = Revision::read(server).await?;
-    let current = current.with_vacant_names(offset, server).await?;
-    if offset.publication.as_ref() != Some(&current) {
-        if let Some(gap) = current.gap_since(offset, server).await? {
-            return Err(gap::error(&server.options, &gap));
-        }
-        publication::check(server).await?;
-        offset.publication = Some(current);
+    let read = Revision::read(server).await?;
+    let current = read.clone().with_vacant_names(offset, server).await?;
+    if let Some(gap) = current.gap_since(offset, server).await? {
+        return Err(gap::error(&server.options, &gap));
     }
+    publication::check(server, &read).await?;
+    offset.publication = Some(current);
     Ok(())
 }
 

@@ -17,6 +17,8 @@ pub struct Streamed {
     table: Table,
     coverage: Coverage,
     doubt: Option<Doubt>,
+    /// Stands for the key with which it was described, unless that was in doubt.
+    settled_key: Option<String>,
 }
 
 /// Which rows of a table are in its topic. The snapshot will read the others as they are after this stream.
@@ -56,6 +58,7 @@ impl Streamed {
             table: events.table(logged)?,
             coverage,
             doubt,
+            settled_key: settled_key(events, oid).map(Into::into),
         }))
     }
 
@@ -66,6 +69,13 @@ impl Streamed {
         lsn: Lsn,
         change: Change,
     ) -> Result<()> {
+        let key = settled_key(events, self.relation.oid);
+        if key.is_some() && key != self.settled_key.as_deref() {
+            if let Some(settled) = Streamed::describe(server, events, self.relation.clone()).await?
+            {
+                *self = settled;
+            }
+        }
         // The server doesn't describe a table again when one of its enums gets another label.
         if change
             .rows()
@@ -158,4 +168,12 @@ impl Streamed {
         }
         events.truncate(&self.table, lsn);
     }
+}
+
+fn settled_key(events: &Events, table: u32) -> Option<&str> {
+    let position = &events.position;
+    position
+        .offset
+        .row_keys
+        .settled(table, position.commit_lsn())
 }

@@ -18,8 +18,6 @@ pub struct Definition {
     pub columns: Vec<Column>,
     /// The columns of the primary key, or else of a unique index.
     pub key: Vec<String>,
-    /// The OID of the index of that key, or 0.
-    pub key_index: u32,
     /// The columns of the replica identity's index, or else of the primary key.
     pub identity: Vec<String>,
 }

@@ -311,3 +311,44 @@ async fn a_running_task_warns_of_a_new_table_that_the_publication_lacks() {
         }
     }
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn the_names_of_all_dropped_tables_are_remembered() {
+    let server = PostgreSql::start();
+    let names = Vec::from_iter((1..=300).map(|number| format!("t{number}")));
+    let tables = names.iter().map(|it| format!("CREATE TABLE {it} ();"));
+    let (tables, names) = (String::from_iter(tables), names.join(", "));
+    server.sql(&format!(
+        "BEGIN; {tables} CREATE PUBLICATION dbz_publication FOR TABLE {names}; COMMIT"
+    ));
+    let mut task = Task::new(&server, &[("snapshot.mode", "no_data")]);
+    task.step().await;
+    task.stop();
+    server.sql(&format!("DROP TABLE {names}"));
+    task.step().await;
+    task.stop();
+    server.sql(&format!("BEGIN; {tables} COMMIT"));
+    task.assert_fails("and 290 more").await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_publication_is_checked_once_for_each_change() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE lacking (); CREATE PUBLICATION dbz_publication");
+    let mut task = Task::new(&server, &[("status.update.interval.ms", "5")]);
+    task.step().await;
+    for checks in 1..=2 {
+        // Each tick ends by setting the gauges.
+        task.reports.gauges.lock().unwrap().clear();
+        while task.reports.gauges.lock().unwrap().is_empty() {
+            server.sql("BEGIN; CREATE SCHEMA s; DROP SCHEMA s; COMMIT");
+            task.step().await;
+        }
+        assert_eq!(task.reports.warnings.lock().unwrap().len(), checks);
+        server.sql(&format!(
+            "CREATE TABLE t{checks} (); ALTER PUBLICATION dbz_publication ADD TABLE t{checks}"
+        ));
+    }
+}

@@ -81,3 +81,102 @@ async fn a_key_doesnt_lose_its_generated_column() {
     task.set("message.key.columns", "public.t:a,b");
     assert_eq!(next_key(&mut task).await, "Struct{a=1,b=2}");
 }
+
+const DROP_KEY: &str = "ALTER TABLE t DROP CONSTRAINT t_pkey";
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_dropped_table_keeps_its_key_until_its_changes_are_read() {
+    let server = PostgreSql::start();
+    let mut task = started(&server, &format!("{TENANTS}; {FULL}")).await;
+    server.sql("DELETE FROM t WHERE tenant = 2; INSERT INTO t VALUES (3, 7); DROP TABLE t");
+    for key in ["Struct{tenant=2,id=7}", "Struct{tenant=3,id=7}"] {
+        task.stop();
+        assert_eq!(next_key(&mut task).await, key);
+    }
+    server.sql("CREATE TABLE other (id int PRIMARY KEY); INSERT INTO other VALUES (1)");
+    server.sql("INSERT INTO other VALUES (2)");
+    task.read(6).await;
+    task.stop();
+    task.step().await;
+    let keys = task.offsets[0].1["row_keys"].as_str().unwrap();
+    assert!(keys.ends_with(",[]]"), "{keys}");
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_table_that_was_never_seen_needs_a_configured_key() {
+    let server = PostgreSql::start();
+    let mut task = started(&server, "SELECT").await;
+    server.sql(&format!(
+        "CREATE TABLE t (id int PRIMARY KEY); {FULL}; INSERT INTO t VALUES (1); DROP TABLE t"
+    ));
+    task.assert_fails("before the task saw its key").await;
+    task.set("message.key.columns", "public.t:id");
+    assert_eq!(next_key(&mut task).await, "Struct{id=1}");
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_dropped_key_serves_the_rows_that_had_it() {
+    let server = PostgreSql::start();
+    let mut task = started(&server, &format!("{TENANTS}; {FULL}")).await;
+    server.sql(&format!("DELETE FROM t WHERE tenant = 2; {DROP_KEY}"));
+    assert_eq!(next_key(&mut task).await, "Struct{tenant=2,id=7}");
+    server.sql("INSERT INTO t VALUES (1, 7)");
+    task.read(4).await;
+    assert_eq!(task.records[3].key.value, Value::Null);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_new_row_gets_a_dropped_key_only_if_that_was_seen_later() {
+    let server = PostgreSql::start();
+    let mut task = started(&server, &format!("{TENANTS}; {FULL}")).await;
+    server.sql("INSERT INTO t VALUES (3, 7), (4, 7)");
+    task.stop();
+    next_key(&mut task).await;
+    task.stop();
+    server.sql(&format!("{DROP_KEY}; INSERT INTO t VALUES (1, 7)"));
+    assert_eq!(next_key(&mut task).await, "Struct{tenant=4,id=7}");
+    task.assert_fails("after its key was dropped").await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_delete_doesnt_get_the_key_of_a_transaction_that_began_earlier() {
+    let server = PostgreSql::start();
+    let mut task = started(&server, &format!("{TENANTS}; {FULL}")).await;
+    let mut migration = connect(&server).await;
+    let begin = "BEGIN; SELECT txid_current()";
+    migration.query(begin).await.unwrap();
+    server.sql("DELETE FROM t WHERE tenant = 2");
+    let narrow = format!("{DROP_KEY}, ADD PRIMARY KEY (id); COMMIT");
+    migration.query(&narrow).await.unwrap();
+    task.assert_fails("older than its key").await;
+    // As in an offset from Debezium.
+    task.offsets[0].1.remove("row_keys");
+    task.assert_fails("older than its key").await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_unique_index_may_be_rebuilt_but_not_replaced() {
+    const INDEX: &str = "CREATE UNIQUE INDEX i ON t (id)";
+    let server = PostgreSql::start();
+    let table = format!("CREATE TABLE t AS SELECT generate_series(1, 2) AS id; {INDEX}; {FULL}");
+    let mut task = started(&server, &table).await;
+    server.sql("DELETE FROM t WHERE id = 1; REINDEX TABLE CONCURRENTLY t");
+    assert_eq!(next_key(&mut task).await, "Struct{id=1}");
+    server.sql(&format!("DROP INDEX i; DELETE FROM t; {INDEX}"));
+    task.assert_fails("older than its key").await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn an_old_key_isnt_in_doubt_when_the_identity_becomes_full() {
+    let server = PostgreSql::start();
+    let mut task = started(&server, &format!("{TENANTS}; {NARROW}")).await;
+    server.sql(&format!("{FULL}; DELETE FROM t"));
+    assert_eq!(next_key(&mut task).await, "Struct{id=7}");
+}

@@ -24,6 +24,14 @@ async fn release_slot(server: &PostgreSql, task: &mut Task) {
     {}
 }
 
+fn invalidate_slot(server: &PostgreSql) {
+    server.sql("ALTER SYSTEM SET max_slot_wal_keep_size = 0; SELECT pg_reload_conf()");
+    while server.sql(&format!("SELECT wal_status {SLOT}")) != "lost" {
+        server.sql("CREATE TABLE other (); DROP TABLE other; SELECT pg_switch_wal(); CHECKPOINT");
+    }
+    server.sql("ALTER SYSTEM RESET max_slot_wal_keep_size; SELECT pg_reload_conf()");
+}
+
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
 async fn the_slot_follows_commits_even_if_the_tables_are_quiet() {
@@ -109,11 +117,7 @@ async fn a_slot_that_would_leave_a_gap_is_fatal() {
     server.sql("INSERT INTO items VALUES (2); SELECT pg_replication_slot_advance('debezium', pg_current_wal_lsn())");
     task.assert_fails("has been advanced").await;
 
-    server.sql("ALTER SYSTEM SET max_slot_wal_keep_size = 0; SELECT pg_reload_conf()");
-    while server.sql(&format!("SELECT wal_status {SLOT}")) != "lost" {
-        server.sql("CREATE TABLE other (); DROP TABLE other; SELECT pg_switch_wal(); CHECKPOINT");
-    }
-    server.sql("ALTER SYSTEM RESET max_slot_wal_keep_size; SELECT pg_reload_conf()");
+    invalidate_slot(&server);
     task.assert_fails("has been invalidated").await;
 
     task.set("snapshot.mode", "when_needed");
@@ -393,4 +397,39 @@ async fn a_first_snapshot_keeps_one_slot_which_fails_over() {
     // Only PostgreSQL 17 and later have the column.
     let slots = "SELECT slot_name, temporary, coalesce(to_jsonb(s)->>'failover', 'true') FROM pg_replication_slots s";
     assert_eq!(server.sql(slots), "debezium|f|true");
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_connector_fails_if_another_with_an_equal_claim_replaces_its_slot() {
+    let server = PostgreSql::start();
+    let mut owner = started(&server, &[]).await;
+    // Slots that wait for the same transaction begin at the same position.
+    let (partition, offset) = owner.offsets[0].clone();
+    let claim = Properties::from([
+        (offset::CLAIMED_SLOT.into(), "debezium".into()),
+        (offset::CLAIMED_LSN.into(), offset["lsn"].clone()),
+    ]);
+    let mut other = Task::new(&server, &[]);
+    other.offsets = vec![(partition, claim)];
+    server.sql("INSERT INTO items VALUES (2)");
+    other.read(2).await;
+    owner.assert_fails("has been advanced").await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn no_data_doesnt_skip_the_changes_of_a_slot_without_an_offset() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE items (id int PRIMARY KEY)");
+    let mut task = Task::new(&server, &[("snapshot.mode", "no_data")]);
+    drop(task.poll().await.unwrap());
+    release_slot(&server, &mut task).await;
+    server.sql("INSERT INTO items VALUES (1)");
+    task.assert_fails("may belong to another connector").await;
+
+    task.set("klamm.slot.take.over", "true");
+    invalidate_slot(&server);
+    let error = task.poll().await.err().expect("it has replaced the slot");
+    assert!(error.to_string().contains("invalidated"), "{error}");
 }
