@@ -10,8 +10,9 @@ use crate::postgres::connection::{identifier, Connection, Row};
 
 /// Smaller OIDs are those of PostgreSQL's own objects.
 pub const FIRST_USER_OID: u32 = 16_384;
-/// The indexes that can be a table's key. Debezium makes do with any unique one.
-pub const KEY_CONDITION: &str = "indisunique AND indexprs IS NULL";
+/// The indexes that can be a table's key. Rows may share the values of a partial or invalid one.
+pub const KEY_CONDITION: &str =
+    "indisunique AND indexprs IS NULL AND indpred IS NULL AND (indisvalid OR indisprimary)";
 /// The first of them in this order is the key.
 pub const KEY_PREFERENCE: &str = "indisprimary DESC, indisclustered DESC, relname";
 /// How many tables a message names.

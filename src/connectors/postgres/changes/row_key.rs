@@ -161,7 +161,7 @@ impl Doubt {
                 let problem = format!(
                     "a row may have been added to {name} after its key was dropped, and then share it with another: name \
                      columns that have told its rows apart all along in message.key.columns until the task has caught up"
-);
+                );
                 events
                     .tolerate(&problem, "uses the dropped key")
                     .map(|()| true)
@@ -170,7 +170,7 @@ impl Doubt {
                 let problem = format!(
                     "{name} was dropped before the task saw its key: name the key's columns in message.key.columns, or \
                      exclude the table"
-);
+                );
                 events
                     .tolerate(&problem, "does without the key")
                     .map(|()| true)

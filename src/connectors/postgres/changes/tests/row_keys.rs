@@ -180,3 +180,18 @@ async fn an_old_key_isnt_in_doubt_when_the_identity_becomes_full() {
     server.sql(&format!("{FULL}; DELETE FROM t"));
     assert_eq!(next_key(&mut task).await, "Struct{id=7}");
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn an_index_whose_values_rows_may_share_is_no_key() {
+    let server = PostgreSql::start();
+    let partial = "CREATE UNIQUE INDEX ON t (id) WHERE id > 7";
+    let table = format!("CREATE TABLE t AS SELECT 7 AS id UNION ALL SELECT 7; {partial}; {FULL}");
+    server.sql(&table);
+    let invalid = "CREATE UNIQUE INDEX CONCURRENTLY ON t (id)";
+    assert!(connect(&server).await.query(invalid).await.is_err());
+    let mut task = started(&server, "SELECT").await;
+    server.sql("INSERT INTO t VALUES (7)");
+    task.read(3).await;
+    assert!(task.records.iter().all(|it| it.key.value == Value::Null));
+}
