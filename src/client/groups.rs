@@ -164,10 +164,8 @@ impl Admin {
     }
 
     /// Like [`Admin::group_offsets`], but doesn't wait for transactions, whose offsets may replace these.
-    pub(super) async fn group_offsets_so_far(
-        &self,
-        group: &str,
-    ) -> Result<GroupOffsets, ClientError> {
+    #[doc(hidden)]
+    pub async fn group_offsets_so_far(&self, group: &str) -> Result<GroupOffsets, ClientError> {
         let request = offset_fetch::Request {
             require_stable: false,
             ..offset_fetch_request(group, None)

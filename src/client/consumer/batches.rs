@@ -87,7 +87,8 @@ impl FetchedBatch {
     }
 
     /// The size of the uncompressed records in bytes.
-    pub(super) fn size(&self) -> usize {
+    #[doc(hidden)]
+    pub fn size(&self) -> usize {
         self.records.size()
     }
 

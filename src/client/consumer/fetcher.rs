@@ -338,6 +338,7 @@ fn handle_partition(
 fn ends(data: &fetch::PartitionData, isolation: Isolation) -> Ends {
     let is_known = data.last_stable_offset >= Offset::ZERO;
     Ends {
+        fetched_at: Instant::now(),
         high_watermark: data.high_watermark,
         readable: match isolation {
             Isolation::ReadCommitted if is_known => data.last_stable_offset,

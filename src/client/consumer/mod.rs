@@ -382,6 +382,27 @@ impl Consumer {
         ends.map(|ends| ends.readable)
     }
 
+    /// The time of the last fetch, if `poll` has returned all that the partition had then, and no transaction was open in it.
+    #[doc(hidden)]
+    pub fn caught_up_at(&self, topic: &str, partition: i32) -> Option<Instant> {
+        let (state, key) = (self.shared.state(), (topic.into(), partition));
+        let ends = state.ends(&key)?;
+        (state.position(&key)? >= ends.high_watermark).then_some(ends.fetched_at)
+    }
+
+    /// Stops or resumes the fetches of a partition, until a seek. `poll` still returns what has been fetched.
+    #[doc(hidden)]
+    pub fn set_paused(&self, topic: &str, partition: i32, is_paused: bool) {
+        if self
+            .shared
+            .state()
+            .set_paused(&(topic.into(), partition), is_paused)
+            && !is_paused
+        {
+            self.shared.wake_driver.notify_one();
+        }
+    }
+
     /// The offset that this start position means now.
     async fn resolve(
         &self,

@@ -83,6 +83,7 @@ impl State {
             fetched: VecDeque::new(),
             error: None,
             is_queued: false,
+            is_paused: false,
         };
         self.partitions.insert(key, assigned);
     }
@@ -104,6 +105,12 @@ impl State {
 
     pub(super) fn ends(&self, key: &Key) -> Option<Ends> {
         self.partitions.get(key)?.ends
+    }
+
+    /// Returns whether it was paused before.
+    pub(super) fn set_paused(&mut self, key: &Key, is_paused: bool) -> bool {
+        let assigned = self.partitions.get_mut(key);
+        assigned.is_some_and(|it| std::mem::replace(&mut it.is_paused, is_paused))
     }
 
     /// Whether `poll` has returned all that could be read at the last fetches.

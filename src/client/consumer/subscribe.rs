@@ -1,8 +1,6 @@
 //! The consumer's API for groups.
 
-use std::sync::Arc;
-
-use super::group::Group;
+use super::group::{Group, TopicSet};
 use super::{Consumer, GroupConfig, RebalanceListener, SentOffsets};
 use crate::groups::TransactionStamp;
 use crate::{ClientError, GroupOffsets};
@@ -21,7 +19,7 @@ impl Consumer {
         topics: impl IntoIterator<Item = &'a str>,
         group: impl Into<GroupConfig>,
     ) -> Result<(), ClientError> {
-        self.join(topics, group.into(), None)
+        self.join(each_alone(topics), group.into(), None)
     }
 
     /// Like [`Consumer::subscribe`], with a listener for changes of the assignment.
@@ -31,12 +29,30 @@ impl Consumer {
         group: impl Into<GroupConfig>,
         listener: impl RebalanceListener + 'static,
     ) -> Result<(), ClientError> {
-        self.join(topics, group.into(), Some(Box::new(listener)))
+        self.join(each_alone(topics), group.into(), Some(Box::new(listener)))
     }
 
-    fn join<'a>(
+    /// Like [`Consumer::subscribe_with`]. If this member leads the group, the partitions with the same number in the topics of a
+    /// set go to the same member.
+    #[doc(hidden)]
+    pub fn subscribe_copartitioned(
         &mut self,
-        topics: impl IntoIterator<Item = &'a str>,
+        sets: Vec<TopicSet>,
+        group: GroupConfig,
+        listener: impl RebalanceListener + 'static,
+    ) -> Result<(), ClientError> {
+        self.join(sets, group, Some(Box::new(listener)))
+    }
+
+    /// Declares that the polled records of partitions that have moved were discarded, so transactions need no [`Consumer::rewind`].
+    #[doc(hidden)]
+    pub fn forget_lost_records(&mut self) {
+        self.shared.state().forget_lost_records();
+    }
+
+    fn join(
+        &mut self,
+        topics: Vec<TopicSet>,
         group: GroupConfig,
         listener: Option<Box<dyn RebalanceListener>>,
     ) -> Result<(), ClientError> {
@@ -44,9 +60,8 @@ impl Consumer {
             let message = "the consumer is already in a group, or has manually assigned partitions";
             return Err(ClientError::Invalid(message.into()));
         }
-        let topics = topics.into_iter().map(Arc::from).collect();
         self.group = Some(Group::join(&self.shared, topics, group, listener)?);
-        self.shared.state().forget_lost_records();
+        self.forget_lost_records();
         self.drive();
         Ok(())
     }
@@ -114,4 +129,11 @@ impl Consumer {
         let group = self.group.as_ref();
         group.ok_or_else(|| ClientError::Invalid("the consumer is not in a group".into()))
     }
+}
+
+fn each_alone<'a>(topics: impl IntoIterator<Item = &'a str>) -> Vec<TopicSet> {
+    topics
+        .into_iter()
+        .map(|topic| [topic.into()].into())
+        .collect()
 }

@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use tokio::task::JoinHandle;
 
-pub use assignor::Assignor;
+pub use assignor::{Assignor, TopicSet};
 pub use config::{Commits, GroupConfig, RebalanceListener};
 pub(crate) use in_transaction::SentOffsets;
 
@@ -60,7 +60,7 @@ impl Group {
     /// Starts the member's task, which joins the group.
     pub(super) fn join(
         shared: &Arc<Shared>,
-        topics: BTreeSet<Arc<str>>,
+        topics: Vec<TopicSet>,
         config: GroupConfig,
         listener: Option<Box<dyn RebalanceListener>>,
     ) -> Result<Group, ClientError> {

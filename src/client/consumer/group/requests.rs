@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout, Instant};
 
-use super::assignor::{Assignor, Member, PartitionCounts};
+use super::assignor::{Assignor, Member, PartitionCounts, TopicSet};
 use super::commits::{Committer, Offsets};
 use super::membership::{Identity, LeaderData};
 use super::TopicPartition;
@@ -33,7 +33,7 @@ pub(super) type SyncAnswer = Result<Result<BTreeSet<TopicPartition>, ErrorCode>,
 #[derive(Clone)]
 pub(super) struct GroupRequests {
     pub committer: Arc<Committer>,
-    pub topics: Arc<BTreeSet<Arc<str>>>,
+    pub topics: Arc<[TopicSet]>,
 }
 
 impl GroupRequests {
@@ -45,7 +45,7 @@ impl GroupRequests {
     ) -> join_group::Request {
         let config = &self.committer.config;
         let subscription = Subscription {
-            topics: (*self.topics).clone(),
+            topics: self.topics.iter().flatten().cloned().collect(),
             generation: match owned.is_empty() {
                 true => NO_GENERATION,
                 false => generation,
@@ -119,7 +119,9 @@ impl GroupRequests {
         if leader.skips_assignment {
             return Ok((Vec::new(), counts));
         }
-        let assigned = assignor.assign(&counts, &members).into_iter();
+        let assigned = assignor
+            .assign_together(&self.topics, &counts, &members)
+            .into_iter();
         let assignments = assigned.map(|(member_id, partitions)| SyncGroupRequestAssignment {
             member_id,
             assignment: Opaque(encode_assignment(&partitions)),

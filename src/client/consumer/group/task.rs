@@ -1,13 +1,12 @@
 //! The task of a group member: sends what the membership decides, and returns the responses to it.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout, Instant};
 
-use super::assignor::PartitionCounts;
+use super::assignor::{PartitionCounts, TopicSet};
 use super::channel::{MemberStatus, PollState};
 use super::commits::{Committer, Offsets};
 use super::membership::{Effect, Event, Identity, MemberConfig, Membership};
@@ -64,7 +63,7 @@ struct Member {
 }
 
 /// Runs until the application closes the consumer.
-pub(super) async fn run(committer: Arc<Committer>, topics: BTreeSet<Arc<str>>) {
+pub(super) async fn run(committer: Arc<Committer>, topics: Vec<TopicSet>) {
     let (now, config) = (Instant::now(), &committer.config);
     let member_config = MemberConfig {
         group_id: config.group_id.clone(),
@@ -86,7 +85,7 @@ pub(super) async fn run(committer: Arc<Committer>, topics: BTreeSet<Arc<str>>) {
         watch: None,
         requests: GroupRequests {
             committer,
-            topics: Arc::new(topics),
+            topics: topics.into(),
         },
     };
     member.run_until_closed().await;

@@ -36,11 +36,14 @@ pub(super) struct Assigned {
     pub error: Option<ClientError>,
     /// Whether the partition is in the queue for the next polls.
     pub is_queued: bool,
+    /// Whether the application wants no further fetches for now.
+    pub is_paused: bool,
 }
 
 /// Where a partition ends.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::consumer) struct Ends {
+    pub fetched_at: Instant,
     pub high_watermark: Offset,
     /// The last stable offset for a consumer of committed records, else the high watermark.
     pub readable: Offset,
@@ -89,6 +92,7 @@ impl Assigned {
 
     pub fn is_due(&self, now: Instant) -> bool {
         match self.phase {
+            _ if self.is_paused => false,
             Phase::Idle | Phase::AtEnd => true,
             Phase::Backoff(until) => until <= now,
             Phase::Requested | Phase::Halted => false,

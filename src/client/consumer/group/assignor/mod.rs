@@ -1,5 +1,6 @@
 //! The assignment of partitions by a group's leader: pure functions with deterministic results.
 
+mod copartitioned;
 mod range;
 mod round_robin;
 mod sticky;
@@ -8,6 +9,8 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+pub use copartitioned::TopicSet;
 
 use super::TopicPartition;
 use crate::consumer_protocol::Subscription;

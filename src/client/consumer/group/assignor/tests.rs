@@ -334,3 +334,20 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn copartitioned_topics_stay_together_and_a_split_set_is_given_up_first() {
+    let sets = [["t".into(), "u".into()].into(), ["v".into()].into()];
+    let counts = counts(&[("t", 2), ("u", 3), ("v", 1)]);
+    let assign = |members: &[Member]| {
+        text(&Assignor::CooperativeSticky.assign_together(&sets, &counts, members))
+    };
+    let mut members = ["C0", "C1"].map(|id| member(id, &["t", "u", "v"]));
+    assert_eq!(assign(&members), ["C0: t0 u0 u2", "C1: t1 u1 v0"]);
+
+    for (member, (topic, generation)) in members.iter_mut().zip([("t", 2), ("u", 1)]) {
+        member.subscription.owned.insert((topic.into(), 0));
+        member.subscription.generation = generation;
+    }
+    assert_eq!(assign(&members), ["C0: t0 u2", "C1: t1 u1 v0"]);
+}
