@@ -125,6 +125,14 @@ example-logs *ARGS:
 example-postgres *ARGS:
     examples/postgres/run {{ARGS}}
 
+# A fraud detector in Rust flags cards with bursts of payments
+example-fraud:
+    examples/fraud/run
+
+# Two services exchange orders and payments exactly once while they are killed
+example-shop:
+    examples/shop/run
+
 # Random pairs of Avro schemas, judged by Apache Avro for Java too
 avro-java:
     cargo test -p klamm-schema avro::tests::java -- --ignored --nocapture

@@ -53,7 +53,14 @@ fn only_the_platform_crate_depends_on_linux() {
 
 #[test]
 fn the_core_uses_no_clock_no_randomness_and_no_io() {
-    let impure = mentions(sources(Path::new("src/engine")), IMPURE);
+    let cores = [
+        "engine",
+        "streams/operators",
+        "streams/state",
+        "streams/task",
+    ];
+    let files = cores.map(|core| sources(&Path::new("src").join(core)));
+    let impure = mentions(files.concat(), IMPURE);
     assert!(impure.is_empty(), "not pure:\n{}", impure.join("\n"));
 }
 

@@ -1,0 +1,100 @@
+//! The settings of an instance.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The settings of an instance. Can be made from an application's name, with defaults for the rest.
+#[derive(Clone, Debug)]
+pub struct Config {
+    pub(crate) application: String,
+    pub(crate) state_dir: PathBuf,
+    pub(crate) dead_letters: Option<String>,
+    pub(crate) cache_bytes: usize,
+    pub(crate) commit_interval: Duration,
+    pub(crate) idle_timeout_ms: i64,
+    pub(crate) future_tolerance_ms: i64,
+    pub(crate) session_timeout: Duration,
+    pub(crate) instance_id: Option<String>,
+}
+
+impl Config {
+    /// Instances with the same name share the work. It names their consumer group, and begins their internal topics' names.
+    pub fn new(application: impl Into<String>) -> Config {
+        Config {
+            application: application.into(),
+            state_dir: "klamm-state".into(),
+            dead_letters: None,
+            cache_bytes: 32 << 20,
+            commit_interval: Duration::from_millis(10),
+            idle_timeout_ms: 10_000,
+            future_tolerance_ms: 60_000,
+            session_timeout: Duration::from_secs(10),
+            instance_id: None,
+        }
+    }
+
+    /// Where local state is kept: `klamm-state` by default. Instances and applications can share it. If it is lost, they
+    /// rebuild it from the cluster.
+    pub fn state_dir(mut self, path: impl Into<PathBuf>) -> Config {
+        self.state_dir = path.into();
+        self
+    }
+
+    /// Copies malformed records to this topic, and continues. By default the instance stops at the first one.
+    pub fn dead_letters(mut self, topic: impl Into<String>) -> Config {
+        self.dead_letters = Some(topic.into());
+        self
+    }
+
+    /// How much state the instance keeps in memory: 32 MiB by default.
+    pub fn cache_bytes(mut self, bytes: usize) -> Config {
+        self.cache_bytes = bytes;
+        self
+    }
+
+    /// The shortest time between two commits: 10 ms by default, and at most a minute. A longer one costs less, and delays results.
+    pub fn commit_interval(mut self, interval: Duration) -> Config {
+        self.commit_interval = interval.min(Duration::from_secs(60));
+        self
+    }
+
+    /// How long a partition without new records holds windows open: 10 s by default. `Duration::MAX` waits forever.
+    pub fn idle_timeout(mut self, timeout: Duration) -> Config {
+        self.idle_timeout_ms = millis(timeout).max(1);
+        self
+    }
+
+    /// A record that is further ahead of the wall clock doesn't advance event time: a minute by default.
+    pub fn future_tolerance(mut self, tolerance: Duration) -> Config {
+        self.future_tolerance_ms = millis(tolerance);
+        self
+    }
+
+    /// How long the others wait for an instance that doesn't respond, before they take over: 10 s by default. It also limits
+    /// how long the application's functions may take for one record.
+    pub fn session_timeout(mut self, timeout: Duration) -> Config {
+        self.session_timeout = timeout;
+        self
+    }
+
+    /// Names this instance. If it restarts within the session timeout, it gets the same partitions again, and so can use its
+    /// local state.
+    pub fn instance_id(mut self, id: impl Into<String>) -> Config {
+        self.instance_id = Some(id.into());
+        self
+    }
+}
+
+impl From<&str> for Config {
+    fn from(application: &str) -> Config {
+        Config::new(application)
+    }
+}
+
+/// Timestamps up to here can be added to several durations without an overflow.
+pub(crate) const TIMESTAMP_MAX: i64 = i64::MAX / 2;
+
+/// A duration in milliseconds, at most some million years.
+pub(crate) fn millis(duration: Duration) -> i64 {
+    duration.as_millis().min(TIMESTAMP_MAX as u128 / 8) as i64
+}

@@ -1,0 +1,144 @@
+//! [`Topology`]: where streams and tables begin.
+
+use std::collections::HashSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use klamm_record::RecordView;
+
+use super::repartition::Placement;
+use super::{Data, Outlet, Record, Stream, Table};
+use crate::format::FormatError;
+use crate::task::{Decoded, Lineage, Plan, Source};
+use crate::{Error, Result, Topic};
+
+/// The description of a computation. The methods of its [streams](Stream) and [tables](Table) add to it.
+///
+/// Each operator with state takes a name, which is part of the names of its internal topics. As long as it keeps that name and
+/// its types, it keeps its state when the rest of the topology changes.
+///
+/// Mistakes, such as a name that is used twice, are reported when it starts. Adding to it after that panics.
+#[derive(Clone, Default)]
+pub struct Topology(Arc<Mutex<Draft>>);
+
+#[derive(Default)]
+struct Draft {
+    plan: Arc<Plan>,
+    mistake: Option<String>,
+}
+
+impl Topology {
+    /// An empty topology.
+    pub fn new() -> Topology {
+        Topology::default()
+    }
+
+    /// Reads each record of a topic as an event.
+    pub fn stream<K: Clone + 'static, V: Clone + 'static>(
+        &self,
+        topic: &Topic<K, V>,
+    ) -> Stream<K, V> {
+        let formats = topic.clone();
+        let stream = self.source(&topic.name, None, move |raw| formats.decode(raw));
+        stream.placed_by_producers(topic)
+    }
+
+    /// Reads a topic as the latest value of each key. A null value deletes its key.
+    pub fn table<K: Data, V: Clone + 'static>(&self, topic: &Topic<K, V>) -> Table<K, V> {
+        let formats = topic.clone();
+        let changes = self.source(&topic.name, None, move |raw| formats.decode_change(raw));
+        self.edit(|plan| plan.sources[changes.lineage.sources[0]].is_table = true);
+        changes.placed_by_producers(topic).changes_to_table()
+    }
+
+    pub(super) fn source<K: Clone + 'static, V: Clone + 'static>(
+        &self,
+        name: &str,
+        upstream: Option<Lineage>,
+        decode: impl Fn(&RecordView<'_>) -> Result<Record<K, V>, FormatError> + Send + Sync + 'static,
+    ) -> Stream<K, V> {
+        let outlet = Outlet::new();
+        let readers = outlet.clone();
+        let decode = Box::new(move |raw: &RecordView<'_>| {
+            let (record, readers) = (decode(raw)?, readers.clone());
+            Ok(Decoded {
+                timestamp: record.timestamp.0,
+                deliver: Box::new(move |context| readers.emit(record, context)),
+            })
+        });
+        let id = self.edit(|plan| {
+            let id = plan.sources.len();
+            plan.sources.push(Source {
+                name: name.into(),
+                upstream,
+                stage: id,
+                is_joined: false,
+                is_table: false,
+                decode,
+            });
+            id
+        });
+        Stream {
+            topology: self.clone(),
+            outlet,
+            lineage: Lineage {
+                sources: vec![id],
+                buffers: Vec::new(),
+            },
+            placement: Placement::Unknown,
+        }
+    }
+
+    pub(super) fn edit<T>(&self, edit: impl FnOnce(&mut Plan) -> T) -> T {
+        edit(
+            Arc::get_mut(&mut self.draft().plan)
+                .expect("a topology can't be changed while it runs"),
+        )
+    }
+
+    pub(super) fn refuse(&self, mistake: String) {
+        self.draft().mistake.get_or_insert(mistake);
+    }
+
+    pub(super) fn is(&self, other: &Topology) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    fn draft(&self) -> MutexGuard<'_, Draft> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn plan(&self) -> Result<Arc<Plan>> {
+        let draft = self.draft();
+        match draft.mistake.clone().or_else(|| find_mistake(&draft.plan)) {
+            Some(mistake) => Err(Error::Invalid(mistake)),
+            None => Ok(draft.plan.clone()),
+        }
+    }
+}
+
+fn find_mistake(plan: &Plan) -> Option<String> {
+    let sources = |are_internal: bool| {
+        let chosen = plan
+            .sources
+            .iter()
+            .filter(move |it| it.upstream.is_some() == are_internal);
+        chosen.map(|it| &it.name)
+    };
+    let stores = plan.stores.iter().map(|it| &it.name);
+    if let Some(topic) = repeated(sources(false)) {
+        Some(format!(
+            "the topology reads {topic} twice: use the same stream or table in both places"
+        ))
+    } else if let Some(name) = repeated(stores).or_else(|| repeated(sources(true))) {
+        Some(format!("two operators have the name {name}"))
+    } else {
+        plan.sources
+            .is_empty()
+            .then(|| "the topology reads no topic".into())
+    }
+}
+
+fn repeated<'a>(mut names: impl Iterator<Item = &'a String>) -> Option<&'a String> {
+    let mut seen = HashSet::new();
+    names.find(|name| !seen.insert(*name))
+}

@@ -1,0 +1,252 @@
+//! Creates the topics that an application writes, and checks that all its topics fit together.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use klamm_client::{Admin, Client, ClientError, Isolation, NewTopic, Resource, TopicMetadata};
+use klamm_model::{ErrorCode, Offset, Timestamp, TopicId};
+
+use crate::task::{Layout, Plan, Stage};
+use crate::{Config, Error, Result};
+
+type Settings = &'static [(&'static str, &'static str)];
+
+const UNLIMITED: &str = "9223372036854775807";
+/// Small segments are compacted or deleted sooner.
+const SEGMENT_BYTES: (&str, &str) = ("segment.bytes", "67108864");
+const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
+const CHANGELOG: Settings = &[COMPACT, SEGMENT_BYTES];
+/// The worker deletes their records once they are processed.
+const REPARTITION: Settings = &[
+    ("cleanup.policy", "delete"),
+    ("retention.ms", "-1"),
+    ("retention.bytes", "-1"),
+    ("message.timestamp.type", "CreateTime"),
+    ("message.timestamp.before.max.ms", UNLIMITED),
+    ("message.timestamp.after.max.ms", UNLIMITED),
+    SEGMENT_BYTES,
+];
+/// Asks for the end of a partition.
+const LATEST: Timestamp = Timestamp(-1);
+/// Not every broker knows a new topic at once.
+const LOOKUP_ATTEMPTS: usize = 50;
+const LOOKUP_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Clone)]
+pub struct Topics {
+    pub layout: Arc<Layout>,
+    /// For each store.
+    pub changelogs: Arc<[Changelog]>,
+}
+
+#[derive(Clone, Copy)]
+pub struct Changelog {
+    pub id: TopicId,
+    /// How long it keeps tombstones.
+    pub delete_retention_ms: i64,
+}
+
+pub async fn prepare(client: &Client, plan: Arc<Plan>, config: Config) -> Result<Topics> {
+    let (admin, mut layout) = (client.admin(), Layout::new(plan.clone(), config));
+    check_names(&layout)?;
+    let is_written = |topic: &String| plan.outputs.iter().any(|it| it.topic == *topic);
+    let inputs = || (0..plan.sources.len()).filter(|id| !plan.is_repartition(*id));
+    for id in inputs().filter(|id| !is_written(&layout.topics[*id])) {
+        layout.partitions[id] = count(&look_up_input(&admin, &layout.topics[id]).await?);
+    }
+    let widest = layout.partitions.iter().copied().fold(1, i32::max);
+    for output in &plan.outputs {
+        let settings: Settings = if output.is_table { &[COMPACT] } else { &[] };
+        let topic = ensure(&admin, &output.topic, widest, settings).await?;
+        if let Some(id) = layout.source(&output.topic) {
+            layout.partitions[id] = count(&topic);
+        }
+    }
+    if let Some(topic) = &layout.config.dead_letters {
+        ensure(&admin, topic, 1, &[]).await?;
+    }
+    for stage in plan.stages() {
+        prepare_stage(&admin, &mut layout, stage, widest).await?;
+    }
+    let mut changelogs = Vec::new();
+    for (store, topic) in plan.stores.iter().zip(&layout.changelogs) {
+        changelogs.push(
+            prepare_changelog(
+                &admin,
+                topic,
+                layout.tasks_of(plan.stage_of(&store.lineage)),
+            )
+            .await?,
+        );
+    }
+    check_offsets_exist(&admin, &layout).await?;
+    Ok(Topics {
+        layout: Arc::new(layout),
+        changelogs: changelogs.into(),
+    })
+}
+
+fn check_names(layout: &Layout) -> Result {
+    let Config {
+        application,
+        dead_letters,
+        ..
+    } = &layout.config;
+    let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-".contains(char);
+    if !application.chars().all(is_allowed) || application.trim_matches('.').is_empty() {
+        return Err(Error::Invalid(format!("the application's name {application:?} must consist of ASCII letters, digits, '.', '_' and '-'")));
+    }
+    match dead_letters
+        .as_ref()
+        .filter(|it| layout.source(it).is_some())
+    {
+        Some(topic) => Err(Error::Invalid(format!(
+            "{topic} can't be both an input and the topic for dead letters"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Repartition topics get as many partitions as the stage's other topics.
+async fn prepare_stage(admin: &Admin, layout: &mut Layout, stage: Stage, default: i32) -> Result {
+    let plan = layout.plan.clone();
+    let (internal, inputs): (Vec<_>, Vec<_>) = plan
+        .sources_of(stage)
+        .partition(|id| plan.is_repartition(*id));
+    let mut partitions = inputs.iter().map(|id| layout.partitions[*id]).max();
+    for id in internal {
+        let topic = ensure(
+            admin,
+            &layout.topics[id],
+            partitions.unwrap_or(default),
+            REPARTITION,
+        )
+        .await?;
+        layout.partitions[id] = count(&topic);
+        check_unchanged(&topic, *partitions.get_or_insert(count(&topic)))?;
+    }
+    let tasks = layout.tasks_of(stage);
+    if inputs
+        .iter()
+        .any(|id| plan.sources[*id].is_joined && layout.partitions[*id] != tasks)
+    {
+        let counts: Vec<_> = inputs
+            .iter()
+            .map(|id| format!("{} has {}", layout.topics[*id], layout.partitions[*id]))
+            .collect();
+        return Err(Error::Invalid(format!(
+            "joined topics need the same number of partitions, but {}: call repartition on the right side of the join",
+            counts.join(" and ")
+        )));
+    }
+    Ok(())
+}
+
+async fn prepare_changelog(admin: &Admin, name: &str, tasks: i32) -> Result<Changelog> {
+    let topic = ensure(admin, name, tasks, CHANGELOG).await?;
+    check_unchanged(&topic, tasks)?;
+    let resource = Resource::Topic(name.into());
+    let configs = until_known(|| admin.describe_configs(&resource)).await?;
+    let setting = |name| configs.iter().find(|it| it.name == name)?.value.as_deref();
+    if setting(COMPACT.0) != Some(COMPACT.1) {
+        return Err(Error::Invalid(format!(
+            "{name} needs cleanup.policy=compact, or retention would delete state"
+        )));
+    }
+    let retention = setting("delete.retention.ms").and_then(|it| it.parse().ok());
+    Ok(Changelog {
+        id: topic.id,
+        delete_retention_ms: retention.unwrap_or(0),
+    })
+}
+
+fn check_unchanged(topic: &TopicMetadata, expected: i32) -> Result {
+    match count(topic) {
+        found if found == expected => Ok(()),
+        found => Err(Error::Invalid(format!(
+            "{} has {found} partitions, but its input now has {expected}, so keys would miss their state: start over under another application name",
+            topic.name
+        ))),
+    }
+}
+
+/// A task commits its first offsets before it writes anything. If they are gone, it would add all its input to its state again.
+async fn check_offsets_exist(admin: &Admin, layout: &Layout) -> Result {
+    let (admin, group) = (
+        admin.clone().with_isolation(Isolation::ReadUncommitted),
+        &layout.config.application,
+    );
+    for topic in &layout.changelogs {
+        let ends = until_known(|| admin.list_offsets(topic, LATEST)).await?;
+        if ends.iter().any(|(_, end)| *end > Offset::ZERO) {
+            return match admin.group_offsets_so_far(group).await?.is_empty() {
+                true => Err(Error::Invalid(format!(
+                    "{topic} has state, but the offsets of group {group} have expired or were deleted: set them with \
+                     `klamm group reset`, or delete the application's changelog and repartition topics to start over"
+                ))),
+                false => Ok(()),
+            };
+        }
+    }
+    Ok(())
+}
+
+async fn look_up_input(admin: &Admin, name: &str) -> Result<TopicMetadata> {
+    match admin.describe_topic(name).await {
+        Err(error) if is_unknown(&error) => {
+            let newest = admin
+                .newest_topics()
+                .await?
+                .into_iter()
+                .find(|it| *it.name == *name);
+            newest.ok_or_else(|| Error::Invalid(format!("the input topic {name} doesn't exist")))
+        }
+        found => Ok(found?),
+    }
+}
+
+async fn ensure(
+    admin: &Admin,
+    name: &str,
+    partitions: i32,
+    settings: Settings,
+) -> Result<TopicMetadata> {
+    match admin.describe_topic(name).await {
+        Err(error) if is_unknown(&error) => {}
+        found => return Ok(found?),
+    }
+    let topic = NewTopic {
+        name: name.into(),
+        partitions: Some(partitions),
+        configs: settings
+            .iter()
+            .map(|&(key, value)| (key.into(), value.into()))
+            .collect(),
+        ..NewTopic::default()
+    };
+    match admin.create_topic(&topic).await {
+        Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error.into()),
+        _ => until_known(|| admin.describe_topic(name)).await,
+    }
+}
+
+async fn until_known<T, F: std::future::Future<Output = Result<T, ClientError>>>(
+    ask: impl Fn() -> F,
+) -> Result<T> {
+    for _ in 1..LOOKUP_ATTEMPTS {
+        match ask().await {
+            Err(error) if is_unknown(&error) => {}
+            answer => return Ok(answer?),
+        }
+        tokio::time::sleep(LOOKUP_INTERVAL).await;
+    }
+    Ok(ask().await?)
+}
+
+fn is_unknown(error: &ClientError) -> bool {
+    error.code() == Some(ErrorCode::UnknownTopicOrPartition)
+}
+
+fn count(topic: &TopicMetadata) -> i32 {
+    topic.partitions.len() as i32
+}

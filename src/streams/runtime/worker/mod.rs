@@ -1,0 +1,326 @@
+//! [`Worker`]: the actor of an instance. It polls, lets its tasks take turns, and commits.
+//!
+//! Tasks come and go, state is saved, and queries are answered only between transactions. After a failure it drops all tasks with
+//! their caches, and rebuilds them from what is committed.
+
+mod rebalance;
+mod upkeep;
+
+use std::collections::BTreeMap;
+use std::future::ready;
+use std::time::Duration;
+
+use klamm_client::{Batches, Client, ClientError, Consumer, GroupOffsets};
+use klamm_model::Timestamp;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{sleep, timeout, Instant};
+use tokio_util::sync::CancellationToken;
+
+use super::assigned::{Assigned, Phase, Running, TaskId, TICK_INTERVAL};
+use super::disk::Disk;
+use super::input::Pause;
+use super::restore::{Backing, Job, Restorer};
+use super::topics::{self, Topics};
+use super::writer::Writer;
+use super::{block_on, Status};
+use crate::task::Outbox;
+use crate::{Error, Result};
+use rebalance::Losses;
+use upkeep::Upkeep;
+
+/// While there is a backlog, throughput matters more than latency.
+const BACKLOG_COMMIT_INTERVAL: Duration = Duration::from_millis(100);
+/// The pause after a failure. It doubles each time, up to the second value.
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
+/// How long a stopping worker waits for a cluster that doesn't answer.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub enum Message {
+    Query(Query),
+    Restored(Job, Result<Vec<Backing>>),
+}
+
+type Query = Box<dyn FnOnce(&mut Worker) + Send>;
+
+pub struct Worker {
+    client: Client,
+    topics: Topics,
+    consumer: Consumer,
+    losses: Losses,
+    /// Dropped before the restorer, since that cancels its jobs.
+    tasks: BTreeMap<TaskId, Assigned>,
+    restorer: Restorer,
+    disk: Disk,
+    outbox: Outbox,
+    writer: Writer,
+    /// When the last commit began, and since when there is something for the next.
+    committed_at: Instant,
+    dirty_since: Option<Instant>,
+    retry_delay: Duration,
+    upkeep: Upkeep,
+    mailbox: mpsc::UnboundedReceiver<Message>,
+    queries: Vec<Query>,
+    status: watch::Sender<Status>,
+    stop: CancellationToken,
+}
+
+impl Worker {
+    /// Also returns its mailbox.
+    pub fn new(
+        client: &Client,
+        topics: Topics,
+        disk: Disk,
+        status: watch::Sender<Status>,
+        stop: CancellationToken,
+    ) -> Result<(Worker, mpsc::UnboundedSender<Message>)> {
+        let (address, mailbox) = mpsc::unbounded_channel();
+        let (consumer, losses) = rebalance::join_group(client, &topics.layout)?;
+        let worker = Worker {
+            client: client.clone(),
+            consumer,
+            losses,
+            tasks: BTreeMap::new(),
+            restorer: Restorer::start(client.clone(), disk.clone(), address.clone()),
+            disk,
+            outbox: Outbox::default(),
+            writer: Writer::new(client, &topics.layout.config),
+            topics,
+            committed_at: Instant::now(),
+            dirty_since: None,
+            retry_delay: RETRY_DELAYS.0,
+            upkeep: Upkeep::new(),
+            mailbox,
+            queries: Vec::new(),
+            status,
+            stop,
+        };
+        Ok((worker, address))
+    }
+
+    /// Blocks until it is stopped, or fails for good.
+    pub fn run(mut self) -> Result {
+        let stop = self.stop.clone();
+        let overdue = async {
+            stop.cancelled().await;
+            sleep(STOP_TIMEOUT).await;
+        };
+        block_on(async {
+            let outcome = tokio::select! {
+                biased;
+                outcome = self.supervise() => outcome,
+                () = overdue => Err(Error::Unavailable("the cluster doesn't answer, so the instance has stopped without a last commit".into())),
+            };
+            if let Err(error) = &outcome {
+                log::error!(
+                    "{} has stopped: {error}",
+                    self.topics.layout.config.application
+                );
+            }
+            self.tasks.clear();
+            self.report(outcome.clone().err());
+            _ = timeout(STOP_TIMEOUT, async {
+                tokio::join!(self.writer.close(), self.consumer.unsubscribe())
+            })
+            .await;
+            outcome
+        })
+    }
+
+    async fn supervise(&mut self) -> Result {
+        let (mut outcome, mut previous) = (self.serve().await, None);
+        while let Err(error) = outcome {
+            // A former owner's position may have been deleted, but not the committed one.
+            let is_outdated = matches!(error, Error::Client(ClientError::OffsetOutOfRange { .. }))
+                && previous.as_ref() != Some(&error);
+            if !error.is_retriable() && !is_outdated {
+                return Err(error);
+            }
+            log::warn!(
+                "{} continues from its last commit: {error}",
+                self.topics.layout.config.application
+            );
+            self.abort();
+            self.report(Some(previous.insert(error).clone()));
+            if self
+                .stop
+                .run_until_cancelled(sleep(self.retry_delay))
+                .await
+                .is_none()
+            {
+                break;
+            }
+            self.retry_delay = (self.retry_delay * 2).min(RETRY_DELAYS.1);
+            outcome = self.resume().await;
+        }
+        Ok(())
+    }
+
+    fn abort(&mut self) {
+        self.writer = Writer::new(&self.client, &self.topics.layout.config);
+        self.tasks.clear();
+        self.outbox.clear();
+        self.dirty_since = None;
+    }
+
+    async fn resume(&mut self) -> Result {
+        let layout = self.topics.layout.clone();
+        self.topics =
+            topics::prepare(&self.client, layout.plan.clone(), layout.config.clone()).await?;
+        // First, since the offsets of lost partitions may never be free of their new owner's transactions.
+        self.consumer.rebalance()?;
+        self.consumer.rewind().await?;
+        self.rebalance().await?;
+        self.serve().await
+    }
+
+    async fn serve(&mut self) -> Result {
+        let mut has_work = false;
+        while !self.stop.is_cancelled() {
+            self.receive(has_work).await?;
+            has_work = self.take_turns().await?;
+        }
+        self.commit().await?;
+        self.running().try_for_each(Running::save)
+    }
+
+    /// Handles what has arrived, and waits for that unless the tasks have work.
+    async fn receive(&mut self, has_work: bool) -> Result {
+        let wait = self
+            .commit_deadline()
+            .map_or(TICK_INTERVAL, |at| (at - Instant::now()).min(TICK_INTERVAL));
+        tokio::select! {
+            biased;
+            polled = self.consumer.poll_until_rebalance(wait) => match polled? {
+                Some(batches) => self.enqueue(batches),
+                None => self.rebalance().await?,
+            },
+            Some(message) = self.mailbox.recv() => self.handle(message)?,
+            () = self.stop.cancelled() => {}
+            () = ready(()), if has_work => {}
+        }
+        for _ in 0..self.mailbox.len() {
+            self.mailbox
+                .try_recv()
+                .map_or(Ok(()), |message| self.handle(message))?;
+        }
+        Ok(())
+    }
+
+    fn enqueue(&mut self, batches: Batches) {
+        for batch in batches {
+            let queue = self.queue(batch.topic(), batch.partition());
+            queue
+                .expect("each assigned partition has a queue")
+                .push(batch);
+        }
+    }
+
+    fn handle(&mut self, message: Message) -> Result {
+        match message {
+            Message::Query(query) => self.queries.push(query),
+            Message::Restored(job, backings) => {
+                if let Some(assigned) = self
+                    .tasks
+                    .get_mut(&job.task)
+                    .filter(|_| !job.wanted.is_cancelled())
+                {
+                    assigned.phase = Phase::Running(Box::new(Running::new(
+                        &self.topics.layout,
+                        job.task,
+                        backings?,
+                    )?));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether any task has more to do.
+    async fn take_turns(&mut self) -> Result<bool> {
+        let mut has_work = false;
+        for id in Vec::from_iter(self.tasks.keys().copied()) {
+            let (layout, assigned) = (
+                &self.topics.layout,
+                self.tasks
+                    .get_mut(&id)
+                    .expect("only a rebalance removes tasks"),
+            );
+            let pause = assigned.take_turn(layout, &self.consumer, &mut self.outbox)?;
+            has_work |= pause != Pause::Starved;
+            if assigned.running().is_some_and(|it| it.is_dirty) {
+                self.dirty_since.get_or_insert_with(Instant::now);
+            }
+            self.writer.send(&mut self.outbox, layout).await?;
+            if pause == Pause::BeforeMalformed
+                || self
+                    .backlog_deadline()
+                    .is_some_and(|at| at <= Instant::now())
+            {
+                self.commit().await?;
+            }
+        }
+        if self
+            .commit_deadline()
+            .is_some_and(|at| at <= Instant::now())
+            || self.is_cache_full()
+        {
+            self.commit().await?;
+        }
+        if self.dirty_since.is_none() {
+            self.between_transactions()?;
+        }
+        Ok(has_work)
+    }
+
+    fn backlog_deadline(&self) -> Option<Instant> {
+        Some(
+            self.dirty_since?
+                + self
+                    .topics
+                    .layout
+                    .config
+                    .commit_interval
+                    .max(BACKLOG_COMMIT_INTERVAL),
+        )
+    }
+
+    fn commit_deadline(&self) -> Option<Instant> {
+        let running = self
+            .tasks
+            .values()
+            .filter(|it| matches!(it.phase, Phase::Running(_)));
+        match running.flat_map(|it| &it.queues).any(|it| it.has_backlog()) {
+            true => self.backlog_deadline(),
+            false => self
+                .dirty_since
+                .map(|_| self.committed_at + self.topics.layout.config.commit_interval),
+        }
+    }
+
+    async fn commit(&mut self) -> Result {
+        let (now, mut offsets) = (Timestamp::now().0, GroupOffsets::new());
+        self.committed_at = Instant::now();
+        for assigned in self.tasks.values_mut() {
+            assigned.prepare_commit(now, &mut self.outbox, &mut offsets)?;
+            self.writer
+                .send(&mut self.outbox, &self.topics.layout)
+                .await?;
+        }
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        let ends = self.writer.commit(&self.consumer, &offsets).await?;
+        self.status.send_modify(|status| {
+            for ((_, partition), assigned) in &mut self.tasks {
+                status.counters +=
+                    assigned.committed(now, |store| ends.get(&(store, *partition)).copied());
+            }
+        });
+        (self.dirty_since, self.retry_delay) = (None, RETRY_DELAYS.0);
+        self.between_transactions()
+    }
+
+    fn running(&mut self) -> impl Iterator<Item = &mut Running> {
+        self.tasks.values_mut().filter_map(Assigned::running)
+    }
+}

@@ -1,0 +1,269 @@
+//! [`Context`]: all that an operator can see and change.
+
+use std::fmt::Display;
+
+use klamm_record::{Header, RecordView};
+use serde::Serialize;
+
+use super::outbox::{Outgoing, Span};
+use super::{Destination, Layout, Outbox, SourceId, State, StoreId, NO_TIME};
+use crate::state::codec::{KEY_BYTES_MAX, NIL};
+use crate::state::{Bytes, Key, Section, Store};
+use crate::{Error, Result};
+
+/// They describe the input's bytes, so results must not inherit them.
+const SCHEMA_HEADERS: [&str; 2] = ["__key_schema_id", "__value_schema_id"];
+/// The time between two warnings of one kind from one task.
+const WARNING_INTERVAL_MS: i64 = 60_000;
+/// An error may quote a whole value, which a dead letter must not have twice.
+const REASON_CHARS_MAX: usize = 500;
+/// A window may close for millions of keys. After this many a task pauses, so that their results can be sent.
+const EXPIRIES_PER_STEP: usize = 4096;
+
+pub struct Context<'a> {
+    pub layout: &'a Layout,
+    pub state: &'a mut State,
+    pub outbox: &'a mut Outbox,
+    /// The wall clock.
+    pub now: i64,
+    /// The record that is being processed. `None` while entries expire.
+    pub origin: Option<(SourceId, &'a RecordView<'a>)>,
+    expiries_left: usize,
+    is_dead_letter: bool,
+}
+
+/// What is counted and logged.
+#[derive(Clone, Copy)]
+pub enum Anomaly {
+    Late,
+    InFuture,
+    WithoutKey,
+    DeadLetter,
+}
+
+impl<'a> Context<'a> {
+    pub fn new(layout: &'a Layout, state: &'a mut State, outbox: &'a mut Outbox, now: i64) -> Self {
+        Context {
+            layout,
+            state,
+            outbox,
+            now,
+            origin: None,
+            expiries_left: EXPIRIES_PER_STEP,
+            is_dead_letter: false,
+        }
+    }
+
+    pub fn store(&mut self, id: StoreId) -> &mut Store {
+        &mut self.state.stores[id]
+    }
+
+    /// A record's key as stores have it. `None` if the record has been rejected for it.
+    pub fn encode_key<K: Serialize>(&mut self, key: &K) -> Result<Option<Bytes>> {
+        let span = self.outbox.add_encoded(key)?;
+        let bytes = Bytes::from_slice(&self.outbox.bytes[span.clone()]);
+        self.outbox.bytes.truncate(span.start);
+        if bytes.len() > KEY_BYTES_MAX {
+            self.reject(format_args!(
+                "a key has {} bytes, and a store takes at most {KEY_BYTES_MAX}",
+                bytes.len()
+            ))?;
+            return Ok(None);
+        }
+        Ok(Some(bytes))
+    }
+
+    /// The same, but also `None` for a null key, which is counted.
+    pub fn key<K: Serialize>(&mut self, key: &K) -> Result<Option<Bytes>> {
+        let mut bytes = self.encode_key(key)?;
+        if bytes.take_if(|it| is_null::<K>(it)).is_some() {
+            self.report(Anomaly::WithoutKey, "its key is null, so it is skipped");
+        }
+        Ok(bytes)
+    }
+
+    pub fn is_in_future(&self, timestamp: i64) -> bool {
+        timestamp > self.now + self.layout.config.future_tolerance_ms
+    }
+
+    /// Shows the store's operator a timestamp, and expires what is due by then. Returns the latest time that is closed, if that
+    /// takes `delay`.
+    pub fn observe(&mut self, id: StoreId, timestamp: i64, delay: i64) -> Result<i64> {
+        let bounds = &mut self.state.bounds[id];
+        (bounds.last_record_at, bounds.floor) = (self.now, NO_TIME);
+        if !self.is_in_future(timestamp) && timestamp > self.store(id).header.observed {
+            self.store(id).header.observed = timestamp;
+            self.expire(id)?;
+        }
+        Ok(self.store(id).header.closed_until(delay))
+    }
+
+    /// Advances the operator's time as far as its ceiling allows, and has it remove what is due.
+    pub fn expire(&mut self, id: StoreId) -> Result {
+        let (layout, ceiling) = (self.layout, self.state.bounds[id].ceiling);
+        let header = &mut self.store(id).header;
+        header.time = header.time.max(header.observed.min(ceiling));
+        if let Some(expire) = &layout.plan.stores[id].expire {
+            let origin = self.origin.take();
+            expire(self)?;
+            self.origin = origin;
+        }
+        Ok(())
+    }
+
+    /// Removes the next entry whose event time passed at least `delay` ago.
+    pub fn take_expired(&mut self, id: StoreId, delay: i64) -> Result<Option<(Key, Bytes)>> {
+        let until = self
+            .store(id)
+            .header
+            .closed_until(delay)
+            .max(self.state.bounds[id].floor - delay);
+        let expired = self.take_due(id, Section::ByEventTime, until)?;
+        if let Some((key, _)) = &expired {
+            let header = &mut self.store(id).header;
+            header.expired = header.expired.max(key.split_time().0);
+            // The floor is a guess, so time follows it no further than is needed.
+            header.time = header.time.max(header.expired + delay);
+        }
+        Ok(expired)
+    }
+
+    /// Removes the section's next entry up to this time, unless the task has to pause.
+    pub fn take_due(
+        &mut self,
+        id: StoreId,
+        section: Section,
+        until: i64,
+    ) -> Result<Option<(Key, Bytes)>> {
+        let Some(key) = self.store(id).first_due(section, until)? else {
+            return Ok(None);
+        };
+        if self.expiries_left == 0 {
+            self.state.needs_tick = true;
+            return Ok(None);
+        }
+        self.expiries_left -= 1;
+        Ok(self.store(id).remove(&key)?.map(|value| (key, value)))
+    }
+
+    /// Sends a record with the headers of the one that is being processed.
+    pub fn send(
+        &mut self,
+        to: Destination,
+        partition: Option<i32>,
+        [key, value]: [Option<Span>; 2],
+        timestamp: i64,
+    ) {
+        let origin = self.origin.filter(|(_, raw)| !raw.headers.is_empty());
+        let headers = origin.map_or(0..0, |(_, raw)| {
+            let inherited = raw
+                .headers
+                .iter()
+                .filter(|it| !SCHEMA_HEADERS.contains(&it.key));
+            self.outbox.add_headers(inherited)
+        });
+        self.outbox.records.push(Outgoing {
+            to,
+            partition,
+            key,
+            value,
+            headers,
+            timestamp,
+        });
+    }
+
+    /// Makes the record that is being processed a dead letter, with the headers of KIP-1034. Fails if there is no topic for that.
+    pub fn reject(&mut self, reason: impl Display) -> Result {
+        let printable = |char: char| if char.is_control() { ' ' } else { char };
+        let reason: String = reason
+            .to_string()
+            .chars()
+            .take(REASON_CHARS_MAX)
+            .map(printable)
+            .collect();
+        let Some((source, raw)) = self.origin else {
+            return Err(Error::Data(format!(
+                "can't process the result of a window or timer: {reason}"
+            )));
+        };
+        let (topic, partition, offset) = (
+            self.layout.topics[source].clone(),
+            self.state.partition,
+            raw.offset,
+        );
+        if self.layout.config.dead_letters.is_none() {
+            return Err(Error::Malformed {
+                topic,
+                partition,
+                offset,
+                reason,
+            });
+        }
+        if std::mem::replace(&mut self.is_dead_letter, true) {
+            return Ok(());
+        }
+        self.report(Anomaly::DeadLetter, &reason);
+        let details = [
+            ("__streams.errors.message", reason),
+            ("__streams.errors.topic", topic),
+            ("__streams.errors.partition", partition.to_string()),
+            ("__streams.errors.offset", offset.to_string()),
+        ];
+        let details = details.iter().map(|(key, value)| Header {
+            key,
+            value: Some(value.as_bytes()),
+        });
+        let raw: &RecordView<'_> = raw;
+        let letter = Outgoing {
+            to: Destination::DeadLetters,
+            partition: None,
+            key: raw.key.map(|it| self.outbox.add_bytes(it)),
+            value: raw.value.map(|it| self.outbox.add_bytes(it)),
+            headers: self.outbox.add_headers(raw.headers.iter().chain(details)),
+            timestamp: self.now,
+        };
+        self.outbox.records.push(letter);
+        Ok(())
+    }
+
+    pub fn report_late(&mut self, id: StoreId, timestamp: i64) {
+        let (layout, behind) = (self.layout, self.store(id).header.time - timestamp);
+        let store = &layout.plan.stores[id].name;
+        self.report(
+            Anomaly::Late,
+            format_args!(
+                "it is {behind} ms behind the time of {store}, which its grace doesn't cover"
+            ),
+        );
+    }
+
+    pub fn report(&mut self, anomaly: Anomaly, detail: impl Display) {
+        let counters = &mut self.state.counters;
+        let (counter, title) = match anomaly {
+            Anomaly::Late => (&mut counters.late, "a late record"),
+            Anomaly::InFuture => (&mut counters.in_future, "a record from the future"),
+            Anomaly::WithoutKey => (&mut counters.without_key, "a record without a key"),
+            Anomaly::DeadLetter => (&mut counters.dead_letters, "a dead letter"),
+        };
+        *counter += 1;
+        let warned_at = &mut self.state.warned_at[anomaly as usize];
+        if warned_at.is_none_or(|at| (self.now - at).abs() >= WARNING_INTERVAL_MS) {
+            *warned_at = Some(self.now);
+            let place = self.origin.map(|(source, raw)| {
+                format!(
+                    " at offset {} of {}-{}",
+                    raw.offset, self.layout.topics[source], self.state.partition
+                )
+            });
+            log::warn!(
+                "{title}{}: {detail} (for a minute, others are only counted)",
+                place.unwrap_or_default()
+            );
+        }
+    }
+}
+
+/// `()` has the same bytes as `None`, but is an ordinary key.
+pub fn is_null<K>(key: &[u8]) -> bool {
+    key == NIL && size_of::<K>() > 0
+}

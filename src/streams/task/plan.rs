@@ -1,0 +1,125 @@
+//! [`Plan`]: a topology without its types, as tasks and the runtime see it.
+
+use klamm_record::RecordView;
+
+use super::Context;
+use crate::format::FormatError;
+use crate::Result;
+
+/// Indexes into the lists of a [`Plan`].
+pub type SourceId = usize;
+pub type StoreId = usize;
+
+/// Operators that are connected without a topic between them, named by their first source. A task runs a stage for one
+/// partition number.
+pub type Stage = SourceId;
+
+pub type Decode = Box<dyn Fn(&RecordView<'_>) -> Result<Decoded, FormatError> + Send + Sync>;
+pub type Expire = Box<dyn Fn(&mut Context<'_>) -> Result + Send + Sync>;
+
+/// An input record that waits for its turn.
+pub struct Decoded {
+    pub timestamp: i64,
+    pub deliver: Deliver,
+}
+
+type Deliver = Box<dyn FnOnce(&mut Context<'_>) -> Result>;
+
+#[derive(Default)]
+pub struct Plan {
+    pub sources: Vec<Source>,
+    pub outputs: Vec<Output>,
+    /// Each comes after those upstream of it.
+    pub stores: Vec<StorePlan>,
+}
+
+pub struct Source {
+    /// The topic, or the name from which that of a repartition topic is made.
+    pub name: String,
+    /// What is written to it, if it is a repartition topic.
+    pub upstream: Option<Lineage>,
+    pub stage: Stage,
+    /// Whether a join relies on the partitions that its producers have chosen.
+    pub is_joined: bool,
+    /// Its records go before those of streams with the same timestamp.
+    pub is_table: bool,
+    pub decode: Decode,
+}
+
+pub struct Output {
+    pub topic: String,
+    pub is_table: bool,
+}
+
+pub struct StorePlan {
+    pub name: String,
+    /// Completes "the store holds …". It is stored, and compared at each start.
+    pub kind: String,
+    pub lineage: Lineage,
+    /// Removes the entries that are due.
+    pub expire: Option<Expire>,
+    /// Whether results wait for that, so that it can't wait for the next record.
+    pub emits_on_expiry: bool,
+}
+
+/// Where the records of a stream come from within its stage.
+#[derive(Clone, Default)]
+pub struct Lineage {
+    pub sources: Vec<SourceId>,
+    /// The stores in which they may wait, each with how much older than its entry's expiry a record can be.
+    pub buffers: Vec<(StoreId, i64)>,
+}
+
+/// A topic that a task writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Destination {
+    Output(usize),
+    Repartition(SourceId),
+    Changelog(StoreId),
+    DeadLetters,
+}
+
+impl Plan {
+    pub fn stage_of(&self, lineage: &Lineage) -> Stage {
+        self.sources[lineage.sources[0]].stage
+    }
+
+    pub fn stages(&self) -> impl Iterator<Item = Stage> + '_ {
+        (0..self.sources.len()).filter(|id| self.sources[*id].stage == *id)
+    }
+
+    pub fn sources_of(&self, stage: Stage) -> impl Iterator<Item = SourceId> + Clone + '_ {
+        (0..self.sources.len()).filter(move |id| self.sources[*id].stage == stage)
+    }
+
+    pub fn stores_of(&self, stage: Stage) -> impl Iterator<Item = StoreId> + '_ {
+        (0..self.stores.len()).filter(move |id| self.stage_of(&self.stores[*id].lineage) == stage)
+    }
+
+    pub fn is_repartition(&self, source: SourceId) -> bool {
+        self.sources[source].upstream.is_some()
+    }
+
+    /// Puts two streams into one stage, and returns the lineage of their union.
+    pub fn connect(&mut self, one: &Lineage, other: &Lineage) -> Lineage {
+        let stages = [self.stage_of(one), self.stage_of(other)];
+        for source in self
+            .sources
+            .iter_mut()
+            .filter(|it| stages.contains(&it.stage))
+        {
+            source.stage = stages[0].min(stages[1]);
+        }
+        Lineage {
+            sources: union(&one.sources, &other.sources),
+            buffers: union(&one.buffers, &other.buffers),
+        }
+    }
+}
+
+fn union<T: Copy + PartialEq>(one: &[T], other: &[T]) -> Vec<T> {
+    one.iter()
+        .chain(other.iter().filter(|it| !one.contains(it)))
+        .copied()
+        .collect()
+}

@@ -1,0 +1,131 @@
+//! Event time.
+//!
+//! As in Kafka Streams, an operator's time is the latest timestamp that it has seen. Two bounds correct that:
+//!
+//! - **The ceiling.** Several tasks write to a partition of a repartition topic, and the fastest would make the records of the
+//!   others late. So each announces its [`Progress`] there, and time stays behind the slowest.
+//! - **The floor.** An operator that gets no records would never close its windows. So after the idle timeout it follows the time
+//!   of its inputs, and while those are quiet too, the wall clock's pace.
+
+use serde::{Deserialize, Serialize};
+
+/// Before all timestamps.
+pub const NO_TIME: i64 = -1;
+
+/// How far some partitions have come.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Progress {
+    /// The time of the slowest. An idle one is expected to continue with current timestamps, so it counts as up to date.
+    pub watermark: i64,
+    /// The latest timestamp in any of them.
+    pub latest: i64,
+    /// For how long all have been without records.
+    pub quiet_ms: i64,
+}
+
+impl Progress {
+    const UNKNOWN: Progress = Progress {
+        watermark: NO_TIME,
+        latest: NO_TIME,
+        quiet_ms: 0,
+    };
+    const OF_NOTHING: Progress = Progress {
+        watermark: i64::MAX,
+        latest: NO_TIME,
+        quiet_ms: i64::MAX,
+    };
+
+    pub fn of_all(parts: impl Iterator<Item = Progress>) -> Progress {
+        parts.fold(Progress::OF_NOTHING, |all, part| Progress {
+            watermark: all.watermark.min(part.watermark),
+            latest: all.latest.max(part.latest),
+            quiet_ms: all.quiet_ms.min(part.quiet_ms),
+        })
+    }
+
+    /// The floor for an idle operator whose last timestamp was `observed`.
+    pub fn floor(self, observed: i64, idle_timeout_ms: i64) -> i64 {
+        let estimate = observed.max(self.latest).saturating_add(self.quiet_ms);
+        self.watermark.min(estimate - idle_timeout_ms)
+    }
+}
+
+/// The value of a record without a key in a repartition topic.
+#[derive(Serialize, Deserialize)]
+pub struct Announcement {
+    /// The partition of the task that wrote it.
+    pub task: i32,
+    /// How many tasks write to the topic.
+    pub tasks: i32,
+    pub progress: Progress,
+}
+
+/// The progress of a task's partition of one source: for each task that writes to a repartition topic, and otherwise one.
+pub struct InputTime(Vec<Progress>);
+
+impl InputTime {
+    pub fn new(writers: i32) -> InputTime {
+        InputTime((0..writers).map(|_| Progress::UNKNOWN).collect())
+    }
+
+    pub fn progress(&self) -> Progress {
+        Progress::of_all(self.0.iter().copied())
+    }
+
+    /// Returns whether the writer's watermark has gone back, since it is no longer idle.
+    pub fn announced(
+        &mut self,
+        Announcement {
+            task,
+            tasks,
+            progress,
+        }: Announcement,
+    ) -> bool {
+        // The upstream topic may have got more partitions.
+        self.0
+            .extend((self.0.len() as i32..tasks).map(|_| Progress::UNKNOWN));
+        let known = self.0.get_mut(task as usize);
+        known.is_some_and(|known| progress.watermark < std::mem::replace(known, progress).watermark)
+    }
+
+    /// Returns for how long the partition had been quiet before this record.
+    pub fn record(&mut self, timestamp: i64) -> i64 {
+        let latest = self.0[0].latest.max(timestamp);
+        std::mem::replace(
+            &mut self.0[0],
+            Progress {
+                watermark: latest,
+                latest,
+                quiet_ms: 0,
+            },
+        )
+        .quiet_ms
+    }
+
+    pub fn stayed_quiet(&mut self, elapsed_ms: i64, now: i64, idle_timeout_ms: i64) {
+        let progress = &mut self.0[0];
+        progress.quiet_ms += elapsed_ms;
+        if progress.quiet_ms >= idle_timeout_ms {
+            progress.watermark = progress.latest.max(now - idle_timeout_ms);
+        }
+    }
+}
+
+/// The bounds of an operator's time, as of the last tick.
+#[derive(Clone, Copy)]
+pub struct Bounds {
+    pub ceiling: i64,
+    pub floor: i64,
+    /// By the wall clock.
+    pub last_record_at: i64,
+}
+
+impl Default for Bounds {
+    fn default() -> Bounds {
+        Bounds {
+            ceiling: NO_TIME,
+            floor: NO_TIME,
+            last_record_at: NO_TIME,
+        }
+    }
+}
