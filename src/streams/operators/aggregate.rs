@@ -1,8 +1,9 @@
 //! Aggregates over all time: of a stream's records, and of a table's rows.
 
+use super::change::{Change, OldValues};
 use super::table::Row;
 use super::view::encoded;
-use super::{Data, Record, Stream, Table};
+use super::{Data, Record, Stream, Table, View};
 use crate::state::Key;
 
 /// Adds a value to the aggregate so far.
@@ -65,15 +66,23 @@ impl<K: Data, V: Data> Stream<K, V> {
     fn fold<A: Data>(&self, name: &str, fold: impl Fold<V, A>) -> Table<K, A> {
         let input = self.by_key(name);
         let store = input.add_store(name, "aggregates");
+        let old_values = OldValues::default();
+        let replaced = old_values.clone();
         let changes = input.then(move |record, context, out| {
             let Some(key) = context.key(&record.key)? else {
                 return Ok(());
             };
             let add = |row| fold.add_to(row, record.value, record.timestamp.0);
-            let (aggregate, timestamp) = context.store(store).update(&Key::of(&key), add)?;
-            out.emit(Record::new(record.key, Some(aggregate), timestamp), context)
+            let (store, key) = (context.store(store), Key::of(&key));
+            let old = replaced.read(store, &key)?;
+            let (aggregate, timestamp) = store.update(&key, add)?;
+            let new = Some(aggregate);
+            out.emit(
+                Record::new(record.key, Change { old, new }, timestamp),
+                context,
+            )
         });
-        Table::stored_in(store, changes)
+        Table::stored_in(View::of_rows(store), changes, old_values)
     }
 }
 
@@ -91,7 +100,7 @@ impl<K: Data, V: Clone + 'static> Table<K, V> {
         select: impl Fn(&K, V) -> (G, W) + Send + Sync + 'static,
     ) -> GroupedTable<K, G, W> {
         GroupedTable(Table::of(self.changes.then(move |change, context, out| {
-            let member = change.value.map(|value| select(&change.key, value));
+            let member = change.value.new.map(|value| select(&change.key, value));
             out.emit(Record::new(change.key, member, change.timestamp.0), context)
         })))
     }
@@ -119,7 +128,7 @@ impl<K: Data, G: Data, V: Data> GroupedTable<K, G, V> {
     }
 
     fn exchanges(&self, name: &str) -> Stream<G, Exchange<V>> {
-        let changes = self.0.by_key(name).changes;
+        let changes = self.0.by_key(name).changes();
         let store = changes.add_store(name, "the groups of rows");
         let (exchanges, out) = changes.with_other_keys();
         changes.attach(move |change, context| {

@@ -123,7 +123,7 @@ impl<K: Data, V: Data> Stream<K, V> {
             // That of Kafka Streams, unless it would drop a record in the last millisecond of its window.
             let retention = (before + after).max(reach + 1) + grace;
             let side = Side {
-                tag: index as u8,
+                tag: 1 - index as u8,
                 store,
                 reach,
                 retention,
@@ -171,7 +171,7 @@ impl<K: Data, V: Data> Stream<K, V> {
 
 #[derive(Clone, Copy)]
 struct Side {
-    /// 0 on the left.
+    /// 1 on the left and 0 on the right, which gives unmatched records the order of Kafka Streams.
     tag: u8,
     store: StoreId,
     /// How much later than one of its records a partner may be.
@@ -310,7 +310,7 @@ fn emit_unmatched<K: Data, V: Data, W: Data>(
     while let Some((due, bytes)) = context.take_expired(store, grace + 1)? {
         let store = context.store(store);
         let record = match due.split_time().1 {
-            [0, ..] => store
+            [1, ..] => store
                 .decode(&bytes)
                 .map(|(key, left, at)| Record::new(key, (Some(left), None), at)),
             _ => store

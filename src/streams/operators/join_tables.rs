@@ -1,5 +1,6 @@
 //! Joins of a stream or a table with a table.
 
+use super::change::{Change, OldValues};
 use super::join_streams::{JoinKind, Pair};
 use super::repartition::Placement;
 use super::table::Row;
@@ -61,13 +62,13 @@ impl<K: Data, V: Data> Table<K, V> {
     /// The topics must be partitioned as for [`Stream::join`].
     pub fn join<W: Data>(&self, name: &str, other: &Table<K, W>) -> Table<K, (V, W)> {
         let pairs = self.pairs(name, other, JoinKind::Inner);
-        Table::of(pairs.map_values(|(left, right)| left.zip(right)))
+        pairs.filter_map(|(left, right)| left.zip(right))
     }
 
     /// Like [`Table::join`], with all keys of this table.
     pub fn left_join<W: Data>(&self, name: &str, other: &Table<K, W>) -> Table<K, (V, Option<W>)> {
         let pairs = self.pairs(name, other, JoinKind::Left);
-        Table::of(pairs.map_values(|(left, right)| Some((left?, right))))
+        pairs.filter_map(|(left, right)| Some((left?, right)))
     }
 
     /// Like [`Table::join`], with all keys of either table.
@@ -77,7 +78,7 @@ impl<K: Data, V: Data> Table<K, V> {
         other: &Table<K, W>,
     ) -> Table<K, (Option<V>, Option<W>)> {
         let pairs = self.pairs(name, other, JoinKind::Outer);
-        Table::of(pairs.map_values(|pair| Some(pair).filter(|it| !matches!(it, (None, None)))))
+        pairs.filter_map(|pair| Some(pair).filter(|it| !matches!(it, (None, None))))
     }
 
     fn pairs<W: Data>(
@@ -85,22 +86,30 @@ impl<K: Data, V: Data> Table<K, V> {
         name: &str,
         other: &Table<K, W>,
         kind: JoinKind,
-    ) -> Stream<K, Pair<V, W>> {
+    ) -> Table<K, Pair<V, W>> {
         let names = [format!("{name}-left"), format!("{name}-right")];
         let placement = Placement::for_join(&self.changes.placement, &other.changes.placement);
-        let right = other.placed_for_join(&names[1], &placement).changes;
+        let right = other.placed_for_join(&names[1], &placement).changes();
         let left = self
             .placed_for_join(&names[0], &placement)
-            .changes
+            .changes()
             .connected_to(&right);
         let sides = [0, 1].map(|index| Side {
             store: left.add_store(&names[index], "a table"),
             keeps_unmatched: kind.keeps_unmatched()[index],
         });
-        let (pairs, out) = left.with_same_keys();
-        sides[0].attach(&left, sides[1], out.clone(), |own, other| (own, other));
-        sides[1].attach(&right, sides[0], out, |own, other| (other, own));
-        pairs
+        let ((changes, out), old) = (left.with_same_keys(), OldValues::default());
+        sides[0].attach(&left, sides[1], old.clone(), out.clone(), |own, other| {
+            (own, other)
+        });
+        sides[1].attach(&right, sides[0], old.clone(), out, |own, other| {
+            (other, own)
+        });
+        Table {
+            changes,
+            old_values: Some(old),
+            view: None,
+        }
     }
 }
 
@@ -115,7 +124,8 @@ impl Side {
         self,
         changes: &Stream<K, Option<Own>>,
         other: Side,
-        out: Outlet<K, P>,
+        old_values: OldValues,
+        out: Outlet<K, Change<P>>,
         pair: fn(Option<Own>, Option<Other>) -> P,
     ) {
         changes.attach(move |change, context| {
@@ -123,6 +133,7 @@ impl Side {
                 return Ok(());
             };
             let (key, timestamp) = (Key::of(&key), change.timestamp.0);
+            let old = old_values.read(context.store(self.store), &key)?;
             let has_changed = match &change.value {
                 Some(value) => context
                     .store(self.store)
@@ -133,10 +144,13 @@ impl Side {
             let (partner, since) = context.store(other.store).get::<Row<Other>>(&key)?.unzip();
             if partner.is_some() || (self.keeps_unmatched && has_changed) {
                 let timestamp = timestamp.max(since.unwrap_or(0));
-                out.emit(
-                    Record::new(change.key, pair(change.value, partner), timestamp),
-                    context,
-                )?;
+                let pairs = Change {
+                    old: old_values
+                        .are_requested()
+                        .then(|| pair(old, partner.clone())),
+                    new: Some(pair(change.value, partner)),
+                };
+                out.emit(Record::new(change.key, pairs, timestamp), context)?;
             }
             Ok(())
         });

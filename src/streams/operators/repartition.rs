@@ -169,7 +169,7 @@ impl<K: Data, V: Data> Table<K, V> {
         // In an array, a value that is encoded as nil differs from a deletion.
         let moved = self
             .map_values(|value| [value])
-            .changes
+            .changes()
             .moved(name, placement);
         moved
             .topology

@@ -1,12 +1,13 @@
 //! Aggregates over sessions.
 //!
-//! A session has two entries. One is under its key and end, with the aggregate and the start. The other is under its end and key,
-//! and makes it expire.
+//! A session has two entries. One is under its key and end, with the aggregate and the start. The other is under its end, start and
+//! key, and makes it expire.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::aggregate::{reducing, starting_at, Fold};
+use super::change::{Change, OldValues};
 use super::view::encoded;
 use super::windows::Emit;
 use super::{Data, Outlet, Record, Stream, Table, View, Windowed};
@@ -98,7 +99,8 @@ impl<K: Data, V: Data> SessionStream<K, V> {
         self.fold(name, fold.clone(), fold)
     }
 
-    /// Like [`Stream::aggregate`]. If a record connects two sessions, `merge` adds the later one to the earlier.
+    /// Like [`Stream::aggregate`]. As in Kafka Streams, each record begins with `initial`, to which `merge` adds the sessions that
+    /// the record extends, the earlier one first. So `initial` should be neutral, like 0 for a sum.
     pub fn aggregate<A: Data>(
         &self,
         name: &str,
@@ -106,10 +108,7 @@ impl<K: Data, V: Data> SessionStream<K, V> {
         add: impl Fn(&mut A, V) + Send + Sync + 'static,
         merge: impl Fn(&mut A, A) + Send + Sync + 'static,
     ) -> Table<Windowed<K>, A> {
-        let merge = reducing(move |mut earlier, later| {
-            merge(&mut earlier, later);
-            earlier
-        });
+        let merge = starting_at(initial.clone(), merge);
         self.fold(name, Arc::new(starting_at(initial, add)), Arc::new(merge))
     }
 
@@ -125,12 +124,14 @@ impl<K: Data, V: Data> SessionStream<K, V> {
         if emit == Emit::OnClose {
             changes.waits_in(store, 0);
         }
+        let old_values = OldValues::default();
         let operator = Arc::new(Operator {
             sessions,
             emit,
             store,
             add,
             merge,
+            old_values: old_values.clone(),
             out,
         });
         let expiring = operator.clone();
@@ -144,10 +145,7 @@ impl<K: Data, V: Data> SessionStream<K, V> {
             },
             read: Arc::new(read),
         };
-        Table {
-            changes,
-            view: Some(view),
-        }
+        Table::stored_in(view, changes, old_values)
     }
 }
 
@@ -157,7 +155,8 @@ struct Operator<K, V, A> {
     store: StoreId,
     add: Arc<dyn Fold<V, A>>,
     merge: Arc<dyn Fold<A, A>>,
-    out: Outlet<Windowed<K>, Option<A>>,
+    old_values: OldValues,
+    out: Outlet<Windowed<K>, Change<A>>,
 }
 
 impl<K: Data, V: Data, A: Data> Operator<K, V, A> {
@@ -180,25 +179,33 @@ impl<K: Data, V: Data, A: Data> Operator<K, V, A> {
             context.report_late(self.store, timestamp);
             return Ok(());
         }
-        let mut merged = None;
+        let (mut merged, mut old) = (None, None);
         for (session, aggregate) in neighbours {
+            old = self.old_values.are_requested().then(|| aggregate.clone());
             merged = Some((self.merge)(merged, aggregate));
             // As in Kafka Streams, only a session of one millisecond is updated in place.
             if start < end {
                 let store = context.store(self.store);
                 store.remove(&Key::of(&key).number(session.end.0))?;
-                store.remove(&Key::due(session.end.0).bytes(&key))?;
-                self.emit_if(Emit::EachUpdate, session, None, context)?;
+                store.remove(&Key::due(session.end.0).number(session.start.0).bytes(&key))?;
+                let deletion = Change {
+                    old: old.take(),
+                    new: None,
+                };
+                self.emit_if(Emit::EachUpdate, session, deletion, context)?;
             }
         }
         let aggregate = (self.add)(merged, record.value);
         let store = context.store(self.store);
         store.put(&Key::of(&key).number(end), &(&aggregate, start))?;
-        store.put(&Key::due(end).bytes(&key), &())?;
+        store.put(&Key::due(end).number(start).bytes(&key), &())?;
         self.emit_if(
             Emit::EachUpdate,
             Windowed::new(record.key, start, end),
-            Some(aggregate),
+            Change {
+                old,
+                new: Some(aggregate),
+            },
             context,
         )
     }
@@ -227,11 +234,12 @@ impl<K: Data, V: Data, A: Data> Operator<K, V, A> {
 
     fn close(&self, context: &mut Context<'_>) -> Result {
         while let Some((due, _)) = context.take_expired(self.store, self.sessions.closes_after())? {
-            let (end, key) = due.split_time();
+            let (end, rest) = due.split_time();
+            let (_start, key) = split_number(rest);
             let (store, key) = (context.store(self.store), Key::of(key).number(end));
             if let Some(value) = store.remove(&key)? {
                 let (session, aggregate) = read(store, &key, &value)?;
-                self.emit_if(Emit::OnClose, session, Some(aggregate), context)?;
+                self.emit_if(Emit::OnClose, session, Change::to(Some(aggregate)), context)?;
             }
         }
         Ok(())
@@ -241,12 +249,12 @@ impl<K: Data, V: Data, A: Data> Operator<K, V, A> {
         &self,
         wanted: Emit,
         session: Windowed<K>,
-        aggregate: Option<A>,
+        change: Change<A>,
         context: &mut Context<'_>,
     ) -> Result {
         let end = session.end.0;
         match self.emit == wanted {
-            true => self.out.emit(Record::new(session, aggregate, end), context),
+            true => self.out.emit(Record::new(session, change, end), context),
             false => Ok(()),
         }
     }

@@ -9,6 +9,7 @@ use klamm_model::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::aggregate::{reducing, starting_at, Fold};
+use super::change::{Change, OldValues};
 use super::table::Row;
 use super::view::encoded;
 use super::{Data, Record, Stream, Table, View};
@@ -198,7 +199,7 @@ impl<K: Data, V: Data> WindowedStream<K, V> {
                     closed.emit(
                         windows
                             .read(context.store(store), &key, &row)?
-                            .map_value(Some),
+                            .map_value(|result| Change::to(Some(result))),
                         context,
                     )?;
                 }
@@ -206,6 +207,8 @@ impl<K: Data, V: Data> WindowedStream<K, V> {
             Ok(())
         });
 
+        let old_values = OldValues::default();
+        let replaced = old_values.clone();
         input.attach(move |record, context| {
             let (Some(key), Timestamp(timestamp)) = (context.key(&record.key)?, record.timestamp)
             else {
@@ -218,19 +221,20 @@ impl<K: Data, V: Data> WindowedStream<K, V> {
                     continue;
                 }
                 let add = |row| fold.add_to(row, record.value.clone(), timestamp);
-                let (aggregate, latest) = context
-                    .store(store)
-                    .update(&Key::due(end).bytes(&key), add)?;
+                let (store, key) = (context.store(store), Key::due(end).bytes(&key));
+                let old = match emit {
+                    Emit::EachUpdate => replaced.read(store, &key)?,
+                    Emit::OnClose => None,
+                };
+                let (aggregate, latest) = store.update(&key, add)?;
                 if emit == Emit::EachUpdate {
                     let window = Windowed::new(record.key.clone(), end - size, end);
-                    out.emit(Record::new(window, Some(aggregate), latest), context)?;
+                    let new = Some(aggregate);
+                    out.emit(Record::new(window, Change { old, new }, latest), context)?;
                 }
             }
             Ok(())
         });
-        Table {
-            changes,
-            view: Some(windows.view(store)),
-        }
+        Table::stored_in(windows.view(store), changes, old_values)
     }
 }
