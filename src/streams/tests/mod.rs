@@ -1,6 +1,7 @@
 //! Topologies in the test driver.
 
 mod formats;
+mod java;
 mod processors;
 mod time;
 mod topologies;
