@@ -1,6 +1,8 @@
 //! How keys and values are written in topics.
 
 #[cfg(feature = "registry")]
+mod protobuf_json;
+#[cfg(feature = "registry")]
 mod registered;
 
 use std::fmt::Display;

@@ -6,15 +6,17 @@ use std::sync::{OnceLock, PoisonError, RwLock};
 
 use klamm_serdes::{
     AvroJson, Encoder, NewSchema, RecordPart, RegistryClient, Schema, SchemaIdentifier,
-    SchemaSource, SerdesError,
+    SchemaSource, SchemaType, SerdesError,
 };
 use serde::de::DeserializeOwned;
 use serde::Serialize;
 
+use super::protobuf_json::ProtobufJson;
 use super::{Format, FormatError, RecordView};
 
 /// Any of serde's types as Avro, Protobuf or JSON Schema, in Confluent's wire format. The type must match the JSON that
-/// `klamm consume` shows for such records.
+/// `klamm consume` shows for such records. With Protobuf, it may also have the schema's own field names, and 64-bit integers
+/// as numbers.
 ///
 /// A record is read with the schema that it names. It is written with the latest version of the topic's subject as of the
 /// first write, unless [`Registered::schema`] gives another.
@@ -94,10 +96,14 @@ impl Registered {
         let headers = record.into_iter().flat_map(|it| it.headers.raw());
         let framed = self.part.unframe(bytes, headers);
         let framed = framed.ok_or_else(|| FormatError::malformed("it doesn't name a schema"))?;
-        let json = self
-            .look_up(framed.schema)?
-            .decode(&framed.data(), AvroJson::Readable);
-        serde_json::from_str(&json.map_err(FormatError::malformed)?).map_err(FormatError::malformed)
+        let schema = self.look_up(framed.schema)?;
+        let json = schema.decode(&framed.data(), AvroJson::Readable);
+        let json = json.map_err(FormatError::malformed)?;
+        let data = match schema.schema_type() {
+            SchemaType::Protobuf => json.parse().map(ProtobufJson).and_then(T::deserialize),
+            _ => serde_json::from_str(&json),
+        };
+        data.map_err(FormatError::malformed)
     }
 }
 
