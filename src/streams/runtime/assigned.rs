@@ -55,12 +55,7 @@ impl Assigned {
         }
     }
 
-    pub fn take_turn(
-        &mut self,
-        layout: &Layout,
-        consumer: &Consumer,
-        outbox: &mut Outbox,
-    ) -> Result<Pause> {
+    pub fn take_turn(&mut self, consumer: &Consumer, outbox: &mut Outbox) -> Result<Pause> {
         self.queues
             .iter_mut()
             .for_each(|queue| queue.synchronize(consumer));
@@ -81,12 +76,7 @@ impl Assigned {
         }
         let pause = match task.state.needs_tick {
             true => Pause::Yielded,
-            false => feed(
-                task,
-                &mut self.queues,
-                outbox,
-                layout.config.dead_letters.is_some(),
-            )?,
+            false => feed(task, &mut self.queues, outbox)?,
         };
         self.queues
             .iter_mut()

@@ -17,6 +17,9 @@ pub const QUEUE_BYTES: usize = 512 * 1024;
 /// After this long, or with this much output, a task lets the others have their turns.
 const TURN: Duration = Duration::from_millis(5);
 const TURN_OUTPUT_BYTES: usize = 256 * 1024;
+/// A turn first searches its batches for the next records. It lasts at least this many times as long, or a large batch would leave
+/// it no time for work.
+const TURN_PER_SEARCH: u32 = 4;
 const RECORDS_PER_CLOCK_READING: u32 = 32;
 /// A longer time between two fetches means an outage, in which producers may have been waiting too.
 const QUIET_STEP_MAX: Duration = Duration::from_secs(1);
@@ -28,6 +31,8 @@ pub struct InputQueue {
     /// The next offset to process.
     pub next: Offset,
     pub committed: Offset,
+    /// A record at which an earlier attempt has failed.
+    pub malformed: Option<Offset>,
     /// As of the last fetch.
     end: Option<Offset>,
     batches: VecDeque<FetchedBatch>,
@@ -56,6 +61,7 @@ impl InputQueue {
             partition,
             next: committed,
             committed,
+            malformed: None,
             end: None,
             batches: VecDeque::new(),
             fetched: committed,
@@ -109,13 +115,8 @@ impl InputQueue {
 
 /// Gives the task one turn's worth of records, the earliest first. It waits for a partition whose broker has more, since those
 /// records may be earlier.
-pub fn feed(
-    task: &mut Task,
-    queues: &mut [InputQueue],
-    outbox: &mut Outbox,
-    tolerates_malformed: bool,
-) -> Result<Pause> {
-    let (deadline, now) = (Instant::now() + TURN, Timestamp::now().0);
+pub fn feed(task: &mut Task, queues: &mut [InputQueue], outbox: &mut Outbox) -> Result<Pause> {
+    let (start, now) = (Instant::now(), Timestamp::now().0);
     let is_committed = queues.iter().all(|it| it.next == it.committed);
     let mut cursors = Vec::with_capacity(queues.len());
     for InputQueue {
@@ -124,14 +125,12 @@ pub fn feed(
         batches,
         fetched,
         end,
+        malformed,
         ..
     } in queues
     {
-        let from = *next;
-        let records = batches
-            .iter()
-            .flat_map(FetchedBatch::records)
-            .skip_while(move |it| it.offset < from);
+        let mut records = batches.iter().flat_map(FetchedBatch::records).peekable();
+        while records.next_if(|it| it.offset < *next).is_some() {}
         let has_all = end.is_some_and(|end| *fetched >= end);
         cursors.push(Cursor {
             source: *source,
@@ -139,9 +138,11 @@ pub fn feed(
             head: None,
             next,
             fetched: *fetched,
+            malformed: *malformed,
             has_all,
         });
     }
+    let deadline = Instant::now() + TURN.max(start.elapsed() * TURN_PER_SEARCH);
     let mut count: u32 = 0;
     loop {
         for cursor in &mut cursors {
@@ -158,10 +159,7 @@ pub fn feed(
         else {
             return Ok(Pause::Starved);
         };
-        if matches!(input, Input::Malformed(_))
-            && !tolerates_malformed
-            && (count > 0 || !is_committed)
-        {
+        if cursor.malformed == Some(raw.offset) && (count > 0 || !is_committed) {
             return Ok(Pause::BeforeMalformed);
         }
         task.process(cursor.source, &raw, input, now, outbox)?;
@@ -184,6 +182,7 @@ struct Cursor<'a, Records> {
     head: Option<(RecordView<'a>, Input)>,
     next: &'a mut Offset,
     fetched: Offset,
+    malformed: Option<Offset>,
     /// Whether the broker has no more than the queue.
     has_all: bool,
 }

@@ -57,6 +57,8 @@ pub struct Worker {
     committed_at: Instant,
     dirty_since: Option<Instant>,
     retry_delay: Duration,
+    /// The record at which each partition has failed, if any.
+    malformed: GroupOffsets,
     upkeep: Upkeep,
     mailbox: mpsc::UnboundedReceiver<Message>,
     queries: Vec<Query>,
@@ -88,6 +90,7 @@ impl Worker {
             committed_at: Instant::now(),
             dirty_since: None,
             retry_delay: RETRY_DELAYS.0,
+            malformed: GroupOffsets::new(),
             upkeep: Upkeep::new(),
             mailbox,
             queries: Vec::new(),
@@ -132,7 +135,7 @@ impl Worker {
             // A former owner's position may have been deleted, but not the committed one.
             let is_outdated = matches!(error, Error::Client(ClientError::OffsetOutOfRange { .. }))
                 && previous.as_ref() != Some(&error);
-            if !error.is_retriable() && !is_outdated {
+            if !error.is_retriable() && !is_outdated && !self.note_malformed(&error) {
                 return Err(error);
             }
             log::warn!(
@@ -153,6 +156,21 @@ impl Worker {
             outcome = self.resume().await;
         }
         Ok(())
+    }
+
+    /// Returns whether the error is the first for its record. That may have been processed in part, so it takes another attempt to
+    /// commit the records before it.
+    fn note_malformed(&mut self, error: &Error) -> bool {
+        let Error::Malformed {
+            topic,
+            partition,
+            offset,
+            ..
+        } = error
+        else {
+            return false;
+        };
+        self.malformed.insert((topic.clone(), *partition), *offset) != Some(*offset)
     }
 
     fn abort(&mut self) {
@@ -245,7 +263,7 @@ impl Worker {
                     .get_mut(&id)
                     .expect("only a rebalance removes tasks"),
             );
-            let pause = assigned.take_turn(layout, &self.consumer, &mut self.outbox)?;
+            let pause = assigned.take_turn(&self.consumer, &mut self.outbox)?;
             has_work |= pause != Pause::Starved;
             if assigned.running().is_some_and(|it| it.is_dirty) {
                 self.dirty_since.get_or_insert_with(Instant::now);

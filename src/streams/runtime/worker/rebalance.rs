@@ -139,9 +139,9 @@ impl Worker {
         };
         let stage = layout.plan.sources[source].stage;
         let assigned = self.tasks.entry((stage, partition)).or_default();
-        assigned
-            .queues
-            .push(InputQueue::new(source, topic, partition, position));
+        let mut queue = InputQueue::new(source, topic.clone(), partition, position);
+        queue.malformed = self.malformed.get(&(topic.to_string(), partition)).copied();
+        assigned.queues.push(queue);
         assigned
             .queues
             .sort_by_key(|it| (!layout.plan.sources[it.source].is_table, it.source));
