@@ -93,6 +93,10 @@ chaos-actors:
 chaos MINUTES='60' SEED='1':
     KLAMM_CHAOS_POSTGRESQL=1 KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos -- --nocapture
 
+# A stream application on three nodes while instances and nodes fail, for MINUTES; a seed repeats the faults
+chaos-streams MINUTES='60' SEED='1':
+    KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test streams chaos:: -- --nocapture
+
 # A .tar.gz and a .deb with the binary, its config, a systemd unit and shell completions, in target/package
 package:
     packaging/build.sh

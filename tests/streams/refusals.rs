@@ -1,0 +1,117 @@
+//! An instance stops rather than give wrong results.
+
+use klamm::client::{partition_of_key, ClientError};
+use klamm::model::Offset;
+use klamm_streams::{Error, Table, Topology};
+
+use crate::app::{assert_mentions, counts, in_time, numbers, pipe, App, Numbers};
+use crate::topics::{record, write};
+
+type Rows = Table<String, u64>;
+
+/// Joins the input with the topic `table`.
+fn join(left: fn(Numbers) -> Numbers, right: fn(Rows) -> Rows) -> Topology {
+    let topology = Topology::new();
+    let table = right(topology.table(&numbers("table")));
+    let joined = left(topology.stream(&numbers("in")))
+        .to_table()
+        .join("join", &table);
+    joined
+        .map_values(|(left, right)| left + right)
+        .to(&numbers("out"));
+    topology
+}
+
+async fn after_one_count() -> App {
+    let app = App::new(1).await;
+    app.send(&["a=0"]).await;
+    app.process(&pipe(counts), app.config(), 1).await;
+    app
+}
+
+#[tokio::test]
+async fn an_input_must_exist() {
+    let error = App::new(1).await.failure(&join(|it| it, |it| it)).await;
+    assert_mentions(error, "the input topic table doesn't exist");
+}
+
+#[tokio::test]
+async fn a_join_of_unequal_partitions_needs_a_repartition() {
+    let app = App::new(2).await;
+    app.create("table", 3, &[]).await;
+    write(&app.client, [record("in", "a=1"), record("table", "a=2")]).await;
+    assert_mentions(
+        app.failure(&join(|it| it, |it| it)).await,
+        "the same number of partitions",
+    );
+    let _instance = app
+        .start(&join(|it| it, |it| it.repartition("rows")), app.config())
+        .await;
+    app.expect(&["a=3"]).await;
+}
+
+#[tokio::test]
+async fn a_join_notices_another_partitioner() {
+    let app = App::new(2).await;
+    app.create("table", 2, &[]).await;
+    write(
+        &app.client,
+        [record("table", "a=2").partition(1 - partition_of_key(b"a", 2))],
+    )
+    .await;
+    let topology = join(|it| it.key_by(|key, _| key.to_lowercase()), |it| it);
+    assert_mentions(app.failure(&topology).await, "Kafka's default partitioner");
+}
+
+#[tokio::test]
+async fn keys_with_state_cannot_get_more_partitions() {
+    let app = after_one_count().await;
+    app.client.admin().create_partitions("in", 2).await.unwrap();
+    assert_mentions(
+        app.failure(&pipe(counts)).await,
+        "keys would miss their state",
+    );
+}
+
+#[tokio::test]
+async fn a_running_instance_notices_added_partitions() {
+    let app = App::new(1).await;
+    let instance = app.start(&pipe(counts), app.config()).await;
+    app.send(&["a=0"]).await;
+    app.expect(&["a=1"]).await;
+    app.client.admin().create_partitions("in", 2).await.unwrap();
+    assert_mentions(
+        in_time(instance.failed()).await,
+        "keys would miss their state",
+    );
+}
+
+#[tokio::test]
+async fn state_is_not_used_without_its_offsets() {
+    let app = after_one_count().await;
+    let admin = app.client.admin();
+    // This waits for the last transaction's markers.
+    admin.group_offsets("app").await.unwrap();
+    admin.delete_group("app").await.unwrap();
+    assert_mentions(
+        app.failure(&pipe(counts)).await,
+        "have expired or were deleted",
+    );
+}
+
+#[tokio::test]
+async fn deleted_input_is_not_skipped() {
+    let app = after_one_count().await;
+    app.send(&["a=0", "a=0"]).await;
+    app.client
+        .admin()
+        .delete_records("in", 0, Offset(2))
+        .await
+        .unwrap();
+    let error = app.failure(&pipe(counts)).await;
+    assert!(
+        matches!(error, Error::Client(ClientError::OffsetOutOfRange { .. })),
+        "{error}"
+    );
+    app.expect(&["a=1"]).await;
+}
