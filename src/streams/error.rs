@@ -52,7 +52,7 @@ pub enum Error {
     /// A function of the application has panicked. The panic hook has reported where.
     #[error("the instance has panicked")]
     Panicked,
-    /// The instance was queried after it had stopped.
+    /// The instance was queried after it had stopped, or its Tokio runtime has shut down.
     #[error("the instance has stopped")]
     Stopped,
 }

@@ -1,7 +1,8 @@
 //! How instances share their tasks, and answer queries.
 
 use klamm::client::partition_of_key;
-use klamm_streams::{Instance, Topology, View};
+use klamm_streams::{Error, Instance, Topology, View};
+use tokio::runtime::Builder;
 
 use crate::app::{await_records, in_time, numbers, App, SECOND};
 
@@ -77,4 +78,19 @@ async fn the_futures_can_move_to_other_threads() {
     assert_send((instance.get(&view, "a"), instance.entries(&view)));
     assert_send((instance.wait_for(|_| true), instance.failed()));
     tokio::spawn(instance.stop()).await.unwrap().unwrap();
+}
+
+#[test]
+fn an_instance_ends_with_its_runtime_without_a_panic() {
+    let runtime = || Builder::new_current_thread().enable_all().build().unwrap();
+    let (_app, instance) = runtime().block_on(async {
+        let app = App::new(1).await;
+        let instance = app.start(&counting().0, app.config()).await;
+        await_tasks(&instance, 1).await;
+        (app, instance)
+    });
+    assert_ne!(
+        runtime().block_on(in_time(instance.failed())),
+        Error::Panicked
+    );
 }

@@ -7,28 +7,11 @@ mod disk;
 mod input;
 mod instance;
 mod restore;
+mod threads;
 mod topics;
 mod worker;
 mod writer;
 
-use std::future::Future;
-
 pub use instance::{Instance, Local, Status};
+use threads::{block_on, spawn};
 use worker::Worker;
-
-/// Waits on a thread that has entered the application's runtime.
-fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Handle::current().block_on(future)
-}
-
-/// Starts such a thread.
-fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> std::thread::JoinHandle<()> {
-    let runtime = tokio::runtime::Handle::current();
-    let spawned = std::thread::Builder::new()
-        .name(name.into())
-        .spawn(move || {
-            let _entered = runtime.enter();
-            run();
-        });
-    spawned.expect("can't start a thread")
-}

@@ -49,7 +49,7 @@ impl Restorer {
         let (jobs, queue) = mpsc::channel::<Job>();
         let thread = spawn("klamm-restore", move || {
             for job in queue {
-                let run = || block_on(job.wanted.run_until_cancelled(job.run(&client, &disk)));
+                let run = || block_on(job.wanted.run_until_cancelled(job.run(&client, &disk)))?;
                 if let Some(outcome) =
                     catch_unwind(AssertUnwindSafe(run)).unwrap_or(Some(Err(Error::Panicked)))
                 {

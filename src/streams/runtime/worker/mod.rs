@@ -126,7 +126,7 @@ impl Worker {
             })
             .await;
             outcome
-        })
+        }).unwrap_or(Err(Error::Stopped))
     }
 
     async fn supervise(&mut self) -> Result {
