@@ -11,13 +11,18 @@ use crate::topics::{assert_same, record, write};
 async fn a_stream_meets_the_table_of_its_time_in_backlogs_beyond_the_queues() {
     let app = App::new(1).await;
     app.create("table", 1, &[]).await;
-    // With these widths, the queues run empty at different times.
-    for (topic, width) in [("in", 1000), ("table", 2500)] {
-        let lines = Vec::from_iter((0..2000).map(|time| format!("a={time:width$}")));
-        let records = lines
-            .iter()
-            .zip(0..)
-            .map(|(line, time)| record(topic, line).timestamp(Timestamp(time)));
+    // With this, the table takes longer to fetch than to process.
+    let ballast = [Header {
+        key: "ballast",
+        value: Some(&[0; 200_000]),
+    }];
+    for (topic, width, headers) in [("in", 8000, &[][..]), ("table", 0, &ballast)] {
+        let lines = Vec::from_iter((0..100).map(|time| format!("a={time:width$}")));
+        let records = lines.iter().zip(0..).map(|(line, time)| {
+            record(topic, line)
+                .headers(headers)
+                .timestamp(Timestamp(time))
+        });
         write(&app.client, records).await;
     }
     let topology = Topology::new();
@@ -26,10 +31,10 @@ async fn a_stream_meets_the_table_of_its_time_in_backlogs_beyond_the_queues() {
         .join_table("table", &topology.table(&numbers("table")))
         .map(|_, (event, row)| (event.to_string(), row))
         .to(&numbers("out"));
-    app.process(&topology, app.config(), 4000).await;
+    app.process(&topology, app.config(), 200).await;
     assert_same(
         app.read("out", 0).await,
-        (0..2000).map(|time| format!("{time}={time}")),
+        (0..100).map(|time| format!("{time}={time}")),
     );
 }
 

@@ -52,7 +52,11 @@ impl Worker {
     }
 
     pub fn assert_running(&mut self) {
-        assert!(self.process.is_running(), "a worker has ended by itself");
+        assert!(
+            self.process.is_running(),
+            "a worker has ended by itself: {}",
+            self.process.wait()
+        );
     }
 
     /// Waits until it is in the group, or no longer.
