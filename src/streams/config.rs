@@ -71,7 +71,7 @@ impl Config {
     }
 
     /// How long the others wait for an instance that doesn't respond, before they take over: 10 s by default. It also limits
-    /// how long the application's functions may take for one record.
+    /// how long the application's functions may take for 32 records, or for 256 timers or final results.
     pub fn session_timeout(mut self, timeout: Duration) -> Config {
         self.session_timeout = timeout;
         self

@@ -30,7 +30,7 @@ impl<K: 'static, V: 'static> Topic<K, V> {
         }
     }
 
-    /// Takes the time of each record from its value instead of its timestamp.
+    /// Takes the time of each record from its value instead of its timestamp. A deletion in a table keeps its timestamp.
     pub fn event_time(mut self, time_of: impl Fn(&V) -> Timestamp + Send + Sync + 'static) -> Self {
         self.event_time = Some(Arc::new(time_of));
         self

@@ -182,7 +182,7 @@ impl<P: Processor> Operator<P> {
         }
         while let Some((due, _)) = context.take_due(self.store, Section::ByWallTime, context.now)? {
             // The wall clock's time in a result would make later records late.
-            let timestamp = context.store(self.store).header.time.max(0);
+            let timestamp = context.estimated_time(self.store);
             self.fire(Timer::WallClock, &due, timestamp, context)?;
         }
         Ok(())

@@ -273,11 +273,16 @@ impl<K: Clone + 'static, V: Clone + 'static> Stream<K, V> {
         }
     }
 
-    pub(super) fn add_store(&self, name: &str, kind: impl Into<String>) -> StoreId {
+    pub(super) fn add_store(&self, name: &str, kind: impl Display) -> StoreId {
+        // With another placement, most keys would be looked for in the wrong partition.
+        let placement = match self.placement {
+            Placement::AsIn(..) => "in the partitions of an input topic",
+            _ => "after a repartition",
+        };
         self.topology.edit(|plan| {
             plan.stores.push(StorePlan {
                 name: name.into(),
-                kind: kind.into(),
+                kind: format!("{kind} {placement}"),
                 lineage: self.lineage.clone(),
                 expire: None,
                 emits_on_expiry: false,

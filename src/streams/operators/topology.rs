@@ -13,8 +13,8 @@ use crate::{Error, Result, Topic};
 
 /// The description of a computation. The methods of its [streams](Stream) and [tables](Table) add to it.
 ///
-/// Each operator with state takes a name, which is part of the names of its internal topics. As long as it keeps that name and
-/// its types, it keeps its state when the rest of the topology changes.
+/// Each operator with state takes a name, which is part of the names of its internal topics. As long as it keeps that name,
+/// its types and its partitioning, it keeps its state when the rest of the topology changes.
 ///
 /// Mistakes, such as a name that is used twice, are reported when it starts. Adding to it after that panics.
 #[derive(Clone, Default)]

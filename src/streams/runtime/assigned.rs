@@ -8,14 +8,16 @@ use klamm_model::{Offset, Timestamp};
 use tokio::time::Instant;
 use tokio_util::sync::DropGuard;
 
+use super::backing::Backing;
 use super::input::{feed, InputQueue, Pause};
-use super::restore::Backing;
-use crate::config::millis;
 use crate::task::{Delivery, Layout, Outbox, Stage, StoreId, Task};
 use crate::{Counters, Result};
 
 /// How often event time follows its bounds, and timers of the wall clock are checked.
 pub const TICK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// After a crash or an aborted transaction, about this much of a busy changelog is read again.
+const SAVE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A stage and a partition.
 pub type TaskId = (Stage, i32);
@@ -44,7 +46,7 @@ pub struct Running {
     /// Whether the open transaction has anything of this task.
     pub is_dirty: bool,
     ticked_at: Instant,
-    pub saved_at: Instant,
+    saved_at: Instant,
 }
 
 impl Assigned {
@@ -68,11 +70,12 @@ impl Assigned {
             running.ticked_at = Instant::now();
             let now = Timestamp::now().0;
             for queue in &mut self.queues {
-                if let Some(quiet) = queue.take_quiet_time(consumer) {
-                    task.stayed_quiet(queue.source, millis(quiet), now);
+                if let Some(quiet_ms) = queue.take_quiet_ms(consumer) {
+                    task.stayed_quiet(queue.source, quiet_ms, now);
                 }
             }
             task.tick(now, outbox)?;
+            running.is_dirty |= running.backings.iter().any(|it| it.needs_commit(now));
         }
         let pause = match task.state.needs_tick {
             true => Pause::Yielded,
@@ -166,21 +169,20 @@ impl Running {
             .sum()
     }
 
+    pub fn is_save_due(&self) -> bool {
+        self.saved_at.elapsed() >= SAVE_INTERVAL && self.backings.iter().any(Backing::needs_save)
+    }
+
     /// Moves the caches' changes to the disk, and empties them.
     pub fn save(&mut self) -> Result {
         assert!(!self.is_dirty, "the disk must only get committed state");
         self.saved_at = Instant::now();
-        for Backing {
-            id,
-            disk,
-            checkpoint,
-        } in &mut self.backings
-        {
-            let cache = &mut self.task.state.stores[*id].cache;
-            if cache.unsaved().next().is_some() {
-                disk.save(cache.unsaved(), *checkpoint)?;
+        for backing in &mut self.backings {
+            let cache = &mut self.task.state.stores[backing.id].cache;
+            if backing.needs_save() || cache.unsaved().next().is_some() {
+                backing.save(cache.unsaved())?;
             }
-            *cache = disk.cache();
+            *cache = backing.disk.cache();
         }
         Ok(())
     }

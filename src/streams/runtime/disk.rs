@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fjall::config::{CompressionPolicy, PartitioningPolicy};
-use fjall::{Database, Keyspace, KeyspaceCreateOptions};
+use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 use klamm_model::{Offset, TopicId};
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +19,8 @@ use crate::{Config, Error, Result};
 
 /// The share of [`Config::cache_bytes`] that is added for blocks of the disk.
 const BLOCK_CACHE_DIVISOR: usize = 2;
+/// With more keyspaces than this, fjall 3.1 may hang while it opens a database.
+const REOPENED_KEYSPACES_MAX: usize = 1000;
 /// With more tables than this in the first level, a save waits for their compaction.
 const NEW_TABLES_MAX: usize = 48;
 const COMPACTION_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -35,6 +37,7 @@ pub struct Disk {
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct Checkpoint {
     pub changelog: TopicId,
+    pub partition: i32,
     /// It has all before this offset. Applying some of the later records again does no harm.
     pub offset: Offset,
     /// By the wall clock. The deletions that it lacks are newer.
@@ -62,6 +65,14 @@ impl Disk {
         let (name, lock) =
             lock_free_name(&parent, config.instance_id.as_deref()).map_err(unusable)?;
         let path = parent.join(name);
+        if fs::read_dir(path.join("keyspaces")).map_or(0, Iterator::count) > REOPENED_KEYSPACES_MAX
+        {
+            log::warn!(
+                "{} has too many stores to be reopened, so they are rebuilt",
+                path.display()
+            );
+            fs::remove_dir_all(&path).map_err(unusable)?;
+        }
         let open = || {
             Database::builder(&path)
                 .cache_size((config.cache_bytes / BLOCK_CACHE_DIVISOR) as u64)
@@ -192,6 +203,8 @@ impl DiskStore {
             std::thread::sleep(COMPACTION_POLL_INTERVAL);
         }
         let ingested = self.keyspace.start_ingestion().and_then(|mut ingestion| {
+            // This fails after an error has ended the compactions, which an ingestion doesn't notice.
+            self.disk.database.persist(PersistMode::Buffer)?;
             for index in latest_in_order(&changes) {
                 match changes[index] {
                     (key, Some(value)) => ingestion.write(key, value)?,

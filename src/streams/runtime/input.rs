@@ -9,11 +9,16 @@ use klamm_model::{Offset, Timestamp};
 use klamm_record::RecordView;
 use tokio::time::Instant;
 
-use crate::task::{Input, Outbox, SourceId, Task};
+use crate::config::millis;
+use crate::task::{Input, Outbox, SourceId, Task, QUIET_STEP_MAX_MS};
 use crate::Result;
 
 /// A partition with more than this in its queue isn't fetched.
 pub const QUEUE_BYTES: usize = 512 * 1024;
+/// Nor is one with the batches of more fetches than this, since even a small batch keeps its whole response in memory.
+const QUEUE_FETCHES: usize = 2;
+/// How long the end of a partition is relied on. It is outdated after a pause, in an outage, and behind an open transaction.
+const END_AGE_MAX: Duration = Duration::from_millis(500);
 /// After this long, or with this much output, a task lets the others have their turns.
 const TURN: Duration = Duration::from_millis(5);
 const TURN_OUTPUT_BYTES: usize = 256 * 1024;
@@ -21,8 +26,6 @@ const TURN_OUTPUT_BYTES: usize = 256 * 1024;
 /// it no time for work.
 const TURN_PER_SEARCH: u32 = 4;
 const RECORDS_PER_CLOCK_READING: u32 = 32;
-/// A longer time between two fetches means an outage, in which producers may have been waiting too.
-const QUIET_STEP_MAX: Duration = Duration::from_secs(1);
 
 pub struct InputQueue {
     pub source: SourceId,
@@ -35,9 +38,13 @@ pub struct InputQueue {
     pub malformed: Option<Offset>,
     /// As of the last fetch.
     end: Option<Offset>,
+    /// When it last moved, or was confirmed.
+    end_seen_at: Option<Instant>,
     batches: VecDeque<FetchedBatch>,
     /// The offset after them.
     fetched: Offset,
+    /// The same for each fetch that they came from.
+    fetch_ends: VecDeque<Offset>,
     bytes: usize,
     /// The last fetch that found nothing new.
     caught_up_at: Option<Instant>,
@@ -63,6 +70,8 @@ impl InputQueue {
             committed,
             malformed: None,
             end: None,
+            end_seen_at: None,
+            fetch_ends: VecDeque::new(),
             batches: VecDeque::new(),
             fetched: committed,
             bytes: 0,
@@ -88,20 +97,31 @@ impl InputQueue {
         self.fetched = consumer
             .position(&self.topic, self.partition)
             .unwrap_or(self.fetched);
-        self.end = consumer.end_offset(&self.topic, self.partition);
+        let end = consumer.end_offset(&self.topic, self.partition);
+        self.end_seen_at = match std::mem::replace(&mut self.end, end) == end {
+            true => self
+                .end_seen_at
+                .max(consumer.caught_up_at(&self.topic, self.partition)),
+            false => Some(Instant::now()),
+        };
         if self.batches.is_empty() {
             self.next = self.fetched;
         }
-        consumer.set_paused(&self.topic, self.partition, self.bytes > QUEUE_BYTES);
+        if self.fetch_ends.back() != Some(&self.fetched) {
+            self.fetch_ends.push_back(self.fetched);
+        }
+        self.fetch_ends.retain(|end| *end > self.next);
+        let is_full = self.bytes > QUEUE_BYTES || self.fetch_ends.len() > QUEUE_FETCHES;
+        consumer.set_paused(&self.topic, self.partition, is_full);
     }
 
     /// How much longer the broker has confirmed that nothing arrives.
-    pub fn take_quiet_time(&mut self, consumer: &Consumer) -> Option<Duration> {
+    pub fn take_quiet_ms(&mut self, consumer: &Consumer) -> Option<i64> {
         let confirmed = consumer
             .caught_up_at(&self.topic, self.partition)
             .filter(|_| self.batches.is_empty());
         let before = std::mem::replace(&mut self.caught_up_at, confirmed);
-        Some((confirmed? - before?).min(QUIET_STEP_MAX)).filter(|it| !it.is_zero())
+        Some(millis(confirmed? - before?).min(QUIET_STEP_MAX_MS)).filter(|it| *it > 0)
     }
 
     pub fn has_backlog(&self) -> bool {
@@ -125,13 +145,15 @@ pub fn feed(task: &mut Task, queues: &mut [InputQueue], outbox: &mut Outbox) -> 
         batches,
         fetched,
         end,
+        end_seen_at,
         malformed,
         ..
     } in queues
     {
         let mut records = batches.iter().flat_map(FetchedBatch::records).peekable();
         while records.next_if(|it| it.offset < *next).is_some() {}
-        let has_all = end.is_some_and(|end| *fetched >= end);
+        let is_end_recent = end_seen_at.is_some_and(|at| at.elapsed() < END_AGE_MAX);
+        let has_all = is_end_recent && *end <= Some(*fetched);
         cursors.push(Cursor {
             source: *source,
             records,
@@ -153,7 +175,7 @@ pub fn feed(task: &mut Task, queues: &mut [InputQueue], outbox: &mut Outbox) -> 
         let earliest = cursors.iter_mut().min_by_key(|it| {
             it.head
                 .as_ref()
-                .map_or(i64::MAX, |(_, input)| input.timestamp())
+                .map_or(i64::MAX, |(_, input)| task.time_of(input, now))
         });
         let Some(((raw, input), cursor)) = earliest.and_then(|it| Some((it.head.take()?, it)))
         else {

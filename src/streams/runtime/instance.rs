@@ -1,8 +1,12 @@
 //! [`Instance`]: starts, queries and stops a worker.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use klamm_client::Client;
 use tokio::signal::unix::{signal, SignalKind};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch, Semaphore};
+use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::disk::Disk;
@@ -12,9 +16,14 @@ use crate::state::Store;
 use crate::task::StoreId;
 use crate::{Config, Counters, Data, Error, Result, Topology, View};
 
+/// A query waits for the open transaction, which takes long in an outage.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
+const QUEUED_QUERIES_MAX: usize = 4096;
+
 /// One running member of an application. It uses one thread, so start several for more cores. Dropping it stops it.
 pub struct Instance {
     mailbox: mpsc::UnboundedSender<Message>,
+    room: Arc<Semaphore>,
     status: watch::Receiver<Status>,
     outcome: watch::Receiver<Option<Result>>,
     stop: DropGuard,
@@ -80,6 +89,7 @@ impl Topology {
         spawn("klamm-streams", move || _ = finish.send(Some(worker.run())));
         Ok(Instance {
             mailbox,
+            room: Arc::new(Semaphore::new(QUEUED_QUERIES_MAX)),
             status,
             outcome,
             stop: stop.drop_guard(),
@@ -137,8 +147,12 @@ impl Instance {
         id: StoreId,
         read: impl Fn(&mut Store, &mut T) -> Result + Send + 'static,
     ) -> Result<Local<T>> {
+        let overdue = |_| Error::Unavailable(format!("no answer within {QUERY_TIMEOUT:?}"));
+        let room = timeout(QUERY_TIMEOUT, self.room.clone().acquire_owned());
+        let room = room.await.map_err(overdue)?;
         let (reply, answer) = oneshot::channel();
         let query = move |worker: &mut Worker| {
+            drop(room);
             let mut value = T::default();
             let missing = worker.visit(id, |store| read(store, &mut value));
             _ = reply.send(missing.map(|missing_partitions| Local {
@@ -147,7 +161,8 @@ impl Instance {
             }));
         };
         _ = self.mailbox.send(Message::Query(Box::new(query)));
-        answer.await.unwrap_or(Err(Error::Stopped))
+        let answer = timeout(QUERY_TIMEOUT, answer).await.map_err(overdue)?;
+        answer.unwrap_or(Err(Error::Stopped))
     }
 
     /// Waits until it meets an error that a retry can't fix.

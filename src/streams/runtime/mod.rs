@@ -3,6 +3,7 @@
 //! An [`Instance`] is the handle of a [`Worker`], an actor on a thread of its own. The connections stay on the application's runtime.
 
 mod assigned;
+mod backing;
 mod disk;
 mod input;
 mod instance;

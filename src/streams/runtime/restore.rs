@@ -13,7 +13,8 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::assigned::TaskId;
-use super::disk::{Checkpoint, Disk, DiskStore};
+use super::backing::Backing;
+use super::disk::{Checkpoint, Disk};
 use super::topics::Topics;
 use super::worker::Message;
 use super::{block_on, spawn};
@@ -35,13 +36,6 @@ pub struct Job {
     pub task: TaskId,
     pub wanted: CancellationToken,
     topics: Topics,
-}
-
-/// A store's place on disk, and the checkpoint for its next save.
-pub struct Backing {
-    pub id: StoreId,
-    pub disk: DiskStore,
-    pub checkpoint: Checkpoint,
 }
 
 impl Restorer {
@@ -103,12 +97,14 @@ impl Job {
         let is_usable = |found: &Checkpoint| {
             // Compaction may have removed the tombstones that older state needs.
             let is_recent = now - found.complete_at < changelog.delete_retention_ms / 2;
-            found.changelog == changelog.id
-                && (found.offset == end || (found.offset < end && is_recent))
+            (found.changelog, found.partition) == (changelog.id, partition)
+                && found.offset <= end
+                && is_recent
         };
         let (disk, found) = disk.store(&layout.plan.stores[id].name, partition, is_usable)?;
         let empty = Checkpoint {
             changelog: changelog.id,
+            partition,
             offset: Offset::ZERO,
             complete_at: now,
         };
@@ -116,6 +112,7 @@ impl Job {
             id,
             disk,
             checkpoint: found.unwrap_or(empty),
+            saved: found.unwrap_or(empty),
         };
         if backing.checkpoint.offset < end {
             log::info!(
@@ -154,7 +151,7 @@ impl Job {
                 let records = batches.iter().flat_map(FetchedBatch::records);
                 let changes =
                     records.filter_map(|it| Some((it.key.filter(|key| is_entry(key))?, it.value)));
-                backing.disk.save(changes, backing.checkpoint)?;
+                backing.save(changes)?;
                 (batches, bytes) = (Vec::new(), 0);
             }
         }

@@ -28,6 +28,7 @@ const REPARTITION: Settings = &[
 ];
 /// Asks for the end of a partition.
 const LATEST: Timestamp = Timestamp(-1);
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 /// Not every broker knows a new topic at once.
 const LOOKUP_ATTEMPTS: usize = 50;
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(100);
@@ -37,6 +38,8 @@ pub struct Topics {
     pub layout: Arc<Layout>,
     /// For each store.
     pub changelogs: Arc<[Changelog]>,
+    /// For each source.
+    ids: Arc<[TopicId]>,
 }
 
 #[derive(Clone, Copy)]
@@ -44,6 +47,50 @@ pub struct Changelog {
     pub id: TopicId,
     /// How long it keeps tombstones.
     pub delete_retention_ms: i64,
+}
+
+impl Topics {
+    /// After a failure. A deleted changelog must not be created again, or aggregates would silently continue from nothing.
+    pub async fn refreshed(&self, client: &Client) -> Result<Topics> {
+        let current = client.admin().newest_topics().await?;
+        match self
+            .known()
+            .find(|(_, id, _)| current.iter().all(|it| it.id != *id))
+        {
+            Some((name, ..)) => Err(Error::Invalid(format!(
+                "the topic {name} has been deleted, or is no longer accessible"
+            ))),
+            None => prepare(client, self.layout.plan.clone(), self.layout.config.clone()).await,
+        }
+    }
+
+    /// Waits until a topic is replaced or gets more partitions. The requests also reveal a leader that was deposed without noticing,
+    /// whose partitions would seem idle.
+    pub async fn until_changed(self, admin: Admin) -> Error {
+        loop {
+            tokio::time::sleep(WATCH_INTERVAL).await;
+            for (name, id, partitions) in Vec::from_iter(self.known()) {
+                let has_changed = match admin.describe_topic(name).await {
+                    Ok(topic) => topic.id != id || count(&topic) > partitions,
+                    Err(error) => is_unknown(&error),
+                };
+                if has_changed {
+                    return Error::Unavailable(format!("the topic {name} has changed"));
+                }
+            }
+        }
+    }
+
+    /// The name, id and number of partitions of each source and changelog.
+    fn known(&self) -> impl Iterator<Item = (&str, TopicId, i32)> {
+        let (layout, plan) = (&self.layout, &self.layout.plan);
+        let sources = (0..plan.sources.len())
+            .map(|id| (&*layout.topics[id], self.ids[id], layout.partitions[id]));
+        sources.chain(plan.stores.iter().enumerate().map(|(id, store)| {
+            let partitions = layout.tasks_of(plan.stage_of(&store.lineage));
+            (&*layout.changelogs[id], self.changelogs[id].id, partitions)
+        }))
+    }
 }
 
 pub async fn prepare(client: &Client, plan: Arc<Plan>, config: Config) -> Result<Topics> {
@@ -80,7 +127,12 @@ pub async fn prepare(client: &Client, plan: Arc<Plan>, config: Config) -> Result
         );
     }
     check_offsets_exist(&admin, &layout).await?;
+    let mut ids = Vec::new();
+    for topic in &layout.topics {
+        ids.push(until_known(|| admin.describe_topic(topic)).await?.id);
+    }
     Ok(Topics {
+        ids: ids.into(),
         layout: Arc::new(layout),
         changelogs: changelogs.into(),
     })
@@ -179,7 +231,10 @@ async fn check_offsets_exist(admin: &Admin, layout: &Layout) -> Result {
     for topic in &layout.changelogs {
         let ends = until_known(|| admin.list_offsets(topic, LATEST)).await?;
         if ends.iter().any(|(_, end)| *end > Offset::ZERO) {
-            return match admin.group_offsets_so_far(group).await?.is_empty() {
+            // The first offsets may still wait for their transaction's marker.
+            let has_none = admin.group_offsets_so_far(group).await?.is_empty()
+                && admin.group_offsets(group).await?.is_empty();
+            return match has_none {
                 true => Err(Error::Invalid(format!(
                     "{topic} has state, but the offsets of group {group} have expired or were deleted: set them with \
                      `klamm group reset`, or delete the application's changelog and repartition topics to start over"

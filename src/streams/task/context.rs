@@ -18,7 +18,7 @@ const WARNING_INTERVAL_MS: i64 = 60_000;
 /// An error may quote a whole value, which a dead letter must not have twice.
 const REASON_CHARS_MAX: usize = 500;
 /// A window may close for millions of keys. After this many a task pauses, so that their results can be sent.
-const EXPIRIES_PER_STEP: usize = 4096;
+const EXPIRIES_PER_STEP: usize = 256;
 
 pub struct Context<'a> {
     pub layout: &'a Layout,
@@ -89,13 +89,21 @@ impl<'a> Context<'a> {
     /// Shows the store's operator a timestamp, and expires what is due by then. Returns the latest time that is closed, if that
     /// takes `delay`.
     pub fn observe(&mut self, id: StoreId, timestamp: i64, delay: i64) -> Result<i64> {
-        let bounds = &mut self.state.bounds[id];
-        (bounds.last_record_at, bounds.floor) = (self.now, NO_TIME);
-        if !self.is_in_future(timestamp) && timestamp > self.store(id).header.observed {
-            self.store(id).header.observed = timestamp;
-            self.expire(id)?;
+        if !self.is_in_future(timestamp) {
+            let bounds = &mut self.state.bounds[id];
+            (bounds.last_record_at, bounds.floor) = (self.now, NO_TIME);
+            if timestamp > self.store(id).header.observed {
+                self.store(id).header.observed = timestamp;
+                self.expire(id)?;
+            }
         }
         Ok(self.store(id).header.closed_until(delay))
+    }
+
+    /// The best guess of the operator's present event time.
+    pub fn estimated_time(&self, id: StoreId) -> i64 {
+        let (header, bounds) = (&self.state.stores[id].header, self.state.bounds[id]);
+        header.observed.max(header.time).max(bounds.floor).max(0)
     }
 
     /// Advances the operator's time as far as its ceiling allows, and has it remove what is due.

@@ -19,7 +19,7 @@ pub use outbox::Outbox;
 pub use plan::{
     Decoded, Destination, Lineage, Output, Plan, Source, SourceId, Stage, StoreId, StorePlan,
 };
-pub use time::NO_TIME;
+pub use time::{NO_TIME, QUIET_STEP_MAX_MS};
 
 use crate::config::TIMESTAMP_MAX;
 use crate::format::FormatError;
@@ -70,8 +70,7 @@ pub enum Input {
 }
 
 impl Input {
-    /// The earliest of a task's inputs goes first.
-    pub fn timestamp(&self) -> i64 {
+    fn timestamp(&self) -> i64 {
         match self {
             Input::Record(record) => record.timestamp,
             Input::Announcement(_) | Input::Malformed(_) => NO_TIME,
@@ -170,6 +169,14 @@ impl Task {
         }
     }
 
+    /// The timestamp if it can be trusted, and otherwise [`NO_TIME`]. The earliest of a task's inputs goes first.
+    pub fn time_of(&self, input: &Input, now: i64) -> i64 {
+        match input.timestamp() > now + self.layout.config.future_tolerance_ms {
+            true => NO_TIME,
+            false => input.timestamp(),
+        }
+    }
+
     /// `input` is what [`Task::decode`] has made of `raw`.
     pub fn process(
         &mut self,
@@ -179,16 +186,15 @@ impl Task {
         now: i64,
         outbox: &mut Outbox,
     ) -> Result {
-        let config = &self.layout.config;
-        let mut is_in_future = false;
-        if !self.layout.plan.is_repartition(source) {
-            is_in_future = input.timestamp() > now + config.future_tolerance_ms;
-            let trusted = if is_in_future {
-                NO_TIME
-            } else {
-                input.timestamp()
-            };
-            if self.state.inputs[source].record(trusted) >= config.idle_timeout_ms {
+        let (time, timeout) = (
+            self.time_of(&input, now),
+            self.layout.config.idle_timeout_ms,
+        );
+        let is_input = !self.layout.plan.is_repartition(source);
+        if is_input {
+            if time == NO_TIME {
+                self.state.inputs[source].record_without_time(now, timeout);
+            } else if self.state.inputs[source].record(time) >= timeout {
                 // Later stages must learn that this task is no longer idle before they get its records.
                 self.tick(now, outbox)?;
             }
@@ -196,7 +202,7 @@ impl Task {
         }
         let mut context = Context::new(&self.layout, &mut self.state, outbox, now);
         context.origin = Some((source, raw));
-        if is_in_future {
+        if is_input && time != input.timestamp() {
             context.report(
                 Anomaly::InFuture,
                 format_args!(

@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 
 /// Before all timestamps.
 pub const NO_TIME: i64 = -1;
+/// A longer time without news of a partition means an outage, in which producers may have been waiting too.
+pub const QUIET_STEP_MAX_MS: i64 = 1000;
 
 /// How far some partitions have come.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -60,16 +62,24 @@ pub struct Announcement {
     pub progress: Progress,
 }
 
-/// The progress of a task's partition of one source: for each task that writes to a repartition topic, and otherwise one.
-pub struct InputTime(Vec<Progress>);
+/// The progress of a task's partition of one source.
+pub struct InputTime {
+    /// One for each task that writes to a repartition topic, and otherwise one in all.
+    writers: Vec<Progress>,
+    /// When the last record came, if it had no usable time.
+    timeless_at: Option<i64>,
+}
 
 impl InputTime {
     pub fn new(writers: i32) -> InputTime {
-        InputTime((0..writers).map(|_| Progress::UNKNOWN).collect())
+        InputTime {
+            writers: (0..writers).map(|_| Progress::UNKNOWN).collect(),
+            timeless_at: None,
+        }
     }
 
     pub fn progress(&self) -> Progress {
-        Progress::of_all(self.0.iter().copied())
+        Progress::of_all(self.writers.iter().copied())
     }
 
     /// Returns whether the writer's watermark has gone back, since it is no longer idle.
@@ -82,17 +92,18 @@ impl InputTime {
         }: Announcement,
     ) -> bool {
         // The upstream topic may have got more partitions.
-        self.0
-            .extend((self.0.len() as i32..tasks).map(|_| Progress::UNKNOWN));
-        let known = self.0.get_mut(task as usize);
+        self.writers
+            .extend((self.writers.len() as i32..tasks).map(|_| Progress::UNKNOWN));
+        let known = self.writers.get_mut(task as usize);
         known.is_some_and(|known| progress.watermark < std::mem::replace(known, progress).watermark)
     }
 
     /// Returns for how long the partition had been quiet before this record.
     pub fn record(&mut self, timestamp: i64) -> i64 {
-        let latest = self.0[0].latest.max(timestamp);
+        self.timeless_at = None;
+        let latest = self.writers[0].latest.max(timestamp);
         std::mem::replace(
-            &mut self.0[0],
+            &mut self.writers[0],
             Progress {
                 watermark: latest,
                 latest,
@@ -102,8 +113,16 @@ impl InputTime {
         .quiet_ms
     }
 
+    /// A partition with only malformed records, or only those of a fast clock, counts as quiet. It would stop time otherwise.
+    pub fn record_without_time(&mut self, now: i64, idle_timeout_ms: i64) {
+        let elapsed_ms = self.timeless_at.map_or(0, |at| now - at);
+        self.stayed_quiet(elapsed_ms.clamp(0, QUIET_STEP_MAX_MS), now, idle_timeout_ms);
+        self.timeless_at = Some(now);
+    }
+
     pub fn stayed_quiet(&mut self, elapsed_ms: i64, now: i64, idle_timeout_ms: i64) {
-        let progress = &mut self.0[0];
+        self.timeless_at = None;
+        let progress = &mut self.writers[0];
         progress.quiet_ms += elapsed_ms;
         if progress.quiet_ms >= idle_timeout_ms {
             progress.watermark = progress.latest.max(now - idle_timeout_ms);

@@ -127,3 +127,15 @@ fn a_window_closes_for_more_keys_than_one_step_takes() {
     pipe.send("a", 5000, 0);
     assert_eq!(pipe.send("a", 1, 60_000), [1; 5000]);
 }
+
+#[test]
+fn records_from_the_future_dont_keep_a_window_open() {
+    let mut pipe = Pipe::new(|it| per_minute(it.repartition("moved")));
+    pipe.send("a", 0, 59_000);
+    let tomorrow = pipe.driver.wall_clock().0 + 86_400_000;
+    let results = (0..3).flat_map(|_| {
+        pipe.send("b", 0, tomorrow);
+        pipe.wait(5 * SECOND)
+    });
+    assert_eq!(Vec::from_iter(results), [1]);
+}

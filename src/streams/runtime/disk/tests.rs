@@ -11,6 +11,7 @@ use crate::state::Store;
 
 const CHECKPOINT: Checkpoint = Checkpoint {
     changelog: TopicId::NONE,
+    partition: 0,
     offset: Offset(7),
     complete_at: 0,
 };

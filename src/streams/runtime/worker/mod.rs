@@ -13,14 +13,16 @@ use std::time::Duration;
 use klamm_client::{Batches, Client, ClientError, Consumer, GroupOffsets};
 use klamm_model::Timestamp;
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout, Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::assigned::{Assigned, Phase, Running, TaskId, TICK_INTERVAL};
+use super::backing::Backing;
 use super::disk::Disk;
 use super::input::Pause;
-use super::restore::{Backing, Job, Restorer};
-use super::topics::{self, Topics};
+use super::restore::{Job, Restorer};
+use super::topics::Topics;
 use super::writer::Writer;
 use super::{block_on, Status};
 use crate::task::Outbox;
@@ -181,19 +183,25 @@ impl Worker {
     }
 
     async fn resume(&mut self) -> Result {
-        let layout = self.topics.layout.clone();
-        self.topics =
-            topics::prepare(&self.client, layout.plan.clone(), layout.config.clone()).await?;
+        self.topics = self.topics.refreshed(&self.client).await?;
         // First, since the offsets of lost partitions may never be free of their new owner's transactions.
         self.consumer.rebalance()?;
-        self.consumer.rewind().await?;
+        let patience = self.topics.layout.config.session_timeout;
+        let rewound = timeout(patience, self.consumer.rewind()).await;
+        rewound
+            .map_err(|_| Error::Unavailable("the group's offsets aren't available yet".into()))??;
         self.rebalance().await?;
         self.serve().await
     }
 
     async fn serve(&mut self) -> Result {
         let mut has_work = false;
+        let mut watcher = JoinSet::new();
+        watcher.spawn(self.topics.clone().until_changed(self.client.admin()));
         while !self.stop.is_cancelled() {
+            if let Some(change) = watcher.try_join_next() {
+                return Err(change.unwrap_or(Error::Panicked));
+            }
             self.receive(has_work).await?;
             has_work = self.take_turns().await?;
         }

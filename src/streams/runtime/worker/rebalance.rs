@@ -78,7 +78,9 @@ impl Worker {
         }
         let positions = self.positions_of_new_partitions().await?;
         // So the group has offsets before any changelog has records, on which the next start relies.
-        self.consumer.commit_offsets(&positions).await?;
+        if !positions.is_empty() {
+            self.writer.commit(&self.consumer, &positions).await?;
+        }
         for ((topic, partition), position) in positions {
             self.add_queue((topic.into(), partition), position)?;
         }

@@ -12,8 +12,6 @@ use crate::state::Store;
 use crate::task::StoreId;
 use crate::{Error, Result};
 
-/// After a crash or an aborted transaction, at most this much of a changelog is read again.
-const SAVE_INTERVAL: Duration = Duration::from_secs(30);
 const PURGE_INTERVAL: Duration = Duration::from_secs(30);
 /// How long the state of a task that has moved is kept, in case it returns.
 const CLEANUP_DELAY: Duration = Duration::from_secs(600);
@@ -49,7 +47,7 @@ impl Worker {
                 .map_or(Ok(()), Running::save)?;
         }
         self.running()
-            .find(|it| it.saved_at.elapsed() >= SAVE_INTERVAL)
+            .find(|it| it.is_save_due())
             .map_or(Ok(()), Running::save)?;
         if self.upkeep.purged_at.elapsed() >= PURGE_INTERVAL {
             self.purge_repartition_topics();
