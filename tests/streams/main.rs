@@ -6,6 +6,7 @@ mod examples;
 mod failures;
 mod input;
 mod instances;
+mod order;
 mod refusals;
 mod registry;
 mod restarts;

@@ -115,3 +115,24 @@ async fn deleted_input_is_not_skipped() {
     );
     app.expect(&["a=1"]).await;
 }
+
+#[tokio::test]
+async fn state_is_not_used_with_another_partitioning() {
+    let app = after_one_count().await;
+    let moved = pipe(|it| counts(it.repartition("moved")));
+    assert_mentions(app.failure(&moved).await, "aggregates after a repartition");
+}
+
+#[tokio::test]
+async fn a_running_instance_does_not_replace_a_deleted_changelog() {
+    let app = App::new(1).await;
+    let instance = app.start(&pipe(counts), app.config()).await;
+    app.send(&["a=0"]).await;
+    app.expect(&["a=1"]).await;
+    app.client
+        .admin()
+        .delete_topic("app-counts-changelog")
+        .await
+        .unwrap();
+    assert_mentions(in_time(instance.failed()).await, "has been deleted");
+}

@@ -1,0 +1,50 @@
+//! One input of a task doesn't overtake another.
+
+use klamm::client::ProducerConfig;
+use klamm_streams::{Timestamp, Topology};
+
+use crate::app::{await_records, in_time, numbers, App, SECOND};
+use crate::topics::{record, write};
+
+/// Each value is its record's time.
+fn merged() -> Topology {
+    let topology = Topology::new();
+    let read = |name| topology.stream(&numbers(name).event_time(|it| Timestamp(*it as i64)));
+    read("in").merge(&read("other")).to(&numbers("out"));
+    topology
+}
+
+#[tokio::test]
+async fn a_timestamp_in_the_future_does_not_hold_up_its_partition() {
+    let app = App::new(1).await;
+    app.create("other", 1, &[]).await;
+    app.send(&["a=1", "a=9000000000000000", "a=2"]).await;
+    write(&app.client, [record("other", "b=3")]).await;
+    app.process(&merged(), app.config(), 4).await;
+    app.expect(&["a=1", "a=9000000000000000", "a=2", "b=3"])
+        .await;
+}
+
+#[tokio::test]
+async fn records_behind_an_open_transaction_are_waited_for() {
+    let app = App::new(1).await;
+    app.create("other", 1, &[]).await;
+    app.send(&["a=1"]).await;
+    let instance = app.start(&merged(), app.config()).await;
+    await_records(&instance, 1).await;
+    let producer = app.client.producer(ProducerConfig::default());
+    let transaction = producer.begin().await.unwrap();
+    transaction
+        .send(record("in", "a=2"))
+        .await
+        .unwrap()
+        .await
+        .unwrap();
+    // The age of the transaction is what is tested.
+    tokio::time::sleep(SECOND).await;
+    write(&app.client, [record("other", "b=3")]).await;
+    let has_seen_it = instance.wait_for(|it| it.lag == Some(1) || it.counters.records == 2);
+    in_time(has_seen_it).await.unwrap();
+    transaction.commit().await.unwrap();
+    app.expect(&["a=1", "a=2", "b=3"]).await;
+}
