@@ -44,6 +44,10 @@ compare-transactions:
 compare-connect:
     benches/write-section.sh docs/PERFORMANCE.md connectors benches/compare-connect.sh
 
+# klamm-streams beside Kafka Streams, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
+compare-streams:
+    benches/write-section.sh docs/PERFORMANCE.md streams benches/compare-streams.sh
+
 # klamm mirror beside MirrorMaker 2, as a table
 compare-mirror:
     benches/write-section.sh docs/PERFORMANCE.md mirror benches/compare-mirror.sh
