@@ -29,6 +29,8 @@ pub mod binary;
 pub mod broker;
 pub mod cluster;
 pub mod connect;
+#[cfg(feature = "chaos")]
+mod faults;
 pub mod history;
 pub mod http;
 pub mod log_files;

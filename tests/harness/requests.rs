@@ -12,13 +12,13 @@ use klamm_protocol::list_offsets::{
 };
 use klamm_protocol::produce::{PartitionProduceData, PartitionProduceResponse, TopicProduceData};
 use klamm_protocol::{
-    create_topics, delete_topics, describe_actors, fetch, find_coordinator, inject_fault,
-    join_group, list_offsets, metadata, produce, Opaque, Records,
+    create_topics, delete_topics, describe_actors, fetch, find_coordinator, join_group,
+    list_offsets, metadata, produce, Opaque, Records,
 };
 
 use crate::batches;
 use crate::wire::Wire;
-use crate::{eventually, WAIT_MAX};
+use crate::WAIT_MAX;
 
 /// The service whose failure ends the process.
 pub const VITAL_SERVICE: &str = "login_revocation";
@@ -241,32 +241,6 @@ impl Wire {
         let actors = self.actors(Some(kind));
         let found = actors.iter().find(|actor| actor.name == name).cloned();
         found.unwrap_or_else(|| panic!("no {name} in {actors:?}"))
-    }
-
-    /// `amount`: milliseconds of a stall, bytes of a disk.
-    pub fn inject(&mut self, kind: &str, name: &str, fault: &str, amount: i32) -> ErrorCode {
-        let request = inject_fault::Request {
-            kind: kind.into(),
-            name: name.into(),
-            fault: fault.into(),
-            amount: amount.into(),
-        };
-        self.call::<inject_fault::Api>(&request).error_code
-    }
-
-    /// Stalls a service until it is killed.
-    pub fn stall_service(&mut self, name: &str) {
-        assert!(self.inject("service", name, "stall", i32::MAX).is_ok());
-    }
-
-    /// Makes a service panic, and waits until it runs again.
-    pub fn kill_service(&mut self, name: &str) {
-        let before = self.actor("service", name).restarts;
-        assert!(self.inject("service", name, "panic", 0).is_ok(), "{name}");
-        eventually(&format!("{name} runs again"), || {
-            let service = self.actor("service", name);
-            service.restarts > before && service.state == "running"
-        });
     }
 
     /// The running services that are restarted when they fail.
