@@ -22,7 +22,7 @@ pub struct App {
 }
 
 impl App {
-    /// The input has so many partitions.
+    /// The input has this many partitions.
     pub async fn new(partitions: i32) -> App {
         App::with_settings(partitions, &[]).await
     }
@@ -81,7 +81,7 @@ impl App {
         topology.start(&self.client, config).await.unwrap()
     }
 
-    /// Runs an instance until it has processed so many records.
+    /// Runs an instance until it has processed this many records.
     pub async fn process(&self, topology: &Topology, config: Config, records: u64) -> Status {
         let instance = self.start(topology, config).await;
         let status = await_records(&instance, records).await;
@@ -109,7 +109,7 @@ impl App {
         write(&self.client, records).await;
     }
 
-    /// All records of the topic, once it has at least so many.
+    /// All records of the topic, once it has at least this many.
     pub async fn read(&self, topic: &str, count: usize) -> Vec<String> {
         let mut reader = Reader::new(&self.client, topic).await;
         reader.await_lines(count).await;
@@ -128,7 +128,7 @@ pub async fn in_time<T>(future: impl Future<Output = T>) -> T {
         .expect("it takes too long")
 }
 
-/// Waits until it has committed so many input records.
+/// Waits until it has committed this many input records.
 pub async fn await_records(instance: &Instance, count: u64) -> Status {
     in_time(instance.wait_for(|it| it.counters.records >= count))
         .await

@@ -61,7 +61,7 @@ impl Reader {
         }
     }
 
-    /// Reads until it has at least so many lines.
+    /// Reads until it has at least this many lines.
     pub async fn await_lines(&mut self, count: usize) {
         let start = Instant::now();
         while self.lines.len() < count {

@@ -92,7 +92,7 @@ impl Assigned {
                 .any(|it| it.cache.has_unlogged_changes());
         // Offsets alone aren't urgent, and their commit could delay that of the next result.
         let has_offsets = (is_tick_due || pause == Pause::BeforeMalformed)
-            && self.queues.iter().any(|it| it.next != it.committed);
+            && self.queues.iter().any(InputQueue::has_moved);
         running.is_dirty |= has_results || has_offsets;
         Ok(pause)
     }
@@ -107,7 +107,7 @@ impl Assigned {
         outbox: &mut Outbox,
         offsets: &mut GroupOffsets,
     ) -> Result {
-        let has_moved = self.queues.iter().any(|it| it.next != it.committed);
+        let has_moved = self.queues.iter().any(InputQueue::has_moved);
         if let Some(running) = self.running().filter(|it| it.is_dirty || has_moved) {
             running.is_dirty = true;
             running.task.log_changes(now, outbox)?;

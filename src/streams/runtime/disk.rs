@@ -188,7 +188,7 @@ impl DiskStore {
         Cache::over((!self.is_empty).then(|| Box::new(self.clone()) as _))
     }
 
-    /// Of several changes of a key, the last one counts.
+    /// If a key changes more than once, the last change wins.
     pub fn save<'a>(
         &mut self,
         changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,

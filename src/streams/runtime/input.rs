@@ -124,6 +124,11 @@ impl InputQueue {
         Some(millis(confirmed? - before?).min(QUIET_STEP_MAX_MS)).filter(|it| *it > 0)
     }
 
+    /// Whether it has advanced since the last commit.
+    pub fn has_moved(&self) -> bool {
+        self.next != self.committed
+    }
+
     pub fn has_backlog(&self) -> bool {
         self.end > Some(self.next)
     }
@@ -137,7 +142,7 @@ impl InputQueue {
 /// records may be earlier.
 pub fn feed(task: &mut Task, queues: &mut [InputQueue], outbox: &mut Outbox) -> Result<Pause> {
     let (start, now) = (Instant::now(), Timestamp::now().0);
-    let is_committed = queues.iter().all(|it| it.next == it.committed);
+    let is_committed = !queues.iter().any(InputQueue::has_moved);
     let mut cursors = Vec::with_capacity(queues.len());
     for InputQueue {
         source,
