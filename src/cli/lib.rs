@@ -12,10 +12,8 @@ mod client_files;
 mod cluster;
 mod completions;
 mod connect;
-mod connection;
 mod consume;
 mod elect;
-mod error;
 #[cfg(feature = "chaos")]
 mod fault;
 mod group;
@@ -23,10 +21,8 @@ mod json_record;
 mod lines;
 mod log;
 mod mirror;
-mod output;
 mod perf;
 mod produce;
-mod profile;
 mod quota;
 mod reassign;
 mod role;
@@ -34,7 +30,6 @@ mod schema;
 mod secret_file;
 mod security;
 mod server;
-mod signals;
 mod token;
 mod topic;
 mod txn;
@@ -43,6 +38,7 @@ mod user;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use klamm_command::{connection, error, output, parse_arguments, profile, signals};
 
 use connection::block_on;
 use error::CliError;
@@ -124,17 +120,10 @@ enum Command {
 
 /// Parses the process's arguments, runs the command and returns its exit code.
 pub fn main() -> ExitCode {
-    let cli = Cli::try_parse().unwrap_or_else(|error| with_escaped_arguments(error).exit());
-    match run(cli.command) {
+    match run(parse_arguments::<Cli>().command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => error.report(),
     }
-}
-
-/// clap prints its errors itself, and quotes the argument in them. So it gets the arguments again, escaped.
-fn with_escaped_arguments(error: clap::Error) -> clap::Error {
-    let escaped = std::env::args_os().map(|it| output::escape::line(&it.to_string_lossy()));
-    Cli::try_parse_from(escaped).err().unwrap_or(error)
 }
 
 fn run(command: Command) -> Result<(), CliError> {

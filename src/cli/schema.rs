@@ -2,7 +2,6 @@
 
 mod avro_json;
 mod reference;
-mod registry;
 
 use std::path::{Path, PathBuf};
 
@@ -10,11 +9,11 @@ use clap::ValueEnum;
 use klamm_serdes::{NewSchema, RegistryClient, SchemaReference, SchemaType, SerdesError};
 
 pub use self::avro_json::AvroJsonArg;
-pub use self::registry::RegistryAddress;
 use super::connection::SecurityArgs;
 use super::error::CliError;
 use super::output::{named, print, print_document, Output, Table};
 use super::profile::read_text;
+pub use klamm_command::registry::RegistryAddress;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {

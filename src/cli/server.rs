@@ -6,7 +6,7 @@ use klamm_config::Config;
 use klamm_node::{self as node, Versions};
 
 use super::error::CliError;
-use super::output::EscapingLogger;
+use super::output::start_logging;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -47,7 +47,8 @@ impl Args {
 
 /// Runs until SIGTERM or SIGINT, which `node::run` handles.
 pub fn run(args: Args) -> Result<(), CliError> {
-    start_logging();
+    // sled and async-raft log internals at `info`.
+    start_logging("info,sled=warn,async_raft=warn");
     let config = Config::load(args.config.as_deref())?;
     let data_dir = config.node.data_dir.to_string_lossy();
     if data_dir.contains(",/") {
@@ -55,39 +56,5 @@ pub fn run(args: Args) -> Result<(), CliError> {
             "node.data_dir looks like a list, but it is used as a single directory: \"{data_dir}\""
         );
     }
-    node::run(config, args.versions())?;
-    Ok(())
-}
-
-/// Logs to stderr, at `info` unless `RUST_LOG` is set. sled and async-raft log internals at `info`,
-/// so for them the default is `warn`.
-fn start_logging() {
-    let filters = std::env::var("RUST_LOG").map(|filters| by_crate(&filters));
-    let logger = env_logger::Builder::new()
-        .parse_filters(
-            filters
-                .as_deref()
-                .unwrap_or("info,sled=warn,async_raft=warn"),
-        )
-        .parse_write_style(&std::env::var("RUST_LOG_STYLE").unwrap_or_default())
-        .format_timestamp_millis()
-        .build();
-    log::set_max_level(logger.filter());
-    // It fails only if the process has a logger already.
-    _ = log::set_logger(Box::leak(Box::new(EscapingLogger(logger))));
-}
-
-/// Accepts a module's path in the package `klamm` too: `klamm::raft` is the crate `klamm_raft`.
-fn by_crate(filters: &str) -> String {
-    filters.replace("klamm::", "klamm_")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn log_filters_accept_module_paths_of_the_package() {
-        assert_eq!(by_crate("warn,klamm::raft=debug"), "warn,klamm_raft=debug");
-    }
+    node::run(config, args.versions()).map_err(|error| CliError::failed(error.to_string()))
 }

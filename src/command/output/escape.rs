@@ -12,7 +12,7 @@ pub fn line(text: &str) -> String {
     escaped
 }
 
-/// Like [`line`], but newlines and tabs stay, and bytes that aren't UTF-8 become `\xff`.
+/// Like [`line()`], but newlines and tabs stay, and bytes that aren't UTF-8 become `\xff`.
 pub fn document(bytes: &[u8]) -> String {
     let mut escaped = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {

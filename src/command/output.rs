@@ -1,8 +1,9 @@
 //! Output of commands: text and tables for people, JSON for programs.
 //!
-//! All of it passes [`streams`], which escapes what a terminal would act on. So commands format users' text as it is.
+//! All of it passes `streams`, which escapes what a terminal would act on. So commands format users' text as it is.
 
 pub mod escape;
+mod logging;
 mod streams;
 mod text;
 
@@ -13,9 +14,8 @@ use klamm_model::plural;
 use serde::Serialize;
 
 use super::error::CliError;
-pub use streams::{
-    inform, print, print_document, print_text, print_with, warn, EscapingLogger, Stdout,
-};
+pub use logging::start_logging;
+pub use streams::{inform, print, print_document, print_text, print_with, warn, Stdout};
 pub use text::{Table, Text};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -8,7 +8,6 @@ use thiserror::Error;
 use klamm_admin::AdminError;
 use klamm_client::{ClientError, TlsError};
 use klamm_config::ConfigError;
-use klamm_node::NodeError;
 use klamm_rest::RestError;
 use klamm_serdes::SerdesError;
 
@@ -26,8 +25,6 @@ pub enum CliError {
     Tls(#[from] TlsError),
     #[error(transparent)]
     Config(#[from] ConfigError),
-    #[error(transparent)]
-    Node(#[from] NodeError),
     #[error(transparent)]
     Mirror(#[from] klamm_mirror::Error),
     /// `context` is the file, the address or the failed operation.

@@ -1,4 +1,4 @@
-//! The only code that writes to stdout and stderr; `clippy.toml` forbids it in the rest of the crate.
+//! The only code that writes to stdout and stderr; `clippy.toml` forbids it elsewhere.
 //!
 //! Text for people and JSON are always escaped. Data, such as a record's value, is escaped on a terminal, and goes to
 //! a file or a pipe byte for byte.
@@ -49,32 +49,6 @@ pub fn warn(problem: &str) {
 pub fn inform(line: &str) {
     // If stderr is closed, there is nowhere to report that.
     _ = io::stderr().write_all((escape::line(line) + "\n").as_bytes());
-}
-
-/// A logger that escapes each message.
-pub struct EscapingLogger(pub env_logger::Logger);
-
-impl log::Log for EscapingLogger {
-    fn enabled(&self, metadata: &log::Metadata<'_>) -> bool {
-        self.0.enabled(metadata)
-    }
-
-    fn log(&self, record: &log::Record<'_>) {
-        if self.enabled(record.metadata()) {
-            let message = escape::line(&record.args().to_string());
-            self.0.log(
-                &log::Record::builder()
-                    .metadata(record.metadata().clone())
-                    .module_path(record.module_path())
-                    .args(format_args!("{message}"))
-                    .build(),
-            );
-        }
-    }
-
-    fn flush(&self) {
-        self.0.flush();
-    }
 }
 
 /// Buffered stdout. Each method that writes a value ends it with a newline.
