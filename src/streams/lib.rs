@@ -52,8 +52,9 @@ pub use error::Error;
 pub use klamm_client::{self as client, Client};
 pub use klamm_model::Timestamp;
 pub use operators::{
-    Data, GroupedTable, JoinWindow, Processor, Record, Scope, SessionStream, Sessions, Stream,
-    Table, Timer, Topology, View, Windowed, WindowedStream, Windows,
+    Data, GroupedTable, JoinWindow, MapProcessor, MapScope, Processor, Record, Scope,
+    SessionStream, Sessions, Stream, Table, Timer, Topology, View, Windowed, WindowedStream,
+    Windows,
 };
 pub use runtime::{Instance, Local, Status};
 pub use task::Counters;

@@ -7,6 +7,7 @@ mod aggregate;
 mod change;
 mod join_streams;
 mod join_tables;
+mod map_processor;
 mod processor;
 mod repartition;
 mod sessions;
@@ -24,6 +25,7 @@ use serde::Serialize;
 
 pub use aggregate::GroupedTable;
 pub use join_streams::JoinWindow;
+pub use map_processor::{MapProcessor, MapScope};
 pub use processor::{Processor, Scope, Timer};
 pub use sessions::{SessionStream, Sessions};
 pub use stream::Stream;

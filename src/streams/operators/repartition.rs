@@ -106,7 +106,9 @@ impl<K: Data, V: Data> Stream<K, V> {
     fn moved(&self, name: &str, placement: Placement<K>) -> Self {
         let mut moved = self
             .topology
-            .source(name, Some(self.lineage.clone()), decode);
+            .source(name, Some(self.lineage.clone()), |raw, _| {
+                decode(raw).map(Some)
+            });
         moved.placement = placement.clone();
         let source = moved.lineage.sources[0];
         self.attach(move |record, context| {

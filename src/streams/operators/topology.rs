@@ -38,14 +38,30 @@ impl Topology {
         topic: &Topic<K, V>,
     ) -> Stream<K, V> {
         let formats = topic.clone();
-        let stream = self.source(&topic.name, None, move |raw| formats.decode(raw));
+        let stream = self.source(&topic.name, None, move |raw, _| {
+            formats.decode(raw).map(Some)
+        });
         stream.placed_by_producers(topic)
+    }
+
+    /// Reads a topic with a function of each record and its partition, instead of formats. `None` skips the record.
+    pub fn stream_with<K: Clone + 'static, V: Clone + 'static>(
+        &self,
+        topic: &str,
+        decode: impl Fn(&RecordView<'_>, i32) -> Result<Option<Record<K, V>>, FormatError>
+            + Send
+            + Sync
+            + 'static,
+    ) -> Stream<K, V> {
+        self.source(topic, None, decode)
     }
 
     /// Reads a topic as the latest value of each key. A null value deletes its key.
     pub fn table<K: Data, V: Clone + 'static>(&self, topic: &Topic<K, V>) -> Table<K, V> {
         let formats = topic.clone();
-        let changes = self.source(&topic.name, None, move |raw| formats.decode_change(raw));
+        let changes = self.source(&topic.name, None, move |raw, _| {
+            formats.decode_change(raw).map(Some)
+        });
         self.edit(|plan| plan.sources[changes.lineage.sources[0]].is_table = true);
         changes.placed_by_producers(topic).changes_to_table()
     }
@@ -54,16 +70,19 @@ impl Topology {
         &self,
         name: &str,
         upstream: Option<Lineage>,
-        decode: impl Fn(&RecordView<'_>) -> Result<Record<K, V>, FormatError> + Send + Sync + 'static,
+        decode: impl Fn(&RecordView<'_>, i32) -> Result<Option<Record<K, V>>, FormatError>
+            + Send
+            + Sync
+            + 'static,
     ) -> Stream<K, V> {
         let outlet = Outlet::new();
         let readers = outlet.clone();
-        let decode = Box::new(move |raw: &RecordView<'_>| {
-            let (record, readers) = (decode(raw)?, readers.clone());
-            Ok(Decoded {
+        let decode = Box::new(move |raw: &RecordView<'_>, partition| {
+            let readers = readers.clone();
+            Ok(decode(raw, partition)?.map(|record| Decoded {
                 timestamp: record.timestamp.0,
                 deliver: Box::new(move |context| readers.emit(record, context)),
-            })
+            }))
         });
         let id = self.edit(|plan| {
             let id = plan.sources.len();

@@ -67,13 +67,14 @@ pub enum Input {
     Record(Decoded),
     Announcement(Announcement),
     Malformed(String),
+    Skipped,
 }
 
 impl Input {
     fn timestamp(&self) -> i64 {
         match self {
             Input::Record(record) => record.timestamp,
-            Input::Announcement(_) | Input::Malformed(_) => NO_TIME,
+            Input::Announcement(_) | Input::Malformed(_) | Input::Skipped => NO_TIME,
         }
     }
 }
@@ -132,7 +133,8 @@ impl Task {
             None if is_internal => rmp_serde::from_slice(raw.value.unwrap_or_default())
                 .map(Input::Announcement)
                 .map_err(FormatError::malformed),
-            _ => (source.decode)(raw).map(Input::Record),
+            _ => (source.decode)(raw, self.state.partition)
+                .map(|it| it.map_or(Input::Skipped, Input::Record)),
         };
         match decoded {
             Ok(Input::Record(Decoded { timestamp, .. }))
@@ -214,6 +216,7 @@ impl Task {
         match input {
             Input::Record(record) => (record.deliver)(&mut context),
             Input::Malformed(reason) => context.reject(reason),
+            Input::Skipped => Ok(()),
             Input::Announcement(announcement) => {
                 let has_woken = self.state.inputs[source].announced(announcement);
                 self.state.needs_tick |= has_woken || self.delivery == Delivery::Immediate;

@@ -14,7 +14,9 @@ pub type StoreId = usize;
 /// partition number.
 pub type Stage = SourceId;
 
-pub type Decode = Box<dyn Fn(&RecordView<'_>) -> Result<Decoded, FormatError> + Send + Sync>;
+/// Takes a record and its partition. `None` skips it.
+pub type Decode =
+    Box<dyn Fn(&RecordView<'_>, i32) -> Result<Option<Decoded>, FormatError> + Send + Sync>;
 pub type Expire = Box<dyn Fn(&mut Context<'_>) -> Result + Send + Sync>;
 
 /// An input record that waits for its turn.
