@@ -1,6 +1,6 @@
 //! [`Fault`]: why a value can't be converted, and where it is in the record.
 
-use std::fmt::Display;
+use std::fmt::{self, Display};
 
 use klamm_connect::{Error, Schema, Value};
 use klamm_schema::SchemaError;
@@ -12,6 +12,7 @@ const STEPS_MAX: usize = 20;
 /// How deeply values and schemas may be nested in a record that is read. Everything that handles them recurses.
 pub const DEPTH_MAX: usize = 200;
 
+/// The result of a conversion.
 pub type Converted<T> = Result<T, Fault>;
 
 /// Collects its path while the recursion unwinds, so that a path costs nothing until there is an error. Its message
@@ -27,6 +28,7 @@ struct Details {
 }
 
 impl Fault {
+    /// One without a path yet.
     #[cold]
     pub fn new(message: impl Display) -> Fault {
         let (message, steps) = (message.to_string(), Vec::new());
@@ -35,13 +37,13 @@ impl Fault {
 
     /// `found` is a phrase such as "a string".
     #[cold]
-    pub fn expected(schema: &Schema, found: &str) -> Fault {
+    pub(crate) fn expected(schema: &Schema, found: &str) -> Fault {
         let kind = schema.kind().name();
         Fault::new(format!("the schema says {kind}, but the value is {found}"))
     }
 
     #[cold]
-    pub fn mismatch(schema: &Schema, value: &Value) -> Fault {
+    pub(crate) fn mismatch(schema: &Schema, value: &Value) -> Fault {
         match value {
             Value::Null => Fault::new("a required value is null or missing"),
             Value::Struct(_) if !schema.fields().is_empty() => {
@@ -51,16 +53,18 @@ impl Fault {
         }
     }
 
-    pub fn too_deep() -> Fault {
+    pub(crate) fn too_deep() -> Fault {
         Fault::new(format!("the nesting is deeper than {DEPTH_MAX} levels"))
     }
 
+    /// Puts a field before its path.
     #[cold]
     pub fn in_field(mut self, name: &str) -> Fault {
         self.0.steps.push(format!(".{}", shorten(name)));
         self
     }
 
+    /// Puts an array's item before its path.
     #[cold]
     pub fn in_item(mut self, index: usize) -> Fault {
         self.0.steps.push(format!("[{index}]"));
@@ -81,15 +85,21 @@ impl From<SchemaError> for Fault {
 }
 
 impl From<Fault> for Error {
-    fn from(Fault(details): Fault) -> Error {
-        let Details { message, steps } = *details;
+    fn from(fault: Fault) -> Error {
+        Error::data(fault)
+    }
+}
+
+impl Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Details { message, steps } = &*self.0;
         if steps.is_empty() {
-            return Error::data(message);
+            return f.write_str(message);
         }
         let path = String::from_iter(steps.iter().rev().take(STEPS_MAX).map(String::as_str));
         let path = path.strip_prefix('.').unwrap_or(&path);
         let more = if steps.len() > STEPS_MAX { "…" } else { "" };
-        Error::data(format!("field {path}{more}: {message}"))
+        write!(f, "field {path}{more}: {message}")
     }
 }
 

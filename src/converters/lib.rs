@@ -23,4 +23,6 @@ mod tests;
 pub use avro::{AvroEncoder, AvroOptions};
 pub use converter::{Converter, Part, CONVERTERS};
 pub use environment::{Environment, LocalRegistry};
+pub use fault::{Converted, Fault};
+pub use json::lexer::{text_of, Lexer};
 pub use json::{read_json, write_json, write_json_base64};

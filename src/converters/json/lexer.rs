@@ -48,6 +48,7 @@ pub fn plain_length<const STOP_AT_NON_ASCII: bool>(bytes: &[u8]) -> usize {
     8 * words.len() + tail.iter().position(is_special).unwrap_or(tail.len())
 }
 
+/// Reads JSON text token by token, and allocates only for strings with escapes.
 #[derive(Clone)]
 pub struct Lexer<'a> {
     text: &'a str,
@@ -60,13 +61,16 @@ pub struct Open {
     is_first: bool,
 }
 
+/// A number's token.
 pub struct Number<'a> {
+    /// As it is written.
     pub text: &'a str,
     /// Whether it has neither a point nor an exponent.
     pub is_integer: bool,
 }
 
 impl<'a> Lexer<'a> {
+    /// Begins before the first token.
     pub fn new(text: &'a str) -> Lexer<'a> {
         Lexer {
             text,
@@ -118,6 +122,7 @@ impl<'a> Lexer<'a> {
         is_next
     }
 
+    /// Fails unless only white space is left.
     pub fn end(&mut self) -> Converted<()> {
         match self.rest() {
             "" => Ok(()),
@@ -125,6 +130,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
+    /// The error for anything else at this place.
     #[cold]
     pub fn expected(&self, what: &str) -> Fault {
         Fault::new(match self.position < self.text.len() {
@@ -178,6 +184,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
+    /// Reads `true` or `false`.
     pub fn boolean(&mut self) -> Converted<bool> {
         let is_true = self.skip_word("true");
         match is_true || self.skip_word("false") {
@@ -186,6 +193,8 @@ impl<'a> Lexer<'a> {
         }
     }
 
+    /// Reads the number that [`Lexer::peek`] has found.
+    #[inline]
     pub fn number(&mut self) -> Converted<Number<'a>> {
         let start = self.position;
         self.skip(b'-');

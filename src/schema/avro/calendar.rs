@@ -14,6 +14,7 @@ const SECONDS_PER_DAY: i64 = 24 * 60 * 60;
 
 /// What a time counts. Its number is that of its digits after the seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names are those of Avro's specification")]
 pub enum Unit {
     Millis = 3,
     Micros = 6,
@@ -21,6 +22,7 @@ pub enum Unit {
 }
 
 impl Unit {
+    /// How many a day has.
     pub fn per_day(self) -> i64 {
         SECONDS_PER_DAY * 10_i64.pow(self as u32)
     }

@@ -19,6 +19,7 @@ use crate::SchemaError;
 
 /// A few bytes can say that an array has billions of `null`. This many values may take no byte.
 const EMPTY_VALUES_MAX: usize = 1_000_000;
+const USUAL_JSON_BYTES: usize = 256;
 
 /// Returns the JSON text, without white space.
 pub fn decode(
@@ -27,22 +28,34 @@ pub fn decode(
     bytes: &[u8],
     form: AvroJson,
 ) -> Result<String, SchemaError> {
+    let mut reader = Reader::new(bytes, bytes.len() + EMPTY_VALUES_MAX);
+    let json = next_as_json(types, root, &mut reader, form)?;
+    reader.finish()?;
+    Ok(json)
+}
+
+/// Reads the next value as JSON text.
+pub fn next_as_json(
+    types: &Types,
+    id: TypeId,
+    reader: &mut Reader<'_>,
+    form: AvroJson,
+) -> Result<String, SchemaError> {
     let mut decoder = Decoder {
         types,
         form,
-        reader: Reader::new(bytes, bytes.len() + EMPTY_VALUES_MAX),
-        json: String::with_capacity(2 * bytes.len()),
+        reader,
+        json: String::with_capacity(USUAL_JSON_BYTES),
         members: 0,
     };
-    decoder.value(root, &Place::ROOT)?;
-    decoder.reader.finish()?;
+    decoder.value(id, &Place::ROOT)?;
     Ok(decoder.json)
 }
 
-struct Decoder<'a> {
+struct Decoder<'a, 'data> {
     types: &'a Types,
     form: AvroJson,
-    reader: Reader<'a>,
+    reader: &'a mut Reader<'data>,
     json: String,
     /// How many members the last object had.
     members: usize,
@@ -50,7 +63,7 @@ struct Decoder<'a> {
 
 type Done = Result<(), SchemaError>;
 
-impl Decoder<'_> {
+impl Decoder<'_, '_> {
     fn value(&mut self, id: TypeId, place: &Place<'_>) -> Done {
         self.reader.begin_value(place)?;
         let known = self.types.get(id);

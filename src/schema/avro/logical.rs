@@ -6,6 +6,7 @@ use super::types::{Kind, Primitive, Type};
 
 /// A logical type that is valid for the type that has it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names are those of Avro's specification")]
 pub enum Logical {
     Decimal {
         precision: i32,
@@ -22,6 +23,7 @@ pub enum Logical {
 }
 
 impl Logical {
+    /// `None` if the type has none, or an invalid one.
     pub fn of(annotated: &Type) -> Option<Logical> {
         use Primitive::{Bytes, Int, Long, String};
         Some(match (word(annotated)?, &annotated.kind) {

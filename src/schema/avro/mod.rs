@@ -36,12 +36,16 @@ use write::{write, Form};
 /// The parts of a parsed schema, for codecs whose values aren't JSON.
 pub mod model {
     pub use super::binary::Reader;
+    pub use super::calendar::Unit;
+    pub use super::decode::next_as_json;
     pub use super::json::{Json, Properties};
+    pub use super::logical::Logical;
     pub use super::name::Name;
     pub use super::place::Place;
     pub use super::types::{
         Enum, Field, Kind, Named, Order, Primitive, Record, Type, TypeId, Types,
     };
+    pub use super::validate::skip;
 }
 
 /// How records are written in JSON.

@@ -11,11 +11,12 @@ const VALUES_PER_BYTE_MAX: usize = 16;
 
 pub fn validate(types: &Types, root: TypeId, bytes: &[u8]) -> Result<(), SchemaError> {
     let mut reader = Reader::new(bytes, VALUES_MAX + VALUES_PER_BYTE_MAX * bytes.len());
-    value(types, root, &mut reader, &Place::ROOT)?;
+    skip(types, root, &mut reader, &Place::ROOT)?;
     reader.finish()
 }
 
-fn value(
+/// Checks the next value, and passes over it.
+pub fn skip(
     types: &Types,
     id: TypeId,
     reader: &mut Reader<'_>,
@@ -26,12 +27,12 @@ fn value(
         Kind::Primitive(kind) => primitive(*kind, reader, place)?,
         Kind::Fixed(size) => reader.fixed((*size).into(), place).map(drop)?,
         Kind::Enum(symbols) => reader.symbol(symbols, place).map(drop)?,
-        Kind::Union(branches) => value(types, reader.branch(branches, place)?, reader, place)?,
+        Kind::Union(branches) => skip(types, reader.branch(branches, place)?, reader, place)?,
         Kind::Array(item) => {
             let mut indexes = 0..;
             while let Some(count) = reader.block(place)? {
                 for (_, index) in (0..count).zip(&mut indexes) {
-                    value(types, *item, reader, &place.index(index))?;
+                    skip(types, *item, reader, &place.index(index))?;
                 }
             }
         }
@@ -39,13 +40,13 @@ fn value(
             while let Some(count) = reader.block(place)? {
                 for _ in 0..count {
                     let key = reader.string(place)?;
-                    value(types, *item, reader, &place.key(key))?;
+                    skip(types, *item, reader, &place.key(key))?;
                 }
             }
         }
         Kind::Record(record) => {
             for (name, field) in &record.fields {
-                value(types, field.field_type, reader, &place.key(name))?;
+                skip(types, field.field_type, reader, &place.key(name))?;
             }
         }
     }
