@@ -13,3 +13,6 @@ pub const AUDIT_TOPIC: &str = "__klamm_audit";
 pub const CONNECT_TOPIC: &str = "_klamm_connect";
 /// The topic with the offsets of source connectors.
 pub const CONNECT_OFFSETS_TOPIC: &str = "_klamm_connect_offsets";
+/// What the topics and groups of continuous queries begin with. [`Principal::sql_prefix`](crate::Principal::sql_prefix) adds
+/// their owner.
+pub const SQL_PREFIX: &str = "_klamm-sql.";

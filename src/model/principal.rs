@@ -25,6 +25,16 @@ impl Principal {
         Principal(format!("{USER_PREFIX}{name}").into())
     }
 
+    /// What the topics and groups of this user's continuous queries begin with. No user's is a prefix of another's.
+    pub fn sql_prefix(&self) -> String {
+        let name = self.user_name().unwrap_or(self.as_str());
+        let name = name.bytes().map(|byte| match byte.is_ascii_alphanumeric() {
+            true => char::from(byte).to_string(),
+            false => format!("-{byte:02x}"),
+        });
+        format!("{}{}.", crate::SQL_PREFIX, String::from_iter(name))
+    }
+
     /// `Role:name`. In an ACL it stands for the role's members.
     pub fn role(name: &str) -> Principal {
         Principal(format!("{ROLE_PREFIX}{name}").into())

@@ -10,7 +10,7 @@ use crate::authorization::{message, Decisions};
 use crate::Security;
 use klamm_engine::group::Viewer;
 use klamm_model::{
-    Caller, ErrorCode, Operation, Refusal, Resource, ResourceType, TopicId, TopicName,
+    Caller, ErrorCode, Operation, Refusal, Resource, ResourceType, TopicId, TopicName, SQL_PREFIX,
 };
 
 /// What the transactional ids of connectors begin with. Whoever uses one can end a source's transaction, so that takes the
@@ -88,6 +88,15 @@ impl Guard {
         let (operation, resource) = match (operation, resource.kind) {
             (Operation::Write, ResourceType::TransactionalId)
                 if resource.name.starts_with(CONNECTOR_TRANSACTION_PREFIX) =>
+            {
+                (Operation::Alter, Resource::CLUSTER)
+            }
+            // Whoever writes a user's queries has them run with that user's rights.
+            (Operation::Write, ResourceType::Topic)
+                if resource.name.starts_with(SQL_PREFIX)
+                    && !resource
+                        .name
+                        .starts_with(&self.caller().principal.sql_prefix()) =>
             {
                 (Operation::Alter, Resource::CLUSTER)
             }

@@ -20,10 +20,17 @@ pub struct Rights {
     /// Allow transactions with this transactional ID
     #[arg(long, value_name = "ID")]
     transactional_id: Vec<String>,
+    /// Allow creating and running continuous queries, on the topics that the user may read and write
+    #[arg(long)]
+    sql: bool,
 }
 
 impl Rights {
     pub fn acls(&self, user: &str) -> Result<Vec<Acl>, CliError> {
+        let for_sql = |prefix: &str| Vec::from_iter(self.sql.then(|| format!("{prefix}*")));
+        let own = Principal::user(user).sql_prefix();
+        // A generated transactional id has only the beginning of the client id.
+        let (queries, workers) = (for_sql(&own), for_sql(&own[..own.len().min(32)]));
         let granted = [
             (&self.produce, Operation::Write, ResourceType::Topic),
             (&self.produce, Operation::Create, ResourceType::Topic),
@@ -34,6 +41,9 @@ impl Rights {
                 Operation::Write,
                 ResourceType::TransactionalId,
             ),
+            (&queries, Operation::All, ResourceType::Topic),
+            (&queries, Operation::All, ResourceType::Group),
+            (&workers, Operation::Write, ResourceType::TransactionalId),
         ];
         let mut acls = Vec::new();
         for (names, operation, kind) in granted {
@@ -47,6 +57,6 @@ impl Rights {
     }
 
     pub fn consumes_without_group(&self) -> bool {
-        !self.consume.is_empty() && self.group.is_empty()
+        !self.consume.is_empty() && self.group.is_empty() && !self.sql
     }
 }
