@@ -189,8 +189,6 @@ pub(super) fn disconnect(known: Option<&TransactionMetadata>) -> Decision {
         Some((open, TransactionState::Ongoing)) => Decision::WriteFirst(
             open.prepared_with_next_epoch(Outcome::Abort, Some(Replaced::ByDisconnect)),
         ),
-        // The next transaction may be waiting.
-        Some((_, TransactionState::Prepare(_))) => Decision::Wait,
         _ => Decision::Answer(Answer::Done),
     }
 }

@@ -12,7 +12,8 @@ use super::{
 };
 use crate::coordinator::{Effect, Markers};
 use klamm_model::{
-    ErrorCode, Marker, Now, Outcome, Refusal, TopicPartition, TransactionVersion, Uptime,
+    ErrorCode, Marker, Now, Outcome, ProducerIdentity, Refusal, TopicPartition, TransactionVersion,
+    Uptime,
 };
 
 /// The most requests that wait for one id. Each partition of a transaction may send one.
@@ -61,7 +62,8 @@ pub(super) struct Entry<T> {
     /// The coordinator writes nothing on its own before this time.
     retry_at: Uptime,
     is_writing_markers: bool,
-    is_disconnected: bool,
+    /// The producer that has ended with its connection. Its requests to other brokers may still be on their way.
+    disconnected: Option<ProducerIdentity>,
     connections: Connections,
 }
 
@@ -77,7 +79,7 @@ impl<T> Entry<T> {
             completion_due: None,
             retry_at: Uptime::MIN,
             is_writing_markers: false,
-            is_disconnected: false,
+            disconnected: None,
             connections: Connections::default(),
         }
     }
@@ -123,7 +125,6 @@ impl<T> Entry<T> {
 
     /// Decides a request now or later.
     pub fn request(&mut self, context: &mut Context<T>, request: Request, to: T) {
-        self.is_disconnected = matches!(request, Request::Disconnect(_));
         let waiting = Waiting {
             request,
             to,
@@ -205,7 +206,7 @@ impl<T> Entry<T> {
         if self.state()?.is_running() {
             return None;
         }
-        let expiration_ms = match self.is_disconnected {
+        let expiration_ms = match self.disconnected == Some(self.metadata.as_ref()?.current()) {
             true => expiration_ms.min(DISCONNECTED_EXPIRATION_MS),
             false => expiration_ms,
         };
@@ -274,6 +275,13 @@ impl<T> Entry<T> {
         let known = self.metadata.as_ref();
         match request {
             Request::Init(_, init) => decide::init(known, init),
+            // Only the timeout would end the transaction that this begins.
+            Request::AddPartitions(_, add) if self.disconnected == Some(add.producer) => {
+                Err(Refusal::new(
+                    ErrorCode::ProducerFenced,
+                    "the producer's connection was closed",
+                ))
+            }
             Request::AddPartitions(_, add) => {
                 let decision = decide::add_partitions(known, add)?;
                 if let (Some(connection), Decision::Add) = (add.connection, &decision) {
@@ -291,7 +299,10 @@ impl<T> Entry<T> {
                     false => Ok(decision),
                 }
             }
-            Request::Disconnect(_) => Ok(decide::disconnect(known)),
+            Request::Disconnect(_) => {
+                self.disconnected = known.map(TransactionMetadata::current);
+                Ok(decide::disconnect(known))
+            }
             Request::Describe(_) | Request::List => unreachable!("the shard answers these"),
         }
     }

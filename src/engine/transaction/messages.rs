@@ -15,8 +15,8 @@ pub enum Request {
     Verify(TransactionalId, ProducerIdentity, TopicPartition),
     /// Answered with [`Answer::Producer`].
     End(TransactionalId, End),
-    /// A producer whose id ends with its connection is gone. Aborts whichever transaction is open, and
-    /// lets the id expire soon.
+    /// A producer whose id ends with its connection is gone. Aborts whichever transaction is open, refuses the
+    /// producer's late requests for another, and lets the id expire soon.
     /// Answered with [`Answer::Done`].
     Disconnect(TransactionalId),
     /// Answered with [`Answer::Described`].

@@ -195,13 +195,30 @@ fn a_transaction_is_aborted_at_its_timeout_and_its_producer_can_go_on() {
 }
 
 #[test]
-fn a_disconnect_aborts_even_a_waiting_transaction_and_lets_the_id_expire_early() {
+fn a_disconnect_aborts_a_transaction_that_is_just_beginning() {
+    let mut runtime = Runtime::in_epoch(0);
+    runtime.send(add(0, &[0]));
+    runtime.ask(Request::Disconnect("t".into()));
+    assert_eq!(runtime.commit_markers().marker.outcome, Abort);
+}
+
+#[test]
+fn a_disconnect_refuses_a_waiting_transaction() {
     let mut runtime = Runtime::open_in_epoch(0);
     runtime.ask(end(0, Commit, V2));
-    runtime.send(add(1, &[0]));
+    let waiting = runtime.send(add(1, &[0]));
     runtime.send(Request::Disconnect("t".into()));
     assert_eq!(runtime.commit_markers().marker.outcome, Commit);
-    assert_eq!(runtime.commit_markers().marker.outcome, Abort);
+    assert_eq!(code(&runtime.answers[&waiting]), ErrorCode::ProducerFenced);
+    assert_eq!(runtime.state(), "CompleteCommit");
+}
+
+#[test]
+fn a_request_after_a_disconnect_begins_no_transaction_and_the_id_expires_early() {
+    let mut runtime = Runtime::in_epoch(0);
+    runtime.ask(Request::Disconnect("t".into()));
+    assert_eq!(runtime.refusal(add(0, &[0])), ErrorCode::ProducerFenced);
+    assert_eq!(runtime.state(), "Empty");
     for _ in 0..2 {
         runtime.advance(SETTINGS.id_expiration_ms / 4);
         runtime.commit();
