@@ -1,6 +1,7 @@
 //! Which records a task gets, and in which order.
 
-use klamm::client::ProducerConfig;
+use klamm::client::{partition_of_key, ProducerConfig};
+use klamm::protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm::record::Header;
 use klamm_streams::{Timestamp, Topology};
 
@@ -78,4 +79,22 @@ async fn headers_pass_through_a_repartition_and_an_aggregate() {
         .start(&pipe(|it| counts(it.repartition("keys"))), app.config())
         .await;
     app.expect(&["a=1 trace=7", "a=2"]).await;
+}
+
+#[tokio::test]
+async fn many_results_keep_their_order_and_the_partition_of_their_key() {
+    let app = App::new(1).await;
+    app.create("out", 3, &[]).await;
+    let lines = Vec::from_iter((0..20_000).map(|number| format!("a={number}")));
+    write(&app.client, lines.iter().map(|it| record("in", it))).await;
+    app.process(&pipe(|it| it), app.config(), 20_000).await;
+    assert!(app.read("out", 0).await == lines);
+    let ends = app
+        .client
+        .admin()
+        .list_offsets("out", LATEST_TIMESTAMP)
+        .await;
+    for (partition, end) in ends.unwrap() {
+        assert_eq!(end.0 > 0, partition == partition_of_key(b"a", 3));
+    }
 }

@@ -52,7 +52,9 @@ pub(super) struct Batch {
 
 /// The result of adding a record.
 pub(super) struct Appended {
-    pub delivery: DeliveryFuture,
+    /// The record's place in its batch.
+    index: i32,
+    timestamp: Timestamp,
     /// The record's encoded size.
     pub bytes: usize,
     pub batch: BatchState,
@@ -61,8 +63,18 @@ pub(super) struct Appended {
 impl Appended {
     /// Whether the record is the first one of its batch.
     pub(super) fn is_first(&self) -> bool {
-        self.delivery.index == 0
+        self.index == 0
     }
+
+    fn wakes_sender(&self) -> bool {
+        self.is_first() || self.batch == BatchState::Full
+    }
+}
+
+/// The space that a record takes in the producer's buffer.
+#[inline]
+pub(super) fn reserved_bytes(record: &ProducerRecord<'_>) -> usize {
+    BatchBuilder::record_size_max(record.key, record.value, record.headers)
 }
 
 /// Whether a batch accepts more records.
@@ -101,63 +113,51 @@ impl Partition {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn lock_if_open(&self) -> Result<MutexGuard<'_, Buffer>, ProduceError> {
+        let buffer = self.lock();
+        match &buffer.closed {
+            Some(reason) => Err(reason.clone()),
+            None => Ok(buffer),
+        }
+    }
+
     /// Adds a record, for which `reserved` bytes of the producer's buffer were taken.
     pub(super) fn append(
         &self,
         record: &ProducerRecord<'_>,
         reserved: usize,
         batch_bytes: usize,
-    ) -> Result<Appended, ProduceError> {
-        let timestamp = record.timestamp.unwrap_or_else(Timestamp::now);
-        let mut buffer = self.lock();
-        if let Some(reason) = &buffer.closed {
-            return Err(reason.clone());
-        }
-        let size = buffer
-            .filling
-            .as_ref()
-            .map_or(0, |batch| batch.builder.size());
-        let mut wakes_sender = size == 0;
-        if size > 0 && size + reserved > batch_bytes {
-            buffer.close_batch();
-            wakes_sender = true;
-        }
-        let capacity = buffer.last_bytes.max(FIRST_CAPACITY_BYTES) + reserved;
-        let batch = buffer.filling.get_or_insert_with(|| Batch {
-            builder: BatchBuilder::with_capacity(capacity),
-            receipt: Receipt::new(self.index),
-            opened_at: Instant::now(),
-            reserved: 0,
-        });
-        let before = batch.builder.size();
-        let index = batch
-            .builder
-            .append(timestamp, record.key, record.value, record.headers);
-        batch.reserved += reserved;
-        let bytes = batch.builder.size() - before;
+    ) -> Result<(DeliveryFuture, Appended), ProduceError> {
+        let mut buffer = self.lock_if_open()?;
+        let appended = buffer.append(self.index, record, reserved, batch_bytes);
         let delivery = DeliveryFuture {
-            receipt: batch.receipt.clone(),
-            index: index as i64,
-            timestamp,
+            receipt: buffer.newest.clone().expect("the record is in a batch"),
+            index: appended.index.into(),
+            timestamp: appended.timestamp,
         };
-        // Another record of this size wouldn't fit, so the batch needn't wait for one.
-        let batch = match batch.builder.size() + reserved > batch_bytes {
-            true => BatchState::Full,
-            false => BatchState::Filling,
-        };
-        if batch == BatchState::Full {
-            buffer.close_batch();
-            wakes_sender = true;
+        drop(buffer);
+        if appended.wakes_sender() {
+            self.changed.notify_one();
+        }
+        Ok((delivery, appended))
+    }
+
+    /// Adds all of these records or none. Each comes with the bytes that were reserved for it.
+    pub(super) fn append_all(
+        &self,
+        records: &[(&ProducerRecord<'_>, usize)],
+        batch_bytes: usize,
+    ) -> Result<(), ProduceError> {
+        let (mut buffer, mut wakes_sender) = (self.lock_if_open()?, false);
+        for (record, reserved) in records {
+            let appended = buffer.append(self.index, record, *reserved, batch_bytes);
+            wakes_sender |= appended.wakes_sender();
         }
         drop(buffer);
         if wakes_sender {
             self.changed.notify_one();
         }
-        Ok(Appended {
-            delivery,
-            bytes,
-            batch,
-        })
+        Ok(())
     }
 
     /// Takes the next batch that is full or has waited for `linger`. `None` means that batches don't wait.
@@ -191,10 +191,7 @@ impl Partition {
     pub(super) fn flush(&self) -> Option<Arc<Receipt>> {
         let mut buffer = self.lock();
         buffer.flushing = true;
-        let newest = match &buffer.filling {
-            Some(batch) => Some(batch.receipt.clone()),
-            None => buffer.newest.clone(),
-        };
+        let newest = buffer.newest.clone();
         drop(buffer);
         self.changed.notify_one();
         newest
@@ -208,9 +205,50 @@ impl Partition {
 }
 
 impl Buffer {
+    #[inline]
+    fn append(
+        &mut self,
+        partition: i32,
+        record: &ProducerRecord<'_>,
+        reserved: usize,
+        batch_bytes: usize,
+    ) -> Appended {
+        let lacks_room = |batch: &Batch| batch.builder.size() + reserved > batch_bytes;
+        if self.filling.as_ref().is_some_and(lacks_room) {
+            self.close_batch();
+        }
+        let capacity = self.last_bytes.max(FIRST_CAPACITY_BYTES) + reserved;
+        let batch = self.filling.get_or_insert_with(|| Batch {
+            builder: BatchBuilder::with_capacity(capacity),
+            receipt: self.newest.insert(Receipt::new(partition)).clone(),
+            opened_at: Instant::now(),
+            reserved: 0,
+        });
+        let timestamp = record.timestamp.unwrap_or_else(Timestamp::now);
+        let before = batch.builder.size();
+        let index = batch
+            .builder
+            .append(timestamp, record.key, record.value, record.headers);
+        batch.reserved += reserved;
+        let bytes = batch.builder.size() - before;
+        // Another record of this size wouldn't fit, so the batch needn't wait for one.
+        let batch = match lacks_room(batch) {
+            true => BatchState::Full,
+            false => BatchState::Filling,
+        };
+        if batch == BatchState::Full {
+            self.close_batch();
+        }
+        Appended {
+            index,
+            timestamp,
+            bytes,
+            batch,
+        }
+    }
+
     fn close_batch(&mut self) {
         if let Some(batch) = self.filling.take() {
-            self.newest = Some(batch.receipt.clone());
             self.last_bytes = batch.builder.size();
             self.full.push_back(batch);
         }

@@ -9,6 +9,7 @@
 mod appender;
 mod attempt;
 mod buffer;
+mod bulk;
 mod config;
 mod identity;
 mod record;
@@ -19,11 +20,11 @@ mod throttled;
 mod topic;
 mod transaction;
 
-use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
+use foldhash::HashMap;
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::Instant;
 
@@ -34,11 +35,10 @@ pub use transaction::{Transaction, TransactionConfig, TransactionError};
 
 use super::connection::Purpose;
 use super::{Client, ClientError, ProduceError, TopicMetadata};
-use buffer::{BatchState, Partition};
+use buffer::{reserved_bytes, BatchState, Partition};
 use identity::Identity;
 use klamm_model::{ErrorCode, LeaderEpoch};
 use klamm_protocol::list_offsets::{self, ListOffsetsPartition, ListOffsetsTopic};
-use klamm_record::BatchBuilder;
 use sender::Sender;
 use throttled::ThrottledLeaders;
 use topic::Topic;
@@ -174,7 +174,7 @@ impl Producer {
             Some(transaction) => transaction.partition(shared, &topic, &partition),
         };
 
-        let reserved = BatchBuilder::record_size_max(record.key, record.value, record.headers);
+        let reserved = reserved_bytes(&record);
         let size_max = shared
             .config
             .record_bytes_max
@@ -195,7 +195,7 @@ impl Producer {
                 buffer_space.map_err(|_| ProduceError::Closed)?
             }
         };
-        let appended = partition.append(&record, reserved, batch_bytes)?;
+        let (delivery, appended) = partition.append(&record, reserved, batch_bytes)?;
         // Released when the batch's outcome is known.
         buffer_space.forget();
         if record.partition.is_none() && record.key.is_none() {
@@ -207,7 +207,7 @@ impl Producer {
         if appended.batch == BatchState::Full {
             shared.yield_to_sender.store(true, Ordering::Relaxed);
         }
-        Ok(appended.delivery)
+        Ok(delivery)
     }
 
     /// Sends all buffered records, and waits until the outcomes of all earlier records are known. With
@@ -362,7 +362,7 @@ impl Shared {
     /// That takes two requests. The first may overtake batches that the broker has read together with it, but is
     /// answered only when those are passed on. The second then queues behind them at each partition.
     async fn await_arrival(&self, partitions: impl Iterator<Item = &Arc<Partition>>) {
-        let mut by_leader: HashMap<_, Vec<_>> = HashMap::new();
+        let mut by_leader: HashMap<_, Vec<_>> = HashMap::default();
         for partition in partitions {
             // Errors are ignored: without acks, only `Client::unacknowledged_loss` reports losses.
             if let Ok(leader) = self.client.leader(&partition.topic, partition.index).await {

@@ -72,11 +72,8 @@ impl Topic {
         if partitions.is_empty() {
             return None;
         }
-        let index = match (record.partition, record.key) {
-            (Some(partition), _) => usize::try_from(partition).ok()?,
-            (None, Some(key)) => partition_of_key(key, partitions.len() as i32) as usize,
-            (None, None) => self.sticky.load(Ordering::Relaxed) % partitions.len(),
-        };
+        let index = fixed_partition(record, count)
+            .unwrap_or_else(|| self.sticky.load(Ordering::Relaxed) % count);
         partitions.get(index).cloned()
     }
 
@@ -102,4 +99,12 @@ impl Topic {
             self.sticky.fetch_add(1, Ordering::Relaxed);
         }
     }
+}
+
+/// The partition that the record or its key asks for, which may not exist. `count` is at least 1.
+#[inline]
+pub(super) fn fixed_partition(record: &ProducerRecord<'_>, count: usize) -> Option<usize> {
+    let by_key = || Some(partition_of_key(record.key?, count as i32));
+    let partition = record.partition.or_else(by_key)?;
+    Some(usize::try_from(partition).unwrap_or(usize::MAX))
 }

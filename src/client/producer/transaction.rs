@@ -160,6 +160,24 @@ impl Transaction {
         Err(self.abort_after_failure().await)
     }
 
+    /// Like [`Transaction::send`] for each record, but faster if they have one topic, and each has a key or a partition.
+    #[doc(hidden)]
+    pub async fn send_all(&self, records: &[ProducerRecord<'_>]) -> Result<(), TransactionError> {
+        if !self.progress.has_failed() {
+            match self.producer.send_in_bulk(&self.progress, records) {
+                Some(Ok(())) => return Ok(()),
+                Some(Err(error)) => self.progress.fail(TransactionError::SendFailed(error)),
+                None => {
+                    for record in records {
+                        self.send(*record).await?;
+                    }
+                    return Ok(());
+                }
+            }
+        }
+        Err(self.abort_after_failure().await)
+    }
+
     /// Makes the transaction commit the consumer's position in each of its partitions: all records that `poll` has
     /// returned count as processed if the transaction commits. If it doesn't, call [`Consumer::rewind`].
     ///

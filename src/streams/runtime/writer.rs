@@ -14,6 +14,8 @@ use crate::{Config, Result};
 const BATCH_BYTES: usize = 256 * 1024;
 /// It is also the limit for a record, so that only the topics' own limits matter.
 const BUFFER_BYTES: usize = 16 << 20;
+/// So many records are handed to the producer at once. They stay in the processor's cache meanwhile.
+const RUN_RECORDS_MAX: usize = 1024;
 
 /// A store and a partition.
 type Changelog = (StoreId, i32);
@@ -54,18 +56,22 @@ impl Writer {
         }
     }
 
-    /// Empties the outbox.
+    /// Empties the outbox, which has the records of one task.
     pub async fn send(&mut self, outbox: &mut Outbox, layout: &Layout) -> Result {
         if !outbox.records.is_empty() {
             let (transaction, headers) = (self.take_transaction().await?, outbox.headers());
-            for record in &outbox.records {
-                let delivery = transaction
-                    .send(outbox.view(record, &headers, layout))
-                    .await?;
-                if let (Destination::Changelog(store), Some(partition)) =
-                    (record.to, record.partition)
-                {
-                    self.last_changes.insert((store, partition), delivery);
+            let mut records = Vec::new();
+            let runs = outbox.records.chunks(RUN_RECORDS_MAX);
+            for run in runs.flat_map(|it| it.chunk_by(|one, next| one.to == next.to)) {
+                records.clear();
+                records.extend(run.iter().map(|it| outbox.view(it, &headers, layout)));
+                match (run[0].to, run[0].partition, &records[..]) {
+                    (Destination::Changelog(store), Some(partition), [earlier @ .., last]) => {
+                        transaction.send_all(earlier).await?;
+                        let delivery = transaction.send(*last).await?;
+                        self.last_changes.insert((store, partition), delivery);
+                    }
+                    _ => transaction.send_all(&records).await?,
                 }
             }
             self.transaction = Some(transaction);
