@@ -4,7 +4,7 @@ use klamm::client::ProducerConfig;
 use klamm_streams::{Timestamp, Topology};
 
 use crate::app::{await_records, in_time, numbers, App, SECOND};
-use crate::topics::{record, write};
+use crate::topics::{record, write, POLL_INTERVAL};
 
 /// Each value is its record's time.
 fn merged() -> Topology {
@@ -47,4 +47,39 @@ async fn records_behind_an_open_transaction_are_waited_for() {
     in_time(has_seen_it).await.unwrap();
     transaction.commit().await.unwrap();
     app.expect(&["a=1", "a=2", "b=3"]).await;
+}
+
+#[tokio::test]
+async fn slow_turns_of_another_task_do_not_starve_one_with_two_inputs() {
+    let app = App::new(1).await;
+    app.create("slow", 1, &[]).await;
+    app.create("other", 1, &[]).await;
+    write(&app.client, [record("slow", "a=0"); 1000]).await;
+    let topology = Topology::new();
+    let read = |name| topology.stream(&numbers(name).event_time(|it| Timestamp(*it as i64)));
+    read("slow")
+        .inspect(|_, _| std::thread::sleep(SECOND * 3 / 5))
+        .to(&numbers("slow-out"));
+    read("in")
+        .merge(&read("other"))
+        .filter(|_, time| *time > 0)
+        .to(&numbers("out"));
+    let instance = app.start(&topology, app.config()).await;
+    // After each slow turn, the broker has more early records than the queue.
+    let trickle = async {
+        loop {
+            write(&app.client, [record("other", "b=0")]).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    let result = async {
+        app.read("slow-out", 1).await;
+        app.send(&["a=1"]).await;
+        app.expect(&["a=1"]).await;
+    };
+    tokio::select! {
+        () = trickle => {}
+        () = result => {}
+    }
+    instance.stop().await.unwrap();
 }

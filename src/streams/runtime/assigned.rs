@@ -58,9 +58,6 @@ impl Assigned {
     }
 
     pub fn take_turn(&mut self, consumer: &Consumer, outbox: &mut Outbox) -> Result<Pause> {
-        self.queues
-            .iter_mut()
-            .for_each(|queue| queue.synchronize(consumer));
         let Phase::Running(running) = &mut self.phase else {
             return Ok(Pause::Starved);
         };
@@ -70,7 +67,7 @@ impl Assigned {
             running.ticked_at = Instant::now();
             let now = Timestamp::now().0;
             for queue in &mut self.queues {
-                if let Some(quiet_ms) = queue.take_quiet_ms(consumer) {
+                if let Some(quiet_ms) = queue.take_quiet_ms() {
                     task.stayed_quiet(queue.source, quiet_ms, now);
                 }
             }
@@ -83,7 +80,7 @@ impl Assigned {
         };
         self.queues
             .iter_mut()
-            .for_each(|queue| queue.synchronize(consumer));
+            .for_each(|queue| queue.pause_while_full(consumer));
         let has_results = !outbox.records.is_empty()
             || task
                 .state

@@ -9,6 +9,7 @@ use klamm_model::{Offset, Timestamp};
 use klamm_record::RecordView;
 use tokio::time::Instant;
 
+use super::cursor::Cursor;
 use crate::config::millis;
 use crate::task::{Input, Outbox, SourceId, Task, QUIET_STEP_MAX_MS};
 use crate::Result;
@@ -22,9 +23,6 @@ const END_AGE_MAX: Duration = Duration::from_millis(500);
 /// After this long, or with this much output, a task lets the others have their turns.
 const TURN: Duration = Duration::from_millis(5);
 const TURN_OUTPUT_BYTES: usize = 256 * 1024;
-/// A turn first searches its batches for the next records. It lasts at least this many times as long, or a large batch would leave
-/// it no time for work.
-const TURN_PER_SEARCH: u32 = 4;
 const RECORDS_PER_CLOCK_READING: u32 = 32;
 
 pub struct InputQueue {
@@ -40,14 +38,20 @@ pub struct InputQueue {
     end: Option<Offset>,
     /// When it last moved, or was confirmed.
     end_seen_at: Option<Instant>,
-    batches: VecDeque<FetchedBatch>,
+    /// Whether the broker had no more than the queue at the last poll.
+    has_all: bool,
+    /// Each has a record left.
+    batches: VecDeque<Cursor>,
     /// The offset after them.
     fetched: Offset,
     /// The same for each fetch that they came from.
     fetch_ends: VecDeque<Offset>,
     bytes: usize,
+    is_paused: bool,
     /// The last fetch that found nothing new.
     caught_up_at: Option<Instant>,
+    /// Up to when the task has been told that the partition is quiet.
+    quiet_until: Option<Instant>,
 }
 
 /// Why a task's turn has ended.
@@ -71,56 +75,74 @@ impl InputQueue {
             malformed: None,
             end: None,
             end_seen_at: None,
+            has_all: false,
             fetch_ends: VecDeque::new(),
             batches: VecDeque::new(),
             fetched: committed,
             bytes: 0,
+            is_paused: false,
             caught_up_at: None,
+            quiet_until: None,
         }
     }
 
     pub fn push(&mut self, batch: FetchedBatch) {
         self.bytes += batch.size();
-        self.batches.push_back(batch);
-        self.caught_up_at = None;
+        self.batches.push_back(Cursor::at_start(batch));
+        self.quiet_until = None;
     }
 
-    /// Drops what has been processed, and follows the consumer, which also passes markers and aborted records.
+    /// Follows the consumer, which also passes markers and aborted records.
+    ///
+    /// To be called for all queues right after a poll. Until the next one they get no newer records, so their ends stay good enough
+    /// to order those that they have, however long the turns of other tasks take.
     pub fn synchronize(&mut self, consumer: &Consumer) {
-        let is_processed = |batch: &&FetchedBatch| batch.header().next_offset() <= self.next;
-        let processed = self.batches.iter().take_while(is_processed).count();
-        self.bytes -= self
-            .batches
-            .drain(..processed)
-            .map(|it| it.size())
-            .sum::<usize>();
-        self.fetched = consumer
-            .position(&self.topic, self.partition)
-            .unwrap_or(self.fetched);
-        let end = consumer.end_offset(&self.topic, self.partition);
+        let (topic, partition) = (&*self.topic, self.partition);
+        self.fetched = consumer.position(topic, partition).unwrap_or(self.fetched);
+        let end = consumer.end_offset(topic, partition);
+        self.caught_up_at = consumer.caught_up_at(topic, partition);
         self.end_seen_at = match std::mem::replace(&mut self.end, end) == end {
-            true => self
-                .end_seen_at
-                .max(consumer.caught_up_at(&self.topic, self.partition)),
+            true => self.end_seen_at.max(self.caught_up_at),
             false => Some(Instant::now()),
         };
+        let is_recent = |at: Instant| at.elapsed() < END_AGE_MAX;
+        self.has_all = end <= Some(self.fetched) && self.end_seen_at.is_some_and(is_recent);
         if self.batches.is_empty() {
             self.next = self.fetched;
         }
         if self.fetch_ends.back() != Some(&self.fetched) {
             self.fetch_ends.push_back(self.fetched);
         }
+        self.pause_while_full(consumer);
+    }
+
+    /// Stops or resumes the partition's fetches.
+    pub fn pause_while_full(&mut self, consumer: &Consumer) {
         self.fetch_ends.retain(|end| *end > self.next);
         let is_full = self.bytes > QUEUE_BYTES || self.fetch_ends.len() > QUEUE_FETCHES;
-        consumer.set_paused(&self.topic, self.partition, is_full);
+        if std::mem::replace(&mut self.is_paused, is_full) != is_full {
+            consumer.set_paused(&self.topic, self.partition, is_full);
+        }
+    }
+
+    fn first(&self) -> Option<&RecordView<'_>> {
+        self.batches.front()?.record()
+    }
+
+    fn remove_first(&mut self) {
+        let batch = &mut self.batches[0];
+        batch.advance();
+        if batch.record().is_none() {
+            self.bytes -= batch.bytes();
+            self.batches.pop_front();
+        }
+        self.next = self.first().map_or(self.fetched, |it| it.offset);
     }
 
     /// How much longer the broker has confirmed that nothing arrives.
-    pub fn take_quiet_ms(&mut self, consumer: &Consumer) -> Option<i64> {
-        let confirmed = consumer
-            .caught_up_at(&self.topic, self.partition)
-            .filter(|_| self.batches.is_empty());
-        let before = std::mem::replace(&mut self.caught_up_at, confirmed);
+    pub fn take_quiet_ms(&mut self) -> Option<i64> {
+        let confirmed = self.caught_up_at.filter(|_| self.batches.is_empty());
+        let before = std::mem::replace(&mut self.quiet_until, confirmed);
         Some(millis(confirmed? - before?).min(QUIET_STEP_MAX_MS)).filter(|it| *it > 0)
     }
 
@@ -141,56 +163,34 @@ impl InputQueue {
 /// Gives the task one turn's worth of records, the earliest first. It waits for a partition whose broker has more, since those
 /// records may be earlier.
 pub fn feed(task: &mut Task, queues: &mut [InputQueue], outbox: &mut Outbox) -> Result<Pause> {
-    let (start, now) = (Instant::now(), Timestamp::now().0);
+    let (deadline, now) = (Instant::now() + TURN, Timestamp::now().0);
     let is_committed = !queues.iter().any(InputQueue::has_moved);
-    let mut cursors = Vec::with_capacity(queues.len());
-    for InputQueue {
-        source,
-        next,
-        batches,
-        fetched,
-        end,
-        end_seen_at,
-        malformed,
-        ..
-    } in queues
-    {
-        let mut records = batches.iter().flat_map(FetchedBatch::records).peekable();
-        while records.next_if(|it| it.offset < *next).is_some() {}
-        let is_end_recent = end_seen_at.is_some_and(|at| at.elapsed() < END_AGE_MAX);
-        let has_all = is_end_recent && *end <= Some(*fetched);
-        cursors.push(Cursor {
-            source: *source,
-            records,
-            head: None,
-            next,
-            fetched: *fetched,
-            malformed: *malformed,
-            has_all,
-        });
-    }
-    let deadline = Instant::now() + TURN.max(start.elapsed() * TURN_PER_SEARCH);
+    // The first record of each queue, once it is decoded.
+    let mut heads: Vec<Option<Input>> = queues.iter().map(|_| None).collect();
     let mut count: u32 = 0;
     loop {
-        for cursor in &mut cursors {
-            if !cursor.fill(task)? {
-                return Ok(Pause::Starved);
+        for (queue, head) in queues.iter().zip(&mut heads) {
+            match queue.first() {
+                Some(raw) if head.is_none() => *head = Some(task.decode(queue.source, raw)?),
+                None if !queue.has_all => return Ok(Pause::Starved),
+                _ => {}
             }
         }
-        let earliest = cursors.iter_mut().min_by_key(|it| {
-            it.head
-                .as_ref()
-                .map_or(i64::MAX, |(_, input)| task.time_of(input, now))
-        });
-        let Some(((raw, input), cursor)) = earliest.and_then(|it| Some((it.head.take()?, it)))
-        else {
+        let time_of =
+            |head: &Option<Input>| head.as_ref().map_or(i64::MAX, |it| task.time_of(it, now));
+        let earliest = queues
+            .iter_mut()
+            .zip(&mut heads)
+            .min_by_key(|(_, head)| time_of(head));
+        let Some((queue, Some(input))) = earliest.map(|(queue, head)| (queue, head.take())) else {
             return Ok(Pause::Starved);
         };
-        if cursor.malformed == Some(raw.offset) && (count > 0 || !is_committed) {
+        let raw = queue.first().expect("it has been decoded");
+        if queue.malformed == Some(raw.offset) && (count > 0 || !is_committed) {
             return Ok(Pause::BeforeMalformed);
         }
-        task.process(cursor.source, &raw, input, now, outbox)?;
-        *cursor.next = Offset(raw.offset.0 + 1);
+        task.process(queue.source, raw, input, now, outbox)?;
+        queue.remove_first();
         count += 1;
         let reads_clock =
             count < RECORDS_PER_CLOCK_READING || count.is_multiple_of(RECORDS_PER_CLOCK_READING);
@@ -200,30 +200,5 @@ pub fn feed(task: &mut Task, queues: &mut [InputQueue], outbox: &mut Outbox) -> 
         {
             return Ok(Pause::Yielded);
         }
-    }
-}
-
-struct Cursor<'a, Records> {
-    source: SourceId,
-    records: Records,
-    head: Option<(RecordView<'a>, Input)>,
-    next: &'a mut Offset,
-    fetched: Offset,
-    malformed: Option<Offset>,
-    /// Whether the broker has no more than the queue.
-    has_all: bool,
-}
-
-impl<'a, Records: Iterator<Item = RecordView<'a>>> Cursor<'a, Records> {
-    /// Decodes the next record, if there is one. Returns `false` if it has yet to be fetched.
-    fn fill(&mut self, task: &Task) -> Result<bool> {
-        if self.head.is_none() {
-            let Some(raw) = self.records.next() else {
-                *self.next = self.fetched;
-                return Ok(self.has_all);
-            };
-            self.head = Some((raw, task.decode(self.source, &raw)?));
-        }
-        Ok(true)
     }
 }

@@ -4,6 +4,7 @@
 
 mod assigned;
 mod backing;
+mod cursor;
 mod disk;
 mod input;
 mod instance;

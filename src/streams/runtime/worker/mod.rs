@@ -224,6 +224,9 @@ impl Worker {
             () = self.stop.cancelled() => {}
             () = ready(()), if has_work => {}
         }
+        for queue in self.tasks.values_mut().flat_map(|it| &mut it.queues) {
+            queue.synchronize(&self.consumer);
+        }
         for _ in 0..self.mailbox.len() {
             self.mailbox
                 .try_recv()
