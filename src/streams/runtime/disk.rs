@@ -208,6 +208,7 @@ impl DiskStore {
             for index in latest_in_order(&changes) {
                 match changes[index] {
                     (key, Some(value)) => ingestion.write(key, value)?,
+                    (_, None) if self.is_empty => {}
                     (key, None) => ingestion.write_tombstone(key)?,
                 }
             }

@@ -12,7 +12,7 @@ use klamm_model::{Offset, Timestamp};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::assigned::TaskId;
+use super::assigned::{Running, TaskId};
 use super::backing::Backing;
 use super::disk::{Checkpoint, Disk};
 use super::topics::Topics;
@@ -81,12 +81,13 @@ impl Drop for Restorer {
 }
 
 impl Job {
-    async fn run(&self, client: &Client, disk: &Disk) -> Result<Vec<Backing>> {
+    async fn run(&self, client: &Client, disk: &Disk) -> Result<Box<Running>> {
         let mut stores = Vec::new();
         for id in self.topics.layout.plan.stores_of(self.task.0) {
             stores.push(self.restore(id, client, disk).await?);
         }
-        Ok(stores)
+        // Opening the stores can take longer than the worker's transaction may.
+        Running::new(&self.topics.layout, self.task, stores).map(Box::new)
     }
 
     async fn restore(&self, id: StoreId, client: &Client, disk: &Disk) -> Result<Backing> {

@@ -41,17 +41,21 @@ impl Agenda {
         }
     }
 
+    /// Reads the next keys, unless some are at hand.
+    pub fn refill(&mut self, cache: &mut Cache) -> Result {
+        if let Some(rest) = self.rest.take_if(|_| self.upcoming.is_empty()) {
+            let entries = cache.range(&rest, &Key::after(self.section));
+            for entry in entries.take(UPCOMING_MAX + 1) {
+                self.insert(entry?.0);
+            }
+        }
+        Ok(())
+    }
+
     /// The first key, if its time is at most `until`.
     pub fn first(&mut self, cache: &mut Cache, until: i64) -> Result<Option<Key>> {
         loop {
-            if let Some(rest) = self.rest.take_if(|_| self.upcoming.is_empty()) {
-                for entry in cache
-                    .range(&rest, &Key::after(self.section))
-                    .take(UPCOMING_MAX + 1)
-                {
-                    self.insert(entry?.0);
-                }
-            }
+            self.refill(cache)?;
             let Some(first) = self
                 .upcoming
                 .first()

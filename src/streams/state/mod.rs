@@ -52,6 +52,8 @@ impl Header {
 
 impl Store {
     /// Fails if the entries were written by another kind of operator.
+    ///
+    /// It may take long, since it skips the tombstones of all that has expired.
     pub fn open(name: &str, kind: &str, cache: Cache) -> Result<Store> {
         let mut store = Store {
             name: name.into(),
@@ -78,6 +80,8 @@ impl Store {
             }
             store.header = header.clone();
         }
+        store.by_event_time.refill(&mut store.cache)?;
+        store.by_wall_time.refill(&mut store.cache)?;
         Ok(store)
     }
 

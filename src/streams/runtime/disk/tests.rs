@@ -110,3 +110,24 @@ fn only_the_retained_partitions_stay() {
         [false, true]
     );
 }
+
+#[test]
+fn an_open_store_finds_what_is_due_without_a_scan() {
+    struct Unscannable;
+
+    impl Saved for Unscannable {
+        fn get(&self, _: &[u8]) -> Result<Option<Bytes>> {
+            Ok(None)
+        }
+
+        fn range(&self, _: &[u8], _: &[u8]) -> Entries {
+            panic!("the disk is scanned");
+        }
+    }
+
+    let mut store = Store::open("s", "numbers", Cache::default()).unwrap();
+    store.cache = Cache::over(Some(Box::new(Unscannable)));
+    for section in [Section::ByEventTime, Section::ByWallTime] {
+        assert_eq!(store.first_due(section, i64::MAX), Ok(None));
+    }
+}

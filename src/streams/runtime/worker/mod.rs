@@ -18,7 +18,6 @@ use tokio::time::{sleep, timeout, Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::assigned::{Assigned, Phase, Running, TaskId, TICK_INTERVAL};
-use super::backing::Backing;
 use super::disk::Disk;
 use super::input::Pause;
 use super::restore::{Job, Restorer};
@@ -39,7 +38,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub enum Message {
     Query(Query),
-    Restored(Job, Result<Vec<Backing>>),
+    Restored(Job, Result<Box<Running>>),
 }
 
 type Query = Box<dyn FnOnce(&mut Worker) + Send>;
@@ -247,17 +246,13 @@ impl Worker {
     fn handle(&mut self, message: Message) -> Result {
         match message {
             Message::Query(query) => self.queries.push(query),
-            Message::Restored(job, backings) => {
+            Message::Restored(job, running) => {
                 if let Some(assigned) = self
                     .tasks
                     .get_mut(&job.task)
                     .filter(|_| !job.wanted.is_cancelled())
                 {
-                    assigned.phase = Phase::Running(Box::new(Running::new(
-                        &self.topics.layout,
-                        job.task,
-                        backings?,
-                    )?));
+                    assigned.phase = Phase::Running(running?);
                 }
             }
         }
