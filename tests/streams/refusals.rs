@@ -74,16 +74,18 @@ async fn keys_with_state_cannot_get_more_partitions() {
 }
 
 #[tokio::test]
-async fn a_running_instance_notices_added_partitions() {
+async fn a_running_instance_commits_nothing_after_partitions_were_added() {
     let app = App::new(1).await;
     let instance = app.start(&pipe(counts), app.config()).await;
     app.send(&["a=0"]).await;
     app.expect(&["a=1"]).await;
     app.client.admin().create_partitions("in", 2).await.unwrap();
+    write(&app.client, [record("in", "b=0").partition(0)]).await;
     assert_mentions(
         in_time(instance.failed()).await,
         "keys would miss their state",
     );
+    app.expect(&["a=1"]).await;
 }
 
 #[tokio::test]

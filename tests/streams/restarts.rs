@@ -165,3 +165,17 @@ async fn an_application_starts_over_without_its_group_and_internal_topics() {
         admin.delete_topic("app-keys-repartition").await.unwrap();
     }
 }
+
+#[tokio::test]
+async fn a_start_waits_for_the_broker() {
+    let (mut app, topology) = (App::new(1).await, pipe(counts));
+    app.send(&["a=0"]).await;
+    app.node.stop();
+    let mut start = std::pin::pin!(topology.start(&app.client, app.config()));
+    let during_outage = tokio::time::timeout(SECOND, &mut start).await;
+    assert_eq!(during_outage.ok().map(Result::err), None);
+    app.node.restart();
+    let instance = in_time(start).await.unwrap();
+    await_records(&instance, 1).await;
+    app.expect(&["a=1"]).await;
+}

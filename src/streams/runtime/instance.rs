@@ -75,9 +75,10 @@ impl Topology {
         instance.stop().await
     }
 
-    /// Checks the topology, creates the topics that it writes, and starts an instance.
+    /// Checks the topology, creates the topics that it writes, and starts an instance. While the cluster is unavailable, it
+    /// logs that and keeps trying.
     pub async fn start(&self, client: &Client, config: impl Into<Config>) -> Result<Instance> {
-        let topics = topics::prepare(client, self.plan()?, config.into()).await?;
+        let topics = topics::prepare_with_retries(client, self.plan()?, config.into()).await?;
         let config = topics.layout.config.clone();
         let disk = tokio::task::spawn_blocking(move || Disk::open(&config))
             .await

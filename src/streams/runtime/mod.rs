@@ -14,6 +14,11 @@ mod topics;
 mod worker;
 mod writer;
 
+use std::time::Duration;
+
 pub use instance::{Instance, Local, Status};
 use threads::{block_on, spawn};
 use worker::Worker;
+
+/// The pause after a failure. It doubles each time, up to the second value.
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));

@@ -3,9 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use klamm_client::{Admin, Client, ClientError, Isolation, NewTopic, Resource, TopicMetadata};
-use klamm_model::{ErrorCode, Offset, Timestamp, TopicId};
+use klamm_client::{
+    Admin, Client, ClientError, GroupOffsets, Isolation, NewTopic, Resource, TopicMetadata,
+};
+use klamm_model::{ErrorCode, Offset, TopicId};
+use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
+use super::RETRY_DELAYS;
 use crate::task::{Layout, Plan, Stage};
 use crate::{Config, Error, Result};
 
@@ -26,12 +30,13 @@ const REPARTITION: Settings = &[
     ("message.timestamp.after.max.ms", UNLIMITED),
     SEGMENT_BYTES,
 ];
-/// Asks for the end of a partition.
-const LATEST: Timestamp = Timestamp(-1);
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 /// Not every broker knows a new topic at once.
 const LOOKUP_ATTEMPTS: usize = 50;
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(100);
+/// A broker that is catching up may lack a topic. It counts as missing after this many answers, with this pause between them.
+const ABSENCE_ANSWERS: usize = 7;
+const ABSENCE_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
 pub struct Topics {
@@ -52,11 +57,12 @@ pub struct Changelog {
 impl Topics {
     /// After a failure. A deleted changelog must not be created again, or aggregates would silently continue from nothing.
     pub async fn refreshed(&self, client: &Client) -> Result<Topics> {
-        let current = client.admin().newest_topics().await?;
-        match self
-            .known()
-            .find(|(_, id, _)| current.iter().all(|it| it.id != *id))
-        {
+        let missing = |all: &[TopicMetadata]| {
+            self.known()
+                .find(|(_, id, _)| all.iter().all(|it| it.id != *id))
+        };
+        let all = list_topics(&client.admin(), |all| missing(all).is_none()).await?;
+        match missing(&all) {
             Some((name, ..)) => Err(Error::Invalid(format!(
                 "the topic {name} has been deleted, or is no longer accessible"
             ))),
@@ -70,15 +76,26 @@ impl Topics {
         loop {
             tokio::time::sleep(WATCH_INTERVAL).await;
             for (name, id, partitions) in Vec::from_iter(self.known()) {
-                let has_changed = match admin.describe_topic(name).await {
-                    Ok(topic) => topic.id != id || count(&topic) > partitions,
-                    Err(error) => is_unknown(&error),
-                };
-                if has_changed {
-                    return Error::Unavailable(format!("the topic {name} has changed"));
+                let has_changed = has_changed(&admin, name, id, partitions).await;
+                if has_changed.unwrap_or_else(|error| is_unknown(&error)) {
+                    return changed(name);
                 }
             }
         }
+    }
+
+    /// Before a commit of these offsets. Once an input has more partitions, its records may have missed the state of their keys.
+    pub async fn confirm_partitions(&self, admin: Admin, offsets: &GroupOffsets) -> Result {
+        let (layout, plan) = (&self.layout, &self.layout.plan);
+        for (id, name) in layout.topics.iter().enumerate() {
+            let has_state = plan.stores_of(plan.sources[id].stage).next().is_some();
+            let matters =
+                has_state && !plan.is_repartition(id) && offsets.keys().any(|it| it.0 == *name);
+            if matters && has_changed(&admin, name, self.ids[id], layout.partitions[id]).await? {
+                return Err(changed(name));
+            }
+        }
+        Ok(())
     }
 
     /// The name, id and number of partitions of each source and changelog.
@@ -93,27 +110,62 @@ impl Topics {
     }
 }
 
-pub async fn prepare(client: &Client, plan: Arc<Plan>, config: Config) -> Result<Topics> {
+async fn has_changed(
+    admin: &Admin,
+    name: &str,
+    id: TopicId,
+    partitions: i32,
+) -> Result<bool, ClientError> {
+    let topic = admin.describe_topic(name).await?;
+    Ok(topic.id != id || count(&topic) > partitions)
+}
+
+fn changed(name: &str) -> Error {
+    Error::Unavailable(format!("the topic {name} has changed"))
+}
+
+/// For a start. It waits for as long as the cluster is unavailable.
+pub async fn prepare_with_retries(
+    client: &Client,
+    plan: Arc<Plan>,
+    config: Config,
+) -> Result<Topics> {
+    let mut delay = RETRY_DELAYS.0;
+    loop {
+        match prepare(client, plan.clone(), config.clone()).await {
+            Err(error) if error.is_retriable() => {
+                log::warn!("{} can't start yet: {error}", config.application)
+            }
+            outcome => return outcome,
+        }
+        tokio::time::sleep(delay).await;
+        delay = (delay * 2).min(RETRY_DELAYS.1);
+    }
+}
+
+async fn prepare(client: &Client, plan: Arc<Plan>, config: Config) -> Result<Topics> {
     let (admin, mut layout) = (client.admin(), Layout::new(plan.clone(), config));
     check_names(&layout)?;
+    let mut ids = vec![TopicId::NONE; plan.sources.len()];
     let is_written = |topic: &String| plan.outputs.iter().any(|it| it.topic == *topic);
     let inputs = || (0..plan.sources.len()).filter(|id| !plan.is_repartition(*id));
     for id in inputs().filter(|id| !is_written(&layout.topics[*id])) {
-        layout.partitions[id] = count(&look_up_input(&admin, &layout.topics[id]).await?);
+        let topic = look_up_input(&admin, &layout.topics[id]).await?;
+        (ids[id], layout.partitions[id]) = (topic.id, count(&topic));
     }
     let widest = layout.partitions.iter().copied().fold(1, i32::max);
     for output in &plan.outputs {
         let settings: Settings = if output.is_table { &[COMPACT] } else { &[] };
         let topic = ensure(&admin, &output.topic, widest, settings).await?;
         if let Some(id) = layout.source(&output.topic) {
-            layout.partitions[id] = count(&topic);
+            (ids[id], layout.partitions[id]) = (topic.id, count(&topic));
         }
     }
     if let Some(topic) = &layout.config.dead_letters {
         ensure(&admin, topic, 1, &[]).await?;
     }
     for stage in plan.stages() {
-        prepare_stage(&admin, &mut layout, stage, widest).await?;
+        prepare_stage(&admin, &mut layout, &mut ids, stage, widest).await?;
     }
     let mut changelogs = Vec::new();
     for (store, topic) in plan.stores.iter().zip(&layout.changelogs) {
@@ -127,10 +179,6 @@ pub async fn prepare(client: &Client, plan: Arc<Plan>, config: Config) -> Result
         );
     }
     check_offsets_exist(&admin, &layout).await?;
-    let mut ids = Vec::new();
-    for topic in &layout.topics {
-        ids.push(until_known(|| admin.describe_topic(topic)).await?.id);
-    }
     Ok(Topics {
         ids: ids.into(),
         layout: Arc::new(layout),
@@ -160,7 +208,13 @@ fn check_names(layout: &Layout) -> Result {
 }
 
 /// Repartition topics get as many partitions as the stage's other topics.
-async fn prepare_stage(admin: &Admin, layout: &mut Layout, stage: Stage, default: i32) -> Result {
+async fn prepare_stage(
+    admin: &Admin,
+    layout: &mut Layout,
+    ids: &mut [TopicId],
+    stage: Stage,
+    default: i32,
+) -> Result {
     let plan = layout.plan.clone();
     let (internal, inputs): (Vec<_>, Vec<_>) = plan
         .sources_of(stage)
@@ -174,7 +228,7 @@ async fn prepare_stage(admin: &Admin, layout: &mut Layout, stage: Stage, default
             REPARTITION,
         )
         .await?;
-        layout.partitions[id] = count(&topic);
+        (ids[id], layout.partitions[id]) = (topic.id, count(&topic));
         check_unchanged(&topic, *partitions.get_or_insert(count(&topic)))?;
     }
     let tasks = layout.tasks_of(stage);
@@ -229,7 +283,7 @@ async fn check_offsets_exist(admin: &Admin, layout: &Layout) -> Result {
         &layout.config.application,
     );
     for topic in &layout.changelogs {
-        let ends = until_known(|| admin.list_offsets(topic, LATEST)).await?;
+        let ends = until_known(|| admin.list_offsets(topic, LATEST_TIMESTAMP)).await?;
         if ends.iter().any(|(_, end)| *end > Offset::ZERO) {
             // The first offsets may still wait for their transaction's marker.
             let has_none = admin.group_offsets_so_far(group).await?.is_empty()
@@ -249,15 +303,28 @@ async fn check_offsets_exist(admin: &Admin, layout: &Layout) -> Result {
 async fn look_up_input(admin: &Admin, name: &str) -> Result<TopicMetadata> {
     match admin.describe_topic(name).await {
         Err(error) if is_unknown(&error) => {
-            let newest = admin
-                .newest_topics()
-                .await?
-                .into_iter()
-                .find(|it| *it.name == *name);
+            let is_input = |topic: &TopicMetadata| *topic.name == *name;
+            let all = list_topics(admin, |all| all.iter().any(is_input)).await?;
+            let newest = all.into_iter().find(is_input);
             newest.ok_or_else(|| Error::Invalid(format!("the input topic {name} doesn't exist")))
         }
         found => Ok(found?),
     }
+}
+
+/// All topics. It asks several times before it returns a list that isn't complete.
+async fn list_topics(
+    admin: &Admin,
+    is_complete: impl Fn(&[TopicMetadata]) -> bool,
+) -> Result<Vec<TopicMetadata>> {
+    for _ in 1..ABSENCE_ANSWERS {
+        let all = admin.newest_topics().await?;
+        if is_complete(&all) {
+            return Ok(all);
+        }
+        tokio::time::sleep(ABSENCE_INTERVAL).await;
+    }
+    Ok(admin.newest_topics().await?)
 }
 
 async fn ensure(

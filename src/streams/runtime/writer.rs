@@ -80,15 +80,16 @@ impl Writer {
         Ok(())
     }
 
-    /// Returns the new ends of the changelogs that were written.
-    pub async fn commit(
-        &mut self,
-        consumer: &Consumer,
-        offsets: &GroupOffsets,
-    ) -> Result<BTreeMap<Changelog, Offset>> {
+    pub async fn send_offsets(&mut self, consumer: &Consumer, offsets: &GroupOffsets) -> Result {
         let transaction = self.take_transaction().await?;
         transaction.send_chosen_offsets(consumer, offsets).await?;
-        transaction.commit().await?;
+        self.transaction = Some(transaction);
+        Ok(())
+    }
+
+    /// Returns the new ends of the changelogs that were written.
+    pub async fn commit(&mut self) -> Result<BTreeMap<Changelog, Offset>> {
+        self.take_transaction().await?.commit().await?;
         let mut ends = BTreeMap::new();
         while let Some((changelog, delivery)) = self.last_changes.pop_first() {
             ends.insert(changelog, Offset(delivery.await?.offset.0 + 1));

@@ -23,7 +23,7 @@ use super::input::Pause;
 use super::restore::{Job, Restorer};
 use super::topics::Topics;
 use super::writer::Writer;
-use super::{block_on, Status};
+use super::{block_on, Status, RETRY_DELAYS};
 use crate::task::Outbox;
 use crate::{Error, Result};
 use rebalance::Losses;
@@ -31,8 +31,6 @@ use upkeep::Upkeep;
 
 /// While there is a backlog, throughput matters more than latency.
 const BACKLOG_COMMIT_INTERVAL: Duration = Duration::from_millis(100);
-/// The pause after a failure. It doubles each time, up to the second value.
-const RETRY_DELAYS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
 /// How long a stopping worker waits for a cluster that doesn't answer.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -333,7 +331,14 @@ impl Worker {
         if offsets.is_empty() {
             return Ok(());
         }
-        let ends = self.writer.commit(&self.consumer, &offsets).await?;
+        // Side by side, so that the confirmation delays no result.
+        let (sent, confirmed) = tokio::join!(
+            self.writer.send_offsets(&self.consumer, &offsets),
+            self.topics
+                .confirm_partitions(self.client.admin(), &offsets),
+        );
+        sent.and(confirmed)?;
+        let ends = self.writer.commit().await?;
         self.status.send_modify(|status| {
             for ((_, partition), assigned) in &mut self.tasks {
                 status.counters +=

@@ -79,7 +79,8 @@ impl Worker {
         let positions = self.positions_of_new_partitions().await?;
         // So the group has offsets before any changelog has records, on which the next start relies.
         if !positions.is_empty() {
-            self.writer.commit(&self.consumer, &positions).await?;
+            self.writer.send_offsets(&self.consumer, &positions).await?;
+            self.writer.commit().await?;
         }
         for ((topic, partition), position) in positions {
             self.add_queue((topic.into(), partition), position)?;
