@@ -1,14 +1,7 @@
 //! Why an application can't start or continue.
 
 use klamm_client::{ClientError, ProduceError, TransactionError};
-use klamm_model::{ErrorCode, Offset};
-
-const REBALANCING: [ErrorCode; 4] = [
-    ErrorCode::UnknownMemberId,
-    ErrorCode::IllegalGeneration,
-    ErrorCode::RebalanceInProgress,
-    ErrorCode::GroupIdNotFound,
-];
+use klamm_model::Offset;
 
 pub(crate) type Result<T = (), E = Error> = std::result::Result<T, E>;
 
@@ -61,9 +54,7 @@ impl Error {
     pub(crate) fn is_retriable(&self) -> bool {
         match self {
             Error::Unavailable(_) => true,
-            Error::Client(error) => {
-                error.is_retriable() || error.code().is_some_and(|it| REBALANCING.contains(&it))
-            }
+            Error::Client(error) => error.is_retriable(),
             // Each attempt has a new producer.
             Error::Produce(ProduceError::Fatal { .. }) => true,
             Error::Transaction(TransactionError::Fenced { .. }) => true,

@@ -4,7 +4,7 @@ use klamm::model::Offset;
 use klamm::record::Header;
 use klamm_streams::{Error, Topology};
 
-use crate::app::{counts, pipe, App};
+use crate::app::{counts, in_time, pipe, App};
 use crate::topics::{record, write};
 
 fn refusing_zero() -> Topology {
@@ -69,4 +69,14 @@ async fn a_corrected_application_continues_after_a_panic() {
     assert_eq!(app.failure(&faulty).await, Error::Panicked);
     let _instance = app.start(&pipe(counts), app.config()).await;
     app.expect(&["a=1", "a=2", "a=3"]).await;
+}
+
+#[tokio::test]
+async fn a_stop_does_not_hide_a_malformed_record() {
+    let app = App::new(1).await;
+    app.send(&["a=text"]).await;
+    let instance = app.start(&pipe(counts), app.config()).await;
+    let has_met_it = instance.wait_for(|it| matches!(it.error, Some(Error::Malformed { .. })));
+    let status = in_time(has_met_it).await.unwrap();
+    assert_eq!(instance.stop().await.err(), status.error);
 }

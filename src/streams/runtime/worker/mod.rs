@@ -11,7 +11,7 @@ use std::future::ready;
 use std::time::Duration;
 
 use klamm_client::{Batches, Client, ClientError, Consumer, GroupOffsets};
-use klamm_model::Timestamp;
+use klamm_model::{Offset, Timestamp};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout, Instant};
@@ -56,8 +56,8 @@ pub struct Worker {
     committed_at: Instant,
     dirty_since: Option<Instant>,
     retry_delay: Duration,
-    /// The record at which each partition has failed, if any.
-    malformed: GroupOffsets,
+    /// The record at which each partition has failed, if any, and why.
+    malformed: BTreeMap<(String, i32), (Offset, Error)>,
     upkeep: Upkeep,
     mailbox: mpsc::UnboundedReceiver<Message>,
     queries: Vec<Query>,
@@ -89,7 +89,7 @@ impl Worker {
             committed_at: Instant::now(),
             dirty_since: None,
             retry_delay: RETRY_DELAYS.0,
-            malformed: GroupOffsets::new(),
+            malformed: BTreeMap::new(),
             upkeep: Upkeep::new(),
             mailbox,
             queries: Vec::new(),
@@ -143,18 +143,16 @@ impl Worker {
             );
             self.abort();
             self.report(Some(previous.insert(error).clone()));
-            if self
-                .stop
-                .run_until_cancelled(sleep(self.retry_delay))
-                .await
-                .is_none()
-            {
-                break;
-            }
-            self.retry_delay = (self.retry_delay * 2).min(RETRY_DELAYS.1);
-            outcome = self.resume().await;
+            outcome = match self.stop.clone().run_until_cancelled(self.recover()).await {
+                Some(Ok(())) => self.serve().await,
+                Some(Err(error)) => Err(error),
+                None => break,
+            };
         }
-        Ok(())
+        // A stop before the second attempt at a malformed record must not hide it.
+        self.malformed
+            .pop_first()
+            .map_or(Ok(()), |(_, (_, error))| Err(error))
     }
 
     /// Returns whether the error is the first for its record. That may have been processed in part, so it takes another attempt to
@@ -169,7 +167,10 @@ impl Worker {
         else {
             return false;
         };
-        self.malformed.insert((topic.clone(), *partition), *offset) != Some(*offset)
+        let earlier = self
+            .malformed
+            .insert((topic.clone(), *partition), (*offset, error.clone()));
+        earlier.is_none_or(|(earlier, _)| earlier != *offset)
     }
 
     fn abort(&mut self) {
@@ -179,7 +180,10 @@ impl Worker {
         self.dirty_since = None;
     }
 
-    async fn resume(&mut self) -> Result {
+    /// Returns to the last commit, after a pause.
+    async fn recover(&mut self) -> Result {
+        sleep(self.retry_delay).await;
+        self.retry_delay = (self.retry_delay * 2).min(RETRY_DELAYS.1);
         self.topics = self.topics.refreshed(&self.client).await?;
         // First, since the offsets of lost partitions may never be free of their new owner's transactions.
         self.consumer.rebalance()?;
@@ -187,8 +191,7 @@ impl Worker {
         let rewound = timeout(patience, self.consumer.rewind()).await;
         rewound
             .map_err(|_| Error::Unavailable("the group's offsets aren't available yet".into()))??;
-        self.rebalance().await?;
-        self.serve().await
+        self.rebalance().await
     }
 
     async fn serve(&mut self) -> Result {
@@ -197,12 +200,18 @@ impl Worker {
         watcher.spawn(self.topics.clone().until_changed(self.client.admin()));
         while !self.stop.is_cancelled() {
             if let Some(change) = watcher.try_join_next() {
-                return Err(change.unwrap_or(Error::Panicked));
+                return Err(match change {
+                    Ok(error) => error,
+                    // The runtime is shutting down.
+                    Err(error) if error.is_cancelled() => Error::Stopped,
+                    Err(_) => Error::Panicked,
+                });
             }
             self.receive(has_work).await?;
             has_work = self.take_turns().await?;
         }
         self.commit().await?;
+        self.between_transactions()?;
         self.running().try_for_each(Running::save)
     }
 
@@ -279,6 +288,8 @@ impl Worker {
                     .is_some_and(|at| at <= Instant::now())
             {
                 self.commit().await?;
+                // The next task may begin a transaction.
+                self.between_transactions()?;
             }
         }
         if self
@@ -345,8 +356,10 @@ impl Worker {
                     assigned.committed(now, |store| ends.get(&(store, *partition)).copied());
             }
         });
+        self.malformed
+            .retain(|partition, (offset, _)| offsets.get(partition) <= Some(&*offset));
         (self.dirty_since, self.retry_delay) = (None, RETRY_DELAYS.0);
-        self.between_transactions()
+        Ok(())
     }
 
     fn running(&mut self) -> impl Iterator<Item = &mut Running> {

@@ -108,6 +108,7 @@ impl Worker {
             assigned.phase = Phase::Incomplete;
             assigned.queues.retain(|it| *it.topic != *topic);
         }
+        self.malformed.remove(&(topic.into(), partition));
         self.tasks.retain(|_, it| !it.queues.is_empty());
         Ok(())
     }
@@ -143,7 +144,10 @@ impl Worker {
         let stage = layout.plan.sources[source].stage;
         let assigned = self.tasks.entry((stage, partition)).or_default();
         let mut queue = InputQueue::new(source, topic.clone(), partition, position);
-        queue.malformed = self.malformed.get(&(topic.to_string(), partition)).copied();
+        queue.malformed = self
+            .malformed
+            .get(&(topic.to_string(), partition))
+            .map(|(offset, _)| *offset);
         assigned.queues.push(queue);
         assigned
             .queues
