@@ -36,6 +36,8 @@ impl App {
             ("KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS", "0"),
             ("KLAMM__TRANSACTIONS__STATE_LOG_NUM_PARTITIONS", "3"),
             ("KLAMM__GROUPS__OFFSETS_TOPIC_NUM_PARTITIONS", "1"),
+            // Retention would delete the records whose timestamps are in 1970.
+            ("KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS", "86400000"),
         ];
         let node = Node::start_with(&[&quick, settings].concat());
         let client = Client::connect(ClientConfig {

@@ -30,8 +30,9 @@ impl Checker<'_> {
     /// Waits for all results of the input so far. `meanwhile` is called between polls.
     pub async fn catch_up(&mut self, mut meanwhile: impl FnMut()) {
         self.poll().await;
-        let (start, awaited) = (Instant::now(), self.due.clone());
-        for result in awaited {
+        for result in self.due.clone() {
+            // A slow machine may take long for all, as long as results keep coming.
+            let start = Instant::now();
             while self.due.contains(&result) {
                 assert!(start.elapsed() < WAIT_MAX, "{result} is missing");
                 meanwhile();

@@ -8,16 +8,18 @@ use std::time::Duration;
 use klamm::client::ClientConfig;
 use klamm_harness::eventually_async;
 use klamm_harness::process::Process;
-use klamm_streams::{Client, Config};
+use klamm_streams::{Client, Config, Error};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
 use super::workload::topology;
-use crate::app::{in_time, SECOND};
+use crate::app::in_time;
 use crate::topics::POLL_INTERVAL;
 
 const BOOTSTRAP: &str = "KLAMM_WORKER_BOOTSTRAP";
 const INSTANCE_ID: &str = "KLAMM_WORKER_INSTANCE_ID";
+/// It also limits a transaction, so it must be enough for one on a busy machine.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
 
 pub struct Worker {
     pub process: Process,
@@ -100,19 +102,30 @@ async fn run_worker() {
         return;
     };
     env_logger::init_from_env(env_logger::Env::new().default_filter_or("warn"));
-    let client = Client::connect(ClientConfig {
-        client_id: std::process::id().to_string(),
-        ..ClientConfig::from(&*bootstrap)
-    });
+    let client = connect(&bootstrap).await;
     let mut config = Config::new("app")
         .cache_bytes(32 * 1024)
-        .session_timeout(2 * SECOND)
+        .session_timeout(SESSION_TIMEOUT)
         .idle_timeout(Duration::MAX);
     if let Ok(id) = env::var(INSTANCE_ID) {
         config = config.instance_id(id);
     }
-    topology()
-        .run(&client.await.unwrap(), config)
-        .await
-        .unwrap();
+    match topology().run(&client, config).await {
+        // It was stopped during an outage. The test notices a worker that ends unasked.
+        Err(Error::Unavailable(_)) => {}
+        outcome => outcome.unwrap(),
+    }
+}
+
+async fn connect(bootstrap: &str) -> Client {
+    let config = ClientConfig {
+        client_id: std::process::id().to_string(),
+        ..ClientConfig::from(bootstrap)
+    };
+    loop {
+        match Client::connect(config.clone()).await {
+            Err(error) if error.is_retriable() => tokio::time::sleep(POLL_INTERVAL).await,
+            outcome => return outcome.unwrap(),
+        }
+    }
 }
