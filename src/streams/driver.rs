@@ -11,7 +11,7 @@ use klamm_record::{Batch, BatchBuilder, BatchRecords, Codec, ProducerStamp, Reco
 use crate::config::millis;
 use crate::format::FormatError;
 use crate::state::{Cache, Store};
-use crate::task::{Delivery, Destination, Layout, Outbox, SourceId, Stage, StoreId, Task};
+use crate::task::{Delivery, Layout, Outbox, SourceId, Stage, StoreId, Task};
 use crate::{Config, Counters, Data, Error, Record, Result, Topic, Topology, View};
 
 /// Runs a topology in memory, with one partition of each topic. Each call returns when all its results are there.
@@ -111,6 +111,17 @@ impl TestDriver {
             task.state.needs_tick = true;
         }
         self.settle()
+    }
+
+    /// Writes the stores' changes to their changelogs. A test can [read](TestDriver::read) internal topics, to notice if a new
+    /// version of the application would store other bytes.
+    pub fn log_changes(&mut self) -> Result {
+        self.outbox.clear();
+        for task in self.tasks.values_mut() {
+            task.log_changes(self.now, &mut self.outbox)?;
+        }
+        self.deliver();
+        Ok(())
     }
 
     /// The time of its wall clock.
@@ -226,12 +237,8 @@ impl TestDriver {
                     .source(record.topic)
                     .map(|source| (source, batch.clone())),
             );
-            if !matches!(outgoing.to, Destination::Repartition(_)) {
-                self.unread
-                    .entry(record.topic.into())
-                    .or_default()
-                    .push(batch);
-            }
+            let unread = self.unread.entry(record.topic.into()).or_default();
+            unread.push(batch);
         }
     }
 }
