@@ -16,8 +16,8 @@ use crate::topics::{Standing, Survey};
 use crate::verify::{LateWrites, Verifier};
 use crate::{Depth, Error, Registries, Report, Selection, Side};
 
-/// Topics that begin like this belong to the brokers of their cluster.
-const INTERNAL_PREFIXES: [&str; 2] = ["__", "_klamm_"];
+/// Topics that begin like this have a meaning only in their own cluster.
+const INTERNAL_PREFIXES: [&str; 3] = ["__", "_klamm_", klamm_model::SQL_PREFIX];
 /// How often schemas are copied over REST. Each time all of them are listed.
 const SCHEMAS_INTERVAL: Duration = Duration::from_secs(15);
 

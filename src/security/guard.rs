@@ -9,6 +9,7 @@ use crate::authentication::Identity;
 use crate::authorization::{message, Decisions};
 use crate::Security;
 use klamm_engine::group::Viewer;
+use klamm_model::Operation::{Alter, AlterConfigs, Create, Delete, Write};
 use klamm_model::{
     Caller, ErrorCode, Operation, Refusal, Resource, ResourceType, TopicId, TopicName, SQL_PREFIX,
 };
@@ -92,7 +93,7 @@ impl Guard {
                 (Operation::Alter, Resource::CLUSTER)
             }
             // Whoever writes a user's queries has them run with that user's rights.
-            (Operation::Write, ResourceType::Topic)
+            (Write | Create | Delete | Alter | AlterConfigs, ResourceType::Topic)
                 if resource.name.starts_with(SQL_PREFIX)
                     && !resource
                         .name
