@@ -55,6 +55,7 @@ fn only_the_platform_crate_depends_on_linux() {
 fn the_core_uses_no_clock_no_randomness_and_no_io() {
     let cores = [
         "engine",
+        "sql/continuous/operators",
         "streams/operators",
         "streams/state",
         "streams/task",

@@ -30,6 +30,7 @@ mod schema;
 mod secret_file;
 mod security;
 mod server;
+mod sql;
 mod token;
 mod topic;
 mod txn;
@@ -66,6 +67,7 @@ enum Command {
     Topic(topic::Command),
     Produce(produce::Args),
     Consume(consume::Args),
+    Sql(sql::Args),
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(group::Command),
@@ -132,6 +134,7 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Topic(command) => block_on(topic::run(command)),
         Command::Produce(args) => block_on(produce::run(args)),
         Command::Consume(args) => block_on(consume::run(args)),
+        Command::Sql(args) => sql::run(args),
         Command::Group(command) => block_on(group::run(command)),
         Command::Txn(command) => block_on(txn::run(command)),
         Command::Schema(command) => block_on(schema::run(command)),

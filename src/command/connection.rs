@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::pin::{pin, Pin};
 use std::sync::OnceLock;
 
-use klamm_client::{parse_token, Admin, Client, Security};
+use klamm_client::{parse_token, Admin, Client, ClientConfig, Security};
 use klamm_model::{Operation, Resource};
 use klamm_transport::TlsFile;
 
@@ -33,8 +33,12 @@ pub struct Bootstrap {
 
 impl Bootstrap {
     pub async fn connect(&self) -> Result<Client, CliError> {
+        self.connect_with(self.addresses()?.into()).await
+    }
+
+    pub async fn connect_with(&self, config: ClientConfig) -> Result<Client, CliError> {
         let security = self.security.client()?;
-        match Client::connect_with(self.addresses()?, security.clone()).await {
+        match Client::connect_with(config, security.clone()).await {
             Ok(client) => Ok(client),
             Err(error) => Err(wrong_port::explain(error, security).await),
         }

@@ -92,6 +92,11 @@ impl Stdout {
         self.write_json(serde_json::to_string_pretty(value))
     }
 
+    /// For a binary format. `None` on a terminal.
+    pub fn into_binary(self) -> Option<BufWriter<File>> {
+        (!self.is_terminal).then_some(self.out)
+    }
+
     /// Indents the next line.
     pub fn indent(&mut self) -> Result<(), CliError> {
         self.out.write_all(b"  ").map_err(CliError::stdout)

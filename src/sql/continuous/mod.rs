@@ -1,0 +1,75 @@
+//! Turns a `SELECT` into a topology of `klamm-streams`.
+//!
+//! Each operator takes the [`Change`]s of its input's rows, and passes on those of its own. So the result always equals the query
+//! over the records that have been read, in whichever order they came.
+
+mod expression;
+mod input;
+mod operators;
+mod plan;
+mod results;
+mod step;
+mod topology;
+
+use serde::{Deserialize, Serialize};
+
+pub use plan::Plan;
+pub use results::TABLE_NAMESPACE;
+pub use topology::Destination;
+
+use crate::data::{Row, Value};
+
+/// A store's keys have several of these, with escapes.
+const KEY_BYTES_MAX: usize = 16_000;
+/// An error may quote a whole value.
+const REASON_CHARS_MAX: usize = 500;
+
+/// A row is added, updated or removed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Change {
+    /// Identifies the row. All its changes come from one task, so they stay in order.
+    id: Row,
+    old: Option<Row>,
+    new: Option<Row>,
+}
+
+impl Change {
+    /// `None` if the row stays as it is.
+    fn of(id: Row, old: Option<Row>, new: Option<Row>) -> Option<Change> {
+        (old != new).then_some(Change { id, old, new })
+    }
+}
+
+type Outcome = Result<Change, Failure>;
+
+/// Why a row can't be computed.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("can't compute the row {id}: {reason}")]
+pub struct Failure {
+    id: serde_json::Value,
+    reason: String,
+}
+
+impl Failure {
+    fn new(id: &Row, reason: &str) -> Failure {
+        Failure {
+            id: id.iter().map(Value::to_json).collect(),
+            reason: reason.chars().take(REASON_CHARS_MAX).collect(),
+        }
+    }
+}
+
+fn sortable(values: &[Value<'_>]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    values.iter().for_each(|it| it.write_sortable(&mut bytes));
+    bytes
+}
+
+fn check_key_size(values: &[Value<'_>]) -> Result<(), String> {
+    match Value::size_of_all(values) {
+        ..=KEY_BYTES_MAX => Ok(()),
+        bytes => Err(format!(
+            "a key takes {bytes} bytes, and at most {KEY_BYTES_MAX} are allowed"
+        )),
+    }
+}

@@ -1,0 +1,160 @@
+//! [`Results`]: the records that a continuous query writes, and their Avro schema.
+
+use anyhow::{ensure, Context, Result};
+use datafusion::common::DFSchema;
+use datafusion::logical_expr::{Expr, ExprSchemable};
+use klamm_schema::SchemaIdentifier;
+use klamm_wire::varint;
+use serde_json::{json, Value as Json};
+
+use crate::data::{Field, Float, Type, Value};
+use crate::language::Kind;
+use crate::read::Metadata;
+
+/// Tells queries that the topic is read as its latest values.
+pub const TABLE_NAMESPACE: &str = "klamm.sql.table.";
+const STREAM_NAMESPACE: &str = "klamm.sql.stream.";
+
+#[derive(Clone)]
+pub struct Results {
+    pub kind: Kind,
+    pub schema: String,
+    /// Whether rows have the column `_key` after their fields.
+    pub(super) has_key: bool,
+    fields: Vec<Field>,
+}
+
+impl Results {
+    /// Also returns the expressions that give rows the types of the fields.
+    pub(super) fn new(kind: Kind, selected: &DFSchema) -> Result<(Results, Vec<Expr>)> {
+        let (mut fields, mut columns, mut key) = (Vec::<Field>::new(), Vec::new(), None);
+        for (table, field) in selected.iter() {
+            let (name, column) = (field.name(), Expr::from((table, field)));
+            if (Metadata::named(name), kind, &key) == (Some(Metadata::Key), Kind::Stream, &None) {
+                key = Some(column.cast_to(&Type::Text.to_arrow(), selected)?);
+                continue;
+            }
+            let is_free =
+                Metadata::named(name).is_none() && fields.iter().all(|it| it.name != *name);
+            ensure!(
+                is_free,
+                "the result would have two columns {name}: give this one another name with AS"
+            );
+            let kind = Type::from_arrow(field.data_type());
+            let kind = kind.with_context(|| {
+                format!(
+                    "Avro has no type for {name}, which is {}: cast it",
+                    field.data_type()
+                )
+            })?;
+            columns.push(column.cast_to(&kind.to_arrow(), selected)?);
+            fields.push(Field::new(name, kind));
+        }
+        let namespace = match kind {
+            Kind::Stream => STREAM_NAMESPACE,
+            Kind::Table => TABLE_NAMESPACE,
+        };
+        let schema = record_schema(&fields, &format!("{namespace}Row"))?.to_string();
+        let results = Results {
+            kind,
+            schema,
+            has_key: key.is_some(),
+            fields,
+        };
+        columns.extend(key);
+        Ok((results, columns))
+    }
+
+    pub(super) fn encode(&self, schema_id: u32, row: &[Value<'_>]) -> Vec<u8> {
+        let mut out = SchemaIdentifier::Id(schema_id).frame(&[]);
+        write_fields(row, &self.fields, &mut out);
+        out
+    }
+}
+
+fn record_schema(fields: &[Field], record: &str) -> Result<Json> {
+    let field = |(index, Field { name, kind, .. }): (_, &Field)| {
+        let is_valid = name.starts_with(|it: char| !it.is_ascii_digit())
+            && name
+                .chars()
+                .all(|it| it.is_ascii_alphanumeric() || it == '_');
+        ensure!(
+            is_valid,
+            "Avro doesn't allow the name \"{name}\": use AS, with letters, digits and underscores"
+        );
+        Ok(
+            json!({"name": name, "type": nullable_schema(kind, &format!("{record}_{index}"))?, "default": null}),
+        )
+    };
+    Ok(
+        json!({"type": "record", "name": record, "fields": fields.iter().enumerate().map(field).collect::<Result<Vec<_>>>()?}),
+    )
+}
+
+/// `record` is its name, if it needs one.
+fn nullable_schema(kind: &Type, record: &str) -> Result<Json> {
+    let schema = match kind {
+        Type::Boolean => json!("boolean"),
+        Type::Bigint => json!("long"),
+        Type::Double => json!("double"),
+        Type::Text | Type::Unknown => json!("string"),
+        Type::Bytes => json!("bytes"),
+        Type::Decimal(precision, scale) => {
+            json!({"type": "bytes", "logicalType": "decimal", "precision": precision, "scale": scale})
+        }
+        Type::Date => json!({"type": "int", "logicalType": "date"}),
+        Type::Time => json!({"type": "long", "logicalType": "time-micros"}),
+        Type::Timestamp => json!({"type": "long", "logicalType": "timestamp-micros"}),
+        Type::List(item) => json!({"type": "array", "items": nullable_schema(item, record)?}),
+        Type::Map(value) => json!({"type": "map", "values": nullable_schema(value, record)?}),
+        Type::Struct(it) => record_schema(&it.fields, record)?,
+    };
+    Ok(json!(["null", schema]))
+}
+
+fn write_fields(values: &[Value<'_>], fields: &[Field], out: &mut Vec<u8>) {
+    values
+        .iter()
+        .zip(fields)
+        .for_each(|(value, field)| write_nullable(value, &field.kind, out));
+}
+
+fn write_nullable(value: &Value<'_>, kind: &Type, out: &mut Vec<u8>) {
+    varint::append(out, (!value.is_null()).into());
+    write(value, kind, out);
+}
+
+fn write(value: &Value<'_>, kind: &Type, out: &mut Vec<u8>) {
+    match (value, kind) {
+        (Value::Null, _) => {}
+        (Value::Boolean(it), _) => out.push((*it).into()),
+        (Value::Integer(it), _) => varint::append(out, *it),
+        (Value::Float(Float(it)), _) => out.extend(it.to_le_bytes()),
+        (Value::Decimal(it), _) => {
+            let sign_bits = it.leading_zeros().max(it.leading_ones()) as usize;
+            write_bytes(&it.to_be_bytes()[(sign_bits - 1) / 8..], out);
+        }
+        (Value::Text(it), _) => write_bytes(it.as_bytes(), out),
+        (Value::Bytes(it), _) => write_bytes(it, out),
+        (Value::List(values), Type::Struct(it)) => write_fields(values, &it.fields, out),
+        (Value::List(items), _) => {
+            varint::append(out, items.len() as i64);
+            for item in items {
+                match (kind, item.items()) {
+                    (Type::List(kind), _) => write_nullable(item, kind, out),
+                    (Type::Map(kind), [key, value]) => {
+                        write(key, &Type::Text, out);
+                        write_nullable(value, kind, out);
+                    }
+                    _ => unreachable!("the value was cast to its type"),
+                }
+            }
+            out.extend((!items.is_empty()).then_some(0));
+        }
+    }
+}
+
+fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    varint::append(out, bytes.len() as i64);
+    out.extend(bytes);
+}

@@ -1,0 +1,144 @@
+//! Converts between values and Arrow's arrays.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, BinaryArray, BooleanArray, Decimal128Array, Float64Array, Int64Array,
+    ListArray, MapArray, NullArray, RecordBatch, RecordBatchOptions, StringArray, StructArray,
+};
+use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
+use datafusion::arrow::compute::{cast_with_options, CastOptions};
+use datafusion::arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int64Type, SchemaRef};
+use datafusion::common::{plan_err, Result};
+
+use super::{Float, Value, DECIMAL_DIGITS_MAX};
+
+/// `cells` has one row after the other.
+pub fn batch_of(schema: &SchemaRef, cells: &[Value<'_>], rows: usize) -> Result<RecordBatch> {
+    let width = schema.fields().len();
+    let columns = schema.fields().iter().enumerate().map(|(index, field)| {
+        let column = Vec::from_iter(cells.chunks_exact(width).map(|row| &row[index]));
+        array_of(field.data_type(), &column)
+    });
+    let options = RecordBatchOptions::new().with_row_count(Some(rows));
+    Ok(RecordBatch::try_new_with_options(
+        schema.clone(),
+        columns.collect::<Result<_>>()?,
+        &options,
+    )?)
+}
+
+pub fn array_of(kind: &DataType, values: &[&Value<'_>]) -> Result<ArrayRef> {
+    macro_rules! collect {
+        ($array:ty, $variant:pat => $item:expr) => {
+            <$array>::from_iter(values.iter().map(|value| match value {
+                $variant => Some($item),
+                _ => None,
+            }))
+        };
+    }
+    let nulls = || Some(NullBuffer::from_iter(values.iter().map(|it| !it.is_null())));
+    let offsets = || OffsetBuffer::from_lengths(values.iter().map(|it| it.items().len()));
+    let items = |kind| {
+        array_of(
+            kind,
+            &Vec::from_iter(values.iter().flat_map(|it| it.items())),
+        )
+    };
+    Ok(match kind {
+        DataType::Null => Arc::new(NullArray::new(values.len())),
+        DataType::Boolean => Arc::new(collect!(BooleanArray, Value::Boolean(it) => *it)),
+        DataType::Int64 => Arc::new(collect!(Int64Array, Value::Integer(it) => *it)),
+        DataType::Float64 => Arc::new(collect!(Float64Array, Value::Float(Float(it)) => *it)),
+        DataType::Decimal128(..) => Arc::new(
+            collect!(Decimal128Array, Value::Decimal(it) => *it).with_data_type(kind.clone()),
+        ),
+        DataType::Utf8 => Arc::new(collect!(StringArray, Value::Text(it) => &**it)),
+        DataType::Binary => Arc::new(collect!(BinaryArray, Value::Bytes(it) => &it[..])),
+        DataType::List(item) => Arc::new(ListArray::try_new(
+            item.clone(),
+            offsets(),
+            items(item.data_type())?,
+            nulls(),
+        )?),
+        DataType::Map(pair, is_sorted) => {
+            let pairs = items(pair.data_type())?.as_struct().clone();
+            Arc::new(MapArray::try_new(
+                pair.clone(),
+                offsets(),
+                pairs,
+                nulls(),
+                *is_sorted,
+            )?)
+        }
+        DataType::Struct(fields) => {
+            let columns = fields.iter().enumerate().map(|(index, field)| {
+                let column = values
+                    .iter()
+                    .map(|it| it.items().get(index).unwrap_or(&Value::Null));
+                array_of(field.data_type(), &Vec::from_iter(column))
+            });
+            Arc::new(StructArray::try_new(
+                fields.clone(),
+                columns.collect::<Result<_>>()?,
+                nulls(),
+            )?)
+        }
+        _ => cast(&array_of(&underlying(kind)?, values)?, kind)?,
+    })
+}
+
+pub fn value_at(array: &dyn Array, index: usize) -> Result<Value<'static>> {
+    let all = |items: &dyn Array| {
+        (0..items.len())
+            .map(|index| value_at(items, index))
+            .collect::<Result<_>>()
+    };
+    Ok(match array.data_type() {
+        kind if kind.is_null() || array.is_null(index) => Value::Null,
+        DataType::Boolean => Value::Boolean(array.as_boolean().value(index)),
+        DataType::Int64 => Value::Integer(array.as_primitive::<Int64Type>().value(index)),
+        DataType::Float64 => Value::float(array.as_primitive::<Float64Type>().value(index)),
+        DataType::Decimal128(..) => {
+            Value::Decimal(array.as_primitive::<Decimal128Type>().value(index))
+        }
+        DataType::Utf8 => Value::text(array.as_string::<i32>().value(index).to_owned()),
+        DataType::Binary => Value::bytes(array.as_binary::<i32>().value(index)),
+        DataType::List(_) => Value::List(all(&array.as_list::<i32>().value(index))?),
+        DataType::Map(..) => Value::List(all(&array.as_map().value(index))?),
+        DataType::Struct(_) => {
+            let fields = array
+                .as_struct()
+                .columns()
+                .iter()
+                .map(|it| value_at(it, index));
+            Value::List(fields.collect::<Result<_>>()?)
+        }
+        kind => value_at(&cast(&array.slice(index, 1), &underlying(kind)?)?, 0)?,
+    })
+}
+
+/// For a type without its own variant of [`Value`].
+fn underlying(kind: &DataType) -> Result<DataType> {
+    Ok(match kind {
+        DataType::Date32
+        | DataType::Time64(_)
+        | DataType::Timestamp(..)
+        | DataType::Duration(_) => DataType::Int64,
+        _ if kind.is_integer() => DataType::Int64,
+        _ if kind.is_floating() => DataType::Float64,
+        DataType::Decimal256(_, scale) => DataType::Decimal128(DECIMAL_DIGITS_MAX, *scale),
+        DataType::LargeUtf8 | DataType::Utf8View => DataType::Utf8,
+        DataType::LargeBinary | DataType::BinaryView => DataType::Binary,
+        _ => return plan_err!("a column can't have the type {kind}: cast it to another"),
+    })
+}
+
+/// Fails where a value doesn't fit, instead of making it null.
+fn cast(array: &dyn Array, kind: &DataType) -> Result<ArrayRef> {
+    let options = CastOptions {
+        safe: false,
+        ..CastOptions::default()
+    };
+    Ok(cast_with_options(array, kind, &options)?)
+}

@@ -1,0 +1,215 @@
+//! [`Type`]: what a topic's column can hold. Definitions of continuous queries store it as JSON.
+
+use std::fmt::{self, Display};
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{self as arrow, DataType, TimeUnit::Microsecond};
+use serde::{Deserialize, Serialize};
+
+pub const DECIMAL_DIGITS_MAX: u8 = 38;
+
+/// Each also allows null.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Type {
+    Boolean,
+    Bigint,
+    Double,
+    /// With its precision and scale.
+    Decimal(u8, i8),
+    /// Takes any other value as JSON.
+    Text,
+    /// A sample had only null here. It is text, but takes only strings: numbers would be compared as text.
+    Unknown,
+    Bytes,
+    Date,
+    Time,
+    Timestamp,
+    List(Box<Type>),
+    /// Its keys are text.
+    Map(Box<Type>),
+    Struct(Struct),
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Struct {
+    pub fields: Vec<Field>,
+    /// Whether a query uses it as a whole, so that an unknown member of its JSON would be missing from the result.
+    pub is_closed: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Field {
+    pub name: String,
+    #[serde(rename = "type")]
+    pub kind: Type,
+    /// Whether the type is a guess from a sample. No value is then converted or rounded to fit it.
+    pub is_inferred: bool,
+    /// A query has declared it before any record showed how it is spelled.
+    pub ignores_case: bool,
+}
+
+impl Field {
+    pub fn new(name: impl Into<String>, kind: Type) -> Field {
+        Field {
+            name: name.into(),
+            kind,
+            is_inferred: false,
+            ignores_case: false,
+        }
+    }
+
+    pub fn to_arrow(&self) -> arrow::Field {
+        arrow::Field::new(&self.name, self.kind.to_arrow(), true)
+    }
+}
+
+impl Struct {
+    /// Searches from `expected` on, since records usually have their fields in the same order.
+    #[inline]
+    pub fn find(&self, name: &str, expected: usize) -> Option<usize> {
+        let is_it = |field: &Field| {
+            field.name == name || (field.ignores_case && field.name.eq_ignore_ascii_case(name))
+        };
+        let (before, after) = self.fields.split_at(expected);
+        (after.iter().position(is_it).map(|index| expected + index))
+            .or_else(|| before.iter().position(is_it))
+    }
+
+    /// Adds the fields that it lacks, and widens the others.
+    pub fn merge(&mut self, fields: Vec<Field>) {
+        for field in fields {
+            match self.find(&field.name, 0) {
+                Some(index) => self.fields[index].kind.widen(field.kind),
+                None => self.fields.push(field),
+            }
+        }
+    }
+}
+
+impl Type {
+    /// A struct needs a field, so one without any is JSON text.
+    pub fn of_fields(fields: impl IntoIterator<Item = Field>) -> Type {
+        match Vec::from_iter(fields) {
+            fields if fields.is_empty() => Type::Text,
+            fields => Type::Struct(Struct {
+                fields,
+                is_closed: false,
+            }),
+        }
+    }
+
+    pub fn into_fields(self) -> Vec<Field> {
+        match self {
+            Type::Struct(it) => it.fields,
+            _ => Vec::new(),
+        }
+    }
+
+    /// Makes it hold the other type's values too.
+    pub fn widen(&mut self, other: Type) {
+        match (self, other) {
+            (one, other) if *one == other => {}
+            (Type::Struct(one), Type::Struct(other)) => one.merge(other.fields),
+            (Type::List(one), Type::List(other)) | (Type::Map(one), Type::Map(other)) => {
+                one.widen(*other)
+            }
+            (Type::Double, Type::Bigint) => {}
+            (one @ Type::Bigint, Type::Double) => *one = Type::Double,
+            (Type::Decimal(digits, scale), Type::Decimal(_, other)) => {
+                (*digits, *scale) = (DECIMAL_DIGITS_MAX, other.max(*scale))
+            }
+            (Type::Decimal(digits, _), Type::Bigint) => *digits = DECIMAL_DIGITS_MAX,
+            (one @ Type::Bigint, Type::Decimal(_, scale)) => {
+                *one = Type::Decimal(DECIMAL_DIGITS_MAX, scale)
+            }
+            (one, _) => *one = Type::Text,
+        }
+    }
+
+    /// The struct that it is, or that its items are.
+    pub fn inner_struct(&mut self) -> Option<&mut Struct> {
+        match self {
+            Type::Struct(it) => Some(it),
+            Type::List(item) | Type::Map(item) => item.inner_struct(),
+            _ => None,
+        }
+    }
+
+    pub fn to_arrow(&self) -> DataType {
+        match self {
+            Type::Boolean => DataType::Boolean,
+            Type::Bigint => DataType::Int64,
+            Type::Double => DataType::Float64,
+            Type::Decimal(precision, scale) => DataType::Decimal128(*precision, *scale),
+            Type::Text | Type::Unknown => DataType::Utf8,
+            Type::Bytes => DataType::Binary,
+            Type::Date => DataType::Date32,
+            Type::Time => DataType::Time64(Microsecond),
+            Type::Timestamp => DataType::Timestamp(Microsecond, None),
+            Type::List(item) => DataType::new_list(item.to_arrow(), true),
+            Type::Map(value) => {
+                let pair = vec![
+                    arrow::Field::new("key", DataType::Utf8, false),
+                    arrow::Field::new("value", value.to_arrow(), true),
+                ];
+                DataType::Map(
+                    Arc::new(arrow::Field::new_struct("entries", pair, false)),
+                    false,
+                )
+            }
+            Type::Struct(it) => DataType::Struct(it.fields.iter().map(Field::to_arrow).collect()),
+        }
+    }
+
+    /// The type to which such values can be cast, if there is one.
+    pub fn from_arrow(kind: &DataType) -> Option<Type> {
+        Some(match kind {
+            DataType::Boolean => Type::Boolean,
+            _ if kind.is_integer() => Type::Bigint,
+            _ if kind.is_floating() => Type::Double,
+            &DataType::Decimal128(precision, scale @ 0..) => Type::Decimal(precision, scale),
+            DataType::Null | DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View => {
+                Type::Text
+            }
+            DataType::Binary | DataType::LargeBinary | DataType::BinaryView => Type::Bytes,
+            DataType::Date32 => Type::Date,
+            DataType::Time64(_) => Type::Time,
+            DataType::Timestamp(..) => Type::Timestamp,
+            DataType::List(item) => Type::List(Type::from_arrow(item.data_type())?.into()),
+            DataType::Map(pair, _) => Type::Map(
+                Type::from_arrow(pair.data_type())?
+                    .into_fields()
+                    .pop()?
+                    .kind
+                    .into(),
+            ),
+            DataType::Struct(fields) => {
+                let field = |it: &arrow::FieldRef| {
+                    Some(Field::new(it.name(), Type::from_arrow(it.data_type())?))
+                };
+                Type::of_fields(fields.iter().map(field).collect::<Option<Vec<_>>>()?)
+            }
+            _ => return None,
+        })
+    }
+}
+
+impl Display for Type {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Type::Unknown => write!(f, "TEXT"),
+            Type::Bytes => write!(f, "BYTEA"),
+            Type::List(item) => write!(f, "{item}[]"),
+            Type::Map(value) => write!(f, "MAP<TEXT, {value}>"),
+            Type::Struct(it) => {
+                let fields = it
+                    .fields
+                    .iter()
+                    .map(|it| format!("{} {}", it.name, it.kind));
+                write!(f, "STRUCT<{}>", Vec::from_iter(fields).join(", "))
+            }
+            simple => f.write_str(&format!("{simple:?}").to_uppercase()),
+        }
+    }
+}

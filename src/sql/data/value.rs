@@ -1,0 +1,182 @@
+//! [`Value`]: one cell of a row.
+
+use std::borrow::Cow;
+use std::cmp::Ordering;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+pub type Row = Vec<Value<'static>>;
+
+/// The column's type says what it means. Its MessagePack is stored, so the names are short.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Value<'a> {
+    #[default]
+    #[serde(rename = "n")]
+    Null,
+    #[serde(rename = "b")]
+    Boolean(bool),
+    /// Also a date or a time, in its type's unit.
+    #[serde(rename = "i")]
+    Integer(i64),
+    #[serde(rename = "f")]
+    Float(Float),
+    /// Without its point.
+    #[serde(rename = "d")]
+    Decimal(i128),
+    #[serde(rename = "t")]
+    Text(Cow<'a, str>),
+    #[serde(rename = "x")]
+    Bytes(Box<Bytes>),
+    /// A list's items, a struct's fields, or a map's pairs.
+    #[serde(rename = "l")]
+    List(Vec<Value<'a>>),
+}
+
+/// Has a total order, in which NaN equals itself.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Float(pub f64);
+
+impl Ord for Float {
+    fn cmp(&self, other: &Float) -> Ordering {
+        self.0.total_cmp(&other.0)
+    }
+}
+
+impl PartialOrd for Float {
+    fn partial_cmp(&self, other: &Float) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Float {
+    fn eq(&self, other: &Float) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Float {}
+
+impl<'a> Value<'a> {
+    pub fn float(number: f64) -> Self {
+        Value::Float(Float(number))
+    }
+
+    pub fn text(text: impl Into<Cow<'a, str>>) -> Self {
+        Value::Text(text.into())
+    }
+
+    pub fn bytes(bytes: &[u8]) -> Self {
+        Value::Bytes(Bytes::copy_from_slice(bytes).into())
+    }
+
+    /// The bytes as text, which is hexadecimal if they aren't UTF-8.
+    pub fn readable(bytes: &'a [u8]) -> Self {
+        str::from_utf8(bytes).map_or_else(|_| Value::text(hexadecimal(bytes)), Value::text)
+    }
+
+    pub fn is_null(&self) -> bool {
+        matches!(self, Value::Null)
+    }
+
+    pub fn as_integer(&self) -> Option<i64> {
+        match self {
+            Value::Integer(number) => Some(*number),
+            _ => None,
+        }
+    }
+
+    /// None unless it is a list.
+    pub fn items(&self) -> &[Value<'a>] {
+        match self {
+            Value::List(items) => items,
+            _ => &[],
+        }
+    }
+
+    pub fn into_owned(self) -> Value<'static> {
+        match self {
+            Value::Null => Value::Null,
+            Value::Boolean(it) => Value::Boolean(it),
+            Value::Integer(it) => Value::Integer(it),
+            Value::Float(it) => Value::Float(it),
+            Value::Decimal(it) => Value::Decimal(it),
+            Value::Text(it) => Value::text(it.into_owned()),
+            Value::Bytes(it) => Value::Bytes(it),
+            Value::List(it) => Value::List(it.into_iter().map(Value::into_owned).collect()),
+        }
+    }
+
+    /// For keys, in which -0 and 0 are the same.
+    pub fn normalized(self) -> Self {
+        match self {
+            Value::Float(Float(number)) => Value::float(number + 0.0),
+            Value::List(items) => Value::List(items.into_iter().map(Value::normalized).collect()),
+            other => other,
+        }
+    }
+
+    /// An estimate of its memory, which is also more than its stored form takes.
+    pub fn size(&self) -> usize {
+        size_of::<Value>()
+            + match self {
+                Value::Text(text) => text.len(),
+                Value::Bytes(bytes) => bytes.len(),
+                Value::List(items) => Value::size_of_all(items),
+                _ => 0,
+            }
+    }
+
+    pub fn size_of_all(values: &[Value<'_>]) -> usize {
+        values.iter().map(Value::size).sum()
+    }
+
+    /// Appends bytes that sort like the values of one type, and of which none is a prefix of another. They never begin with 0 or 255.
+    pub fn write_sortable(&self, out: &mut Vec<u8>) {
+        let write_bytes = |bytes: &[u8], out: &mut Vec<u8>| {
+            for byte in bytes {
+                out.push(*byte);
+                out.extend((*byte == 0).then_some(1));
+            }
+            out.extend([0, 0]);
+        };
+        out.push(if self.is_null() { 1 } else { 2 });
+        match self {
+            Value::Null => {}
+            Value::Boolean(it) => out.push((*it).into()),
+            Value::Integer(it) => out.extend((it ^ i64::MIN).to_be_bytes()),
+            Value::Decimal(it) => out.extend((it ^ i128::MIN).to_be_bytes()),
+            Value::Float(Float(it)) => {
+                let bits = it.to_bits() as i64;
+                out.extend((bits ^ ((bits >> 63) | i64::MIN)).to_be_bytes());
+            }
+            Value::Text(it) => write_bytes(it.as_bytes(), out),
+            Value::Bytes(it) => write_bytes(it, out),
+            Value::List(items) => {
+                items.iter().for_each(|it| it.write_sortable(out));
+                out.push(0);
+            }
+        }
+    }
+
+    /// Without regard to its column's type, so times and decimals are integers.
+    pub fn to_json(&self) -> serde_json::Value {
+        match self {
+            Value::Null => serde_json::Value::Null,
+            Value::Boolean(it) => (*it).into(),
+            Value::Integer(it) => (*it).into(),
+            Value::Float(Float(it)) if it.is_finite() => (*it).into(),
+            Value::Float(Float(it)) if it.is_nan() => format!("NaN {:x}", it.to_bits()).into(),
+            Value::Float(Float(it)) => it.to_string().into(),
+            Value::Decimal(it) => it.to_string().into(),
+            Value::Text(it) => it.as_ref().into(),
+            Value::Bytes(it) => hexadecimal(it).into(),
+            Value::List(items) => items.iter().map(Value::to_json).collect(),
+        }
+    }
+}
+
+/// As PostgreSQL writes bytes.
+fn hexadecimal(bytes: &[u8]) -> String {
+    format!("\\x{}", hex::encode(bytes))
+}

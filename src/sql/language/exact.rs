@@ -1,0 +1,196 @@
+//! Corrects or refuses what DataFusion would silently get wrong.
+
+use datafusion::arrow::compute::kernels::numeric;
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{
+    not_impl_err, plan_err, DFSchema, JoinConstraint, JoinType, Result, ScalarValue,
+};
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::utils::merge_schema;
+use datafusion::logical_expr::{
+    cast, lit, BinaryExpr, ColumnarValue, Expr, ExprSchemable, LogicalPlan, Operator, Projection,
+    ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+use datafusion::optimizer::AnalyzerRule;
+use datafusion::physical_expr_common::datum::apply;
+use datafusion::sql::sqlparser::ast::{SetExpr, SetOperator, SetQuantifier};
+
+const CHECKED: [(Operator, &str); 3] = [
+    (Operator::Plus, "add"),
+    (Operator::Minus, "subtract"),
+    (Operator::Multiply, "multiply"),
+];
+/// A sum of decimals has ten digits more, as far as 128 bits allow.
+const SUMMAND_DIGITS_MAX: u8 = 28;
+
+/// DataFusion takes the common column from one side, even where that has no row.
+pub fn check_join(node: &LogicalPlan, has_wildcard: bool) -> Result<TreeNodeRecursion> {
+    let loses_keys = |kind: JoinType| kind.is_outer() && (kind != JoinType::Left || has_wildcard);
+    match node {
+        LogicalPlan::Join(join)
+            if join.join_constraint == JoinConstraint::Using && loses_keys(join.join_type) =>
+        {
+            plan_err!("this outer join needs ON instead of USING or NATURAL; coalesce(a.id, b.id) is the common column")
+        }
+        _ => Ok(TreeNodeRecursion::Continue),
+    }
+}
+
+/// DataFusion doesn't count duplicates in these.
+pub fn check_set_operations(body: &SetExpr) -> Result<()> {
+    match body {
+        SetExpr::SetOperation {
+            op,
+            set_quantifier: SetQuantifier::All,
+            ..
+        } if *op != SetOperator::Union => not_impl_err!("{op} ALL"),
+        SetExpr::SetOperation { left, right, .. } => {
+            check_set_operations(left).and(check_set_operations(right))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Without this, numbers wrap around in `+`, `-`, `*` and `sum`, and `DISTINCT` in an aggregate tells -0 from 0.
+#[derive(Debug)]
+pub struct ExactNumbers;
+
+/// The operator that a function of this name has replaced.
+pub fn checked_operator(name: &str) -> Option<Operator> {
+    CHECKED.iter().find(|it| it.1 == name).map(|it| it.0)
+}
+
+impl AnalyzerRule for ExactNumbers {
+    fn name(&self) -> &str {
+        "exact_numbers"
+    }
+
+    fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
+        plan.transform_up_with_subqueries(rewrite_node).data()
+    }
+}
+
+fn rewrite_node(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    let (input, output) = (merge_schema(&plan.inputs()), plan.schema().clone());
+    let names = NamePreserver::new(&plan);
+    let rewritten = plan.map_expressions(|expr| {
+        let name = names.save(&expr);
+        Ok(expr
+            .transform_up(|it| rewrite(it, &input))?
+            .update_data(|it| name.restore(it)))
+    })?;
+    if !rewritten.transformed
+        || !matches!(
+            rewritten.data,
+            LogicalPlan::Aggregate(_) | LogicalPlan::Window(_)
+        )
+    {
+        return Ok(rewritten);
+    }
+    // The wide sums get their types back, which fails if they don't fit.
+    let plan = rewritten.data.recompute_schema()?;
+    let columns = output
+        .iter()
+        .zip(plan.schema().fields())
+        .map(|((table, field), found)| match Expr::from((table, field)) {
+            column if found.data_type() == field.data_type() => column,
+            column => cast(column, field.data_type().clone())
+                .alias_qualified(table.cloned(), field.name()),
+        });
+    Ok(Transformed::yes(LogicalPlan::Projection(
+        Projection::try_new(columns.collect(), plan.into())?,
+    )))
+}
+
+fn rewrite(mut expr: Expr, input: &DFSchema) -> Result<Transformed<Expr>> {
+    let (name, arguments, is_distinct) = match &mut expr {
+        Expr::BinaryExpr(BinaryExpr { left, op, right }) => {
+            let checked = CHECKED.iter().find(|it| it.0 == *op);
+            let is_integer = |it: &Expr| it.get_type(input).is_ok_and(|it| it.is_integer());
+            let Some(&(operator, name)) = checked.filter(|_| is_integer(left) && is_integer(right))
+            else {
+                return Ok(Transformed::no(expr));
+            };
+            let function = ScalarUDF::from(Checked {
+                operator,
+                name,
+                signature: Signature::any(2, Volatility::Immutable),
+            });
+            return Ok(Transformed::yes(
+                function.call(vec![std::mem::take(left), std::mem::take(right)]),
+            ));
+        }
+        Expr::Negative(number) if number.get_type(input).is_ok_and(|it| it.is_integer()) => {
+            return rewrite(
+                lit(ScalarValue::new_zero(&number.get_type(input)?)?) - std::mem::take(number),
+                input,
+            );
+        }
+        Expr::AggregateFunction(call) => (
+            call.func.name(),
+            &mut call.params.args,
+            call.params.distinct,
+        ),
+        Expr::WindowFunction(call) => {
+            (call.fun.name(), &mut call.params.args, call.params.distinct)
+        }
+        _ => return Ok(Transformed::no(expr)),
+    };
+    let [argument] = &mut arguments[..] else {
+        return Ok(Transformed::no(expr));
+    };
+    *argument = match (name, argument.get_type(input)?) {
+        ("sum", kind) if kind.is_integer() => cast(
+            argument.clone(),
+            DataType::Decimal128(SUMMAND_DIGITS_MAX, 0),
+        ),
+        ("sum", DataType::Decimal128(digits, scale)) if digits > SUMMAND_DIGITS_MAX => {
+            cast(argument.clone(), DataType::Decimal256(digits, scale))
+        }
+        (_, DataType::Float64) if is_distinct => argument.clone() + lit(0.0),
+        _ => return Ok(Transformed::no(expr)),
+    };
+    Ok(Transformed::yes(expr))
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Checked {
+    operator: Operator,
+    name: &'static str,
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for Checked {
+    fn name(&self) -> &str {
+        self.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, kinds: &[DataType]) -> Result<DataType> {
+        Ok(kinds[0].clone())
+    }
+
+    fn return_field_from_args(&self, call: ReturnFieldArgs) -> Result<FieldRef> {
+        let is_nullable = call.arg_fields.iter().any(|it| it.is_nullable());
+        Ok(Field::new(
+            self.name,
+            call.arg_fields[0].data_type().clone(),
+            is_nullable,
+        )
+        .into())
+    }
+
+    fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let kernel = match self.operator {
+            Operator::Plus => numeric::add,
+            Operator::Minus => numeric::sub,
+            _ => numeric::mul,
+        };
+        apply(&call.args[0], &call.args[1], kernel)
+    }
+}

@@ -1,0 +1,82 @@
+//! Klamm's dialect: its own statements, and what it adds to DataFusion's queries.
+
+mod exact;
+mod names;
+mod statement;
+mod windows;
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{Field, FieldRef};
+use datafusion::common::{Result, TableReference};
+use datafusion::datasource::TableProvider;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::execution::SessionStateBuilder;
+use datafusion::logical_expr::planner::TypePlanner;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
+use datafusion::sql::sqlparser::ast;
+
+pub use exact::checked_operator;
+pub use names::{resolve, Select, Sources};
+pub use statement::{is_complete, parse, parse_duration, Create, Kind, Options, Statement};
+pub use windows::{interval_micros, parse_timestamp, time_of, window_of};
+
+use crate::data::Type;
+use crate::read::Source;
+
+/// A context for one statement.
+pub fn context(mut config: SessionConfig, runtime: Arc<RuntimeEnv>) -> SessionContext {
+    let options = config.options_mut();
+    // `Select` matches names itself, since JSON's are often in mixed case.
+    options.sql_parser.enable_ident_normalization = false;
+    options.sql_parser.map_string_types_to_utf8view = false;
+    // Scans are parallel already, and a partition's rows keep their order.
+    options.optimizer.enable_round_robin_repartition = false;
+    let state = SessionStateBuilder::new()
+        .with_config(config)
+        .with_runtime_env(runtime)
+        .with_default_features()
+        .with_type_planner(Arc::new(Microseconds))
+        .with_analyzer_rule(Arc::new(exact::ExactNumbers));
+    let context = SessionContext::new_with_state(state.build());
+    windows::functions()
+        .into_iter()
+        .for_each(|it| context.register_udf(it));
+    context
+}
+
+impl Select {
+    /// The plan before any analysis, with a table for each source.
+    pub async fn plan(
+        &self,
+        context: &SessionContext,
+        sources: &Sources,
+        table: impl Fn(&Source) -> Arc<dyn TableProvider>,
+    ) -> Result<LogicalPlan> {
+        for (name, source) in sources {
+            context.register_table(TableReference::bare(&**name), table(source))?;
+        }
+        let statement =
+            datafusion::sql::parser::Statement::Statement(self.spelled_as_in(sources).into());
+        let plan = context.state().statement_to_plan(statement).await?;
+        let queries_only = SQLOptions::new()
+            .with_allow_ddl(false)
+            .with_allow_dml(false)
+            .with_allow_statements(false);
+        queries_only.verify_plan(&plan)?;
+        plan.apply_with_subqueries(|node| exact::check_join(node, self.uses.has_wildcard))?;
+        Ok(plan)
+    }
+}
+
+/// Gives `TIMESTAMP` the unit of topics' columns. In nanoseconds it would end in 2262.
+#[derive(Debug)]
+struct Microseconds;
+
+impl TypePlanner for Microseconds {
+    fn plan_type_field(&self, kind: &ast::DataType) -> Result<Option<FieldRef>> {
+        let is_timestamp = matches!(kind, ast::DataType::Timestamp(None, _));
+        Ok(is_timestamp.then(|| Field::new("", Type::Timestamp.to_arrow(), true).into()))
+    }
+}

@@ -1,0 +1,356 @@
+//! [`Select`]: a query with the topics and columns that it names.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+
+use anyhow::{anyhow, bail, ensure, Context, Result};
+use datafusion::common::DFSchema;
+use datafusion::logical_expr::ExprSchemable;
+use datafusion::sql::sqlparser::ast::{
+    self, Expr, Ident, ObjectName, SelectItem, TableFactor, VisitMut, VisitorMut,
+};
+use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::Token;
+
+use super::exact::check_set_operations;
+use super::statement::tokenize;
+use crate::data::{Field, Struct, Type};
+use crate::read::{Metadata, Source};
+
+/// By the names that a query has for them.
+pub type Sources = BTreeMap<String, Source>;
+
+pub struct Select {
+    pub text: String,
+    statement: Box<ast::Statement>,
+    pub uses: Uses,
+}
+
+#[derive(Default)]
+pub struct Uses {
+    pub tables: BTreeMap<String, Table>,
+    /// For each query around the one that is being visited, the names after its `WITH`, and how many of them are defined so far.
+    scopes: Vec<(Vec<Ident>, usize)>,
+    pub(super) has_wildcard: bool,
+    /// All words in lower case, and those of them that aren't followed by one of their fields.
+    words: BTreeSet<String>,
+    whole_words: BTreeSet<String>,
+}
+
+/// What `FROM` says about a table.
+pub struct Table {
+    pub topic: Ident,
+    is_latest: Option<bool>,
+    declared: Vec<Field>,
+}
+
+impl Select {
+    pub fn parse(text: &str) -> Result<Select> {
+        let mut parser = parser(text)?;
+        let mut statement = parser.parse_statement()?;
+        ensure!(
+            parser.peek_token() != Token::Minus,
+            "a name with a hyphen needs double quotes, as in FROM \"page-views\""
+        );
+        parser.expect_token(&Token::EOF)?;
+        ensure!(
+            matches!(statement, ast::Statement::Query(_) | ast::Statement::Explain { .. }),
+            "the statements are SELECT, EXPLAIN, DESCRIBE, SHOW TABLES, and for continuous queries CREATE, SHOW QUERIES, \
+             SHOW CREATE, PAUSE, RESUME, ALTER and DROP"
+        );
+        let (text, mut uses) = (text.to_owned(), Uses::default());
+        uses.add_words(&text)?;
+        match statement.visit(&mut uses) {
+            ControlFlow::Break(error) => Err(error),
+            ControlFlow::Continue(()) => Ok(Select {
+                text,
+                statement: statement.into(),
+                uses,
+            }),
+        }
+    }
+
+    pub fn is_explain(&self) -> bool {
+        matches!(*self.statement, ast::Statement::Explain { .. })
+    }
+
+    /// The statement in which each name without quotes is spelled like its column, or else like its first use.
+    pub(super) fn spelled_as_in(&self, sources: &Sources) -> ast::Statement {
+        let mut spelling = Spelling(sources.keys().cloned().collect());
+        sources
+            .values()
+            .flat_map(Source::columns)
+            .for_each(|mut it| spelling.add(&mut it));
+        let mut statement = (*self.statement).clone();
+        _ = statement.visit(&mut spelling);
+        statement
+    }
+}
+
+/// The name that is meant: the same, or else the only one that differs in case.
+pub fn resolve<'a>(written: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let lower = written.to_lowercase();
+    let similar = BTreeSet::from_iter(names.filter(|it| it.to_lowercase() == lower));
+    similar
+        .get(written)
+        .or(similar.first().filter(|_| similar.len() == 1))
+        .copied()
+}
+
+impl Uses {
+    fn find_subquery(&self, name: &str) -> Option<&Ident> {
+        let mut defined = self
+            .scopes
+            .iter()
+            .rev()
+            .flat_map(|(names, defined)| names.iter().take(*defined));
+        defined.find(|it| it.value.to_lowercase() == name.to_lowercase())
+    }
+
+    /// Adapts what a sample has shown to this query.
+    pub fn apply(&self, table: &Table, mut source: Source) -> Source {
+        source.is_latest = table.is_latest.unwrap_or(source.is_latest);
+        self.close(&mut source.value, self.has_wildcard);
+        let fields = &mut source.value.fields;
+        for declared in &table.declared {
+            let name = resolve(&declared.name, fields.iter().map(|it| &*it.name));
+            match fields.iter().position(|it| Some(&*it.name) == name) {
+                Some(index) => {
+                    fields[index] = Field::new(&fields[index].name, declared.kind.clone())
+                }
+                None => fields.push(Field {
+                    ignores_case: true,
+                    ..declared.clone()
+                }),
+            }
+        }
+        let is_wanted = |it: &Metadata| {
+            self.words.contains(&it.field().name) || (*it == Metadata::Value && fields.is_empty())
+        };
+        source.metadata = Metadata::ALL.into_iter().filter(is_wanted).collect();
+        source
+    }
+
+    fn close(&self, value: &mut Struct, is_whole: bool) {
+        value.is_closed = is_whole;
+        for Field { name, kind, .. } in &mut value.fields {
+            if let Some(inner) = kind.inner_struct() {
+                self.close(
+                    inner,
+                    is_whole || self.whole_words.contains(&name.to_lowercase()),
+                );
+            }
+        }
+    }
+
+    fn add_words(&mut self, text: &str) -> Result<()> {
+        let tokens = Vec::from_iter(tokenize(text)?.into_iter().map(|it| it.token));
+        for index in 0..tokens.len() {
+            let (word, rest) = match &tokens[index..] {
+                [Token::Word(word), rest @ ..] => (&word.value, rest),
+                [Token::SingleQuotedString(word), Token::RBracket, rest @ ..] => (word, rest),
+                _ => continue,
+            };
+            self.words.insert(word.to_lowercase());
+            match rest {
+                [Token::Period, ..] | [Token::LBracket, Token::SingleQuotedString(_), ..] => {}
+                [Token::LBracket, _, Token::RBracket, Token::Period, ..] => {}
+                _ => _ = self.whole_words.insert(word.to_lowercase()),
+            }
+        }
+        Ok(())
+    }
+
+    /// Replaces `a.b` and `latest(a)` by a single name in quotes, and takes the declarations of columns out.
+    fn add_table(&mut self, factor: &mut TableFactor) -> Result<()> {
+        let TableFactor::Table {
+            name,
+            alias,
+            args,
+            sample,
+            version,
+            partitions,
+            ..
+        } = factor
+        else {
+            return Ok(());
+        };
+        ensure!(
+            sample.is_none() && version.is_none() && partitions.is_empty(),
+            "use WHERE to read only a part of {name}"
+        );
+        if let Some(subquery) = self
+            .find_subquery(&joined(name).value)
+            .filter(|_| args.is_none())
+        {
+            *name = vec![subquery.clone()].into();
+            return Ok(());
+        }
+        let function = name.to_string().to_lowercase();
+        let (topic, is_latest) = match (args.as_ref().map(|it| &it.args[..]), &*function) {
+            (None, _) => (joined(name), None),
+            (Some([topic]), "latest" | "records") => {
+                let mut parser = parser(&topic.to_string())?;
+                let topic = joined(&parser.parse_object_name(false)?);
+                ensure!(
+                    parser.peek_token() == Token::EOF,
+                    "{function} takes a topic, in double quotes if it has a hyphen"
+                );
+                (topic, Some(function == "latest"))
+            }
+            (_, "latest" | "records") => bail!("{function} takes one topic"),
+            _ => return Ok(()),
+        };
+        let written = match args.take() {
+            Some(_) => Ident::with_quote('"', format!("{function}({})", topic.value)),
+            None => topic.clone(),
+        };
+        if is_latest.is_some() || name.0.len() > 1 {
+            let name = Ident::new(topic.value.rsplit('.').next().unwrap_or_default());
+            alias.get_or_insert(ast::TableAlias {
+                explicit: true,
+                name,
+                columns: Vec::new(),
+                at: None,
+            });
+        }
+        *name = vec![written.clone()].into();
+        let table = self.tables.entry(written.value).or_insert(Table {
+            topic,
+            is_latest,
+            declared: Vec::new(),
+        });
+        for column in alias
+            .iter_mut()
+            .flat_map(|it| it.columns.extract_if(.., |it| it.data_type.is_some()))
+        {
+            let field = Field::new(
+                column.name.value,
+                declared_type(&column.data_type.context("it has a type")?)?,
+            );
+            let differs = |it: &Field| it.name == field.name && it.kind != field.kind;
+            ensure!(
+                !table.declared.iter().any(differs),
+                "{} is declared with two types",
+                field.name
+            );
+            table.declared.push(field);
+        }
+        Ok(())
+    }
+}
+
+impl VisitorMut for Uses {
+    type Break = anyhow::Error;
+
+    fn pre_visit_query(&mut self, query: &mut ast::Query) -> ControlFlow<Self::Break> {
+        let subqueries = query.with.iter().flat_map(|it| &it.cte_tables);
+        let is_recursive = query.with.as_ref().is_some_and(|it| it.recursive);
+        self.scopes.push((
+            subqueries.map(|it| it.alias.name.clone()).collect(),
+            is_recursive.into(),
+        ));
+        check_set_operations(&query.body)
+            .map_or_else(|it| ControlFlow::Break(it.into()), ControlFlow::Continue)
+    }
+
+    /// Those after `WITH` are visited before a query's other subqueries.
+    fn post_visit_query(&mut self, _: &mut ast::Query) -> ControlFlow<Self::Break> {
+        self.scopes.pop();
+        if let Some((_, defined)) = self.scopes.last_mut() {
+            *defined += 1;
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_select(&mut self, select: &mut ast::Select) -> ControlFlow<Self::Break> {
+        if select.prewhere.is_some() {
+            return ControlFlow::Break(anyhow!("use WHERE instead of PREWHERE"));
+        }
+        let is_wildcard = |it| {
+            matches!(
+                it,
+                &SelectItem::Wildcard(_) | &SelectItem::QualifiedWildcard(..)
+            )
+        };
+        self.has_wildcard |=
+            select.projection.is_empty() || select.projection.iter().any(is_wildcard);
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Self::Break> {
+        self.add_table(factor)
+            .map_or_else(ControlFlow::Break, ControlFlow::Continue)
+    }
+
+    /// The function `hop` returns a list, but a query wants a row for each window.
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Self::Break> {
+        match expr {
+            Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("hop") => {
+                let inner = ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(Expr::Function(
+                    call.clone(),
+                )));
+                if let ast::FunctionArguments::List(list) = &mut call.args {
+                    (list.args, call.name) = (vec![inner], vec![Ident::new("unnest")].into());
+                }
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+/// The names that are known so far.
+struct Spelling(BTreeSet<String>);
+
+impl Spelling {
+    fn add(&mut self, field: &mut Field) {
+        self.0.insert(field.name.clone());
+        let inner = field
+            .kind
+            .inner_struct()
+            .into_iter()
+            .flat_map(|it| &mut it.fields);
+        inner.for_each(|it| self.add(it));
+    }
+}
+
+impl VisitorMut for Spelling {
+    type Break = ();
+
+    fn pre_visit_ident(&mut self, name: &mut Ident) -> ControlFlow<()> {
+        if name.quote_style.is_none() && !self.0.contains(&name.value) {
+            if let Some(known) = resolve(&name.value, self.0.iter().map(String::as_str)) {
+                name.value = known.into();
+            }
+        }
+        self.0.insert(name.value.clone());
+        ControlFlow::Continue(())
+    }
+}
+
+fn parser(text: &str) -> Result<Parser<'static>> {
+    Ok(Parser::new(&GenericDialect).try_with_sql(text)?)
+}
+
+/// A dot is a part of a topic's name.
+fn joined(name: &ObjectName) -> Ident {
+    let parts = Vec::from_iter(name.0.iter().filter_map(|it| it.as_ident()));
+    let value = Vec::from_iter(parts.iter().map(|it| &*it.value)).join(".");
+    Ident {
+        quote_style: parts.iter().find_map(|it| it.quote_style),
+        ..Ident::new(value)
+    }
+}
+
+fn declared_type(written: &ast::DataType) -> Result<Type> {
+    let (context, schema) = (
+        super::context(Default::default(), Default::default()),
+        DFSchema::empty(),
+    );
+    let kind = context
+        .parse_sql_expr(&format!("CAST(NULL AS {written})"), &schema)?
+        .get_type(&schema)?;
+    Type::from_arrow(&kind).with_context(|| format!("a column can't have the type {written}"))
+}

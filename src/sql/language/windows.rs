@@ -1,0 +1,164 @@
+//! The functions `tumble` and `hop`.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::timezone::Tz;
+use datafusion::arrow::array::{ArrayRef, AsArray, ListArray, TimestampMicrosecondArray};
+use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
+use datafusion::arrow::datatypes::{
+    DataType, IntervalMonthDayNano, IntervalUnit, TimeUnit, TimestampMicrosecondType,
+};
+use datafusion::common::{plan_datafusion_err, plan_err, DFSchema, Result, ScalarValue};
+use datafusion::logical_expr::{
+    cast, ColumnarValue, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
+    Signature, Volatility,
+};
+
+use crate::data::Type;
+
+const MICROS_PER_DAY: i64 = 86_400_000_000;
+const MILLISECONDS: DataType = DataType::Timestamp(TimeUnit::Millisecond, None);
+/// How many windows of `hop` may have the same time.
+const OVERLAP_MAX: i64 = 10_000;
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Windows {
+    hops: bool,
+    signature: Signature,
+}
+
+pub fn functions() -> [ScalarUDF; 2] {
+    [false, true].map(|hops| {
+        Windows {
+            hops,
+            signature: Signature::user_defined(Volatility::Immutable),
+        }
+        .into()
+    })
+}
+
+/// If it is a call of one of them, its time and the window's size in microseconds.
+pub fn window_of(expr: &Expr) -> Result<Option<(&Expr, i64)>> {
+    match expr {
+        Expr::ScalarFunction(call) if ["tumble", "hop"].contains(&call.name()) => {
+            let (size, _) = size_and_step(call.args[1..].iter().map(Expr::as_literal))?;
+            Ok(Some((&call.args[0], size)))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// The value as a timestamp in microseconds. An integer counts milliseconds.
+pub fn time_of(expr: &Expr, input: &DFSchema) -> Result<Expr> {
+    let time = match expr.get_type(input)?.is_integer() {
+        true => cast(expr.clone(), MILLISECONDS),
+        false => expr.clone(),
+    };
+    Ok(cast(time, Type::Timestamp.to_arrow()))
+}
+
+/// `None` if it has months, whose length varies.
+pub fn interval_micros(interval: IntervalMonthDayNano) -> Option<i64> {
+    let days = i64::from(interval.days).checked_mul(MICROS_PER_DAY)?;
+    days.checked_add(interval.nanoseconds / 1000)
+        .filter(|_| interval.months == 0)
+}
+
+/// Microseconds since 1970. Text without an offset is in UTC.
+pub fn parse_timestamp(text: &str) -> Result<i64> {
+    Ok(string_to_datetime(&"+00:00".parse::<Tz>()?, text)?.timestamp_micros())
+}
+
+fn size_and_step<'a>(
+    intervals: impl Iterator<Item = Option<&'a ScalarValue>>,
+) -> Result<(i64, i64)> {
+    let micros = |value| match value {
+        Some(&ScalarValue::IntervalMonthDayNano(Some(it))) => {
+            interval_micros(it).filter(|it| *it > 0)
+        }
+        _ => None,
+    };
+    match intervals.map(micros).collect::<Option<Vec<_>>>().as_deref() {
+        Some(&[size]) => Ok((size, size)),
+        Some(&[size, step]) if (1..=OVERLAP_MAX).contains(&(size / step)) => Ok((size, step)),
+        Some(_) => plan_err!("hop takes the window's size and then its step, and the size must be 1 to {OVERLAP_MAX} steps"),
+        None => plan_err!("a window needs a constant, positive interval without months; for those, use date_trunc"),
+    }
+}
+
+impl ScalarUDFImpl for Windows {
+    fn name(&self) -> &str {
+        if self.hops {
+            "hop"
+        } else {
+            "tumble"
+        }
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn coerce_types(&self, kinds: &[DataType]) -> Result<Vec<DataType>> {
+        let interval = DataType::Interval(IntervalUnit::MonthDayNano);
+        let time = |kind: &DataType| match kind {
+            _ if kind.is_integer() => Ok(MILLISECONDS),
+            _ if kind.is_numeric() => plan_err!(
+                "a time in milliseconds must be an integer; for seconds, use to_timestamp"
+            ),
+            _ => Ok(Type::Timestamp.to_arrow()),
+        };
+        match (self.hops, kinds) {
+            (false, [kind, _]) => Ok(vec![time(kind)?, interval]),
+            (true, [kind, _, _]) => Ok(vec![time(kind)?, interval.clone(), interval]),
+            _ => plan_err!("write tumble(time, size) or hop(time, size, step)"),
+        }
+    }
+
+    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
+        let start = Type::Timestamp;
+        Ok(if self.hops {
+            Type::List(start.into())
+        } else {
+            start
+        }
+        .to_arrow())
+    }
+
+    fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let (size, step) = size_and_step(call.args[1..].iter().map(|it| match it {
+            ColumnarValue::Scalar(value) => Some(value),
+            ColumnarValue::Array(_) => None,
+        }))?;
+        let times = call.args[0]
+            .cast_to(&Type::Timestamp.to_arrow(), None)?
+            .into_array(call.number_rows)?;
+        let times = times.as_primitive::<TimestampMicrosecondType>();
+        let last_starts: TimestampMicrosecondArray =
+            times.try_unary(|time| match time.checked_sub(size) {
+                Some(_) => Ok(time - time.rem_euclid(step)),
+                None => Err(plan_datafusion_err!("a window's time is out of range")),
+            })?;
+        let starts: ArrayRef = match self.hops {
+            false => Arc::new(last_starts),
+            true => {
+                let of_row = |(time, last): (Option<i64>, Option<i64>)| match time.zip(last) {
+                    Some((time, last)) => Some(
+                        (time - size + 1..=last)
+                            .rev()
+                            .step_by(step as usize)
+                            .map(Some)
+                            .collect(),
+                    ),
+                    None => Some(vec![None]),
+                };
+                Arc::new(ListArray::from_iter_primitive::<
+                    TimestampMicrosecondType,
+                    Vec<_>,
+                    _,
+                >(times.iter().zip(&last_starts).map(of_row)))
+            }
+        };
+        Ok(starts.into())
+    }
+}

@@ -1,0 +1,128 @@
+//! `klamm sql`: queries over topics, once or continuously. `docs/SQL.md` is the manual.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `data` | values and their types |
+//! | `read` | records as rows: JSON, Avro, Protobuf; the columns of a sample |
+//! | `language` | Klamm's statements and functions, and DataFusion's settings |
+//! | `tables` | topics as DataFusion's tables: seeks and scans |
+//! | `continuous` | a query as a topology of `klamm-streams` |
+//! | `queries` | definitions in the cluster, and the workers that run them |
+//! | `session`, `select`, `shell`, `output` | statements in, results out |
+
+mod continuous;
+mod data;
+mod error;
+mod language;
+mod output;
+mod queries;
+mod read;
+mod select;
+mod session;
+mod shell;
+mod tables;
+#[cfg(test)]
+mod tests;
+
+use std::io::{stdin, IsTerminal};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{anyhow, Context, Result};
+use datafusion::prelude::SessionContext;
+use klamm_command::connection::Bootstrap;
+use klamm_command::output::start_logging;
+use klamm_command::profile::read_text;
+use klamm_command::registry::RegistryAddress;
+use klamm_config::text_file;
+
+use queries::WorkerArgs;
+use read::Schemas;
+use session::{Session, Settings};
+use tables::Cluster;
+
+/// Workers plan queries on these threads, which needs as much as the main thread has.
+const STACK_BYTES: usize = 8 << 20;
+
+/// Query topics with SQL, once or continuously
+#[derive(clap::Parser)]
+#[command(
+    name = "klamm-sql",
+    bin_name = "klamm sql",
+    version,
+    max_term_width = 100
+)]
+#[command(mut_args = share_with_worker)]
+struct Args {
+    /// Statements, separated by semicolons. Without any, they are read from stdin, or a shell starts
+    statements: Option<String>,
+    /// Read the statements from this file
+    #[arg(long, short, conflicts_with = "statements")]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    settings: Settings,
+    #[command(flatten)]
+    registry: RegistryAddress,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+#[derive(clap::Subcommand)]
+enum Command {
+    /// Run this user's continuous queries, together with any other workers
+    Serve(WorkerArgs),
+}
+
+/// Lets the options for connecting stand before or after `serve`.
+fn share_with_worker(option: clap::Arg) -> clap::Arg {
+    let connects = option.get_help_heading().is_some()
+        || ["bootstrap", "registry"].contains(&option.get_id().as_str());
+    option.global(connects)
+}
+
+fn main() -> ExitCode {
+    let args = klamm_command::parse_arguments();
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .thread_stack_size(STACK_BYTES)
+        .build();
+    let outcome = runtime
+        .context("can't start the async runtime")
+        .and_then(|it| it.block_on(run(args)));
+    outcome.map_or_else(
+        |error| error::explain(error).report(),
+        |()| ExitCode::SUCCESS,
+    )
+}
+
+async fn run(args: Args) -> Result<()> {
+    let schemas = Schemas::new(args.registry.client(args.bootstrap.profile()?)?);
+    let cluster = Cluster {
+        client: args.bootstrap.connect().await?,
+        schemas,
+    };
+    if let Some(Command::Serve(worker)) = args.command {
+        start_logging("warn,klamm_sql=info,klamm_streams=info");
+        return queries::serve(worker, cluster, &args.bootstrap).await;
+    }
+    let session = Session {
+        cluster,
+        settings: args.settings,
+    };
+    let script = match (args.statements, args.file) {
+        (Some(statements), _) => statements,
+        (_, Some(file)) if file != *"-" => read_text(&file)?,
+        _ if stdin().is_terminal() => return shell::run(&session).await,
+        _ => text_file::read_from(stdin()).map_err(|reason| anyhow!("stdin: {reason}"))?,
+    };
+    session.run_script(&script).await
+}
+
+/// Takes `512M` and `512 MB` as `512MiB`.
+fn parse_size(text: &str) -> Result<usize> {
+    let short = text.to_uppercase().replace(' ', "");
+    let size = SessionContext::parse_capacity_limit("size", short.trim_end_matches(['I', 'B']));
+    size.map_err(|_| anyhow!("expected a size such as 512MiB or 2GiB"))
+}

@@ -1,0 +1,155 @@
+//! [`Catalog`]: the definitions of one user's queries, and what workers report about them.
+
+use anyhow::{anyhow, ensure, Context, Result};
+use klamm_client::{Client, ProducerConfig, ProducerRecord};
+use klamm_model::{ErrorCode, Operation, Resource};
+
+use super::definition::Definition;
+use super::journal::Journal;
+use super::status::Report;
+use crate::language::resolve;
+use crate::tables::Cluster;
+
+/// It leaves room for the names of a query and an operator in that of a topic.
+const PREFIX_BYTES_MAX: usize = 170;
+
+pub struct Catalog {
+    pub(super) cluster: Cluster,
+    pub(super) prefix: String,
+    /// By their names.
+    pub(super) definitions: Journal<Definition>,
+    /// By `APPLICATION/RUN`.
+    pub(super) reports: Journal<Report>,
+}
+
+impl Catalog {
+    pub async fn open(cluster: &Cluster) -> Result<Catalog> {
+        let mut catalog = Catalog::new(cluster, &prefix_of_user(&cluster.client).await?);
+        catalog.definitions.refresh().await?;
+        Ok(catalog)
+    }
+
+    pub(super) fn new(cluster: &Cluster, prefix: &str) -> Catalog {
+        Catalog {
+            cluster: cluster.clone(),
+            prefix: prefix.into(),
+            definitions: Journal::new(cluster, format!("{prefix}queries")),
+            reports: Journal::new(cluster, format!("{prefix}reports")),
+        }
+    }
+
+    pub fn has(&self, name: &str) -> bool {
+        self.resolve(name).is_some()
+    }
+
+    pub fn get(&self, name: &str) -> Result<&Definition> {
+        let name = self
+            .resolve(name)
+            .with_context(|| format!("there is no query {name}; SHOW QUERIES lists yours"))?;
+        self.definitions.entries[name]
+            .as_ref()
+            .map_err(|reason| anyhow!("query {name}: {reason}"))
+    }
+
+    pub(super) fn has_dropped(&self, query: &Definition) -> bool {
+        let current = self.definitions.entries.get(&query.name);
+        // A topic that seems to be missing proves nothing.
+        self.definitions.exists()
+            && current.is_none_or(|it| it.as_ref().is_ok_and(|it| it.topic_id != query.topic_id))
+    }
+
+    fn resolve(&self, name: &str) -> Option<&str> {
+        resolve(name, self.definitions.entries.keys().map(String::as_str))
+    }
+
+    /// Changes a definition without overwriting anybody else's change, and returns it.
+    pub(super) async fn update(
+        &mut self,
+        name: &str,
+        change: impl Fn(&mut Definition) -> Result<()>,
+    ) -> Result<Definition> {
+        loop {
+            self.definitions.refresh().await?;
+            let mut query = self.get(name)?.clone();
+            change(&mut query)?;
+            if self.definitions.try_set(&query.name, Some(&query)).await? {
+                return Ok(query);
+            }
+        }
+    }
+
+    /// Deletes a query's internal topics, its group and its reports.
+    pub(super) async fn delete_state(&mut self, query: &Definition) -> Result<()> {
+        let (client, application) = (&self.cluster.client, query.application(&self.prefix));
+        let (admin, producer) = (client.admin(), client.producer(ProducerConfig::default()));
+        let mut outcomes = vec![admin.delete_group(&application).await];
+        for topic in admin
+            .newest_topics()
+            .await?
+            .iter()
+            .filter(|it| it.name.starts_with(&application))
+        {
+            outcomes.push(admin.delete_topic(&topic.name).await);
+        }
+        self.reports.refresh().await?;
+        for key in self
+            .reports
+            .entries
+            .keys()
+            .filter(|it| it.starts_with(&application))
+        {
+            producer
+                .send(ProducerRecord::to(&self.reports.topic).key(key.as_bytes()))
+                .await?
+                .await?;
+        }
+        // A group that still has members expires later.
+        let harmless = [
+            ErrorCode::UnknownTopicOrPartition,
+            ErrorCode::GroupIdNotFound,
+            ErrorCode::NonEmptyGroup,
+        ]
+        .map(Some);
+        let mut errors = outcomes.into_iter().filter_map(Result::err);
+        errors
+            .find(|it| !harmless.contains(&it.code()))
+            .map_or(Ok(()), |it| Err(it.into()))
+    }
+}
+
+/// Fails if the user may not have queries.
+pub async fn prefix_of_user(client: &Client) -> Result<String> {
+    let user = client
+        .admin()
+        .explain_access(None, None, Operation::Describe, Resource::CLUSTER)
+        .await?
+        .principal;
+    let prefix = user.sql_prefix();
+    ensure!(
+        prefix.len() <= PREFIX_BYTES_MAX,
+        "the name of {user} is too long for the topics of continuous queries"
+    );
+    let denial = find_denial(client, Operation::Read, &format!("{prefix}queries")).await?;
+    ensure!(
+        denial.is_none(),
+        "{user} isn't authorized to use continuous queries, which `klamm user create --sql` allows"
+    );
+    Ok(prefix)
+}
+
+pub async fn find_denial(
+    client: &Client,
+    operation: Operation,
+    topic: &str,
+) -> Result<Option<String>> {
+    let answer = client
+        .admin()
+        .explain_access(None, None, operation, Resource::topic(topic))
+        .await?;
+    Ok((answer.enforced && !answer.allowed).then(|| {
+        format!(
+            "{} isn't authorized for {operation} on topic {topic}",
+            answer.principal
+        )
+    }))
+}

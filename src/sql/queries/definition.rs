@@ -1,0 +1,65 @@
+//! [`Definition`]: a continuous query, as the cluster stores it in JSON.
+
+use anyhow::Result;
+use klamm_model::TopicId;
+use serde::{Deserialize, Serialize};
+
+use crate::continuous::Plan;
+use crate::language::{Kind, Options, Select, Sources};
+
+/// A worker must not run a later release's query without knowing all of it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Definition {
+    /// Also that of its result.
+    pub name: String,
+    /// The result's. It tells the query from an earlier one with the same name.
+    pub topic_id: TopicId,
+    pub schema_id: u32,
+    pub kind: Kind,
+    pub select: String,
+    pub sources: Sources,
+    pub options: Options,
+    pub state: State,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    Active,
+    Paused,
+    Failed(String),
+    /// Some of its state may be gone, so it can't be resumed.
+    Dropping,
+}
+
+impl Definition {
+    pub async fn plan(&self) -> Result<Plan> {
+        Plan::new(
+            self.kind,
+            &Select::parse(&self.select)?,
+            &self.sources,
+            &self.options,
+        )
+        .await
+    }
+
+    /// The name of its group and of its state directory, and the beginning of its internal topics' names.
+    pub fn application(&self, prefix: &str) -> String {
+        format!(
+            "{prefix}{:.40}-{:.12}",
+            self.name,
+            self.topic_id.0.simple().to_string()
+        )
+    }
+
+    pub fn statement(&self) -> String {
+        format!(
+            "CREATE {} \"{}\"{} AS {}",
+            self.kind.name().to_uppercase(),
+            self.name,
+            self.options,
+            self.select
+        )
+    }
+}

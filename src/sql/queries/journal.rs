@@ -1,0 +1,117 @@
+//! [`Journal`]: a compacted topic with one partition, as a map of JSON values.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+use klamm_client::{ClientError, NewTopic, ProducerRecord};
+use klamm_model::{ErrorCode, Offset, TopicId};
+use serde::de::DeserializeOwned;
+use serde::Serialize;
+
+use crate::tables::{snapshot, Cluster, Reader};
+
+/// Small segments are compacted sooner.
+const SETTINGS: [(&str, &str); 2] = [("cleanup.policy", "compact"), ("segment.bytes", "4194304")];
+
+pub struct Journal<T> {
+    cluster: Cluster,
+    pub topic: String,
+    topic_id: TopicId,
+    end: Offset,
+    /// An entry that can't be read has the reason, and doesn't affect the others.
+    pub entries: BTreeMap<String, Result<T, String>>,
+}
+
+impl<T: Serialize + DeserializeOwned> Journal<T> {
+    pub fn new(cluster: &Cluster, topic: String) -> Self {
+        Journal {
+            cluster: cluster.clone(),
+            topic,
+            topic_id: TopicId::NONE,
+            end: Offset::ZERO,
+            entries: BTreeMap::new(),
+        }
+    }
+
+    /// As of the last refresh.
+    pub fn exists(&self) -> bool {
+        self.topic_id != TopicId::NONE
+    }
+
+    /// Creates the topic, unless it exists.
+    pub async fn create(&self) -> Result<()> {
+        match self
+            .cluster
+            .client
+            .admin()
+            .create_topic(&new_topic(&self.topic, 1, &SETTINGS))
+            .await
+        {
+            Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Reads what has been written since the last call.
+    pub async fn refresh(&mut self) -> Result<()> {
+        let topic = self.cluster.topic(&self.topic).await?;
+        let id = topic.as_ref().map_or(TopicId::NONE, |it| it.id);
+        if id != self.topic_id {
+            (self.topic_id, self.end, self.entries) = (id, Offset::ZERO, BTreeMap::new());
+        }
+        let Some(topic) = topic else {
+            return Ok(());
+        };
+        let mut unread = snapshot(&self.cluster.client, &topic).await?.swap_remove(0);
+        self.end.0 = self.end.0.max(unread.offsets.start);
+        unread.offsets.start = self.end.0;
+        let mut reader = Reader::new(&self.cluster.client, &self.topic);
+        reader.start(unread).await?;
+        while let Some(chunk) = reader.next_until_caught_up().await? {
+            for record in chunk.records() {
+                let key = String::from_utf8_lossy(record.key.unwrap_or_default()).into_owned();
+                match record.value.map(serde_json::from_slice) {
+                    Some(value) => self.entries.insert(
+                        key,
+                        value.map_err(|it| format!("this release can't read it: {it}")),
+                    ),
+                    None => self.entries.remove(&key),
+                };
+            }
+            self.end.0 = chunk.slice.offsets.end;
+        }
+        Ok(())
+    }
+
+    /// Sets or removes an entry. Returns `false` instead if anything has been written since the last refresh.
+    pub async fn try_set(&mut self, key: &str, value: Option<&T>) -> Result<bool> {
+        let value = value.map(serde_json::to_vec).transpose()?;
+        let record = ProducerRecord {
+            value: value.as_deref(),
+            ..ProducerRecord::to(&self.topic).key(key.as_bytes())
+        };
+        let is_outdated = |error: &ClientError| error.code() == Some(ErrorCode::UnexpectedOffset);
+        match self
+            .cluster
+            .client
+            .appender(&self.topic, 0)
+            .append(self.end, &[record])
+            .await
+        {
+            Err(error) if is_outdated(&error) => Ok(false),
+            appended => Ok(appended.map(|_| true)?),
+        }
+    }
+}
+
+pub fn new_topic(name: &str, partitions: i32, settings: &[(&str, &str)]) -> NewTopic {
+    NewTopic {
+        name: name.into(),
+        partitions: Some(partitions),
+        configs: settings
+            .iter()
+            .map(|&(key, value)| (key.into(), value.into()))
+            .collect(),
+        ..NewTopic::default()
+    }
+}

@@ -1,0 +1,224 @@
+//! `CREATE`, `ALTER`, `PAUSE`, `RESUME` and `DROP`.
+
+use std::time::Duration;
+
+use anyhow::{anyhow, ensure, Context, Result};
+use klamm_model::Operation;
+use klamm_serdes::{NewSchema, SchemaType, SerdesError};
+use tokio::time::{sleep, Instant};
+
+use super::catalog::find_denial;
+use super::definition::{Definition, State};
+use super::journal::new_topic;
+use super::Catalog;
+use crate::continuous::Plan;
+use crate::language::{Create, Kind, Options, Sources};
+
+/// With event times, retention would delete the results of old input at once.
+const TIME_OF_WRITING: (&str, &str) = ("message.timestamp.type", "LogAppendTime");
+/// How long `PAUSE` and `DROP` wait for the workers.
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+impl Catalog {
+    pub async fn create(
+        &mut self,
+        create: &Create,
+        sources: Sources,
+        input_partitions: i32,
+    ) -> Result<()> {
+        let Create {
+            kind,
+            name,
+            options,
+            select,
+            ..
+        } = create;
+        let plan = Plan::new(*kind, select, &sources, options).await?;
+        self.check_dead_letters(options, name, &sources).await?;
+        for source in sources.values() {
+            self.require(Operation::Read, &source.topic).await?;
+        }
+        self.require(Operation::Write, name).await?;
+        ensure!(
+            self.cluster.topic(name).await?.is_none(),
+            "the topic {name} exists already: delete it, or choose another name"
+        );
+        self.definitions.create().await?;
+        self.reports.create().await?;
+
+        // The schema comes first, since the user may have no right to delete the topic again.
+        let (subject, schema) = (
+            format!("{name}-value"),
+            NewSchema::new(SchemaType::Avro, plan.results.schema),
+        );
+        let schema_id = self.cluster.schemas.registry.register(&subject, &schema).await.map_err(|error| match error {
+            SerdesError::Refused(409 | 40901, _) => anyhow!("an earlier topic has left another schema: remove it with `klamm schema delete {subject}`"),
+            error => error.into(),
+        })?;
+        let policy = (
+            "cleanup.policy",
+            if *kind == Kind::Table {
+                "compact"
+            } else {
+                "delete"
+            },
+        );
+        let topic = new_topic(
+            name,
+            options.partitions.unwrap_or(input_partitions),
+            &[policy, TIME_OF_WRITING],
+        );
+        let admin = self.cluster.client.admin();
+        admin.create_topic(&topic).await?;
+        let created = admin
+            .newest_topics()
+            .await?
+            .into_iter()
+            .find(|it| *it.name == **name);
+        let query = Definition {
+            name: name.clone(),
+            topic_id: created.context("its topic was deleted meanwhile")?.id,
+            schema_id,
+            kind: *kind,
+            select: select.text.clone(),
+            sources,
+            options: options.clone(),
+            state: State::Active,
+        };
+        // Of several statements with this name, only one has created the topic.
+        while !self.definitions.try_set(name, Some(&query)).await? {
+            self.definitions.refresh().await?;
+        }
+        Ok(())
+    }
+
+    pub async fn alter(&mut self, name: &str, changed: &Options) -> Result<()> {
+        let query = self.get(name)?;
+        self.check_dead_letters(changed, &query.name, &query.sources)
+            .await?;
+        ensure!(
+            changed.partitions.is_none(),
+            "the number of partitions can't change, since keys would move"
+        );
+        let change = |query: &mut Definition| {
+            let options = &mut query.options;
+            ensure!(
+                changed.grace.is_none() || options.grace.is_some(),
+                "a query without a grace can't get one: create another"
+            );
+            options.grace = changed.grace.or(options.grace);
+            options.idle_timeout = changed.idle_timeout.or(options.idle_timeout);
+            options.dead_letters = changed.dead_letters.clone().or(options.dead_letters.take());
+            if let State::Failed(_) = query.state {
+                query.state = State::Active;
+            }
+            Ok(())
+        };
+        self.update(name, change).await.map(drop)
+    }
+
+    pub async fn pause(&mut self, name: &str) -> Result<()> {
+        let query = self.set_state(name, State::Paused).await?;
+        self.await_stop(&query).await
+    }
+
+    pub async fn resume(&mut self, name: &str) -> Result<()> {
+        self.set_state(name, State::Active).await.map(drop)
+    }
+
+    /// It can be repeated after a failure.
+    pub async fn drop_query(&mut self, name: &str, deletes_topic: bool) -> Result<()> {
+        if deletes_topic {
+            self.require(Operation::Delete, &self.get(name)?.name)
+                .await?;
+        }
+        let query = self.set_state(name, State::Dropping).await?;
+        self.await_stop(&query).await?;
+        self.delete_state(&query).await?;
+        if deletes_topic {
+            self.delete_result(&query).await?;
+        }
+        loop {
+            self.definitions.refresh().await?;
+            if self.has_dropped(&query) || self.definitions.try_set(&query.name, None).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn delete_result(&self, query: &Definition) -> Result<()> {
+        match self.cluster.topic(&query.name).await? {
+            Some(other) if other.id != query.topic_id => return Ok(()),
+            Some(_) => {
+                self.cluster
+                    .client
+                    .admin()
+                    .delete_topic(&query.name)
+                    .await?
+            }
+            None => {}
+        }
+        match self
+            .cluster
+            .schemas
+            .registry
+            .delete(&format!("{}-value", query.name), None)
+            .await
+        {
+            Ok(_) | Err(SerdesError::Refused(40400..40500, _)) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    async fn set_state(&mut self, name: &str, state: State) -> Result<Definition> {
+        let change = |query: &mut Definition| {
+            ensure!(
+                query.state != State::Dropping || state == State::Dropping,
+                "{name} is partly dropped: repeat DROP QUERY"
+            );
+            query.state = state.clone();
+            Ok(())
+        };
+        self.update(name, change).await
+    }
+
+    async fn await_stop(&self, query: &Definition) -> Result<()> {
+        let (admin, group, deadline) = (
+            self.cluster.client.admin(),
+            query.application(&self.prefix),
+            Instant::now() + STOP_TIMEOUT,
+        );
+        while Instant::now() < deadline
+            && admin
+                .group_members(&group)
+                .await?
+                .is_some_and(|it| !it.members.is_empty())
+        {
+            sleep(STOP_CHECK_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    async fn check_dead_letters(
+        &self,
+        options: &Options,
+        result: &str,
+        sources: &Sources,
+    ) -> Result<()> {
+        let Some(topic) = &options.dead_letters else {
+            return Ok(());
+        };
+        ensure!(
+            topic != result && sources.values().all(|it| it.topic != *topic),
+            "dead letters need a topic of their own"
+        );
+        self.require(Operation::Write, topic).await
+    }
+
+    async fn require(&self, operation: Operation, topic: &str) -> Result<()> {
+        find_denial(&self.cluster.client, operation, topic)
+            .await?
+            .map_or(Ok(()), |it| Err(anyhow!(it)))
+    }
+}

@@ -1,0 +1,14 @@
+//! A user's continuous queries in the cluster: their definitions, the statements that change them, and the workers.
+
+mod catalog;
+mod definition;
+mod journal;
+mod manage;
+mod runner;
+mod status;
+mod worker;
+
+pub use catalog::Catalog;
+#[cfg(test)]
+pub use definition::Definition;
+pub use worker::{serve, WorkerArgs};

@@ -1,0 +1,255 @@
+//! [`Runner`]: runs one query on one worker, and reports how it fares.
+
+use std::convert::Infallible;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use futures_util::future::{join_all, select_all};
+use futures_util::FutureExt;
+use klamm_client::{ClientError, Producer, ProducerConfig, ProducerRecord, TransactionError};
+use klamm_model::{Offset, Timestamp};
+use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
+use klamm_streams::{Config, Counters, Error, Instance};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
+
+use super::definition::{Definition, State};
+use super::status::{Report, ERROR_INTERVAL_MS};
+use super::{Catalog, WorkerArgs};
+use crate::continuous::Destination;
+
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(3);
+/// A broker that has just started may not know a topic yet.
+const TOPIC_LOOKUPS: usize = 4;
+
+pub struct Runner {
+    query: Definition,
+    application: String,
+    catalog: Catalog,
+    args: WorkerArgs,
+    instances: Vec<Instance>,
+    /// Of the instances that have stopped.
+    counters: Counters,
+    failed_rows: Arc<AtomicU64>,
+    producer: Producer,
+    report_key: String,
+    reported: Report,
+}
+
+impl Runner {
+    pub fn new(query: Definition, catalog: Catalog, args: WorkerArgs) -> Runner {
+        let application = query.application(&catalog.prefix);
+        Runner {
+            report_key: format!("{application}/{}", Uuid::new_v4()),
+            producer: catalog.cluster.client.producer(ProducerConfig::default()),
+            query,
+            application,
+            catalog,
+            args,
+            instances: Vec::new(),
+            counters: Counters::default(),
+            failed_rows: Arc::default(),
+            reported: Report::default(),
+        }
+    }
+
+    /// Returns when it is stopped, or has recorded that the query has failed.
+    pub async fn run(mut self, stop: CancellationToken) {
+        let name = self.query.name.clone();
+        log::info!("starting {name}");
+        while let Some(Err(error)) = stop.run_until_cancelled(self.attempt()).await {
+            self.stop_instances().await;
+            if let Some(reason) = self.lasting_failure(&error) {
+                log::error!("{name} has failed: {reason}");
+                if self.record_failure(reason).await.is_ok() {
+                    break;
+                }
+            }
+            log::warn!("{name} will be tried again: {error:#}");
+            self.report(Some(format!("{error:#}"))).await;
+            stop.run_until_cancelled(sleep(RETRY_INTERVAL)).await;
+        }
+        self.stop_instances().await;
+        self.report(None).await;
+        log::info!("stopped {name}");
+    }
+
+    async fn attempt(&mut self) -> Result<Infallible> {
+        self.check_topics().await??;
+        self.check_offsets().await?;
+        let destination = Destination {
+            topic: &self.query.name,
+            schema_id: self.query.schema_id,
+            dead_letters: self.query.options.dead_letters.as_deref(),
+            failed_rows: self.failed_rows.clone(),
+        };
+        let topology = self
+            .query
+            .plan()
+            .await?
+            .topology(&self.catalog.cluster.schemas, &destination);
+        for _ in 0..self.args.threads.get() {
+            self.instances.push(
+                topology
+                    .start(&self.catalog.cluster.client, self.config())
+                    .await?,
+            );
+        }
+        loop {
+            let failures = select_all(self.instances.iter().map(|it| it.failed().boxed()));
+            if let Ok((error, ..)) = timeout(REPORT_INTERVAL, failures).await {
+                return Err(error.into());
+            }
+            self.report(
+                self.instances
+                    .iter()
+                    .find_map(|it| it.status().error)
+                    .map(|it| it.to_string()),
+            )
+            .await;
+            // The instances get past an outage by themselves.
+            self.check_topics().await.unwrap_or(Ok(()))?;
+        }
+    }
+
+    fn config(&self) -> Config {
+        let (args, options) = (&self.args, &self.query.options);
+        let config = Config::new(&self.application)
+            .state_dir(&args.state_dir)
+            .cache_bytes(args.cache)
+            .session_timeout(args.session_timeout);
+        let config = options
+            .dead_letters
+            .iter()
+            .fold(config, Config::dead_letters);
+        options
+            .idle_timeout
+            .into_iter()
+            .fold(config, Config::idle_timeout)
+    }
+
+    /// The library would create a deleted result again, without its earlier rows. The outer error is that of a request.
+    async fn check_topics(&self) -> Result<Result<(), Error>> {
+        let inputs = self
+            .query
+            .sources
+            .values()
+            .map(|it| (&it.topic, it.topic_id));
+        for (name, id) in Vec::from_iter(inputs.chain([(&self.query.name, self.query.topic_id)])) {
+            let mut lookups = 1..TOPIC_LOOKUPS;
+            while self
+                .catalog
+                .cluster
+                .topic(name)
+                .await?
+                .is_none_or(|it| it.id != id)
+            {
+                if lookups.next().is_none() {
+                    return Ok(Err(Error::Invalid(format!(
+                        "the topic {name} has been deleted: drop the query, and create it again"
+                    ))));
+                }
+                sleep(REPORT_INTERVAL).await;
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    /// A task commits its first offsets before any result. Without them, the query would write its results again.
+    async fn check_offsets(&self) -> Result<()> {
+        let (admin, group) = (self.catalog.cluster.client.admin(), &self.application);
+        let has_results = admin
+            .list_offsets(&self.query.name, LATEST_TIMESTAMP)
+            .await?
+            .iter()
+            .any(|(_, end)| *end > Offset::ZERO);
+        if has_results
+            && admin.group_offsets_so_far(group).await?.is_empty()
+            && admin.group_offsets(group).await?.is_empty()
+        {
+            let reason = format!("it has results, but the offsets of group {group} have expired or were deleted: create it again");
+            return Err(Error::Invalid(reason).into());
+        }
+        Ok(())
+    }
+
+    /// The message, if every worker would meet this error each time.
+    fn lasting_failure(&self, error: &anyhow::Error) -> Option<String> {
+        let remedy = format!(
+            "ALTER QUERY {} SET (dead_letters = 'TOPIC') sets it aside",
+            self.query.name
+        );
+        Some(match error.downcast_ref()? {
+            Error::Malformed { topic, reason, .. } if topic.starts_with(&self.application) => {
+                format!("{reason} ({remedy})")
+            }
+            Error::Malformed {
+                topic,
+                partition,
+                offset,
+                reason,
+            } => {
+                format!("can't process offset {offset} of {topic}-{partition}: {reason} ({remedy})")
+            }
+            Error::Invalid(_)
+            | Error::Data(_)
+            | Error::Produce(_)
+            | Error::Panicked
+            | Error::Transaction(TransactionError::SendFailed(..))
+            | Error::Client(ClientError::OffsetOutOfRange { .. }) => error.to_string(),
+            _ => return None,
+        })
+    }
+
+    async fn record_failure(&mut self, reason: String) -> Result<Definition> {
+        let fail = |current: &mut Definition| {
+            if *current == self.query {
+                current.state = State::Failed(reason.clone());
+            }
+            Ok(())
+        };
+        self.catalog.update(&self.query.name, fail).await
+    }
+
+    async fn stop_instances(&mut self) {
+        self.counters = self.total_counters();
+        join_all(self.instances.drain(..).map(Instance::stop)).await;
+    }
+
+    fn total_counters(&self) -> Counters {
+        let mut total = self.counters;
+        self.instances
+            .iter()
+            .for_each(|it| total += it.status().counters);
+        total
+    }
+
+    /// A report that isn't delivered in time is sent again with the next call.
+    async fn report(&mut self, error: Option<String>) {
+        let (counters, now) = (self.total_counters(), Timestamp::now().0);
+        let report = Report {
+            late: counters.late,
+            in_future: counters.in_future,
+            dead_letters: counters.dead_letters + self.failed_rows.load(Relaxed),
+            error: error.map(|it| (it, Timestamp(now - now % ERROR_INTERVAL_MS))),
+        };
+        let send = async {
+            let value = serde_json::to_vec(&report)?;
+            let record = ProducerRecord::to(&self.catalog.reports.topic)
+                .key(self.report_key.as_bytes())
+                .value(&value);
+            anyhow::Ok(self.producer.send(record).await?.await?)
+        };
+        if report != self.reported
+            && timeout(RETRY_INTERVAL, send)
+                .await
+                .is_ok_and(|it| it.is_ok())
+        {
+            self.reported = report;
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! [`Decoder`]: reads some of a source's columns from its records.
+
+use std::borrow::Cow;
+
+use klamm_converters::{text_of, Converted, Fault};
+use klamm_record::RecordView;
+use klamm_schema::{AvroJson, Framed, RecordPart, Schema};
+use klamm_streams::format::FormatError;
+
+use super::{avro, json, protobuf, Metadata, Schemas, Source};
+use crate::data::Value;
+
+pub struct Decoder {
+    /// With only the columns that are read.
+    pub source: Source,
+    /// The names of the other fields.
+    unread: Vec<String>,
+    schemas: Schemas,
+}
+
+impl Decoder {
+    pub fn new(whole: &Source, columns: Option<&[usize]>, schemas: Schemas) -> Decoder {
+        let source = whole.project(columns);
+        let names = whole.value.fields.iter().map(|it| it.name.clone());
+        let unread = names
+            .filter(|it| source.value.find(it, 0).is_none())
+            .collect();
+        Decoder {
+            source,
+            unread,
+            schemas,
+        }
+    }
+
+    /// Appends the record's row. After an error `cells` is unchanged.
+    pub fn append<'a>(
+        &self,
+        record: &RecordView<'a>,
+        partition: i32,
+        cells: &mut Vec<Value<'a>>,
+    ) -> Result<(), FormatError> {
+        let (start, fields) = (cells.len(), self.source.value.fields.len());
+        let mut append = || {
+            cells.resize_with(start + fields, Value::default);
+            if fields > 0 {
+                self.read_fields(record, &mut cells[start..])?;
+            }
+            for column in &self.source.metadata {
+                cells.push(self.metadata(*column, record, partition)?);
+            }
+            Ok(())
+        };
+        append().inspect_err(|_| cells.truncate(start))
+    }
+
+    pub fn row(
+        &self,
+        record: &RecordView<'_>,
+        partition: i32,
+    ) -> Result<Vec<Value<'static>>, FormatError> {
+        let mut cells = Vec::new();
+        self.append(record, partition, &mut cells)?;
+        Ok(cells.into_iter().map(Value::into_owned).collect())
+    }
+
+    pub fn missing_key() -> FormatError {
+        FormatError::malformed("it has no key, which latest() needs")
+    }
+
+    fn read_fields<'a>(
+        &self,
+        record: &RecordView<'a>,
+        row: &mut [Value<'a>],
+    ) -> Result<(), FormatError> {
+        let Some(bytes) = record.value else {
+            return Ok(());
+        };
+        let (fields, unread) = (&self.source.value, &self.unread[..]);
+        let read = match unframe(RecordPart::Value, record) {
+            Some(framed) => {
+                let schema = self.schemas.get(framed.schema)?;
+                match framed.data() {
+                    Cow::Borrowed(data) => self.read_registered(&schema, data, row),
+                    Cow::Owned(data) => {
+                        copied(row, |row| self.read_registered(&schema, &data, row))
+                    }
+                }
+            }
+            None => match (str::from_utf8(bytes), bytes) {
+                (Ok(text), [b'{', 1..=255, ..]) => json::read(text, fields, Some(unread), row),
+                _ => (text_of(bytes.to_vec().into()).map_err(Fault::from)).and_then(|text| {
+                    copied(row, |row| json::read(&text, fields, Some(unread), row))
+                }),
+            },
+        };
+        read.map_err(FormatError::malformed)
+    }
+
+    fn read_registered<'a>(
+        &self,
+        schema: &Schema,
+        data: &'a [u8],
+        row: &mut [Value<'a>],
+    ) -> Converted<()> {
+        let fields = &self.source.value;
+        match schema {
+            Schema::Avro(schema) => avro::read(schema, data, fields, row),
+            Schema::Protobuf(schema) => protobuf::read(schema, data, fields, row),
+            Schema::Json(_) => {
+                json::read(str::from_utf8(data).map_err(Fault::new)?, fields, None, row)
+            }
+        }
+    }
+
+    fn metadata<'a>(
+        &self,
+        column: Metadata,
+        record: &RecordView<'a>,
+        partition: i32,
+    ) -> Result<Value<'a>, FormatError> {
+        let nullable = |bytes: Option<&'a [u8]>| bytes.map_or(Value::Null, Value::readable);
+        let whole = |part, bytes, has_schema| match unframe(part, record).filter(|_| has_schema) {
+            Some(framed) => {
+                let json = self
+                    .schemas
+                    .get(framed.schema)?
+                    .decode(&framed.data(), AvroJson::Readable);
+                json.map(json::unquoted).map_err(FormatError::malformed)
+            }
+            None => Ok(nullable(bytes)),
+        };
+        Ok(match column {
+            Metadata::Key => whole(RecordPart::Key, record.key, self.source.has_key_schema)?,
+            Metadata::Value => whole(
+                RecordPart::Value,
+                record.value,
+                self.source.has_value_schema,
+            )?,
+            Metadata::Headers => {
+                let pair =
+                    |(name, value)| Value::List(vec![Value::readable(name), nullable(value)]);
+                Value::List(record.headers.raw().map(pair).collect())
+            }
+            Metadata::Partition => Value::Integer(partition.into()),
+            Metadata::Offset => Value::Integer(record.offset.0),
+            // Kafka's way to say that a record has none.
+            Metadata::Timestamp if record.timestamp.0 == -1 => Value::Null,
+            Metadata::Timestamp => {
+                let micros = record.timestamp.0.checked_mul(1000).map(Value::Integer);
+                micros.ok_or_else(|| FormatError::malformed("its timestamp is out of range"))?
+            }
+        })
+    }
+}
+
+/// `None` if this part names no schema.
+#[inline]
+pub fn unframe<'a>(part: RecordPart, record: &RecordView<'a>) -> Option<Framed<'a>> {
+    let bytes = match part {
+        RecordPart::Key => record.key?,
+        RecordPart::Value => record.value?,
+    };
+    let is_json_in_utf16 = bytes.starts_with(b"\0{\0");
+    part.unframe(bytes, record.headers.raw())
+        .filter(|_| !is_json_in_utf16)
+}
+
+/// Fills a row from data that doesn't live as long.
+fn copied<'short>(
+    row: &mut [Value<'_>],
+    read: impl FnOnce(&mut [Value<'short>]) -> Converted<()>,
+) -> Converted<()> {
+    let mut borrowed = vec![Value::Null; row.len()];
+    read(&mut borrowed)?;
+    for (cell, value) in row.iter_mut().zip(borrowed) {
+        *cell = value.into_owned();
+    }
+    Ok(())
+}

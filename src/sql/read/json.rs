@@ -1,0 +1,175 @@
+//! Reads JSON objects as rows.
+
+use datafusion::arrow::compute::kernels::cast_utils::{parse_decimal, Parser};
+use datafusion::arrow::datatypes::{Date32Type, Decimal128Type, Time64MicrosecondType};
+use klamm_converters::{Converted, Fault, Lexer};
+
+use crate::data::{Struct, Type, Value};
+use crate::language::parse_timestamp;
+
+/// A double holds all integers up to here.
+pub const EXACT_INTEGER_MAX: u128 = 1 << 53;
+const ADVICE: &str = "use --sample all, or declare the column as in FROM topic AS t (name TYPE)";
+
+/// `unread` has the other members that are expected. Without it, any are.
+pub fn read<'a>(
+    text: &'a str,
+    fields: &Struct,
+    unread: Option<&[String]>,
+    row: &mut [Value<'a>],
+) -> Converted<()> {
+    let mut reader = Reader {
+        lexer: Lexer::new(text),
+        allows_unknown: unread.is_none(),
+    };
+    match reader.lexer.peek() {
+        b'{' => reader.object(fields, unread.unwrap_or_default(), row)?,
+        // An empty line, or a tombstone as some serialisers write it.
+        _ if reader.lexer.rest().is_empty() || reader.lexer.skip_word("null") => {}
+        _ => return Err(Fault::new("the value isn't a JSON object")),
+    }
+    reader.lexer.end()
+}
+
+/// JSON as a value of [`Type::Text`], in which a string has no quotes.
+pub fn unquoted(json: String) -> Value<'static> {
+    match serde_json::from_str::<Option<String>>(&json) {
+        Ok(text) => text.map_or(Value::Null, Value::text),
+        Err(_) => Value::text(json),
+    }
+}
+
+struct Reader<'a> {
+    lexer: Lexer<'a>,
+    allows_unknown: bool,
+}
+
+impl<'a> Reader<'a> {
+    fn object(&mut self, of: &Struct, unread: &[String], row: &mut [Value<'a>]) -> Converted<()> {
+        let (mut object, mut next) = (self.lexer.open()?, 0);
+        let allows_unknown = self.allows_unknown || !of.is_closed;
+        while let Some(name) = self.lexer.next_member(&mut object)? {
+            if let Some(index) = of.find(&name, next) {
+                let field = &of.fields[index];
+                row[index] = (self.value(&field.kind, field.is_inferred))
+                    .map_err(|it| it.in_field(&name))?;
+                next = index + 1;
+            } else if !allows_unknown
+                && self.lexer.peek() != b'n'
+                && !unread.iter().any(|it| *it == name)
+            {
+                return Err(Fault::new(format!(
+                    "it isn't among the columns: name those that you need, {ADVICE}"
+                ))
+                .in_field(&name));
+            } else {
+                self.skip()?;
+            }
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn skip(&mut self) -> Converted<()> {
+        match self.lexer.peek() {
+            b'"' => self.lexer.string().map(drop),
+            _ => self.lexer.skip_value().map(drop),
+        }
+    }
+
+    fn value(&mut self, kind: &Type, is_inferred: bool) -> Converted<Value<'a>> {
+        let misfit = |found: &str| match is_inferred {
+            true => Fault::new(format!(
+                "the sample suggested {kind}, but this is {found}: {ADVICE}"
+            )),
+            false => Fault::new(format!("expected {kind}, but this is {found}")),
+        };
+        Ok(match (self.lexer.peek(), kind) {
+            (b'n', _) if self.lexer.skip_word("null") => Value::Null,
+            (b'"', Type::Text | Type::Unknown) => Value::Text(self.lexer.string()?),
+            (_, Type::Text) => Value::text(self.lexer.skip_value()?),
+            (b't' | b'f', Type::Boolean) => Value::Boolean(self.lexer.boolean()?),
+            (b'-' | b'0'..=b'9', _) => {
+                let number = self.lexer.number()?;
+                let is_rounded = is_inferred
+                    && match kind {
+                        Type::Double => {
+                            number.is_integer
+                                && !number
+                                    .text
+                                    .parse()
+                                    .is_ok_and(|it: i128| it.unsigned_abs() <= EXACT_INTEGER_MAX)
+                        }
+                        _ => !number.is_integer,
+                    };
+                (parse_number(number.text, kind).filter(|_| !is_rounded))
+                    .ok_or_else(|| misfit("a number that doesn't fit"))?
+            }
+            (b'"', _) if !is_inferred => parse_string(&self.lexer.string()?, kind)
+                .ok_or_else(|| misfit("a string that doesn't fit"))?,
+            (b'{', Type::Struct(of)) => {
+                let mut fields = vec![Value::Null; of.fields.len()];
+                self.object(of, &[], &mut fields)?;
+                Value::List(fields)
+            }
+            (b'{', Type::Map(item)) => {
+                let (mut object, mut pairs) = (self.lexer.open()?, Vec::new());
+                while let Some(name) = self.lexer.next_member(&mut object)? {
+                    let value = self
+                        .value(item, is_inferred)
+                        .map_err(|it| it.in_field(&name))?;
+                    pairs.push(Value::List(vec![Value::Text(name), value]));
+                }
+                Value::List(pairs)
+            }
+            (b'[', Type::List(item)) => {
+                let (mut array, mut items) = (self.lexer.open()?, Vec::new());
+                while self.lexer.next_item(&mut array)? {
+                    items.push(
+                        self.value(item, is_inferred)
+                            .map_err(|it| it.in_item(items.len()))?,
+                    );
+                }
+                Value::List(items)
+            }
+            _ => return Err(misfit(self.lexer.describe_value()?)),
+        })
+    }
+}
+
+/// Reads another format's value by its JSON, where the column has another type than the record's schema.
+pub fn convert(json: &str, kind: &Type) -> Converted<Value<'static>> {
+    let mut reader = Reader {
+        lexer: Lexer::new(json),
+        allows_unknown: true,
+    };
+    reader.value(kind, false).map(Value::into_owned)
+}
+
+#[inline]
+fn parse_number(text: &str, kind: &Type) -> Option<Value<'static>> {
+    Some(match *kind {
+        Type::Bigint => Value::Integer(text.strip_suffix(".0").unwrap_or(text).parse().ok()?),
+        Type::Double => Value::float(text.parse().ok().filter(|it: &f64| it.is_finite())?),
+        Type::Decimal(precision, scale) => {
+            Value::Decimal(parse_decimal::<Decimal128Type>(text, precision, scale).ok()?)
+        }
+        Type::Timestamp => Value::Integer(text.parse::<i64>().ok()?.checked_mul(1000)?),
+        _ => return None,
+    })
+}
+
+fn parse_string(text: &str, kind: &Type) -> Option<Value<'static>> {
+    Some(match kind {
+        Type::Boolean => Value::Boolean(text.to_ascii_lowercase().parse().ok()?),
+        Type::Double => Value::float(text.trim().parse().ok()?),
+        Type::Bytes => Value::bytes(text.as_bytes()),
+        Type::Date => Value::Integer(Date32Type::parse(text)?.into()),
+        Type::Time => Value::Integer(Time64MicrosecondType::parse(text)?),
+        Type::Timestamp => parse_timestamp(text)
+            .ok()
+            .map(Value::Integer)
+            .or_else(|| parse_number(text, kind))?,
+        _ => parse_number(text.trim(), kind)?,
+    })
+}

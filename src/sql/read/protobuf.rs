@@ -1,0 +1,140 @@
+//! Protobuf's types as columns, and its messages as rows.
+
+use klamm_converters::{Converted, Fault};
+use klamm_schema::protobuf::ProtobufSchema;
+use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Value as Proto};
+
+use super::{json, Nesting};
+use crate::data::{Field, Struct, Type, Value};
+
+/// The digits of the largest `uint64`.
+const UINT64_DIGITS: u8 = 20;
+
+pub fn type_of(message: MessageDescriptor) -> Type {
+    translate(Kind::Message(message), &mut Nesting::new())
+}
+
+fn translate(kind: Kind, nesting: &mut Nesting<MessageDescriptor>) -> Type {
+    let message = match kind {
+        Kind::Message(message) => message,
+        Kind::Bool => return Type::Boolean,
+        Kind::Double | Kind::Float => return Type::Double,
+        Kind::Uint64 | Kind::Fixed64 => return Type::Decimal(UINT64_DIGITS, 0),
+        Kind::String | Kind::Enum(_) => return Type::Text,
+        Kind::Bytes => return Type::Bytes,
+        _ => return Type::Bigint,
+    };
+    match (
+        message.full_name().strip_prefix("google.protobuf."),
+        wrapped(&message),
+    ) {
+        (_, Some(field)) => translate(field.kind(), nesting),
+        (Some("Timestamp"), _) => Type::Timestamp,
+        (Some("Duration" | "FieldMask" | "ListValue" | "Struct" | "Value"), _) => Type::Text,
+        _ if message.is_map_entry() => {
+            Type::Map(translate(message.map_entry_value_field().kind(), nesting).into())
+        }
+        _ => {
+            nesting.enter(message.clone(), |nesting| {
+                Type::of_fields(message.fields().map(|field| {
+                    match translate(field.kind(), nesting) {
+                        item if field.is_list() => {
+                            Field::new(field.name(), Type::List(item.into()))
+                        }
+                        kind => Field::new(field.name(), kind),
+                    }
+                }))
+            })
+        }
+    }
+}
+
+/// The only field of a wrapper such as `StringValue`.
+fn wrapped(message: &MessageDescriptor) -> Option<prost_reflect::FieldDescriptor> {
+    let is_wrapper =
+        message.package_name() == "google.protobuf" && message.name().ends_with("Value");
+    message.get_field_by_name("value").filter(|_| is_wrapper)
+}
+
+pub fn read(
+    schema: &ProtobufSchema,
+    data: &[u8],
+    fields: &Struct,
+    row: &mut [Value<'_>],
+) -> Converted<()> {
+    let (descriptor, content) = schema.split(data)?;
+    fill(
+        &DynamicMessage::decode(descriptor, content).map_err(Fault::new)?,
+        fields,
+        row,
+    )
+}
+
+fn fill(message: &DynamicMessage, of: &Struct, row: &mut [Value<'_>]) -> Converted<()> {
+    let descriptor = message.descriptor();
+    for (column, cell) in of.fields.iter().zip(row) {
+        let field = descriptor.get_field_by_name(&column.name);
+        if let Some(field) = field.filter(|it| !it.supports_presence() || message.has_field(it)) {
+            *cell = convert(&message.get_field(&field), &field.kind(), &column.kind)
+                .map_err(|it| it.in_field(&column.name))?;
+        }
+    }
+    Ok(())
+}
+
+fn convert(value: &Proto, declared: &Kind, kind: &Type) -> Converted<Value<'static>> {
+    let as_json = match (value, declared, kind) {
+        (&Proto::I32(number), _, Type::Bigint) => return Ok(Value::Integer(number.into())),
+        (&Proto::I64(number), _, Type::Bigint) => return Ok(Value::Integer(number)),
+        (&Proto::F64(number), _, Type::Double) => return Ok(Value::float(number)),
+        (Proto::String(text), _, Type::Text) => return Ok(Value::text(text.clone())),
+        (Proto::Bytes(bytes), _, Type::Bytes) => return Ok(Value::bytes(bytes)),
+        (Proto::Bytes(bytes), _, Type::Text) => return Ok(Value::readable(bytes).into_owned()),
+        (Proto::List(items), _, Type::List(kind)) => {
+            return items
+                .iter()
+                .map(|it| convert(it, declared, kind))
+                .collect::<Converted<_>>()
+                .map(Value::List);
+        }
+        (Proto::Map(entries), Kind::Message(entry), Type::Map(kind)) => {
+            let (declared, mut pairs) = (entry.map_entry_value_field().kind(), Vec::new());
+            for (key, value) in entries {
+                let key = convert(&key.clone().into(), &Kind::String, &Type::Text)?;
+                pairs.push(Value::List(vec![key, convert(value, &declared, kind)?]));
+            }
+            pairs.sort();
+            return Ok(Value::List(pairs));
+        }
+        (Proto::Message(message), _, Type::Struct(of)) => {
+            let mut fields = vec![Value::Null; of.fields.len()];
+            return fill(message, of, &mut fields).map(|()| Value::List(fields));
+        }
+        (Proto::Message(message), ..) => match wrapped(&message.descriptor()) {
+            Some(field) => return convert(&message.get_field(&field), &field.kind(), kind),
+            None => serde_json::to_string(message).map_err(Fault::new)?,
+        },
+        (&Proto::EnumNumber(number), Kind::Enum(symbols), Type::Text) => {
+            return Ok(Value::text(
+                symbols
+                    .get_value(number)
+                    .map_or(number.to_string(), |it| it.name().into()),
+            ));
+        }
+        (Proto::Bool(it), ..) => it.to_string(),
+        (Proto::I32(it) | Proto::EnumNumber(it), ..) => it.to_string(),
+        (Proto::I64(it), ..) => it.to_string(),
+        (Proto::U32(it), ..) => it.to_string(),
+        (Proto::U64(it), ..) => it.to_string(),
+        // In quotes, since they may be infinite.
+        (Proto::F32(it), ..) => format!("\"{it}\""),
+        (Proto::F64(it), ..) => format!("\"{it}\""),
+        (Proto::String(it), ..) => serde_json::to_string(it).map_err(Fault::new)?,
+        _ => {
+            return Err(Fault::new(format!(
+                "its schema has another type than {kind}"
+            )))
+        }
+    };
+    json::convert(&as_json, kind)
+}

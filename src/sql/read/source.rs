@@ -1,0 +1,90 @@
+//! [`Source`]: how a topic is read as a table.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use klamm_model::TopicId;
+use serde::{Deserialize, Serialize};
+
+use crate::data::{Field, Struct, Type};
+
+/// A continuous query stores it, so that its columns stay the same.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Source {
+    pub topic: String,
+    pub topic_id: TopicId,
+    /// Whether it has only the latest value of each key.
+    pub is_latest: bool,
+    /// Other keys can begin with a zero byte too, as most numbers do.
+    pub has_key_schema: bool,
+    pub has_value_schema: bool,
+    pub value: Struct,
+    /// The columns after the value's fields.
+    pub metadata: Vec<Metadata>,
+}
+
+/// A column that every topic has.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Metadata {
+    Key,
+    Value,
+    Headers,
+    Partition,
+    Offset,
+    Timestamp,
+}
+
+impl Metadata {
+    pub const ALL: [Metadata; 6] = {
+        use Metadata::*;
+        [Key, Value, Headers, Partition, Offset, Timestamp]
+    };
+
+    pub fn named(name: &str) -> Option<Metadata> {
+        Metadata::ALL.into_iter().find(|it| it.field().name == name)
+    }
+
+    pub fn field(self) -> Field {
+        match self {
+            Metadata::Key => Field::new("_key", Type::Text),
+            Metadata::Value => Field::new("_value", Type::Text),
+            Metadata::Headers => Field::new("_headers", Type::Map(Type::Text.into())),
+            Metadata::Partition => Field::new("_partition", Type::Bigint),
+            Metadata::Offset => Field::new("_offset", Type::Bigint),
+            Metadata::Timestamp => Field::new("_timestamp", Type::Timestamp),
+        }
+    }
+}
+
+impl Source {
+    pub fn columns(&self) -> impl Iterator<Item = Field> + '_ {
+        let fields = self
+            .value
+            .fields
+            .iter()
+            .map(|field| match Metadata::named(&field.name) {
+                Some(_) => Field::new(format!("value.{}", field.name), field.kind.clone()),
+                None => field.clone(),
+            });
+        fields.chain(self.metadata.iter().map(|it| it.field()))
+    }
+
+    pub fn schema(&self) -> SchemaRef {
+        Arc::new(Schema::new(Vec::from_iter(
+            self.columns().map(|it| it.to_arrow()),
+        )))
+    }
+
+    /// The same with only these columns, in their original order.
+    pub fn project(&self, columns: Option<&[usize]>) -> Source {
+        let mut is_kept = (0..).map(|index| columns.is_none_or(|it| it.contains(&index)));
+        let mut projected = self.clone();
+        projected
+            .value
+            .fields
+            .retain(|_| is_kept.next() == Some(true));
+        projected.metadata.retain(|_| is_kept.next() == Some(true));
+        projected
+    }
+}

@@ -1,0 +1,112 @@
+//! Topics as DataFusion's tables.
+
+mod bounds;
+mod latest;
+mod reader;
+mod scan;
+mod snapshot;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use anyhow::{bail, Result};
+use klamm_client::{Client, TopicMetadata};
+use klamm_model::ErrorCode;
+
+pub use bounds::Bounds;
+pub use latest::Versions;
+pub use reader::{Reader, Slice};
+pub use scan::{Scans, TopicTable};
+pub use snapshot::snapshot;
+
+use crate::language::{resolve, Select, Sources};
+use crate::read::{Sample, Schemas, Source};
+
+/// With more partitions, each gives a smaller sample.
+const FULLY_SAMPLED_PARTITIONS: i64 = 16;
+
+/// The connections of one user.
+#[derive(Clone)]
+pub struct Cluster {
+    pub client: Client,
+    pub schemas: Schemas,
+}
+
+/// The offsets that each topic had when a statement began.
+pub type Snapshots = BTreeMap<String, Arc<[Slice]>>;
+
+impl Cluster {
+    /// Finds a query's topics, and their columns in this many records at each end of a partition.
+    pub async fn look_up(&self, select: &Select, sample_size: i64) -> Result<(Sources, Snapshots)> {
+        let (mut sources, mut snapshots) = (Sources::new(), Snapshots::new());
+        for (name, table) in &select.uses.tables {
+            let topic = self.find_topic(&table.topic.value).await?;
+            if !snapshots.contains_key(&*topic.name) {
+                snapshots.insert(
+                    topic.name.to_string(),
+                    snapshot(&self.client, &topic).await?.into(),
+                );
+            }
+            let source = self
+                .sample(&topic, &snapshots[&*topic.name], sample_size)
+                .await?;
+            sources.insert(name.clone(), select.uses.apply(table, source));
+        }
+        Ok((sources, snapshots))
+    }
+
+    /// `None` only if the controller doesn't know it either.
+    pub async fn topic(&self, name: &str) -> Result<Option<TopicMetadata>> {
+        let admin = self.client.admin();
+        match admin.describe_topic(name).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(admin
+                .newest_topics()
+                .await?
+                .into_iter()
+                .find(|it| *it.name == *name)),
+            found => Ok(Some(found?)),
+        }
+    }
+
+    async fn find_topic(&self, written: &str) -> Result<TopicMetadata> {
+        let exact = self.topic(written).await;
+        if let Ok(Some(topic)) = exact {
+            return Ok(topic);
+        }
+        let topics = self.client.admin().list_topics().await?;
+        let name = resolve(written, topics.iter().map(|it| &*it.name));
+        match (topics.iter().find(|it| Some(&*it.name) == name), exact) {
+            (Some(topic), _) => Ok(topic.clone()),
+            (None, Err(error)) => Err(error),
+            (None, Ok(_)) => bail!("there is no topic {written}; SHOW TABLES lists them"),
+        }
+    }
+
+    async fn sample(&self, topic: &TopicMetadata, slices: &[Slice], size: i64) -> Result<Source> {
+        let size = (size / (1 + slices.len() as i64 / FULLY_SAMPLED_PARTITIONS)).max(1);
+        let (mut reader, mut sample) = (Reader::new(&self.client, &topic.name), Sample::default());
+        for slice in slices {
+            let mut rest = slice.clone();
+            // The first records, however many offsets they span, and then the last offsets.
+            for _ in 0..2 {
+                let mut left = size;
+                reader.start(rest.clone()).await?;
+                while let Some(chunk) = reader.next().await? {
+                    for record in chunk.records().take(left as usize) {
+                        sample.add(&record);
+                        (left, rest.offsets.start) = (left - 1, record.offset.0 + 1);
+                    }
+                    if left == 0 {
+                        break;
+                    }
+                }
+                rest.offsets.start = rest.offsets.start.max(rest.offsets.end - size);
+            }
+        }
+        let source = sample.into_source(&topic.name, &self.schemas).await?;
+        Ok(Source {
+            topic_id: topic.id,
+            ..source
+        })
+    }
+}

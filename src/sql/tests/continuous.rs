@@ -1,0 +1,202 @@
+//! What random queries don't reach: refusals, failures, late records and extreme values.
+
+use super::assert_fails;
+use super::rig::Rig;
+use crate::continuous::Plan;
+use crate::language::{Kind, Select};
+
+#[tokio::test]
+async fn what_cannot_run_continuously_is_refused_with_the_reason() {
+    let rig = Rig::of(&[r#"a {"n": 1}"#]);
+    for (rest, reason) in [
+        ("TABLE out AS SELECT n FROM t ORDER BY n", "ORDER BY"),
+        ("TABLE out AS SELECT n FROM t LIMIT 1", "LIMIT"),
+        ("TABLE out AS SELECT sum(n) OVER () AS s FROM t", "OVER"),
+        (
+            "TABLE out AS SELECT n FROM t WHERE _timestamp > now()",
+            "now()",
+        ),
+        ("TABLE out AS SELECT random() AS r FROM t", "random()"),
+        ("TABLE out AS SELECT median(n) AS m FROM t", "median"),
+        ("TABLE out AS SELECT n FROM t GROUP BY ROLLUP (n)", "ROLLUP"),
+        (
+            "TABLE out AS SELECT n FROM t WHERE n IN (SELECT n FROM t)",
+            "subquery",
+        ),
+        (
+            "TABLE out AS SELECT a.n FROM t a JOIN t b ON a.n < b.n",
+            "equality",
+        ),
+        (
+            "TABLE out AS SELECT n FROM t EXCEPT SELECT n FROM t",
+            "EXCEPT",
+        ),
+        ("TABLE out AS SELECT 1 AS one", "must read a topic"),
+        ("TABLE out AS SELECT count(*) FROM t", "use AS"),
+        ("TABLE out AS SELECT _offset FROM t", "another name"),
+        (
+            "TABLE out AS SELECT tumble(n, INTERVAL '1 month') AS m FROM t",
+            "date_trunc",
+        ),
+        (
+            "TABLE out WITH (grace = '1s') AS SELECT count(*) AS n FROM t",
+            "a grace needs",
+        ),
+        ("STREAM out AS SELECT count(*) AS n FROM t", "CREATE TABLE"),
+        ("STREAM out AS SELECT n FROM latest(t)", "latest value"),
+        (
+            "STREAM out AS SELECT a.n FROM t a LEFT JOIN t b USING (n)",
+            "outer join",
+        ),
+    ] {
+        assert_fails(rig.continuously(&format!("CREATE {rest}")).await, reason);
+    }
+}
+
+#[tokio::test]
+async fn a_row_that_fails_stops_the_query_or_becomes_a_dead_letter() {
+    let rig = Rig::of(&[
+        r#"a {"n": 2}"#,
+        r#"a {"n": -2}"#,
+        "a {",
+        r#"a {"n": 0}"#,
+        r#"a {"n": 1}"#,
+    ]);
+    let select = "SELECT 8 / sum(4 / n) AS n FROM t";
+    assert_fails(
+        rig.continuously(&format!("CREATE TABLE out AS {select}"))
+            .await,
+        "by zero",
+    );
+    let written = rig
+        .continuously(&format!(
+            "CREATE TABLE out WITH (dead_letters = 'dead') AS {select}"
+        ))
+        .await
+        .unwrap();
+    assert_eq!(written.rows, [r#"{"n":2}"#]);
+    assert!(written.dead_letters[0].starts_with("can't compute the row []"));
+    assert_eq!(written.dead_letters[1..], ["{", r#"{"n": 0}"#]);
+}
+
+#[tokio::test]
+async fn late_records_are_counted_and_one_from_the_future_makes_none_late() {
+    let lines = [1000, 1999, 4_000_000_000_000_i64, 2999, 1500, 3000, 1600]
+        .map(|it| format!(r#"a {{"ms": {it}}}"#));
+    let rig = Rig::of(&lines.each_ref().map(String::as_str));
+    let written = rig.continuously("CREATE STREAM out WITH (grace = '1s') AS SELECT count(*) AS n FROM t GROUP BY tumble(ms, '1s')");
+    let written = written.await.unwrap();
+    assert_eq!(written.rows, [r#"{"n":1}"#, r#"{"n":1}"#, r#"{"n":3}"#]);
+    assert_eq!(written.late, 1);
+}
+
+#[tokio::test]
+async fn a_join_counts_a_row_whose_partner_may_have_expired() {
+    let rig = Rig::of(&[
+        r#"a {"ms": 1000}"#,
+        r#"b {"ms": 9000}"#,
+        r#"a {"ms": 1500}"#,
+    ]);
+    let join = "SELECT r.ms FROM t l JOIN t r ON l._key = r._key AND r.ms BETWEEN l.ms + 1 AND l.ms + 1000";
+    for (grace, expected) in [("1s", (0, 2)), ("8s", (1, 0))] {
+        let written = rig
+            .continuously(&format!(
+                "CREATE STREAM out WITH (grace = '{grace}') AS {join}"
+            ))
+            .await
+            .unwrap();
+        assert_eq!((written.rows.len(), written.late), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_removed_float_leaves_no_trace() {
+    let rig = Rig::of(&[
+        r#"a {"x": 0.1}"#,
+        r#"b {"x": 1e308}"#,
+        r#"c {"x": 1e308}"#,
+        r#"d {"x": "NaN"}"#,
+        r#"e {"x": 1e30}"#,
+        "b",
+        "c",
+        "d",
+        "e",
+    ]);
+    let written = rig.continuously(
+        "CREATE TABLE out AS SELECT sum(x) AS s, max(x) AS m FROM latest(t) t (x DOUBLE)",
+    );
+    assert_eq!(written.await.unwrap().rows, [r#"{"s":0.1,"m":0.1}"#]);
+}
+
+#[tokio::test]
+async fn all_types_reach_the_result() {
+    let rig = Rig::of(&[
+        r#"a {"o": {"l": [{"b": true}, null]}, "n": -129, "s": "9999-12-31T23:59:59.123456Z"}"#,
+        r#"b {"n": 128}"#,
+    ]);
+    let select = "SELECT o, _headers AS h, map(['k'], [n]) AS m, CAST(n AS DECIMAL(9, 0)) AS d, CAST(n AS SMALLINT) AS i, NULL AS nothing, \
+                  s::TIMESTAMP AS ts, s::TIMESTAMP::DATE AS day, s::TIMESTAMP::TIME AS time, s::BYTEA AS raw, substr(s, 2) AS part FROM t";
+    let written = rig
+        .continuously(&format!("CREATE STREAM out AS {select}"))
+        .await
+        .unwrap();
+    assert_eq!(written.rows, rig.once(select).await.unwrap());
+}
+
+#[tokio::test]
+async fn results_have_the_keys_of_the_manual() {
+    let rig = Rig::of(&[r#"a {"n": 1, "s": "x"}"#]);
+    for (rest, key) in [
+        ("STREAM out AS SELECT n FROM t", "a"),
+        ("STREAM out AS SELECT n AS _key, s FROM t", "1"),
+        (
+            "TABLE out AS SELECT count(*) AS c FROM t GROUP BY s, n",
+            r#"["x",1]"#,
+        ),
+    ] {
+        assert_eq!(
+            rig.continuously(&format!("CREATE {rest}"))
+                .await
+                .unwrap()
+                .keys,
+            [Some(key.into())]
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_late_row_still_meets_the_partners_that_are_left() {
+    let rig = Rig::of(&[
+        r#"a {"order": 1000}"#,
+        r#"b {"order": 9000}"#,
+        r#"a {"paid": 2000}"#,
+    ]);
+    let unpaid = "CREATE STREAM out WITH (grace = '1s') AS SELECT o._key AS id FROM (SELECT * FROM t WHERE paid IS NULL) o \
+                  LEFT JOIN (SELECT * FROM t WHERE paid > 0) p ON o._key = p._key AND p.paid BETWEEN o.order AND o.order + 60000 \
+                  WHERE p.paid IS NULL";
+    let written = rig.continuously(unpaid).await.unwrap();
+    assert_eq!(
+        (written.rows, written.late),
+        (vec![r#"{"id":"b"}"#.into()], 1)
+    );
+}
+
+#[tokio::test]
+async fn fields_that_the_sample_lacked_are_read_correctly_or_not_at_all() {
+    let select = Select::parse("SELECT took, 1 / userid AS n FROM t AS t (userid BIGINT)").unwrap();
+    let sources = Rig::of(&[r#"a {"took": null}"#])
+        .sources(&select)
+        .await
+        .unwrap();
+    let plan = Plan::new(Kind::Stream, &select, &sources, &Default::default())
+        .await
+        .unwrap();
+    assert_fails(
+        Rig::of(&[r#"a {"took": 9}"#]).drive(&plan, &sources, None),
+        "offset 0 of t-0: field took",
+    );
+    assert_fails(
+        Rig::of(&[r#"a {"userId": 0}"#]).drive(&plan, &sources, None),
+        "by zero",
+    );
+}

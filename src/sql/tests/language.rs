@@ -1,0 +1,127 @@
+//! Names, numbers and arguments.
+
+use clap::Parser;
+
+use super::assert_fails;
+use super::rig::Rig;
+use crate::language::{is_complete, parse, Statement};
+use crate::Args;
+
+#[tokio::test]
+async fn names_ignore_case_unless_that_is_ambiguous() {
+    let rig = Rig::of(&[r#"k {"userId": 1, "Home": {"City": "Ulm"}, "a": 2, "A": 3, "_key": 4}"#]);
+    let query = r#"WITH Q AS (SELECT USERID, home.city AS Town, a, A, _KEY, "value._key" FROM T) SELECT * FROM q WHERE town <> ''"#;
+    assert_eq!(
+        rig.once(query).await.unwrap(),
+        [r#"{"userId":1,"Town":"Ulm","a":2,"A":3,"_key":"k","value._key":4}"#]
+    );
+}
+
+#[tokio::test]
+async fn integers_never_wrap_around() {
+    let rig = Rig::of(&[
+        r#"a {"n": 9223372036854775807}"#,
+        r#"a {"n": 1}"#,
+        r#"a {"n": -5}"#,
+    ]);
+    for select in [
+        "SELECT n + 1 AS m FROM t",
+        "SELECT n * n AS m FROM t",
+        "SELECT -9 - n AS m FROM t",
+        "SELECT sum(n) AS m FROM t WHERE n > 0",
+    ] {
+        assert_fails(rig.once(select).await, "922337203685477580");
+        assert_fails(
+            rig.continuously(&format!("CREATE TABLE out AS {select}"))
+                .await,
+            "922337203685477580",
+        );
+    }
+    assert_fails(
+        rig.once("SELECT sum(n) OVER (ORDER BY n DESC) FROM t")
+            .await,
+        "922337203685477580",
+    );
+    assert_eq!(
+        rig.once("SELECT sum(n) AS m FROM t").await.unwrap(),
+        [r#"{"m":9223372036854775803}"#]
+    );
+}
+
+#[tokio::test]
+async fn a_sample_chooses_types_that_lose_nothing() {
+    let rig = Rig::of(&[
+        r#"a {"a": 1, "b": 9007199254740993, "c": 18446744073709551615, "d": [1]}"#,
+        r#"a {"a": 0.5, "b": 0.5, "d": 7}"#,
+    ]);
+    assert_eq!(
+        rig.once("SELECT * FROM t").await.unwrap(),
+        [
+            r#"{"a":0.5,"b":"0.5","c":null,"d":"7"}"#,
+            r#"{"a":1.0,"b":"9007199254740993","c":18446744073709551615,"d":"[1]"}"#
+        ]
+    );
+}
+
+#[test]
+fn a_script_is_split_at_semicolons_outside_of_text() {
+    assert_eq!(
+        parse("show tables;;\r\nSELECT ';' -- ;\n; drop query if exists a-b.c delete topic")
+            .unwrap()
+            .len(),
+        3
+    );
+    assert!(is_complete("SELECT 1; -- done") && !is_complete("SELECT ';"));
+    assert_fails(parse("SELECT * FROM page-views"), "double quotes");
+    assert_fails(parse("INSERT INTO t VALUES (1)"), "the statements are");
+}
+
+#[test]
+fn options_for_connecting_stand_before_or_after_serve() {
+    for line in [
+        "sql --bootstrap here serve --cache 1MiB",
+        "sql serve --bootstrap here --tls",
+    ] {
+        let args = Args::parse_from(line.split(' '));
+        assert!(args.command.is_some());
+        assert_eq!(args.bootstrap.addresses().unwrap(), "here");
+    }
+}
+
+#[tokio::test]
+async fn what_datafusion_gets_wrong_is_refused() {
+    let rig = Rig::of(
+        &[r#"a {"n": -9223372036854775808, "d": 99999999999999999999999999999999999990}"#; 4],
+    );
+    for (select, reason) in [
+        ("SELECT n FROM t a FULL JOIN t b USING (n)", "needs ON"),
+        ("SELECT * FROM t b LEFT JOIN t a USING (n)", "needs ON"),
+        ("SELECT n FROM t EXCEPT ALL SELECT n FROM t", "EXCEPT ALL"),
+        ("SELECT n FROM t PREWHERE n > 1", "PREWHERE"),
+        ("SELECT -n FROM t", "verflow"),
+        ("SELECT sum(d) FROM t", "Decimal128"),
+    ] {
+        assert_fails(rig.once(select).await, reason);
+    }
+}
+
+#[tokio::test]
+async fn a_name_after_with_hides_a_topic_only_after_its_definition() {
+    let rig = Rig::of(&[r#"a {"n": 1}"#, r#"a {"n": 2}"#]);
+    assert_eq!(
+        rig.once("WITH t AS (SELECT n FROM t WHERE n > 1) SELECT n FROM T")
+            .await
+            .unwrap(),
+        [r#"{"n":2}"#]
+    );
+}
+
+#[test]
+fn a_query_is_stored_as_it_was_written() {
+    let select = "SELECT 'ä''''b' -- note\r\nFROM t WHERE 1 - - -n > 0";
+    let statements = parse(&format!(
+        "SELECT 'ü';\n/* ö */ CREATE STREAM s AS {select} ;"
+    ))
+    .unwrap();
+    assert!(matches!(&statements[1], Statement::Create(it) if it.select.text == select));
+}
