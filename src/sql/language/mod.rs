@@ -1,7 +1,8 @@
 //! Klamm's dialect: its own statements, and what it adds to DataFusion's queries.
 
 mod exact;
-mod names;
+mod select;
+mod spelling;
 mod statement;
 mod windows;
 
@@ -18,7 +19,8 @@ use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
 use datafusion::sql::sqlparser::ast;
 
 pub use exact::checked_operator;
-pub use names::{resolve, Select, Sources};
+pub use select::{Select, Sources};
+pub use spelling::resolve;
 pub use statement::{is_complete, parse, parse_duration, Create, Kind, Options, Statement};
 pub use windows::{interval_micros, parse_timestamp, time_of, window_of};
 

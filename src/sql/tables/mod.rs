@@ -5,6 +5,7 @@ mod latest;
 mod reader;
 mod scan;
 mod snapshot;
+mod table;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,8 +17,8 @@ use klamm_model::ErrorCode;
 pub use bounds::Bounds;
 pub use latest::Versions;
 pub use reader::{Reader, Slice};
-pub use scan::{Scans, TopicTable};
 pub use snapshot::snapshot;
+pub use table::{Scans, TopicTable};
 
 use crate::language::{resolve, Select, Sources};
 use crate::read::{Sample, Schemas, Source};

@@ -1,201 +1,39 @@
-//! [`TopicTable`], and the scans of it.
+//! [`Scan`]: reads slices of a topic as batches of rows.
 
 use std::fmt::{self, Debug};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::Arc;
 
 use anyhow::{bail, Result};
-use async_trait::async_trait;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
-use datafusion::catalog::{Session, TableProvider};
 use datafusion::error::{DataFusionError, Result as PlanResult};
 use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_plan::stream::RecordBatchReceiverStream;
-use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
-use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::streaming::PartitionStream;
 use indexmap::IndexMap;
-use indicatif::ProgressBar;
-use klamm_model::Timestamp;
 use klamm_record::RecordView;
 use klamm_streams::format::FormatError;
 use tokio::sync::mpsc::Sender;
 
-use super::snapshot::offsets_at;
-use super::{Bounds, Cluster, Reader, Slice, Snapshots, Versions};
+use super::{Bounds, Reader, Scans, Slice, Versions};
 use crate::data::{batch_of, Row, Value};
-use crate::read::{Decoder, Source};
+use crate::read::Decoder;
 
-/// A scan of fewer offsets has a single reader, so its rows come in order.
-const OFFSETS_PER_READER_MIN: i64 = 100_000;
 /// What a key of `latest` takes besides its bytes and its row.
 const KEY_OVERHEAD_BYTES: usize = 160;
 const BATCH_BYTES: usize = 1 << 20;
 
-/// What the scans of one statement share.
-pub struct Scans {
-    pub cluster: Cluster,
-    pub snapshots: Snapshots,
-    /// Counts offsets.
-    pub progress: ProgressBar,
-    /// `None` if a malformed record ends the query.
-    pub skipped: Option<AtomicU64>,
-    /// What they will read, for `EXPLAIN`.
-    pub planned: Mutex<Vec<String>>,
-}
-
-pub struct TopicTable {
-    pub source: Source,
-    /// `None` in a continuous query, which only plans with it.
-    pub scans: Option<Arc<Scans>>,
-}
-
-#[async_trait]
-impl TableProvider for TopicTable {
-    fn schema(&self) -> SchemaRef {
-        self.source.schema()
-    }
-
-    fn table_type(&self) -> TableType {
-        TableType::Base
-    }
-
-    fn supports_filters_pushdown(
-        &self,
-        filters: &[&Expr],
-    ) -> PlanResult<Vec<TableProviderFilterPushDown>> {
-        // A record that a condition excludes still replaces its key's earlier value.
-        let support = match self.source.is_latest {
-            true => TableProviderFilterPushDown::Unsupported,
-            false => TableProviderFilterPushDown::Inexact,
-        };
-        Ok(vec![support; filters.len()])
-    }
-
-    async fn scan(
-        &self,
-        session: &dyn Session,
-        columns: Option<&[usize]>,
-        filters: &[Expr],
-        limit: Option<usize>,
-    ) -> PlanResult<Arc<dyn ExecutionPlan>> {
-        let scans = self
-            .scans
-            .clone()
-            .expect("a continuous query isn't executed by DataFusion");
-        let bounds = Bounds::of(filters);
-        let slices = scans
-            .seek(&self.source.topic, &bounds)
-            .await
-            .map_err(to_datafusion)?;
-        let decoder = Arc::new(Decoder::new(
-            &self.source,
-            columns,
-            scans.cluster.schemas.clone(),
-        ));
-        let schema = decoder.source.schema();
-        let readers = match self.source.is_latest || limit.is_some() {
-            true => 1,
-            false => session.config().target_partitions(),
-        };
-        let parts = share_out(slices, readers as i64).into_iter().map(|slices| {
-            let (scans, decoder, schema, bounds) = (
-                scans.clone(),
-                decoder.clone(),
-                schema.clone(),
-                bounds.clone(),
-            );
-            Arc::new(Scan {
-                scans,
-                decoder,
-                schema,
-                bounds,
-                slices,
-            }) as _
-        });
-        // The decoder keeps the table's order of columns.
-        let rank = |columns: &[usize], column| columns.iter().filter(|it| **it < column).count();
-        let order = columns.map(|all| Vec::from_iter(all.iter().map(|it| rank(all, *it))));
-        Ok(Arc::new(StreamingTableExec::try_new(
-            schema.clone(),
-            parts.collect(),
-            order.as_deref(),
-            [],
-            false,
-            limit,
-        )?))
-    }
-}
-
-impl Scans {
-    async fn seek(&self, topic: &str, bounds: &Bounds) -> Result<Vec<Slice>> {
-        let mut slices = self.snapshots[topic].to_vec();
-        slices.retain(|it| bounds.partitions.contains(&it.partition.into()));
-        let partitions = Vec::from_iter(slices.iter().map(|it| it.partition));
-        let firsts = match bounds.times.start().saturating_add(999) / 1000 {
-            ..=0 => vec![0; slices.len()],
-            millis => {
-                offsets_at(
-                    &self.cluster.client.admin(),
-                    topic,
-                    &partitions,
-                    Timestamp(millis),
-                )
-                .await?
-            }
-        };
-        for (Slice { offsets, .. }, first) in slices.iter_mut().zip(firsts) {
-            let first = if first < 0 { offsets.end } else { first };
-            *offsets = offsets.start.max(first).max(*bounds.offsets.start())
-                ..offsets.end.min(bounds.offsets.end().saturating_add(1));
-        }
-        slices.retain(|it| !it.offsets.is_empty());
-        let mut planned = self.planned.lock().unwrap_or_else(PoisonError::into_inner);
-        for slice @ Slice { partition, offsets } in &slices {
-            planned.push(format!(
-                "{topic}-{partition}: offsets {} to {}",
-                offsets.start,
-                offsets.end - 1
-            ));
-            self.progress.inc_length(slice.len() as u64);
-        }
-        Ok(slices)
-    }
-}
-
-/// Gives each reader about the same number of offsets.
-fn share_out(slices: Vec<Slice>, readers: i64) -> Vec<Vec<Slice>> {
-    let share =
-        (slices.iter().map(Slice::len).sum::<i64>() / readers + 1).max(OFFSETS_PER_READER_MIN);
-    let (mut shares, mut current, mut room) = (Vec::new(), Vec::new(), share);
-    for mut rest in slices {
-        while rest.len() > room {
-            let start = rest.offsets.start;
-            rest.offsets.start += room;
-            current.push(Slice {
-                offsets: start..rest.offsets.start,
-                ..rest
-            });
-            shares.push(std::mem::take(&mut current));
-            room = share;
-        }
-        room -= rest.len();
-        current.push(rest);
-    }
-    shares.push(current);
-    shares
-}
-
 /// One reader's share.
 #[derive(Clone)]
-struct Scan {
-    scans: Arc<Scans>,
-    decoder: Arc<Decoder>,
-    schema: SchemaRef,
-    bounds: Bounds,
-    slices: Vec<Slice>,
+pub struct Scan {
+    pub scans: Arc<Scans>,
+    pub decoder: Arc<Decoder>,
+    pub schema: SchemaRef,
+    pub bounds: Bounds,
+    pub slices: Vec<Slice>,
+    pub batch_rows: usize,
 }
 
 type Batches = Sender<PlanResult<RecordBatch>>;
@@ -324,8 +162,15 @@ impl Scan {
     }
 
     async fn send(&self, cells: &[Value<'_>], rows: usize, out: &Batches) -> Result<()> {
-        if rows > 0 {
-            out.send(batch_of(&self.schema, cells, rows)).await?;
+        let width = self.schema.fields().len();
+        for start in (0..rows).step_by(self.batch_rows) {
+            let end = rows.min(start + self.batch_rows);
+            out.send(batch_of(
+                &self.schema,
+                &cells[start * width..end * width],
+                end - start,
+            ))
+            .await?;
         }
         Ok(())
     }
@@ -356,16 +201,10 @@ impl Scan {
     }
 }
 
-fn to_datafusion(error: anyhow::Error) -> DataFusionError {
+pub fn to_datafusion(error: anyhow::Error) -> DataFusionError {
     error
         .downcast()
         .unwrap_or_else(|error| DataFusionError::External(error.into()))
-}
-
-impl Debug for TopicTable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.source.fmt(f)
-    }
 }
 
 impl Debug for Scan {

@@ -14,6 +14,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::exact::check_set_operations;
+use super::resolve;
 use super::statement::tokenize;
 use crate::data::{Field, Struct, Type};
 use crate::read::{Metadata, Source};
@@ -23,7 +24,7 @@ pub type Sources = BTreeMap<String, Source>;
 
 pub struct Select {
     pub text: String,
-    statement: Box<ast::Statement>,
+    pub(super) statement: Box<ast::Statement>,
     pub uses: Uses,
 }
 
@@ -74,28 +75,6 @@ impl Select {
     pub fn is_explain(&self) -> bool {
         matches!(*self.statement, ast::Statement::Explain { .. })
     }
-
-    /// The statement in which each name without quotes is spelled like its column, or else like its first use.
-    pub(super) fn spelled_as_in(&self, sources: &Sources) -> ast::Statement {
-        let mut spelling = Spelling(sources.keys().cloned().collect());
-        sources
-            .values()
-            .flat_map(Source::columns)
-            .for_each(|mut it| spelling.add(&mut it));
-        let mut statement = (*self.statement).clone();
-        _ = statement.visit(&mut spelling);
-        statement
-    }
-}
-
-/// The name that is meant: the same, or else the only one that differs in case.
-pub fn resolve<'a>(written: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let lower = written.to_lowercase();
-    let similar = BTreeSet::from_iter(names.filter(|it| it.to_lowercase() == lower));
-    similar
-        .get(written)
-        .or(similar.first().filter(|_| similar.len() == 1))
-        .copied()
 }
 
 impl Uses {
@@ -297,35 +276,6 @@ impl VisitorMut for Uses {
             }
             _ => {}
         }
-        ControlFlow::Continue(())
-    }
-}
-
-/// The names that are known so far.
-struct Spelling(BTreeSet<String>);
-
-impl Spelling {
-    fn add(&mut self, field: &mut Field) {
-        self.0.insert(field.name.clone());
-        let inner = field
-            .kind
-            .inner_struct()
-            .into_iter()
-            .flat_map(|it| &mut it.fields);
-        inner.for_each(|it| self.add(it));
-    }
-}
-
-impl VisitorMut for Spelling {
-    type Break = ();
-
-    fn pre_visit_ident(&mut self, name: &mut Ident) -> ControlFlow<()> {
-        if name.quote_style.is_none() && !self.0.contains(&name.value) {
-            if let Some(known) = resolve(&name.value, self.0.iter().map(String::as_str)) {
-                name.value = known.into();
-            }
-        }
-        self.0.insert(name.value.clone());
         ControlFlow::Continue(())
     }
 }

@@ -1,0 +1,185 @@
+//! [`TopicTable`]: decides which offsets a query reads, and shares them out.
+
+use std::fmt::{self, Debug};
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use anyhow::Result;
+use async_trait::async_trait;
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::error::Result as PlanResult;
+use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
+use datafusion::physical_plan::streaming::StreamingTableExec;
+use datafusion::physical_plan::ExecutionPlan;
+use indicatif::ProgressBar;
+use klamm_model::Timestamp;
+
+use super::scan::{to_datafusion, Scan};
+use super::snapshot::offsets_at;
+use super::{Bounds, Cluster, Slice, Snapshots};
+use crate::read::{Decoder, Source};
+
+/// A scan of fewer offsets has a single reader, so its rows come in order.
+const OFFSETS_PER_READER_MIN: i64 = 100_000;
+
+/// What the scans of one statement share.
+pub struct Scans {
+    pub cluster: Cluster,
+    pub snapshots: Snapshots,
+    /// Counts offsets.
+    pub progress: ProgressBar,
+    /// `None` if a malformed record ends the query.
+    pub skipped: Option<AtomicU64>,
+    /// What they will read, for `EXPLAIN`.
+    pub planned: Mutex<Vec<String>>,
+}
+
+pub struct TopicTable {
+    pub source: Source,
+    /// `None` in a continuous query, which only plans with it.
+    pub scans: Option<Arc<Scans>>,
+}
+
+#[async_trait]
+impl TableProvider for TopicTable {
+    fn schema(&self) -> SchemaRef {
+        self.source.schema()
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Base
+    }
+
+    fn supports_filters_pushdown(
+        &self,
+        filters: &[&Expr],
+    ) -> PlanResult<Vec<TableProviderFilterPushDown>> {
+        // A record that a condition excludes still replaces its key's earlier value.
+        let support = match self.source.is_latest {
+            true => TableProviderFilterPushDown::Unsupported,
+            false => TableProviderFilterPushDown::Inexact,
+        };
+        Ok(vec![support; filters.len()])
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        columns: Option<&[usize]>,
+        filters: &[Expr],
+        limit: Option<usize>,
+    ) -> PlanResult<Arc<dyn ExecutionPlan>> {
+        let scans = self
+            .scans
+            .clone()
+            .expect("a continuous query isn't executed by DataFusion");
+        let bounds = Bounds::of(filters);
+        let slices = scans
+            .seek(&self.source.topic, &bounds)
+            .await
+            .map_err(to_datafusion)?;
+        let decoder = Arc::new(Decoder::new(
+            &self.source,
+            columns,
+            scans.cluster.schemas.clone(),
+        ));
+        let schema = decoder.source.schema();
+        let readers = match self.source.is_latest || limit.is_some() {
+            true => 1,
+            false => session.config().target_partitions(),
+        };
+        let parts = share_out(slices, readers as i64).into_iter().map(|slices| {
+            let (scans, decoder, schema, bounds) = (
+                scans.clone(),
+                decoder.clone(),
+                schema.clone(),
+                bounds.clone(),
+            );
+            Arc::new(Scan {
+                scans,
+                decoder,
+                schema,
+                bounds,
+                slices,
+                batch_rows: session.config().batch_size(),
+            }) as _
+        });
+        // The decoder keeps the table's order of columns.
+        let rank = |columns: &[usize], column| columns.iter().filter(|it| **it < column).count();
+        let order = columns.map(|all| Vec::from_iter(all.iter().map(|it| rank(all, *it))));
+        Ok(Arc::new(StreamingTableExec::try_new(
+            schema.clone(),
+            parts.collect(),
+            order.as_deref(),
+            [],
+            false,
+            limit,
+        )?))
+    }
+}
+
+impl Scans {
+    async fn seek(&self, topic: &str, bounds: &Bounds) -> Result<Vec<Slice>> {
+        let mut slices = self.snapshots[topic].to_vec();
+        slices.retain(|it| bounds.partitions.contains(&it.partition.into()));
+        let partitions = Vec::from_iter(slices.iter().map(|it| it.partition));
+        let firsts = match bounds.times.start().saturating_add(999) / 1000 {
+            ..=0 => vec![0; slices.len()],
+            millis => {
+                offsets_at(
+                    &self.cluster.client.admin(),
+                    topic,
+                    &partitions,
+                    Timestamp(millis),
+                )
+                .await?
+            }
+        };
+        for (Slice { offsets, .. }, first) in slices.iter_mut().zip(firsts) {
+            let first = if first < 0 { offsets.end } else { first };
+            *offsets = offsets.start.max(first).max(*bounds.offsets.start())
+                ..offsets.end.min(bounds.offsets.end().saturating_add(1));
+        }
+        slices.retain(|it| !it.offsets.is_empty());
+        let mut planned = self.planned.lock().unwrap_or_else(PoisonError::into_inner);
+        for slice @ Slice { partition, offsets } in &slices {
+            planned.push(format!(
+                "{topic}-{partition}: offsets {} to {}",
+                offsets.start,
+                offsets.end - 1
+            ));
+            self.progress.inc_length(slice.len() as u64);
+        }
+        Ok(slices)
+    }
+}
+
+/// Gives each reader about the same number of offsets.
+fn share_out(slices: Vec<Slice>, readers: i64) -> Vec<Vec<Slice>> {
+    let share =
+        (slices.iter().map(Slice::len).sum::<i64>() / readers + 1).max(OFFSETS_PER_READER_MIN);
+    let (mut shares, mut current, mut room) = (Vec::new(), Vec::new(), share);
+    for mut rest in slices {
+        while rest.len() > room {
+            let start = rest.offsets.start;
+            rest.offsets.start += room;
+            current.push(Slice {
+                offsets: start..rest.offsets.start,
+                ..rest
+            });
+            shares.push(std::mem::take(&mut current));
+            room = share;
+        }
+        room -= rest.len();
+        current.push(rest);
+    }
+    shares.push(current);
+    shares
+}
+
+impl Debug for TopicTable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.source.fmt(f)
+    }
+}
