@@ -48,6 +48,10 @@ compare-connect:
 compare-streams:
     benches/write-section.sh docs/PERFORMANCE.md streams benches/compare-streams.sh
 
+# klamm sql beside DuckDB, and continuous queries, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
+compare-sql:
+    benches/write-section.sh docs/PERFORMANCE.md sql benches/compare-sql.sh
+
 # klamm mirror beside MirrorMaker 2, as a table
 compare-mirror:
     benches/write-section.sh docs/PERFORMANCE.md mirror benches/compare-mirror.sh
@@ -101,7 +105,12 @@ chaos MINUTES='60' SEED='1':
 chaos-streams MINUTES='60' SEED='1':
     KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test streams chaos:: -- --nocapture
 
-# A .tar.gz and a .deb with the binary, its config, a systemd unit and shell completions, in target/package
+# Continuous queries on three nodes while workers and nodes fail, for MINUTES; a seed repeats the faults
+chaos-sql MINUTES='60' SEED='1':
+    cargo build --package klamm-sql
+    KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test sql chaos:: -- --ignored --nocapture
+
+# A .tar.gz and a .deb with the binaries, the config, systemd units and shell completions, in target/package
 package:
     packaging/build.sh
 
@@ -136,6 +145,10 @@ example-postgres *ARGS:
 # A fraud detector in Rust flags cards with bursts of payments
 example-fraud:
     examples/fraud/run
+
+# SQL counts the errors in servers' logs, also continuously while its worker is killed
+example-errors:
+    examples/errors/run
 
 # Two services exchange orders and payments exactly once while they are killed
 example-shop:

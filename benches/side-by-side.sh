@@ -155,7 +155,7 @@ table() {
             title["klamm"] = "Klamm"; title["kafka"] = "Kafka"
             title["klamm-os"] = "Klamm, log.flush=os"; title["kafka-flush"] = "Kafka, flush.messages=1"
             title["klamm-earlier"] = "Klamm, earlier build"; title["mirror-maker"] = "MirrorMaker 2"; title["java-connect"] = "Kafka Connect"
-            title["java-streams"] = "Kafka Streams"
+            title["java-streams"] = "Kafka Streams"; title["duckdb"] = "DuckDB"
         }
         !($1 in seen) { seen[$1]; labels[++count] = $1 }
         $3 != "" { values[$1, $2] = values[$1, $2] " " $3 }

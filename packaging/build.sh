@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Packs the binary, its config, a systemd unit, shell completions and the documentation:
+# Packs the binaries, the config, systemd units, shell completions and the documentation:
 #
-#   packaging/build.sh [DIRECTORY [BINARY]]     default: target/package, and a new build with the profile dist
+#   packaging/build.sh [DIRECTORY [KLAMM [KLAMM_SQL]]]     default: target/package, and new builds with the profile dist
 #
 # makes klamm-VERSION-MACHINE.tar.gz and, where there is dpkg-dev, klamm_VERSION_ARCHITECTURE.deb.
 set -euo pipefail
@@ -10,6 +10,9 @@ cd "$(dirname "$0")/.."
 output=${1:-target/package}
 klamm=${2:-${CARGO_TARGET_DIR:-target}/dist/klamm}
 [ -n "${2:-}" ] || cargo build --profile dist --bin klamm
+klamm_sql=${3:-${CARGO_TARGET_DIR:-target}/dist/klamm-sql}
+# Built separately, or the broker's dependencies would get the features that DataFusion turns on.
+[ -n "${3:-}" ] || cargo build --profile dist --package klamm-sql
 version=$("$klamm" --version | cut -d ' ' -f 2)
 name=klamm-$version-$(uname -m)
 work=$(mktemp -d)
@@ -19,7 +22,8 @@ mkdir -p "$output"
 # The files as they are installed.
 root=$work/root
 install -D "$klamm" "$root/usr/bin/klamm"
-install -D -m 644 packaging/klamm.service "$root/usr/lib/systemd/system/klamm.service"
+install -D "$klamm_sql" "$root/usr/bin/klamm-sql"
+install -D -m 644 -t "$root/usr/lib/systemd/system" packaging/*.service
 install -D -m 644 /dev/null "$root/usr/share/bash-completion/completions/klamm"
 install -D -m 644 /dev/null "$root/usr/share/zsh/vendor-completions/_klamm"
 install -D -m 644 /dev/null "$root/usr/share/fish/vendor_completions.d/klamm.fish"
@@ -34,7 +38,7 @@ grep -q '^data_dir = "/var/lib/klamm"$' "$root/etc/klamm/klamm.toml"
 
 # The archive can be unpacked anywhere: its config uses a relative data directory.
 mkdir "$work/$name"
-cp -r "$root/usr/bin/klamm" "$root/usr/lib/systemd/system/klamm.service" LICENSE README.md config docs packaging/grafana.json "$work/$name"
+cp -r "$root"/usr/bin/* packaging/*.service LICENSE README.md config docs packaging/grafana.json "$work/$name"
 mkdir "$work/$name/completions"
 find "$root/usr/share" -path '*completions*' -type f -exec cp -t "$work/$name/completions" {} +
 mv "$work/$name/completions/klamm" "$work/$name/completions/klamm.bash"
@@ -47,9 +51,9 @@ if ! command -v dpkg-shlibdeps >/dev/null; then
 fi
 architecture=$(dpkg --print-architecture)
 install -d "$root/DEBIAN"
-# The packages of the libraries that the binary links, with their versions. The tool needs a debian/control.
+# The packages of the libraries that the binaries link, with their versions. The tool needs a debian/control.
 install -D -m 644 /dev/null "$work/debian/control"
-libraries=$(cd "$work" && dpkg-shlibdeps -O "$root/usr/bin/klamm")
+libraries=$(cd "$work" && dpkg-shlibdeps -O "$root"/usr/bin/*)
 install -m 755 packaging/postinst packaging/prerm "$root/DEBIAN"
 echo /etc/klamm/klamm.toml >"$root/DEBIAN/conffiles"
 cat >"$root/DEBIAN/control" <<END
@@ -64,6 +68,6 @@ Priority: optional
 Installed-Size: $(du -sk "$root" | cut -f 1)
 Description: A distributed log broker for Kafka's clients
  One binary does Apache Kafka's job. Topics are partitioned and replicated,
- and unmodified Kafka clients connect to it.
+ and unmodified Kafka clients connect to it. A second one runs SQL on topics.
 END
 dpkg-deb --root-owner-group -Zgzip --build "$root" "$output/klamm_${version}_$architecture.deb"

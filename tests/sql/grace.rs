@@ -1,0 +1,85 @@
+//! When windows close. The field `n` is a record's time.
+//!
+//! Windows last an hour, so the wall clock closes none of them, however slow the machine is.
+
+use klamm::model::Timestamp;
+use serde_json::json;
+
+use crate::server::{numbers, record, Server};
+
+const MINUTE: i64 = 60_000;
+const YEAR_2200: i64 = 7_258_118_400_000;
+const COUNTS: &str =
+    "SELECT tumble(n, INTERVAL '1 hour') AS start, count(*) AS c FROM t GROUP BY start";
+
+fn minutes(minutes: &[i64]) -> Vec<String> {
+    numbers(minutes.iter().map(|it| it * MINUTE))
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn late_records_are_counted_and_a_future_time_makes_none_late() {
+    let server = Server::start();
+    server.fill("t", &minutes(&[0]));
+    server.send("t", &numbers([YEAR_2200]));
+    server.send("t", &minutes(&[65, 59, 100]));
+    server.run(&format!(
+        "CREATE STREAM closed WITH (grace = '30 minutes', idle_timeout = '1 second') AS {COUNTS};
+         CREATE TABLE forever AS {COUNTS}"
+    ));
+    let _worker = server.worker("state");
+    server.await_rows("SELECT c FROM closed", &["2"]);
+
+    server.send("t", &minutes(&[1, 101, 102, 160]));
+    server.await_rows("SELECT c FROM closed ORDER BY start", &["2", "4"]);
+    server.await_status(json!({"name": "closed", "late": 1, "in_future": 1}));
+    server.await_rows(
+        "SELECT c FROM forever ORDER BY start",
+        &["3", "4", "1", "1"],
+    );
+    server.await_status(json!({"name": "forever", "late": 0}));
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn an_idle_partition_does_not_hold_a_window_open() {
+    let server = Server::start();
+    server.create("t", 2);
+    server.send("t", &minutes(&[0, 1, 2, 70]));
+    server.run(&format!(
+        "CREATE STREAM closed WITH (grace = '1 minute', idle_timeout = '1 second') AS {COUNTS}"
+    ));
+    let _worker = server.worker("state");
+    server.await_rows("SELECT c FROM closed", &["3"]);
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn the_join_of_the_manual_finds_unpaid_orders() {
+    let server = Server::start();
+    for (topic, field, events) in [
+        ("orders", "id", [(1, 0), (2, 1), (3, 2), (4, 300)]),
+        (
+            "payments",
+            "order_id",
+            [(1, 60), (2, 62), (9, 63), (4, 301)],
+        ),
+    ] {
+        server.create(topic, 1);
+        let lines =
+            events.map(|(id, minute)| (json!({field: id}).to_string(), Timestamp(minute * MINUTE)));
+        server.write(
+            lines
+                .iter()
+                .map(|(line, time)| record(topic, line).timestamp(*time)),
+        );
+    }
+    server.run(
+        "CREATE STREAM unpaid WITH (grace = '1 minute') AS
+         SELECT o.id FROM orders o LEFT JOIN payments p
+         ON p.order_id = o.id AND p._timestamp BETWEEN o._timestamp AND o._timestamp + INTERVAL '1 hour'
+         WHERE p.order_id IS NULL",
+    );
+    let _worker = server.worker("state");
+    server.await_rows("SELECT id FROM unpaid ORDER BY id", &["2", "3"]);
+}

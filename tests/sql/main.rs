@@ -1,0 +1,18 @@
+//! `klamm sql` against real brokers: `cargo build -p klamm-sql && cargo test --test sql -- --include-ignored`.
+//!
+//! `KLAMM_SQL` names another build of `klamm-sql`.
+
+mod chaos;
+mod continuous;
+mod failures;
+mod formats;
+mod grace;
+mod launch;
+mod memory;
+mod output;
+mod rights;
+mod scans;
+mod scripts;
+mod server;
+mod shell;
+mod user;

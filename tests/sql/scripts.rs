@@ -1,0 +1,44 @@
+//! Scripts that check their own results.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use klamm_harness::binary;
+
+use crate::server::Server;
+use crate::user::{klamm_sql, Ended};
+
+fn file(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
+}
+
+#[track_caller]
+fn run(command: &mut Command) -> String {
+    Ended(command.output().unwrap()).stdout()
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn results_equal_those_of_duckdb_on_real_data() {
+    let python = run(&mut Command::new(file("tests/sql/duckdb/install.sh")));
+    let server = Server::start();
+    println!(
+        "{}",
+        run(server
+            .command(python.trim())
+            .arg(file("tests/sql/duckdb/compare.py"))
+            .args(server.addresses()))
+    );
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn the_example_counts_errors_through_a_kill() {
+    let mut example = Command::new(file("examples/errors/run"));
+    println!(
+        "{}",
+        run(example
+            .env("KLAMM", binary::path())
+            .env("KLAMM_SQL", klamm_sql()))
+    );
+}
