@@ -27,7 +27,9 @@ const PROGRESS_DELAY: Duration = Duration::from_secs(1);
 const PROGRESS_TEMPLATE: &str = "{wide_bar} {human_pos} of {human_len} offsets, {eta} left";
 /// A sort merges its spilled runs in this part of the memory.
 const MERGE_SHARE: usize = 16;
-const FRUGAL_BATCH_ROWS: usize = 1024;
+/// Without a limit, one merge takes all memory from the other sorts.
+const MERGED_RUNS_MAX: usize = 8;
+const FRUGAL_BATCH_ROWS: usize = 128;
 
 /// A query that has its first rows.
 struct Started {
@@ -118,6 +120,7 @@ impl Query<'_> {
         });
         let runtime = RuntimeEnvBuilder::new()
             .with_memory_pool(Arc::new(FairSpillPool::new(settings.memory)))
+            .with_max_spill_merge_fan_in(MERGED_RUNS_MAX)
             .build_arc()?;
         let merge_bytes = settings.memory / MERGE_SHARE / config.target_partitions();
         let context = language::context(
