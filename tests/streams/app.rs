@@ -42,6 +42,8 @@ impl App {
         let node = Node::start_with(&[&quick, settings].concat());
         let client = Client::connect(ClientConfig {
             metadata_age_max: SECOND,
+            // The broker listens before it is ready to answer.
+            connect_timeout: WAIT_MAX,
             ..ClientConfig::from(&*node.address)
         })
         .await
