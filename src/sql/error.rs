@@ -35,9 +35,14 @@ fn describe(error: &DataFusionError) -> String {
             format!("the query needs more memory than --memory allows, for something that can't spill: {message}")
         }
         DataFusionError::SchemaError(error, _) if matches!(**error, SchemaError::FieldNotFound { .. }) => format!(
-            "{message} If only records outside of the sample have it, use --sample all, or declare it as in FROM topic AS t (name TYPE)"
+            "{message} Text needs single quotes. If only records outside of the sample have the field, use --sample all, or declare it as in FROM topic AS t (name TYPE)"
         ),
         DataFusionError::NotImplemented(_) => format!("not supported: {message}"),
+        DataFusionError::Plan(_) | DataFusionError::ArrowError(..) if message.contains("Utf8") || message.contains("cast string") => {
+            // A function repeats its complaint for each type that it takes.
+            let first = message.split(".,Error during planning").next().unwrap_or_default();
+            format!("{first}. If DESCRIBE shows a column as TEXT, cast it, or declare its type as in FROM topic AS t (name DOUBLE)")
+        }
         _ => message,
     }
 }

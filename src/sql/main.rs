@@ -25,10 +25,10 @@ mod tables;
 mod tests;
 
 use std::io::{stdin, IsTerminal};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{anyhow, Context, Result};
+use anyhow::{anyhow, bail, Context, Result};
 use datafusion::prelude::SessionContext;
 use klamm_command::connection::Bootstrap;
 use klamm_command::output::start_logging;
@@ -112,6 +112,7 @@ async fn run(args: Args) -> Result<()> {
         settings: args.settings,
     };
     let script = match (args.statements, args.file) {
+        (Some(file), _) if Path::new(&file).is_file() => bail!("{file} is a file: use --file"),
         (Some(statements), _) => statements,
         (_, Some(file)) if file != *"-" => read_text(&file)?,
         _ if stdin().is_terminal() => return shell::run(&session).await,

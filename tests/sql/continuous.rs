@@ -125,3 +125,21 @@ fn workers_rebuild_lost_state_and_take_over() {
     server.send("t", &numbers(0..14));
     server.await_rows(query, &["18,7"; 2]);
 }
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn an_input_can_get_more_partitions() {
+    let server = Server::start();
+    server.fill("t", &numbers([1]));
+    server.fill("prices", &[r#"a|{"n":1}"#]);
+    server.run("CREATE TABLE total AS SELECT count(*) AS c FROM t JOIN latest(prices) USING (n)");
+    let _worker = server.worker("state");
+    server.await_rows("SELECT c FROM total", &["1"]);
+    server
+        .klamm(&["topic", "alter", "t", "--partitions", "2"], "")
+        .stdout();
+    server
+        .klamm(&["produce", "t", "--partition", "1"], r#"{"n":1}"#)
+        .stdout();
+    server.await_rows("SELECT c FROM total", &["2"]);
+}

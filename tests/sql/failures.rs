@@ -17,7 +17,7 @@ fn a_malformed_record_fails_the_query_until_it_has_dead_letters() {
     let status = server.await_status(json!({"name": "shares", "state": "failed"}));
     assert_mentions(&status["error"].to_string(), &["offset 2"]);
 
-    // The worker's other query goes on.
+    // The worker's other query continues.
     server.send("t", &numbers([3]));
     server.await_rows("SELECT count(*) FROM texts", &["6"]);
 

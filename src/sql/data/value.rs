@@ -70,9 +70,20 @@ impl<'a> Value<'a> {
         Value::Bytes(Bytes::copy_from_slice(bytes).into())
     }
 
-    /// The bytes as text, which is hexadecimal if they aren't UTF-8.
+    /// The bytes as text. Text in another encoding keeps its ASCII, and binary data is hexadecimal.
     pub fn readable(bytes: &'a [u8]) -> Self {
-        str::from_utf8(bytes).map_or_else(|_| Value::text(hexadecimal(bytes)), Value::text)
+        let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
+        match str::from_utf8(bytes) {
+            Ok(text) => Value::text(text),
+            Err(_) if bytes.iter().any(is_binary) || !bytes.iter().any(u8::is_ascii) => {
+                Value::text(hexadecimal(bytes))
+            }
+            Err(_) => Value::text(String::from_iter(
+                bytes
+                    .utf8_chunks()
+                    .map(|it| format!("{}{}", it.valid(), it.invalid().escape_ascii())),
+            )),
+        }
     }
 
     pub fn is_null(&self) -> bool {

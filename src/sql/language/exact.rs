@@ -10,12 +10,16 @@ use datafusion::common::{
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{
-    cast, lit, BinaryExpr, ColumnarValue, Expr, ExprSchemable, LogicalPlan, Operator, Projection,
-    ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    cast, lit, BinaryExpr, Cast, ColumnarValue, Expr, ExprSchemable, LogicalPlan, Operator,
+    Projection, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TryCast,
+    Volatility,
 };
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::physical_expr_common::datum::apply;
 use datafusion::sql::sqlparser::ast::{SetExpr, SetOperator, SetQuantifier};
+
+use super::windows::MILLISECONDS;
+use crate::data::Type;
 
 const CHECKED: [(Operator, &str); 3] = [
     (Operator::Plus, "add"),
@@ -53,7 +57,8 @@ pub fn check_set_operations(body: &SetExpr) -> Result<()> {
     }
 }
 
-/// Without this, numbers wrap around in `+`, `-`, `*` and `sum`, and `DISTINCT` in an aggregate tells -0 from 0.
+/// Without this, numbers wrap around in `+`, `-`, `*` and `sum`, `DISTINCT` in an aggregate tells -0 from 0, and a cast to
+/// `TIMESTAMP` takes an integer for microseconds.
 #[derive(Debug)]
 pub struct ExactNumbers;
 
@@ -121,6 +126,13 @@ fn rewrite(mut expr: Expr, input: &DFSchema) -> Result<Transformed<Expr>> {
             return Ok(Transformed::yes(
                 function.call(vec![std::mem::take(left), std::mem::take(right)]),
             ));
+        }
+        Expr::Cast(Cast { expr: time, field }) | Expr::TryCast(TryCast { expr: time, field })
+            if *field.data_type() == Type::Timestamp.to_arrow()
+                && time.get_type(input).is_ok_and(|it| it.is_integer()) =>
+        {
+            **time = cast(std::mem::take(time), MILLISECONDS);
+            return Ok(Transformed::yes(expr));
         }
         Expr::Negative(number) if number.get_type(input).is_ok_and(|it| it.is_integer()) => {
             return rewrite(

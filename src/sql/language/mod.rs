@@ -22,7 +22,7 @@ pub use exact::checked_operator;
 pub use select::{Select, Sources};
 pub use spelling::resolve;
 pub use statement::{is_complete, parse, parse_duration, Create, Kind, Options, Statement};
-pub use windows::{interval_micros, parse_timestamp, time_of, window_of};
+pub use windows::{interval_micros, time_of, window_of};
 
 use crate::data::Type;
 use crate::read::Source;

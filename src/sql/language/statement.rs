@@ -177,6 +177,10 @@ impl Input<'_> {
     }
 
     fn create(&mut self) -> Result<Create> {
+        ensure!(
+            !self.skip("OR REPLACE"),
+            "a query can't be replaced: use DROP QUERY name DELETE TOPIC, and create it again"
+        );
         let kind = [Kind::Stream, Kind::Table]
             .into_iter()
             .find(|it| self.skip(it.name()));

@@ -1,10 +1,9 @@
 //! The functions `tumble` and `hop`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{ArrayRef, AsArray, ListArray, TimestampMicrosecondArray};
-use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
 use datafusion::arrow::datatypes::{
     DataType, IntervalMonthDayNano, IntervalUnit, TimeUnit, TimestampMicrosecondType,
 };
@@ -17,7 +16,7 @@ use datafusion::logical_expr::{
 use crate::data::Type;
 
 const MICROS_PER_DAY: i64 = 86_400_000_000;
-const MILLISECONDS: DataType = DataType::Timestamp(TimeUnit::Millisecond, None);
+pub const MILLISECONDS: DataType = DataType::Timestamp(TimeUnit::Millisecond, None);
 /// How many windows of `hop` may have the same time.
 const OVERLAP_MAX: i64 = 10_000;
 
@@ -64,11 +63,6 @@ pub fn interval_micros(interval: IntervalMonthDayNano) -> Option<i64> {
         .filter(|_| interval.months == 0)
 }
 
-/// Microseconds since 1970. Text without an offset is in UTC.
-pub fn parse_timestamp(text: &str) -> Result<i64> {
-    Ok(string_to_datetime(&"+00:00".parse::<Tz>()?, text)?.timestamp_micros())
-}
-
 fn size_and_step<'a>(
     intervals: impl Iterator<Item = Option<&'a ScalarValue>>,
 ) -> Result<(i64, i64)> {
@@ -93,6 +87,21 @@ impl ScalarUDFImpl for Windows {
         } else {
             "tumble"
         }
+    }
+
+    /// A column's heading, with readable intervals.
+    fn schema_name(&self, arguments: &[Expr]) -> Result<String> {
+        let names = arguments
+            .iter()
+            .map(|it| match size_and_step([it.as_literal()].into_iter()) {
+                Ok((micros, _)) => format!("{:?}", Duration::from_micros(micros as u64)),
+                Err(_) => it.schema_name().to_string(),
+            });
+        Ok(format!(
+            "{}({})",
+            self.name(),
+            Vec::from_iter(names).join(",")
+        ))
     }
 
     fn signature(&self) -> &Signature {

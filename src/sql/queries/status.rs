@@ -16,7 +16,7 @@ use crate::data::{Row, Type, Value};
 /// A worker repeats its error this often. After three times as long, that worker is taken to be gone.
 pub const ERROR_INTERVAL_MS: i64 = 10_000;
 /// Tasks announce their time in internal topics each second, which is no lag.
-const ANNOUNCEMENT_AGE_MAX: Duration = Duration::from_secs(1);
+const ANNOUNCEMENT_AGE_MAX: Duration = Duration::from_secs(3);
 
 /// What a worker has seen since it started a query.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]

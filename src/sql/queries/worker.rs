@@ -24,6 +24,8 @@ use crate::parse_size;
 use crate::tables::Cluster;
 
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
+/// After this long, a group notices that an input has more partitions.
+const NEW_PARTITIONS_DELAY: Duration = Duration::from_secs(5);
 /// Without the cluster, a query can't commit or leave its group.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -68,6 +70,7 @@ pub async fn serve(args: WorkerArgs, mut cluster: Cluster, bootstrap: &Bootstrap
     cluster.client = bootstrap
         .connect_with(ClientConfig {
             client_id,
+            metadata_age_max: NEW_PARTITIONS_DELAY,
             ..bootstrap.addresses()?.into()
         })
         .await?;

@@ -9,7 +9,7 @@ use klamm_serdes::{SchemaSource, SerdesError};
 use klamm_streams::format::FormatError;
 
 use super::decoder::unframe;
-use super::json::EXACT_INTEGER_MAX;
+use super::json::{exact_timestamp, EXACT_INTEGER_MAX};
 use super::{avro, json_schema, protobuf, Schemas, Source, DEPTH_MAX, FIELDS_MAX};
 use crate::continuous::TABLE_NAMESPACE;
 use crate::data::{Field, Type, DECIMAL_DIGITS_MAX};
@@ -38,6 +38,7 @@ enum Shape {
         largest_integer: u128,
         has_fraction: bool,
     },
+    Timestamp,
     Array(Box<Shape>),
     Object(Members),
     Anything,
@@ -147,6 +148,7 @@ impl Shape {
                     largest_integer: 0,
                     has_fraction: false,
                 },
+                b'"' => Shape::Timestamp,
                 b'[' if depth < DEPTH_MAX => Shape::Array(Box::default()),
                 b'{' if depth < DEPTH_MAX => Shape::Object(Members::new()),
                 _ => Shape::Anything,
@@ -171,6 +173,9 @@ impl Shape {
                 }
                 _ => *has_fraction = true,
             },
+            (Shape::Timestamp, b'"') if exact_timestamp(&lexer.clone().string()?).is_some() => {
+                _ = lexer.string()?
+            }
             (Shape::Array(item), b'[') => {
                 let mut array = lexer.open()?;
                 while lexer.next_item(&mut array)? {
@@ -191,6 +196,7 @@ impl Shape {
     fn into_type(self) -> Type {
         match self {
             Shape::Null => Type::Unknown,
+            Shape::Timestamp => Type::Timestamp,
             Shape::Boolean => Type::Boolean,
             Shape::Number {
                 largest_integer,

@@ -1,11 +1,13 @@
 //! Reads JSON objects as rows.
 
-use datafusion::arrow::compute::kernels::cast_utils::{parse_decimal, Parser};
+use std::sync::LazyLock;
+
+use datafusion::arrow::array::timezone::Tz;
+use datafusion::arrow::compute::kernels::cast_utils::{parse_decimal, string_to_datetime, Parser};
 use datafusion::arrow::datatypes::{Date32Type, Decimal128Type, Time64MicrosecondType};
 use klamm_converters::{Converted, Fault, Lexer};
 
 use crate::data::{Struct, Type, Value};
-use crate::language::parse_timestamp;
 
 /// A double holds all integers up to here.
 pub const EXACT_INTEGER_MAX: u128 = 1 << 53;
@@ -89,9 +91,12 @@ impl<'a> Reader<'a> {
             (b'"', Type::Text | Type::Unknown) => Value::Text(self.lexer.string()?),
             (_, Type::Text) => Value::text(self.lexer.skip_value()?),
             (b't' | b'f', Type::Boolean) => Value::Boolean(self.lexer.boolean()?),
+            (b'"', Type::Timestamp) if is_inferred => Value::Integer(
+                exact_timestamp(&self.lexer.string()?).ok_or_else(|| misfit("another string"))?,
+            ),
             (b'-' | b'0'..=b'9', _) => {
                 let number = self.lexer.number()?;
-                let is_rounded = is_inferred
+                let is_altered = is_inferred
                     && match kind {
                         Type::Double => {
                             number.is_integer
@@ -100,9 +105,10 @@ impl<'a> Reader<'a> {
                                     .parse()
                                     .is_ok_and(|it: i128| it.unsigned_abs() <= EXACT_INTEGER_MAX)
                         }
+                        Type::Timestamp => true,
                         _ => !number.is_integer,
                     };
-                (parse_number(number.text, kind).filter(|_| !is_rounded))
+                (parse_number(number.text, kind).filter(|_| !is_altered))
                     .ok_or_else(|| misfit("a number that doesn't fit"))?
             }
             (b'"', _) if !is_inferred => parse_string(&self.lexer.string()?, kind)
@@ -167,9 +173,27 @@ fn parse_string(text: &str, kind: &Type) -> Option<Value<'static>> {
         Type::Date => Value::Integer(Date32Type::parse(text)?.into()),
         Type::Time => Value::Integer(Time64MicrosecondType::parse(text)?),
         Type::Timestamp => parse_timestamp(text)
-            .ok()
             .map(Value::Integer)
             .or_else(|| parse_number(text, kind))?,
         _ => parse_number(text.trim(), kind)?,
     })
+}
+
+/// Only for a date with a time of day in ISO 8601, and at most microseconds.
+pub fn exact_timestamp(text: &str) -> Option<i64> {
+    let after_seconds = text.get("2026-01-31T14:30:00".len()..)?;
+    let digits = after_seconds
+        .bytes()
+        .skip(1)
+        .take_while(u8::is_ascii_digit)
+        .count();
+    (text.as_bytes()[4] == b'-' && digits <= 6).then(|| parse_timestamp(text))?
+}
+
+/// Text without an offset is in UTC. Many loggers write a comma before the fraction.
+fn parse_timestamp(text: &str) -> Option<i64> {
+    static UTC: LazyLock<Tz> = LazyLock::new(|| "+00:00".parse().expect("it is an offset"));
+    let time = string_to_datetime(&*UTC, text)
+        .or_else(|_| string_to_datetime(&*UTC, &text.replacen(',', ".", 1)));
+    Some(time.ok()?.timestamp_micros())
 }

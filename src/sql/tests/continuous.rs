@@ -135,7 +135,7 @@ async fn all_types_reach_the_result() {
         r#"b {"n": 128}"#,
     ]);
     let select = "SELECT o, _headers AS h, map(['k'], [n]) AS m, CAST(n AS DECIMAL(9, 0)) AS d, CAST(n AS SMALLINT) AS i, NULL AS nothing, \
-                  s::TIMESTAMP AS ts, s::TIMESTAMP::DATE AS day, s::TIMESTAMP::TIME AS time, s::BYTEA AS raw, substr(s, 2) AS part FROM t";
+                  s::TIMESTAMP AS ts, s::TIMESTAMP::DATE AS day, s::TIMESTAMP::TIME AS time, _key::BYTEA AS raw, substr(_key, 1) AS part FROM t";
     let written = rig
         .continuously(&format!("CREATE STREAM out AS {select}"))
         .await

@@ -4,6 +4,7 @@ use clap::Parser;
 
 use super::assert_fails;
 use super::rig::Rig;
+use crate::data::Value;
 use crate::language::{is_complete, parse, Statement};
 use crate::Args;
 
@@ -124,4 +125,26 @@ fn a_query_is_stored_as_it_was_written() {
     ))
     .unwrap();
     assert!(matches!(&statements[1], Statement::Create(it) if it.select.text == select));
+}
+
+#[tokio::test]
+async fn times_in_json_are_compared_as_times() {
+    let rig = Rig::of(&[
+        r#"a {"iso": "2026-12-01T00:00:05Z", "ms": 1796083205000}"#,
+        r#"a {"iso": "2026-12-01 01:00:00,500", "ms": 1796086800500}"#,
+    ]);
+    let rows = rig.once("SELECT tumble(iso, INTERVAL '1 hour') FROM t WHERE iso > '2026-12-01 00:30:00' AND iso = ms::TIMESTAMP");
+    assert_eq!(
+        rows.await.unwrap(),
+        [r#"{"tumble(t.iso,3600s)":"2026-12-01T01:00:00Z"}"#]
+    );
+}
+
+#[test]
+fn text_in_another_encoding_can_still_be_searched() {
+    assert_eq!(
+        Value::readable(b"ERROR M\xfcller"),
+        Value::text(r"ERROR M\xfcller")
+    );
+    assert_eq!(Value::readable(b"\0A\xfc"), Value::text(r"\x0041fc"));
 }
