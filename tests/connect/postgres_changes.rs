@@ -2,14 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Child, Stdio};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
-use klamm_harness::{eventually, Connect, Node};
+use klamm_harness::{eventually, Connect, Node, WAIT_MAX};
 use serde_json::{json, Value};
 
 use crate::postgresql_server::PostgreSql;
 
 /// With their padding, far more than the sockets and the task's queue hold.
 const ROWS: usize = 40_000;
+/// Requests have a higher priority than the task, and would starve it.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Each update adds 1 to `version`, so that one that is lost or doubled shows.
 const APPLICATION: &str = "
@@ -47,12 +51,18 @@ fn offset(connect: &Connect) -> Value {
     connect.ok("GET", "/connectors/db/offsets", &Value::Null)["offsets"][0]["offset"].clone()
 }
 
+/// A snapshot takes long on a slow machine, so each step toward the offset gets its own time.
 fn await_offset(connect: &Connect, is_reached: impl Fn(&Value) -> bool) {
-    eventually("the offset is reached", || {
-        let status = connect.status("db");
-        assert_ne!(status["tasks"][0]["state"], "FAILED", "{status}");
-        is_reached(&offset(connect))
-    });
+    let (mut current, deadline) = (offset(connect), Instant::now() + 10 * WAIT_MAX);
+    while !is_reached(&current) {
+        assert!(Instant::now() < deadline, "still at {current}");
+        eventually(&format!("the offset is past {current}"), || {
+            sleep(POLL_INTERVAL);
+            let status = connect.status("db");
+            assert_ne!(status["tasks"][0]["state"], "FAILED", "{status}");
+            std::mem::replace(&mut current, offset(connect)) != current
+        });
+    }
 }
 
 /// Waits for rows of a snapshot that is newer than the committed offset.
