@@ -104,6 +104,34 @@ fn protobuf_and_json_schema_give_typed_columns() {
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]
+fn protobuf_skips_the_fields_that_a_query_does_not_use() {
+    let server = Server::start();
+    let schema = r#"syntax = "proto3"; message Row { int64 n = 1; string text = 2; oneof side { int64 a = 3; int64 b = 4; } }"#;
+    server.create("p", 1);
+    server.send_encoded("p", "a.proto", schema, &json!({"n": 1, "a": 2}));
+    // The first message of schema 1, with n = 7, text that isn't UTF-8, and b after a.
+    let value = b"\0\0\0\0\x01\0\x08\x07\x12\x01\xff\x18\x05\x20\x06";
+    server.write([ProducerRecord::to("p").value(value)]);
+    assert_eq!(server.rows("SELECT n, a FROM p ORDER BY n"), ["1,2", "7,"]);
+    server
+        .sql(&["SELECT max(text) FROM p"])
+        .assert_refused(&["offset 1"]);
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_declared_column_finds_a_later_protobuf_field_in_any_case() {
+    let server = Server::start();
+    server.create("p", 1);
+    server.run("CREATE STREAM users AS SELECT userid FROM p AS t (userid BIGINT)");
+    let schema = r#"syntax = "proto3"; message Row { int64 userId = 1; }"#;
+    server.send_encoded("p", "a.proto", schema, &json!({"userId": 7}));
+    let _worker = server.worker("state");
+    server.await_rows("SELECT userid FROM users", &["7"]);
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
 fn json_has_the_fields_of_all_sampled_records() {
     let server = Server::start();
     server.fill(

@@ -59,6 +59,11 @@ impl Field {
         }
     }
 
+    #[inline]
+    pub fn has_name(&self, name: &str) -> bool {
+        self.name == name || (self.ignores_case && self.name.eq_ignore_ascii_case(name))
+    }
+
     pub fn to_arrow(&self) -> arrow::Field {
         arrow::Field::new(&self.name, self.kind.to_arrow(), true)
     }
@@ -68,9 +73,7 @@ impl Struct {
     /// Searches from `expected` on, since records usually have their fields in the same order.
     #[inline]
     pub fn find(&self, name: &str, expected: usize) -> Option<usize> {
-        let is_it = |field: &Field| {
-            field.name == name || (field.ignores_case && field.name.eq_ignore_ascii_case(name))
-        };
+        let is_it = |field: &Field| field.has_name(name);
         let (before, after) = self.fields.split_at(expected);
         (after.iter().position(is_it).map(|index| expected + index))
             .or_else(|| before.iter().position(is_it))

@@ -2,7 +2,11 @@
 
 use klamm_converters::{Converted, Fault};
 use klamm_schema::protobuf::ProtobufSchema;
-use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Value as Proto};
+use prost_reflect::prost::encoding::{decode_key, skip_field, DecodeContext};
+use prost_reflect::prost::{DecodeError, Message};
+use prost_reflect::{
+    DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value as Proto,
+};
 
 use super::{json, Nesting};
 use crate::data::{Field, Struct, Type, Value};
@@ -50,7 +54,7 @@ fn translate(kind: Kind, nesting: &mut Nesting<MessageDescriptor>) -> Type {
 }
 
 /// The only field of a wrapper such as `StringValue`.
-fn wrapped(message: &MessageDescriptor) -> Option<prost_reflect::FieldDescriptor> {
+fn wrapped(message: &MessageDescriptor) -> Option<FieldDescriptor> {
     let is_wrapper =
         message.package_name() == "google.protobuf" && message.name().ends_with("Value");
     message.get_field_by_name("value").filter(|_| is_wrapper)
@@ -63,17 +67,38 @@ pub fn read(
     row: &mut [Value<'_>],
 ) -> Converted<()> {
     let (descriptor, content) = schema.split(data)?;
-    fill(
-        &DynamicMessage::decode(descriptor, content).map_err(Fault::new)?,
-        fields,
-        row,
-    )
+    let message = decode_only(fields, descriptor, content).map_err(Fault::new)?;
+    fill(&message, fields, row)
+}
+
+fn decode_only(
+    columns: &Struct,
+    descriptor: MessageDescriptor,
+    mut data: &[u8],
+) -> Result<DynamicMessage, DecodeError> {
+    let is_column = |field: FieldDescriptor| columns.find(field.name(), 0).is_some();
+    // Each member of a `oneof` clears the others.
+    let is_needed = |field: FieldDescriptor| match field.containing_oneof() {
+        Some(oneof) => oneof.fields().any(is_column),
+        None => is_column(field),
+    };
+    let mut message = DynamicMessage::new(descriptor.clone());
+    while !data.is_empty() {
+        let (number, wire_type) = decode_key(&mut data)?;
+        let context = DecodeContext::default();
+        match descriptor.get_field(number).is_some_and(is_needed) {
+            true => message.merge_field(number, wire_type, &mut data, context)?,
+            false => skip_field(wire_type, number, &mut data, context)?,
+        }
+    }
+    Ok(message)
 }
 
 fn fill(message: &DynamicMessage, of: &Struct, row: &mut [Value<'_>]) -> Converted<()> {
     let descriptor = message.descriptor();
     for (column, cell) in of.fields.iter().zip(row) {
-        let field = descriptor.get_field_by_name(&column.name);
+        let field = (descriptor.get_field_by_name(&column.name))
+            .or_else(|| descriptor.fields().find(|it| column.has_name(it.name())));
         if let Some(field) = field.filter(|it| !it.supports_presence() || message.has_field(it)) {
             *cell = convert(&message.get_field(&field), &field.kind(), &column.kind)
                 .map_err(|it| it.in_field(&column.name))?;
