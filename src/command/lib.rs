@@ -1,8 +1,9 @@
-//! What the programs `klamm` and `klamm-sql` share: the options for connecting, escaped output, and exit codes.
+//! What the programs `klamm` and `klamm-sql` share, such as the options for connecting, escaped output, and exit codes.
 
 #![expect(missing_docs, reason = "only Klamm's own programs use it")]
 
 pub mod connection;
+pub mod ends;
 pub mod error;
 pub mod output;
 pub mod profile;

@@ -13,10 +13,10 @@ use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion::physical_plan::ExecutionPlan;
 use indicatif::ProgressBar;
+use klamm_command::ends::{offsets_at, Offsets};
 use klamm_model::Timestamp;
 
 use super::scan::{to_datafusion, Scan};
-use super::snapshot::offsets_at;
 use super::{Bounds, Cluster, Slice, Snapshots};
 use crate::read::{Decoder, Source};
 
@@ -125,7 +125,7 @@ impl Scans {
         slices.retain(|it| bounds.partitions.contains(&it.partition.into()));
         let partitions = Vec::from_iter(slices.iter().map(|it| it.partition));
         let firsts = match bounds.times.start().saturating_add(999) / 1000 {
-            ..=0 => vec![0; slices.len()],
+            ..=0 => Offsets::new(),
             millis => {
                 offsets_at(
                     &self.cluster.client.admin(),
@@ -136,7 +136,8 @@ impl Scans {
                 .await?
             }
         };
-        for (Slice { offsets, .. }, first) in slices.iter_mut().zip(firsts) {
+        for Slice { partition, offsets } in &mut slices {
+            let first = firsts.get(partition).map_or(0, |it| it.0);
             let first = if first < 0 { offsets.end } else { first };
             *offsets = offsets.start.max(first).max(*bounds.offsets.start())
                 ..offsets.end.min(bounds.offsets.end().saturating_add(1));
