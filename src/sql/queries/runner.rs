@@ -32,7 +32,7 @@ pub struct Runner {
     catalog: Catalog,
     args: WorkerArgs,
     instances: Vec<Instance>,
-    /// Of the instances that have stopped.
+    /// The total of the instances that have stopped.
     counters: Counters,
     failed_rows: Arc<AtomicU64>,
     producer: Producer,

@@ -12,7 +12,7 @@ const LARGE: f64 = f64::from_bits((1023 + 512) << 52);
 pub enum Function {
     Count,
     Sum,
-    /// Of decimals, with this many more digits after the point.
+    /// An average of decimals has this many more digits after the point than they have.
     Average(u32),
     Min,
     Max,

@@ -15,7 +15,7 @@ use crate::language::{checked_operator, interval_micros, time_of, Kind};
 
 /// A condition by which the partners of one side's rows can be only so much later.
 struct Limit<'a> {
-    /// Of the left and the right side.
+    /// The time of the left side, and that of the right side.
     times: [&'a Expr; 2],
     side: usize,
     micros: i64,
