@@ -9,6 +9,7 @@ pub mod output;
 pub mod profile;
 pub mod registry;
 pub mod signals;
+pub mod workers;
 
 /// Parses the process's arguments, or exits.
 pub fn parse_arguments<Arguments: clap::Parser>() -> Arguments {

@@ -113,3 +113,27 @@ fn the_rights_of_the_manual_are_enough_for_ones_own_queries() {
     ana.await_rows("SHOW QUERIES", &[]);
     assert!(server.topics().contains(&"ana-total".into()));
 }
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn users_with_long_similar_names_do_not_share_transactions() {
+    let certificates = Certificates::new();
+    let server = secured(&certificates);
+    let [live, test] = ["live", "test"].map(|it| {
+        create_user(
+            &server,
+            &format!(
+                "analytics-of-the-shop-{it} --sql --consume logs --produce {it} --consume {it}"
+            ),
+        )
+    });
+    live.run("CREATE TABLE live AS SELECT sum(n) AS s FROM logs");
+    let _worker = live.worker("state");
+    live.await_rows("SELECT s FROM live", &["3"]);
+    let listed = server.klamm(&["txn", "list"], "").stdout();
+    let mut words = listed.split_whitespace();
+    let id = words.find(|it| it.starts_with("_klamm-sql.")).unwrap();
+    let explain = ["acl", "explain", "write", "transactional-id", id];
+    assert_mentions(&live.klamm(&explain, "").stdout(), &["allowed:"]);
+    assert_mentions(&test.klamm(&explain, "").stdout(), &["denied:"]);
+}

@@ -1,5 +1,6 @@
 //! The options of `klamm user create` that become ACLs.
 
+use klamm_command::workers;
 use klamm_model::{Acl, Operation, Principal, Resource, ResourceType};
 
 use crate::acl::notation::with_prefix_of_star;
@@ -29,8 +30,7 @@ impl Rights {
     pub fn acls(&self, user: &str) -> Result<Vec<Acl>, CliError> {
         let for_sql = |prefix: &str| Vec::from_iter(self.sql.then(|| format!("{prefix}*")));
         let own = Principal::user(user).sql_prefix();
-        // A generated transactional id has only the beginning of the client id.
-        let (queries, workers) = (for_sql(&own), for_sql(&own[..own.len().min(32)]));
+        let (queries, workers) = (for_sql(&own), for_sql(&workers::id_prefix(&own)));
         let granted = [
             (&self.produce, Operation::Write, ResourceType::Topic),
             (&self.produce, Operation::Create, ResourceType::Topic),

@@ -10,6 +10,7 @@ use anyhow::{Context, Result};
 use klamm_client::ClientConfig;
 use klamm_command::connection::Bootstrap;
 use klamm_command::signals::stop_signal;
+use klamm_command::workers::id_prefix;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -66,7 +67,7 @@ pub async fn serve(args: WorkerArgs, mut cluster: Cluster, bootstrap: &Bootstrap
         .with_context(|| format!("can't create {}", args.state_dir.display()))?;
     let prefix = prefix_of_user(&cluster.client).await?;
     // Transactional ids begin like the client id, and `klamm user create --sql` allows those.
-    let client_id = format!("{prefix}{}", Uuid::new_v4().simple());
+    let client_id = format!("{}{}", id_prefix(&prefix), Uuid::new_v4().simple());
     cluster.client = bootstrap
         .connect_with(ClientConfig {
             client_id,
