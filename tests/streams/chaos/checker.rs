@@ -30,13 +30,19 @@ impl Checker<'_> {
     /// Waits for all results of the input so far. `meanwhile` is called between polls.
     pub async fn catch_up(&mut self, mut meanwhile: impl FnMut()) {
         self.poll().await;
-        for result in self.due.clone() {
-            // A slow machine may take long for all, as long as results keep coming.
-            let start = Instant::now();
-            while self.due.contains(&result) {
-                assert!(start.elapsed() < WAIT_MAX, "{result} is missing");
-                meanwhile();
-                self.poll().await;
+        let (mut awaited, mut progress_at) = (self.due.clone(), Instant::now());
+        while let Some(first) = awaited.first() {
+            let count = awaited.len();
+            // A slow machine may take long for all, as long as some of them keep coming.
+            assert!(
+                progress_at.elapsed() < WAIT_MAX,
+                "{count} results are missing, such as {first}"
+            );
+            meanwhile();
+            self.poll().await;
+            awaited.retain(|it| self.due.contains(it));
+            if awaited.len() < count {
+                progress_at = Instant::now();
             }
         }
     }
