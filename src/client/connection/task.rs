@@ -112,7 +112,10 @@ async fn read_responses(
             Some(length) => 4 + u32::from_be_bytes(*length) as usize - buffer.len(),
             None => READ_BYTES_MIN,
         };
-        buffer.reserve(missing.clamp(READ_BYTES_MIN, READ_BYTES_MAX));
+        // Asking for the minimum near the end of a large response would copy all of it.
+        if buffer.capacity() - buffer.len() < missing {
+            buffer.reserve(missing.clamp(READ_BYTES_MIN, READ_BYTES_MAX));
+        }
         if stream.read_buf(&mut buffer).await? == 0 {
             return Ok(());
         }
