@@ -122,7 +122,7 @@ pub struct RecordIter<'a> {
 impl<'a> Iterator for RecordIter<'a> {
     type Item = Result<RecordView<'a>, RecordError>;
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
         if self.left <= 0 {
             return None;
@@ -136,7 +136,8 @@ impl<'a> Iterator for RecordIter<'a> {
     }
 }
 
-#[inline]
+/// Inlined with its parts, since returning a record through memory takes longer than decoding it.
+#[inline(always)]
 fn read_record<'a>(
     rest: &mut &'a [u8],
     header: &BatchHeader,
@@ -164,12 +165,13 @@ fn read_record<'a>(
     })
 }
 
+#[cold]
 fn negative(what: &str) -> RecordError {
     RecordError::Invalid(format!("{what} has a negative length"))
 }
 
 /// Reads a length and as many bytes. The length -1 stands for `None`.
-#[inline]
+#[inline(always)]
 fn read_bytes<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, RecordError> {
     let length = read_i32(rest)?;
     if length == -1 {
@@ -182,7 +184,7 @@ fn read_bytes<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, RecordError> 
 }
 
 /// Checks the headers, which must fill the rest of the record.
-#[inline]
+#[inline(always)]
 fn read_headers<'a>(rest: &mut &'a [u8]) -> Result<Headers<'a>, RecordError> {
     let count = usize::try_from(read_i32(rest)?).map_err(|_| negative("a list of headers"))?;
     let bytes = *rest;

@@ -111,7 +111,7 @@ pub struct FetchedRecords<'a> {
 impl<'a> Iterator for FetchedRecords<'a> {
     type Item = RecordView<'a>;
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<RecordView<'a>> {
         loop {
             // All records were decoded before, so there are no errors.
