@@ -11,6 +11,8 @@ use klamm_connect::{Error, Result, Text};
 
 /// The most characters of a number: those of the longest decimal that PostgreSQL can store.
 const NUMBER_LENGTH_MAX: usize = 150_000;
+/// A word whose bytes are all 1.
+const ONES: u64 = u64::MAX / 255;
 
 /// Recognises the encoding by the first bytes, and drops a byte order mark.
 pub fn text_of(bytes: Bytes) -> Result<Text> {
@@ -31,7 +33,6 @@ pub fn text_of(bytes: Bytes) -> Result<Text> {
 /// first character beyond ASCII. It looks at eight bytes at a time.
 #[inline]
 pub fn plain_length<const STOP_AT_NON_ASCII: bool>(bytes: &[u8]) -> usize {
-    const ONES: u64 = u64::MAX / 255;
     let (words, tail) = bytes.as_chunks();
     for (index, word) in words.iter().enumerate() {
         let word = u64::from_le_bytes(*word);
@@ -46,6 +47,20 @@ pub fn plain_length<const STOP_AT_NON_ASCII: bool>(bytes: &[u8]) -> usize {
     let is_special =
         |&byte: &u8| matches!(byte, ..0x20 | b'"' | b'\\') || (STOP_AT_NON_ASCII && byte >= 0x80);
     8 * words.len() + tail.iter().position(is_special).unwrap_or(tail.len())
+}
+
+/// The number of leading digits, found in the same way.
+#[inline]
+fn digits_length(bytes: &[u8]) -> usize {
+    let (words, tail) = bytes.as_chunks();
+    for (index, word) in words.iter().enumerate() {
+        let values = u64::from_le_bytes(*word) ^ (ONES * u64::from(b'0'));
+        let above_nine = (values | values.wrapping_add(ONES * (0x7f - 9))) & (ONES << 7);
+        if above_nine != 0 {
+            return 8 * index + above_nine.trailing_zeros() as usize / 8;
+        }
+    }
+    8 * words.len() + tail.iter().take_while(|it| it.is_ascii_digit()).count()
 }
 
 /// Reads JSON text token by token, and allocates only for strings with escapes.
@@ -123,10 +138,12 @@ impl<'a> Lexer<'a> {
     }
 
     /// Fails unless only white space is left.
+    #[inline]
     pub fn end(&mut self) -> Converted<()> {
-        match self.rest() {
-            "" => Ok(()),
-            _ => Err(self.expected("the end of the record")),
+        self.peek();
+        match self.position == self.text.len() {
+            true => Ok(()),
+            false => Err(self.expected("the end of the record")),
         }
     }
 
@@ -143,6 +160,7 @@ impl<'a> Lexer<'a> {
     }
 
     /// Consumes the bracket that [`Lexer::peek`] has returned.
+    #[inline]
     pub fn open(&mut self) -> Converted<Open> {
         if self.depth == DEPTH_MAX {
             return Err(Fault::too_deep());
@@ -169,6 +187,22 @@ impl<'a> Lexer<'a> {
             true => Ok(Some(name)),
             false => Err(self.expected("':'")),
         }
+    }
+
+    /// A shortcut for [`Lexer::next_member`]: succeeds if the next member begins with exactly this quoted name and colon.
+    #[inline(always)]
+    pub fn skip_name(&mut self, object: &mut Open, name_and_colon: &[u8]) -> bool {
+        let bytes = self.text.as_bytes();
+        let member = match (object.is_first, &bytes[self.position..]) {
+            (true, member) | (false, [b',', b' ', member @ ..] | [b',', member @ ..]) => member,
+            _ => return false,
+        };
+        let Some(value) = member.strip_prefix(name_and_colon) else {
+            return false;
+        };
+        self.position = bytes.len() - value.len();
+        object.is_first = false;
+        true
     }
 
     #[inline]
@@ -220,11 +254,9 @@ impl<'a> Lexer<'a> {
 
     #[inline]
     fn digits(&mut self) -> Converted<()> {
-        if !self.current().is_ascii_digit() {
-            return Err(self.expected("a digit"));
-        }
-        while self.current().is_ascii_digit() {
-            self.position += 1;
+        match digits_length(&self.text.as_bytes()[self.position..]) {
+            0 => return Err(self.expected("a digit")),
+            length => self.position += length,
         }
         Ok(())
     }
@@ -294,6 +326,26 @@ impl<'a> Lexer<'a> {
         let unit = unit.ok_or_else(|| self.expected("u and four hexadecimal digits"))?;
         self.position += 5;
         Ok(unit)
+    }
+
+    /// Like [`Lexer::skip_value`], but faster for strings without escapes and for natural numbers.
+    #[inline(always)]
+    pub fn discard_value(&mut self) -> Converted<()> {
+        let first = self.peek();
+        let rest = &self.text.as_bytes()[self.position..];
+        if first == b'"' {
+            let end = 1 + plain_length::<false>(&rest[1..]);
+            if rest.get(end) == Some(&b'"') {
+                self.position += end + 1;
+                return Ok(());
+            }
+        } else if let length @ 1..=NUMBER_LENGTH_MAX = digits_length(rest) {
+            if matches!(rest.get(length), Some(b',' | b'}')) {
+                self.position += length;
+                return Ok(());
+            }
+        }
+        self.skip_value().map(drop)
     }
 
     /// Checks the next value's syntax, and returns its text.

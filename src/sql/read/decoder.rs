@@ -13,26 +13,22 @@ use crate::data::Value;
 pub struct Decoder {
     /// With only the columns that are read.
     pub source: Source,
-    /// The names of the other fields.
-    unread: Vec<String>,
+    members: json::Members,
     schemas: Schemas,
 }
 
 impl Decoder {
     pub fn new(whole: &Source, columns: Option<&[usize]>, schemas: Schemas) -> Decoder {
         let source = whole.project(columns);
-        let names = whole.value.fields.iter().map(|it| it.name.clone());
-        let unread = names
-            .filter(|it| source.value.find(it, 0).is_none())
-            .collect();
         Decoder {
+            members: json::Members::new(&whole.value, &source.value),
             source,
-            unread,
             schemas,
         }
     }
 
     /// Appends the record's row. After an error `cells` is unchanged.
+    #[inline]
     pub fn append<'a>(
         &self,
         record: &RecordView<'a>,
@@ -75,7 +71,7 @@ impl Decoder {
         let Some(bytes) = record.value else {
             return Ok(());
         };
-        let (fields, unread) = (&self.source.value, &self.unread[..]);
+        let (fields, members) = (&self.source.value, &self.members);
         let read = match unframe(RecordPart::Value, record) {
             Some(framed) => {
                 let schema = self.schemas.get(framed.schema)?;
@@ -87,9 +83,9 @@ impl Decoder {
                 }
             }
             None => match (str::from_utf8(bytes), bytes) {
-                (Ok(text), [b'{', 1..=255, ..]) => json::read(text, fields, Some(unread), row),
+                (Ok(text), [b'{', 1..=255, ..]) => json::read(text, fields, members, false, row),
                 _ => (text_of(bytes.to_vec().into()).map_err(Fault::from)).and_then(|text| {
-                    copied(row, |row| json::read(&text, fields, Some(unread), row))
+                    copied(row, |row| json::read(&text, fields, members, false, row))
                 }),
             },
         };
@@ -106,9 +102,13 @@ impl Decoder {
         match schema {
             Schema::Avro(schema) => avro::read(schema, data, fields, row),
             Schema::Protobuf(schema) => protobuf::read(schema, data, fields, row),
-            Schema::Json(_) => {
-                json::read(str::from_utf8(data).map_err(Fault::new)?, fields, None, row)
-            }
+            Schema::Json(_) => json::read(
+                str::from_utf8(data).map_err(Fault::new)?,
+                fields,
+                &self.members,
+                true,
+                row,
+            ),
         }
     }
 
@@ -154,7 +154,7 @@ impl Decoder {
 }
 
 /// `None` if this part names no schema.
-#[inline]
+#[inline(always)]
 pub fn unframe<'a>(part: RecordPart, record: &RecordView<'a>) -> Option<Framed<'a>> {
     let bytes = match part {
         RecordPart::Key => record.key?,

@@ -5,27 +5,52 @@ use std::sync::LazyLock;
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::compute::kernels::cast_utils::{parse_decimal, string_to_datetime, Parser};
 use datafusion::arrow::datatypes::{Date32Type, Decimal128Type, Time64MicrosecondType};
+use indexmap::IndexMap;
 use klamm_converters::{Converted, Fault, Lexer};
 
-use crate::data::{Struct, Type, Value};
+use crate::data::{Field, Struct, Type, Value};
 
 /// A double holds all integers up to here.
 pub const EXACT_INTEGER_MAX: u128 = 1 << 53;
 const ADVICE: &str = "use --sample all, or declare the column as in FROM topic AS t (name TYPE)";
 
-/// `unread` has the other members that are expected. Without it, any are.
+/// The members that a topic's records are known to have, in their usual order. Comparing the text with the name that should be next
+/// is much faster than reading a name and looking it up.
+pub struct Members(IndexMap<String, Member, foldhash::fast::RandomState>);
+
+struct Member {
+    name_and_colon: Vec<u8>,
+    /// `None` if the query doesn't read it.
+    column: Option<usize>,
+}
+
+impl Members {
+    pub fn new(all: &Struct, read: &Struct) -> Members {
+        let member = |Field { name, .. }: &Field| {
+            let member = Member {
+                name_and_colon: format!("{}:", serde_json::json!(name)).into(),
+                column: read.find(name, 0),
+            };
+            (name.clone(), member)
+        };
+        Members(all.fields.iter().map(member).collect())
+    }
+}
+
+/// A record that `has_schema` may have unknown members, even where the query reads all.
 pub fn read<'a>(
     text: &'a str,
     fields: &Struct,
-    unread: Option<&[String]>,
+    members: &Members,
+    has_schema: bool,
     row: &mut [Value<'a>],
 ) -> Converted<()> {
     let mut reader = Reader {
         lexer: Lexer::new(text),
-        allows_unknown: unread.is_none(),
+        allows_unknown: has_schema,
     };
     match reader.lexer.peek() {
-        b'{' => reader.object(fields, unread.unwrap_or_default(), row)?,
+        b'{' => reader.record(fields, members, row)?,
         // An empty line, or a tombstone as some serialisers write it.
         _ if reader.lexer.rest().is_empty() || reader.lexer.skip_word("null") => {}
         _ => return Err(Fault::new("the value isn't a JSON object")),
@@ -47,36 +72,71 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn object(&mut self, of: &Struct, unread: &[String], row: &mut [Value<'a>]) -> Converted<()> {
+    fn record(
+        &mut self,
+        of: &Struct,
+        Members(known): &Members,
+        row: &mut [Value<'a>],
+    ) -> Converted<()> {
         let (mut object, mut next) = (self.lexer.open()?, 0);
-        let allows_unknown = self.allows_unknown || !of.is_closed;
-        while let Some(name) = self.lexer.next_member(&mut object)? {
-            if let Some(index) = of.find(&name, next) {
-                let field = &of.fields[index];
-                row[index] = (self.value(&field.kind, field.is_inferred))
-                    .map_err(|it| it.in_field(&name))?;
-                next = index + 1;
-            } else if !allows_unknown
-                && self.lexer.peek() != b'n'
-                && !unread.iter().any(|it| *it == name)
-            {
-                return Err(Fault::new(format!(
-                    "it isn't among the columns: name those that you need, {ADVICE}"
-                ))
-                .in_field(&name));
-            } else {
-                self.skip()?;
+        loop {
+            for member in known[next..].values() {
+                if !self.lexer.skip_name(&mut object, &member.name_and_colon) {
+                    break;
+                }
+                self.member(of, member.column, row)?;
+                next += 1;
             }
+            let Some(name) = self.lexer.next_member(&mut object)? else {
+                return Ok(());
+            };
+            let column = match known.get_full(&*name) {
+                Some((index, _, member)) => {
+                    next = index + 1;
+                    member.column
+                }
+                None => self.find(of, &name, 0)?,
+            };
+            self.member(of, column, row)?;
+        }
+    }
+
+    fn object(&mut self, of: &Struct, row: &mut [Value<'a>]) -> Converted<()> {
+        let (mut object, mut next) = (self.lexer.open()?, 0);
+        while let Some(name) = self.lexer.next_member(&mut object)? {
+            let column = self.find(of, &name, next)?;
+            self.member(of, column, row)?;
+            next = column.map_or(next, |index| index + 1);
         }
         Ok(())
     }
 
-    #[inline]
-    fn skip(&mut self) -> Converted<()> {
-        match self.lexer.peek() {
-            b'"' => self.lexer.string().map(drop),
-            _ => self.lexer.skip_value().map(drop),
+    /// Fails if there is no such field, and the result would silently lack its value.
+    fn find(&mut self, of: &Struct, name: &str, expected: usize) -> Converted<Option<usize>> {
+        match of.find(name, expected) {
+            None if of.is_closed && !self.allows_unknown && self.lexer.peek() != b'n' => {
+                let reason =
+                    format!("it isn't among the columns: name those that you need, {ADVICE}");
+                Err(Fault::new(reason).in_field(name))
+            }
+            column => Ok(column),
         }
+    }
+
+    #[inline(always)]
+    fn member(
+        &mut self,
+        of: &Struct,
+        column: Option<usize>,
+        row: &mut [Value<'a>],
+    ) -> Converted<()> {
+        let Some(index) = column else {
+            return self.lexer.discard_value();
+        };
+        let field = &of.fields[index];
+        row[index] =
+            (self.value(&field.kind, field.is_inferred)).map_err(|it| it.in_field(&field.name))?;
+        Ok(())
     }
 
     fn value(&mut self, kind: &Type, is_inferred: bool) -> Converted<Value<'a>> {
@@ -115,7 +175,7 @@ impl<'a> Reader<'a> {
                 .ok_or_else(|| misfit("a string that doesn't fit"))?,
             (b'{', Type::Struct(of)) => {
                 let mut fields = vec![Value::Null; of.fields.len()];
-                self.object(of, &[], &mut fields)?;
+                self.object(of, &mut fields)?;
                 Value::List(fields)
             }
             (b'{', Type::Map(item)) => {

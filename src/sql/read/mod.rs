@@ -3,7 +3,7 @@
 mod avro;
 mod decoder;
 mod infer;
-mod json;
+pub mod json;
 mod json_schema;
 mod protobuf;
 mod schemas;
