@@ -1,5 +1,6 @@
 //! Klamm's dialect: its own statements, and what it adds to DataFusion's queries.
 
+mod declared;
 mod exact;
 mod select;
 mod spelling;

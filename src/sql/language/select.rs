@@ -13,8 +13,8 @@ use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
+use super::declared::declare;
 use super::exact::check_set_operations;
-use super::resolve;
 use super::statement::tokenize;
 use crate::data::{Field, Struct, Type};
 use crate::read::{Metadata, Source};
@@ -88,27 +88,18 @@ impl Uses {
     }
 
     /// Adapts what a sample has shown to this query.
-    pub fn apply(&self, table: &Table, mut source: Source) -> Source {
+    pub fn apply(&self, table: &Table, mut source: Source) -> Result<Source> {
         source.is_latest = table.is_latest.unwrap_or(source.is_latest);
         self.close(&mut source.value, self.has_wildcard);
         let fields = &mut source.value.fields;
         for declared in &table.declared {
-            let name = resolve(&declared.name, fields.iter().map(|it| &*it.name));
-            match fields.iter().position(|it| Some(&*it.name) == name) {
-                Some(index) => {
-                    fields[index] = Field::new(&fields[index].name, declared.kind.clone())
-                }
-                None => fields.push(Field {
-                    ignores_case: true,
-                    ..declared.clone()
-                }),
-            }
+            declare(fields, declared.clone())?;
         }
         let is_wanted = |it: &Metadata| {
             self.words.contains(&it.field().name) || (*it == Metadata::Value && fields.is_empty())
         };
         source.metadata = Metadata::ALL.into_iter().filter(is_wanted).collect();
-        source
+        Ok(source)
     }
 
     fn close(&self, value: &mut Struct, is_whole: bool) {
@@ -204,10 +195,11 @@ impl Uses {
             .iter_mut()
             .flat_map(|it| it.columns.extract_if(.., |it| it.data_type.is_some()))
         {
-            let field = Field::new(
-                column.name.value,
-                declared_type(&column.data_type.context("it has a type")?)?,
-            );
+            let kind = declared_type(&column.data_type.context("it has a type")?)?;
+            let field = Field {
+                ignores_case: column.name.quote_style.is_none(),
+                ..Field::new(column.name.value, kind)
+            };
             let differs = |it: &Field| it.name == field.name && it.kind != field.kind;
             ensure!(
                 !table.declared.iter().any(differs),

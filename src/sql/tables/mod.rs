@@ -51,7 +51,7 @@ impl Cluster {
             let source = self
                 .sample(&topic, &snapshots[&*topic.name], sample_size)
                 .await?;
-            sources.insert(name.clone(), select.uses.apply(table, source));
+            sources.insert(name.clone(), select.uses.apply(table, source)?);
         }
         Ok((sources, snapshots))
     }

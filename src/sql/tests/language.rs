@@ -5,7 +5,7 @@ use clap::Parser;
 use super::assert_fails;
 use super::rig::Rig;
 use crate::data::Value;
-use crate::language::{is_complete, parse, Statement};
+use crate::language::{is_complete, parse, Select, Statement};
 use crate::Args;
 
 #[tokio::test]
@@ -147,4 +147,25 @@ fn text_in_another_encoding_can_still_be_searched() {
         Value::text(r"ERROR M\xfcller")
     );
     assert_eq!(Value::readable(b"\0A\xfc"), Value::text(r"\x0041fc"));
+}
+
+#[tokio::test]
+async fn declared_columns_ignore_case_unless_they_are_quoted() {
+    let rig = Rig::of(&[r#"k {"ab": 1, "AB": 2, "home": {"zipCode": 3, "x": 4, "X": 5}}"#]);
+    let nested =
+        "SELECT home.zipcode AS z, home.x AS x FROM t AS t (home STRUCT<zipcode BIGINT, x BIGINT>)";
+    assert_eq!(rig.once(nested).await.unwrap(), [r#"{"z":3,"x":4}"#]);
+    assert_fails(
+        rig.once("SELECT * FROM t AS t (Ab BIGINT)").await,
+        "Ab is ambiguous",
+    );
+
+    let twice =
+        r#"SELECT 1 FROM t AS a (userid BIGINT, "e" TEXT, "E" BIGINT), t AS b (userid BIGINT)"#;
+    let sources = Rig::of(&[])
+        .sources(&Select::parse(twice).unwrap())
+        .await
+        .unwrap();
+    let found = ["userId", "e", "E"].map(|name| sources["t"].value.find(name, 0));
+    assert_eq!(found, [0, 1, 2].map(Some));
 }

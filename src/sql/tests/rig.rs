@@ -165,7 +165,7 @@ impl Rig {
                 name.clone(),
                 select
                     .uses
-                    .apply(table, sample.into_source(&topic, &schemas()).await?),
+                    .apply(table, sample.into_source(&topic, &schemas()).await?)?,
             );
         }
         Ok(sources)
