@@ -13,7 +13,7 @@ use crate::data::Value;
 pub struct Decoder {
     /// With only the columns that are read.
     pub source: Source,
-    members: json::Members,
+    members: json::KnownMembers,
     schemas: Schemas,
 }
 
@@ -21,7 +21,7 @@ impl Decoder {
     pub fn new(whole: &Source, columns: Option<&[usize]>, schemas: Schemas) -> Decoder {
         let source = whole.project(columns);
         Decoder {
-            members: json::Members::new(&whole.value, &source.value),
+            members: json::KnownMembers::new(&whole.value, &source.value),
             source,
             schemas,
         }
@@ -160,9 +160,12 @@ pub fn unframe<'a>(part: RecordPart, record: &RecordView<'a>) -> Option<Framed<'
         RecordPart::Key => record.key?,
         RecordPart::Value => record.value?,
     };
-    let is_json_in_utf16 = bytes.starts_with(b"\0{\0");
-    part.unframe(bytes, record.headers.raw())
-        .filter(|_| !is_json_in_utf16)
+    match bytes {
+        [b'{', ..] if record.headers.is_empty() => None,
+        // JSON in UTF-16.
+        [0, b'{', 0, ..] => None,
+        _ => part.unframe(bytes, record.headers.raw()),
+    }
 }
 
 /// Fills a row from data that doesn't live as long.

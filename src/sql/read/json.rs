@@ -16,7 +16,7 @@ const ADVICE: &str = "use --sample all, or declare the column as in FROM topic A
 
 /// The members that a topic's records are known to have, in their usual order. Comparing the text with the name that should be next
 /// is much faster than reading a name and looking it up.
-pub struct Members(IndexMap<String, Member, foldhash::fast::RandomState>);
+pub struct KnownMembers(IndexMap<String, Member, foldhash::fast::RandomState>);
 
 struct Member {
     name_and_colon: Vec<u8>,
@@ -24,8 +24,8 @@ struct Member {
     column: Option<usize>,
 }
 
-impl Members {
-    pub fn new(all: &Struct, read: &Struct) -> Members {
+impl KnownMembers {
+    pub fn new(all: &Struct, read: &Struct) -> KnownMembers {
         let member = |Field { name, .. }: &Field| {
             let member = Member {
                 name_and_colon: format!("{}:", serde_json::json!(name)).into(),
@@ -33,15 +33,15 @@ impl Members {
             };
             (name.clone(), member)
         };
-        Members(all.fields.iter().map(member).collect())
+        KnownMembers(all.fields.iter().map(member).collect())
     }
 }
 
-/// A record that `has_schema` may have unknown members, even where the query reads all.
+/// With `has_schema`, unknown members are skipped, even for `SELECT *`.
 pub fn read<'a>(
     text: &'a str,
     fields: &Struct,
-    members: &Members,
+    members: &KnownMembers,
     has_schema: bool,
     row: &mut [Value<'a>],
 ) -> Converted<()> {
@@ -75,7 +75,7 @@ impl<'a> Reader<'a> {
     fn record(
         &mut self,
         of: &Struct,
-        Members(known): &Members,
+        KnownMembers(known): &KnownMembers,
         row: &mut [Value<'a>],
     ) -> Converted<()> {
         let (mut object, mut next) = (self.lexer.open()?, 0);

@@ -76,17 +76,24 @@ fn decode_only(
     descriptor: MessageDescriptor,
     mut data: &[u8],
 ) -> Result<DynamicMessage, DecodeError> {
-    let is_column = |field: FieldDescriptor| columns.find(field.name(), 0).is_some();
-    // Each member of a `oneof` clears the others.
-    let is_needed = |field: FieldDescriptor| match field.containing_oneof() {
-        Some(oneof) => oneof.fields().any(is_column),
-        None => is_column(field),
-    };
-    let mut message = DynamicMessage::new(descriptor.clone());
+    let mut needed = Vec::new();
+    for field in columns
+        .fields
+        .iter()
+        .filter_map(|it| field_of(&descriptor, it))
+    {
+        match field.containing_oneof() {
+            // Each member clears the others.
+            Some(oneof) => needed.extend(oneof.fields().map(|it| it.number())),
+            None => needed.push(field.number()),
+        }
+    }
+    needed.sort_unstable();
+    let mut message = DynamicMessage::new(descriptor);
     while !data.is_empty() {
         let (number, wire_type) = decode_key(&mut data)?;
         let context = DecodeContext::default();
-        match descriptor.get_field(number).is_some_and(is_needed) {
+        match needed.binary_search(&number).is_ok() {
             true => message.merge_field(number, wire_type, &mut data, context)?,
             false => skip_field(wire_type, number, &mut data, context)?,
         }
@@ -94,11 +101,17 @@ fn decode_only(
     Ok(message)
 }
 
+fn field_of(message: &MessageDescriptor, column: &Field) -> Option<FieldDescriptor> {
+    match message.get_field_by_name(&column.name) {
+        None if column.ignores_case => message.fields().find(|it| column.has_name(it.name())),
+        found => found,
+    }
+}
+
 fn fill(message: &DynamicMessage, of: &Struct, row: &mut [Value<'_>]) -> Converted<()> {
     let descriptor = message.descriptor();
     for (column, cell) in of.fields.iter().zip(row) {
-        let field = (descriptor.get_field_by_name(&column.name))
-            .or_else(|| descriptor.fields().find(|it| column.has_name(it.name())));
+        let field = field_of(&descriptor, column);
         if let Some(field) = field.filter(|it| !it.supports_presence() || message.has_field(it)) {
             *cell = convert(&message.get_field(&field), &field.kind(), &column.kind)
                 .map_err(|it| it.in_field(&column.name))?;

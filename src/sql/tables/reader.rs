@@ -33,7 +33,8 @@ pub struct Reader {
 
 /// Consecutive records.
 pub struct Chunk {
-    batches: Batches,
+    /// They may reach beyond the slice.
+    pub batches: Batches,
     pub slice: Slice,
 }
 

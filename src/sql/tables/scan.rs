@@ -17,6 +17,7 @@ use klamm_record::RecordView;
 use klamm_streams::format::FormatError;
 use tokio::sync::mpsc::Sender;
 
+use super::reader::Chunk;
 use super::{Bounds, Reader, Scans, Slice, Versions};
 use crate::data::{batch_of, Row, Value};
 use crate::read::Decoder;
@@ -69,24 +70,35 @@ impl Scan {
             reader.start(slice.clone()).await?;
             while let Some(chunk) = reader.next().await? {
                 let (mut cells, mut rows) = (Vec::with_capacity(capacity), 0);
-                let outcome = chunk
-                    .records()
-                    .filter(|it| self.bounds.admit(it, slice.partition))
-                    .try_for_each(|record| {
-                        match self.decoder.append(&record, slice.partition, &mut cells) {
-                            Ok(()) => {
-                                rows += 1;
-                                Ok(())
-                            }
-                            Err(error) => {
-                                self.skip(&self.locate(error, &record, slice.partition)?)
-                            }
-                        }
-                    });
+                let outcome = self.decode(&chunk, &mut cells, &mut rows);
                 capacity = cells.capacity();
                 self.send(&cells, rows, out).await?;
                 self.scans.progress.inc(chunk.slice.len() as u64);
                 outcome?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the rows before the first error. Adapters of iterators would copy each record several times.
+    fn decode<'a>(
+        &self,
+        chunk: &'a Chunk,
+        cells: &mut Vec<Value<'a>>,
+        rows: &mut usize,
+    ) -> Result<()> {
+        let Slice {
+            partition,
+            ref offsets,
+        } = chunk.slice;
+        for batch in &chunk.batches {
+            for record in batch.records() {
+                if record.offset.0 < offsets.end && self.bounds.admit(&record, partition) {
+                    match self.decoder.append(&record, partition, cells) {
+                        Ok(()) => *rows += 1,
+                        Err(error) => self.skip(&self.locate(error, &record, partition)?)?,
+                    }
+                }
             }
         }
         Ok(())

@@ -4,7 +4,7 @@ use fastrand::Rng;
 use serde_json::Value as Json;
 
 use crate::data::{Field, Struct, Type, Value};
-use crate::read::json::{read, Members};
+use crate::read::json::{read, KnownMembers};
 
 const NAMES: [&str; 6] = ["a", "ab", "b\\\"", "c", "\\u0061b", "unknown"];
 const VALUES: [&str; 8] = [
@@ -50,7 +50,7 @@ fn random_record(rng: &mut Rng) -> String {
 #[test]
 fn members_are_found_and_damage_is_noticed() {
     let columns = text_columns(&["ab"]);
-    let members = Members::new(&text_columns(&["a", "ab", "b\"", "c"]), &columns);
+    let members = KnownMembers::new(&text_columns(&["a", "ab", "b\"", "c"]), &columns);
     let mut rng = Rng::with_seed(1);
     for _ in 0..20_000 {
         let (text, mut row) = (random_record(&mut rng), [Value::Null]);

@@ -12,7 +12,7 @@ const LARGE: f64 = f64::from_bits((1023 + 512) << 52);
 pub enum Function {
     Count,
     Sum,
-    /// An average of decimals has this many more digits after the point than they have.
+    /// An average of decimals has this many more digits after the point than its inputs.
     Average(u32),
     Min,
     Max,
