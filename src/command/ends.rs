@@ -1,4 +1,4 @@
-//! How far a program that doesn't follow a topic reads.
+//! Where a program stops reading a topic that it doesn't follow.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -57,6 +57,6 @@ pub async fn committed_ends(
         .iter()
         .map(|it| format!("{it} (at offset {})", stable[it]));
     let places = named("partition", &Vec::from_iter(places));
-    warn(&format!("reading {topic} stops at an open transaction in {places}; `klamm topic describe` shows its producer"));
+    warn(&format!("reading stops at an open transaction in {places} of topic {topic}; `klamm topic describe` shows its producer"));
     Ok(stable)
 }

@@ -11,7 +11,7 @@ use klamm_connect::{Error, Result, Text};
 
 /// The most characters of a number: those of the longest decimal that PostgreSQL can store.
 const NUMBER_LENGTH_MAX: usize = 150_000;
-/// A word whose bytes are all 1.
+/// A word whose bytes are all `0x01`.
 const ONES: u64 = u64::MAX / 255;
 
 /// Recognises the encoding by the first bytes, and drops a byte order mark.
@@ -49,7 +49,7 @@ pub fn plain_length<const STOP_AT_NON_ASCII: bool>(bytes: &[u8]) -> usize {
     8 * words.len() + tail.iter().position(is_special).unwrap_or(tail.len())
 }
 
-/// The number of leading digits, found in the same way.
+/// The number of leading digits. It looks at eight bytes at a time.
 #[inline]
 fn digits_length(bytes: &[u8]) -> usize {
     let (words, tail) = bytes.as_chunks();
