@@ -47,7 +47,12 @@ impl Chunk {
 
 impl Reader {
     pub fn new(client: &Client, topic: &str) -> Reader {
+        Reader::with_fetches_of(ConsumerConfig::default().partition_bytes_max, client, topic)
+    }
+
+    pub fn with_fetches_of(bytes: i32, client: &Client, topic: &str) -> Reader {
         let config = ConsumerConfig {
+            partition_bytes_max: bytes,
             poll_bytes_max: POLL_BYTES,
             ..ConsumerConfig::default()
         };

@@ -25,6 +25,8 @@ use crate::read::Decoder;
 /// What a key of `latest` takes besides its bytes and its row.
 const KEY_OVERHEAD_BYTES: usize = 160;
 const BATCH_BYTES: usize = 1 << 20;
+/// With smaller fetches, a scan often waits for the broker.
+const FETCH_BYTES: i32 = 4 << 20;
 
 /// One reader's share.
 #[derive(Clone)]
@@ -48,7 +50,11 @@ impl PartitionStream for Scan {
         let mut stream = RecordBatchReceiverStream::builder(self.schema.clone(), 2);
         let (scan, out) = (self.clone(), stream.tx());
         stream.spawn(async move {
-            let reader = Reader::new(&scan.scans.cluster.client, &scan.decoder.source.topic);
+            let reader = Reader::with_fetches_of(
+                FETCH_BYTES,
+                &scan.scans.cluster.client,
+                &scan.decoder.source.topic,
+            );
             let outcome = match scan.decoder.source.is_latest {
                 true => scan.read_latest(reader, &context, &out).await,
                 false => scan.read_records(reader, &out).await,
