@@ -45,7 +45,7 @@ pub struct Field {
     pub kind: Type,
     /// Whether the type is a guess from a sample. No value is then converted or rounded to fit it.
     pub is_inferred: bool,
-    /// A query has declared it before any record showed how it is spelled.
+    /// A query has declared it without quotes.
     pub ignores_case: bool,
 }
 

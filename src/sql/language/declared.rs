@@ -1,48 +1,59 @@
 //! Combines the columns that a query declares with those that a sample has shown.
+//!
+//! A declared name matches the same members whatever the sample holds, or a continuous query would differ from its `SELECT`.
 
-use anyhow::{bail, Result};
+use anyhow::{ensure, Result};
 
-use super::resolve;
 use crate::data::{Field, Type};
 
-/// Gives the field of this name its declared type, or adds it.
+/// Replaces the field of this name, or adds one. Nested fields ignore case if their column does.
 pub fn declare(fields: &mut Vec<Field>, mut declared: Field) -> Result<()> {
-    let name = match declared.ignores_case {
-        true => resolve(&declared.name, fields.iter().map(|it| &*it.name)),
-        false => Some(&*declared.name),
-    };
-    if let Some(index) = fields.iter().position(|it| Some(&*it.name) == name) {
-        let field = &mut fields[index];
-        ignore_case_of_new_fields(&mut declared.kind, Some(&mut field.kind));
-        (field.kind, field.is_inferred) = (declared.kind, false);
-    } else if let Some(similar) = fields
-        .iter()
-        .find(|it| it.has_name(&declared.name) || declared.has_name(&it.name))
-    {
-        bail!("the declared column {} is ambiguous: write names exactly and in double quotes, such as \"{}\"", declared.name, similar.name);
-    } else {
-        ignore_case_of_new_fields(&mut declared.kind, None);
-        fields.push(declared);
+    let index = find_only(fields, &declared)?;
+    declare_nested(&mut declared, index.map(|index| &mut fields[index].kind))?;
+    match index {
+        Some(index) => {
+            declared.name = fields[index].name.clone();
+            declared.ignores_case |= fields[index].ignores_case;
+            fields[index] = declared;
+        }
+        None => fields.push(declared),
     }
     Ok(())
 }
 
-/// Records may spell a nested field differently, unless the sample has its exact name, or only case tells it from another.
-fn ignore_case_of_new_fields(declared: &mut Type, sampled: Option<&mut Type>) {
-    let Some(declared) = declared.inner_struct() else {
-        return;
+pub fn have_same_name(one: &Field, other: &Field) -> bool {
+    match one.ignores_case || other.ignores_case {
+        true => one.name.to_lowercase() == other.name.to_lowercase(),
+        false => one.name == other.name,
+    }
+}
+
+fn declare_nested(parent: &mut Field, sampled: Option<&mut Type>) -> Result<()> {
+    let Some(declared) = parent.kind.inner_struct() else {
+        return Ok(());
     };
     let sampled = sampled
         .and_then(Type::inner_struct)
         .map_or(&mut [][..], |it| &mut it.fields);
-    let names = Vec::from_iter(declared.fields.iter().map(|it| it.name.clone()));
+    let siblings = declared.fields.clone();
     for field in &mut declared.fields {
-        let known = sampled.iter_mut().find(|it| it.name == field.name);
-        let similar = names
-            .iter()
-            .filter(|it| it.eq_ignore_ascii_case(&field.name));
-        field.ignores_case =
-            similar.count() == 1 && known.as_ref().is_none_or(|it| it.ignores_case);
-        ignore_case_of_new_fields(&mut field.kind, known.map(|it| &mut it.kind));
+        field.ignores_case = parent.ignores_case;
+        find_only(&siblings, field)?;
+        let index = find_only(sampled, field)?;
+        declare_nested(field, index.map(|index| &mut sampled[index].kind))?;
     }
+    Ok(())
+}
+
+fn find_only(fields: &[Field], declared: &Field) -> Result<Option<usize>> {
+    let found =
+        Vec::from_iter((0..fields.len()).filter(|it| have_same_name(&fields[*it], declared)));
+    ensure!(
+        found.len() <= 1,
+        "{} is ambiguous, since there are both {} and {}: declare its column in double quotes",
+        declared.name,
+        fields[found[0]].name,
+        fields[found[1]].name
+    );
+    Ok(found.first().copied())
 }

@@ -13,7 +13,7 @@ use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::declared::declare;
+use super::declared::{declare, have_same_name};
 use super::exact::check_set_operations;
 use super::statement::tokenize;
 use crate::data::{Field, Struct, Type};
@@ -200,7 +200,7 @@ impl Uses {
                 ignores_case: column.name.quote_style.is_none(),
                 ..Field::new(column.name.value, kind)
             };
-            let differs = |it: &Field| it.name == field.name && it.kind != field.kind;
+            let differs = |it: &Field| have_same_name(it, &field) && it.kind != field.kind;
             ensure!(
                 !table.declared.iter().any(differs),
                 "{} is declared with two types",

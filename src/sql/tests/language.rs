@@ -152,17 +152,18 @@ fn text_in_another_encoding_can_still_be_searched() {
 #[tokio::test]
 async fn declared_columns_ignore_case_unless_they_are_quoted() {
     let rig = Rig::of(&[r#"k {"ab": 1, "AB": 2, "home": {"zipCode": 3, "x": 4, "X": 5}}"#]);
-    let nested =
-        "SELECT home.zipcode AS z, home.x AS x FROM t AS t (home STRUCT<zipcode BIGINT, x BIGINT>)";
-    assert_eq!(rig.once(nested).await.unwrap(), [r#"{"z":3,"x":4}"#]);
-    assert_fails(
-        rig.once("SELECT * FROM t AS t (Ab BIGINT)").await,
-        "Ab is ambiguous",
-    );
+    let nested = "SELECT home.zipcode AS z FROM t AS t (home STRUCT<zipcode BIGINT>)";
+    assert_eq!(rig.once(nested).await.unwrap(), [r#"{"z":3}"#]);
+    let quoted = r#"SELECT ab, home.x AS x FROM t AS t ("ab" BIGINT, "home" STRUCT<x BIGINT>)"#;
+    assert_eq!(rig.once(quoted).await.unwrap(), [r#"{"ab":1,"x":4}"#]);
+    for column in ["ab BIGINT", "home STRUCT<x BIGINT>"] {
+        let query = format!("SELECT * FROM t AS t ({column})");
+        assert_fails(rig.once(&query).await, "is ambiguous");
+    }
 
     let twice =
         r#"SELECT 1 FROM t AS a (userid BIGINT, "e" TEXT, "E" BIGINT), t AS b (userid BIGINT)"#;
-    let sources = Rig::of(&[])
+    let sources = Rig::of(&[r#"k {"USERID": 1}"#])
         .sources(&Select::parse(twice).unwrap())
         .await
         .unwrap();
