@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rdkafka::client::ClientContext;
-use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext};
 use rdkafka::statistics::Statistics;
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 
@@ -14,6 +14,7 @@ use crate::{Failure, Target, TIMEOUT};
 
 /// How often librdkafka reports how long its requests took.
 const STATISTICS_MS: &str = "100";
+const JOIN_POLL_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// How long a consumer's requests were in flight, as librdkafka reports it.
 #[derive(Default)]
@@ -73,6 +74,33 @@ pub fn consumer(
     }
     consumer.assign(&list)?;
     Ok(consumer)
+}
+
+/// The only member of a new group, which has its partitions and begins at their ends.
+pub fn group_member(target: &Target, topic: &str, number: usize) -> Result<BaseConsumer, Failure> {
+    let group = format!("{topic}-{}-{number}", std::process::id());
+    let member: BaseConsumer = target.client()?.set("group.id", group).create()?;
+    let metadata = member.fetch_metadata(Some(topic), TIMEOUT)?;
+    let mut ends = TopicPartitionList::new();
+    for partition in metadata.topics().iter().flat_map(|it| it.partitions()) {
+        ends.add_partition_offset(topic, partition.id(), Offset::End)?;
+    }
+    let (ends, begin) = (member.offsets_for_times(ends, TIMEOUT)?, Instant::now());
+    // The coordinator may still be starting.
+    while let Err(error) = member.commit(&ends, CommitMode::Sync) {
+        if begin.elapsed() > TIMEOUT {
+            return Err(error.into());
+        }
+        member.poll(JOIN_POLL_TIMEOUT);
+    }
+    member.subscribe(&[topic])?;
+    while member.assignment()?.count() == 0 {
+        if begin.elapsed() > TIMEOUT {
+            return Err("the group has assigned no partitions".into());
+        }
+        member.poll(JOIN_POLL_TIMEOUT);
+    }
+    Ok(member)
 }
 
 /// The next record's size. Ignores errors that librdkafka recovers from, such as a missing coordinator, which it looks

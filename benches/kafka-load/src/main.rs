@@ -10,16 +10,19 @@
 mod consume;
 mod produce;
 mod report;
+mod traffic;
 
 use std::error::Error;
+use std::future::Future;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::{Parser, Subcommand};
-use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
+use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication, TopicResult};
 use rdkafka::client::DefaultClientContext;
+use rdkafka::error::KafkaResult;
 use rdkafka::ClientConfig;
 
 use consume::consume;
@@ -30,7 +33,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// Time between two attempts to reach a broker that starts.
 const READY_RETRY: Duration = Duration::from_millis(1);
 
-type Failure = Box<dyn Error>;
+type Failure = Box<dyn Error + Send + Sync>;
 
 #[derive(Parser)]
 struct Args {
@@ -57,6 +60,15 @@ enum Command {
         #[arg(long = "config")]
         configs: Vec<String>,
     },
+    /// Delete a topic
+    Delete {
+        #[command(flatten)]
+        target: Target,
+        #[arg(long)]
+        topic: String,
+    },
+    /// Produce and consume at once for some time; latencies leave out the first fifth of it
+    Traffic(traffic::Args),
     /// Produce with acks=all; of a rate, the first fifth of the records doesn't count
     Produce {
         #[command(flatten)]
@@ -130,6 +142,8 @@ fn main() -> Result<(), Failure> {
             partitions,
             configs,
         }) => create(&target, &topic, partitions, &configs)?,
+        Some(Command::Delete { target, topic }) => delete(&target, &topic)?,
+        Some(Command::Traffic(args)) => traffic::run(&args)?,
         Some(Command::Produce {
             target,
             topic,
@@ -192,12 +206,21 @@ fn create(
         let (name, value) = name_and_value(config)?;
         new = new.set(name, value);
     }
-    let options = AdminOptions::new().operation_timeout(Some(TIMEOUT));
-    let created = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?
-        .block_on(admin.create_topics([&new], &options))?;
-    for result in created {
+    complete(admin.create_topics([&new], &admin_options()))
+}
+
+fn delete(target: &Target, topic: &str) -> Result<(), Failure> {
+    let admin: AdminClient<DefaultClientContext> = target.client()?.create()?;
+    complete(admin.delete_topics(&[topic], &admin_options()))
+}
+
+fn admin_options() -> AdminOptions {
+    AdminOptions::new().operation_timeout(Some(TIMEOUT))
+}
+
+fn complete(request: impl Future<Output = KafkaResult<Vec<TopicResult>>>) -> Result<(), Failure> {
+    let runtime = tokio::runtime::Builder::new_current_thread().build()?;
+    for result in runtime.block_on(request)? {
         result.map_err(|(topic, code)| format!("{topic}: {code}"))?;
     }
     Ok(())

@@ -21,13 +21,13 @@ const QUEUE_FULL_WAIT: Duration = Duration::from_micros(200);
 /// The number of different records, so that compression and caches gain nothing.
 const PAYLOADS: usize = 64;
 /// Latency runs warm up with the number of records divided by this.
-const WARM_UP_DIVISOR: u64 = 5;
+pub const WARM_UP_DIVISOR: u64 = 5;
 /// The opaque of a record that doesn't count.
-const WARM_UP: usize = usize::MAX;
+pub const WARM_UP: usize = usize::MAX;
 
 /// The delivery reports. A record's opaque is when it was due, in nanoseconds
 /// after the start, or [`WARM_UP`].
-struct Deliveries {
+pub struct Deliveries {
     start: Instant,
     micros: Mutex<Histogram<u64>>,
     failed: AtomicU64,
@@ -36,7 +36,7 @@ struct Deliveries {
 }
 
 impl Deliveries {
-    fn new() -> Result<Arc<Deliveries>, Failure> {
+    pub fn new() -> Result<Arc<Deliveries>, Failure> {
         Ok(Arc::new(Deliveries {
             start: Instant::now(),
             micros: Mutex::new(histogram()?),
@@ -45,13 +45,24 @@ impl Deliveries {
         }))
     }
 
-    fn now(&self) -> Duration {
+    pub fn now(&self) -> Duration {
         self.start.elapsed()
+    }
+
+    /// When the last one arrived, and the latencies in microseconds. Fails if a record has failed.
+    pub fn results(&self) -> Result<(Duration, Histogram<u64>), Failure> {
+        let failed = self.failed.load(Ordering::Relaxed);
+        if failed > 0 {
+            return Err(format!("{failed} records failed").into());
+        }
+        let last = Duration::from_nanos(self.last_nanos.load(Ordering::Relaxed));
+        let micros = self.micros.lock().unwrap_or_else(PoisonError::into_inner);
+        Ok((last, micros.clone()))
     }
 }
 
 #[derive(Clone)]
-struct Context(Arc<Deliveries>);
+pub struct Context(Arc<Deliveries>);
 
 impl ClientContext for Context {}
 
@@ -62,7 +73,7 @@ impl ProducerContext for Context {
         let deliveries = &self.0;
         let now = deliveries.now();
         let nanos = now.as_nanos() as u64;
-        deliveries.last_nanos.store(nanos, Ordering::Relaxed);
+        deliveries.last_nanos.fetch_max(nanos, Ordering::Relaxed);
         if result.is_err() {
             deliveries.failed.fetch_add(1, Ordering::Relaxed);
         } else if due != WARM_UP {
@@ -74,7 +85,7 @@ impl ProducerContext for Context {
     }
 }
 
-fn producer(
+pub fn producer(
     target: &Target,
     deliveries: &Arc<Deliveries>,
 ) -> Result<ThreadedProducer<Context>, Failure> {
@@ -84,7 +95,7 @@ fn producer(
 }
 
 /// Random bytes, the same in each run.
-fn payloads(size: usize) -> Vec<Vec<u8>> {
+pub fn payloads(size: usize) -> Vec<Vec<u8>> {
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     let mut next = || {
         state ^= state << 13;
@@ -125,21 +136,13 @@ pub fn produce(
             false => due.as_nanos() as usize,
         };
         let payload = &payloads[number as usize % PAYLOADS];
-        let record = BaseRecord::<(), [u8], usize>::with_opaque_to(topic, opaque);
-        send(&producer, record.payload(payload))?;
+        let record = BaseRecord::with_opaque_to(topic, opaque);
+        send(&producer, record.payload(&payload[..]))?;
     }
     producer.flush(TIMEOUT)?;
     let busiest = threads.busiest();
-    let end = Duration::from_nanos(deliveries.last_nanos.load(Ordering::Relaxed));
+    let (end, micros) = deliveries.results()?;
     let seconds = end.saturating_sub(begin).as_secs_f64();
-    let failed = deliveries.failed.load(Ordering::Relaxed);
-    if failed > 0 {
-        return Err(format!("{failed} of {records} records failed").into());
-    }
-    let micros = deliveries
-        .micros
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
     report(
         records - warm_up,
         size,
@@ -151,7 +154,7 @@ pub fn produce(
 }
 
 /// Waits until a record is due, unless it is already late. Returns the due time.
-fn wait_until_due(deliveries: &Deliveries, start: Duration, seconds: f64) -> Duration {
+pub fn wait_until_due(deliveries: &Deliveries, start: Duration, seconds: f64) -> Duration {
     let due = start + Duration::from_secs_f64(seconds);
     let early = due.saturating_sub(deliveries.now());
     if !early.is_zero() {
@@ -160,9 +163,9 @@ fn wait_until_due(deliveries: &Deliveries, start: Duration, seconds: f64) -> Dur
     due
 }
 
-fn send<'a>(
+pub fn send<'a>(
     producer: &ThreadedProducer<Context>,
-    mut record: BaseRecord<'a, (), [u8], usize>,
+    mut record: BaseRecord<'a, [u8], [u8], usize>,
 ) -> Result<(), Failure> {
     loop {
         match producer.send(record) {
@@ -191,8 +194,8 @@ pub fn end_to_end(target: &Target, topic: &str, records: u64, size: usize) -> Re
         }
         let sent = Instant::now();
         let payload = &payloads[number as usize % PAYLOADS];
-        let record = BaseRecord::<(), [u8], usize>::with_opaque_to(topic, WARM_UP);
-        send(&producer, record.payload(payload))?;
+        let record = BaseRecord::with_opaque_to(topic, WARM_UP);
+        send(&producer, record.payload(&payload[..]))?;
         next(&consumer)?;
         if number >= warm_up {
             micros.saturating_record(sent.elapsed().as_micros() as u64);

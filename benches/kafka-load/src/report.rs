@@ -61,11 +61,20 @@ pub fn report(records: u64, size: usize, seconds: f64, busiest: f64, waited: Wai
     match waited {
         Waited::ForAnswers(None) => println!(),
         Waited::ForAnswers(Some(part)) => println!(" waiting={part:.2}"),
-        Waited::ForRecords(micros) => {
-            let mean = micros.mean() / 1e3;
-            let at = |quantile| micros.value_at_quantile(quantile) as f64 / 1e3;
-            let (p50, p99) = (at(0.5), at(0.99));
-            println!(" mean_ms={mean:.3} p50_ms={p50:.3} p99_ms={p99:.3}");
-        }
+        Waited::ForRecords(micros) => println!(" {}", percentiles("", micros)),
     }
+}
+
+/// As `name=value` pairs whose names have this prefix.
+pub fn percentiles(prefix: &str, micros: &Histogram<u64>) -> String {
+    let at = |quantile| micros.value_at_quantile(quantile) as f64;
+    let figures = [
+        ("mean", micros.mean()),
+        ("p50", at(0.5)),
+        ("p99", at(0.99)),
+        ("p999", at(0.999)),
+    ];
+    figures
+        .map(|(name, micros)| format!("{prefix}{name}_ms={:.3}", micros / 1e3))
+        .join(" ")
 }
