@@ -26,7 +26,7 @@ bench *ARGS:
     cargo run --profile dist -- perf latency --topic lat --records 2000 --with-machine {{ARGS}}
 
 # Rows that the comparison prints, but docs/PERFORMANCE.md leaves out
-kafka_details := 'generator|busiest thread|at most 1 MiB|passes until|after the loads|/s of .*records/s'
+kafka_details := 'generator|passes until|replayed|without the groups: (records|ack)'
 
 # Apache Kafka and this broker under the same load, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-kafka:

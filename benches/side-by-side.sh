@@ -17,6 +17,7 @@ jvm_options=(-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccu
     -Dorg.slf4j.simpleLogger.defaultLogLevel=warn)
 broker_heap=(-Xmx1G -Xms1G)
 generator_heap=(-Xmx512M)
+kafka_options=()
 
 # The nodes' processes.
 brokers=()
@@ -68,9 +69,8 @@ cpu_ticks() {
 # the same memory serves row after row: what a system has written leaves it when it has been read.
 forget_data() {
     local file
-    find "$work/$system" -type f -size +1M | while read -r file; do
-        sync --data "$file"
-        dd if="$file" iflag=nocache count=0 status=none
+    find "$work/$system" -ignore_readdir_race -type f -size +1M ! -name '*index' | while read -r file; do
+        sync --data "$file" && dd if="$file" iflag=nocache count=0 status=none || [ ! -e "$file" ]
     done
 }
 
@@ -120,7 +120,7 @@ in_sync() {
 
 start_kafka() {
     java "${broker_heap[@]}" "${jvm_options[@]}" -cp "$kafka_lib/*" kafka.Kafka \
-        "$home/$number/server.properties" >"$home/$number/log" 2>&1 &
+        "$home/$number/server.properties" "${kafka_options[@]}" >"$home/$number/log" 2>&1 &
 }
 
 start_klamm_node() {
@@ -155,7 +155,7 @@ table() {
             title["klamm"] = "Klamm"; title["kafka"] = "Kafka"
             title["klamm-os"] = "Klamm, log.flush=os"; title["kafka-flush"] = "Kafka, flush.messages=1"
             title["klamm-earlier"] = "Klamm, earlier build"; title["mirror-maker"] = "MirrorMaker 2"; title["java-connect"] = "Kafka Connect"
-            title["java-streams"] = "Kafka Streams"; title["duckdb"] = "DuckDB"
+            title["java-streams"] = "Kafka Streams"; title["duckdb"] = "DuckDB"; title["machine"] = "The machine alone"
         }
         !($1 in seen) { seen[$1]; labels[++count] = $1 }
         $3 != "" { values[$1, $2] = values[$1, $2] " " $3 }
@@ -183,7 +183,7 @@ table() {
                 for (i = 1; i <= n; i++) line = line " " cell(values[labels[l], names[i]]) " |"
                 print line
             }
-        }' "$work/results"
+        }' "${results:-$work/results}"
 }
 
 reversed() {

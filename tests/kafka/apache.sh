@@ -4,8 +4,9 @@
 . tests/kafka/cache.sh
 
 target=${CARGO_TARGET_DIR:-target}
-kafka_version=$(sed -n 's|.*<kafka.version>\(.*\)</kafka.version>.*|\1|p' tests/kafka/pom.xml)
-kafka_lib=$(cached "kafka-$kafka_version" tests/kafka/pom.xml)
+kafka_pom=${kafka_pom:-tests/kafka/pom.xml}
+kafka_version=$(sed -n 's|.*<kafka.version>\(.*\)</kafka.version>.*|\1|p' "$kafka_pom")
+kafka_lib=$(cached "kafka-$kafka_version" "$kafka_pom")
 # Kafka's tools and broker need it.
 java_version_min=17
 # How long a broker may take until it listens.
@@ -33,7 +34,7 @@ bring_kafka() {
 }
 
 copy_kafkas_jars() {
-    mvn -q -B -f tests/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory="$1"
+    mvn -q -B -f "$kafka_pom" dependency:copy-dependencies -DoutputDirectory="$1"
 }
 
 # listens HOST:PORT

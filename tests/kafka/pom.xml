@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Apache Kafka's own tools and broker, for tests/kafka/tools.sh and benches/compare-kafka.sh, which
+<!-- Apache Kafka's own tools and broker, for tests/kafka/tools.sh and most comparisons in benches, which
      copy them to the user's cache directory. Nothing is built from this file. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>

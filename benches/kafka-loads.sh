@@ -1,0 +1,195 @@
+# The loads of compare-kafka.sh, which sources this file. Each is a function that has the systems take turns, and writes rows.
+# shellcheck shell=bash disable=SC2034,SC2154 # The two files share variables.
+
+all_loads='bulk_100 bulk_1k bulk_16k java_1k single tailing keyed mixed'
+
+partitions=6
+bulk_bytes=4096000000
+# For generators that are far slower than the disk.
+slow_bulk_bytes=1024000000
+load_seconds=10
+load_seconds_max=300
+replay_mb_s=50
+# A consumer whose queue is full asks for nothing for a while, by default for a second: that would be
+# measured instead of the broker.
+consumer_setting=fetch.queue.backoff.ms=2
+# With longer queues, their batches would grow at the highest rate.
+keyed_producers=(--topic keyed --producers 100 --keyed --set queue.buffering.max.messages=300)
+topics_created=0
+
+bulk_100() {
+    in_turns bulk '100 B' 100 $slow_bulk_bytes
+}
+
+bulk_1k() {
+    in_turns bulk '1 KiB' 1024 $bulk_bytes and_from_disk
+}
+
+bulk_16k() {
+    in_turns bulk '16 KiB' 16384 $bulk_bytes
+}
+
+# Starting Java's tools takes longer than a load of the warm-up.
+java_1k() {
+    [[ -n ${is_warm_up:-} && $loads != java_1k ]] || in_turns bulk_by_java
+}
+
+single() {
+    in_turns single_records
+}
+
+tailing() {
+    new_topic_name
+    in_turns librdkafka create --topic "$topic" --partitions $partitions
+    at_full_and_half_rate 'three groups tail 1 KiB' --topic "$topic" --size 1024 --groups 3
+    in_turns at_half_rate 'the same without the groups' --topic "$topic" --size 1024
+    in_turns librdkafka delete --topic "$topic"
+}
+
+keyed() {
+    at_full_and_half_rate '100 keyed producers' "${keyed_producers[@]}"
+}
+
+mixed() {
+    at_full_and_half_rate '100 keyed producers, three groups, a replay' "${keyed_producers[@]}" --groups 3 \
+        --replay old --replay-mb-s $replay_mb_s
+}
+
+create_lasting_topics() {
+    # The replay has to last for the warm-up too, and reads ahead.
+    local megabytes=$((($(scaled $load_seconds) + 4) * replay_mb_s))
+    librdkafka create --topic single
+    [[ $loads =~ keyed|mixed ]] || return 0
+    librdkafka create --topic keyed --partitions 300
+    librdkafka create --topic old --partitions $partitions
+    librdkafka produce --topic old --size 10000 --records $((megabytes * 100)) >/dev/null
+}
+
+# bulk NAME SIZE BYTES [and_from_disk]: BYTES includes the replicas.
+bulk() {
+    local records
+    records=$(scaled $(($3 / $2 / nodes)))
+    new_topic_name
+    local all=(--topic "$topic" --records "$records")
+    librdkafka create --topic "$topic" --partitions $partitions
+    throughput "produce $1" librdkafka produce "${all[@]}" --size "$2"
+    throughput "consume $1" librdkafka consume "${all[@]}" --set $consumer_setting
+    if [ $# = 4 ]; then
+        forget_data
+        throughput "consume $1 from disk" librdkafka consume "${all[@]}" --set $consumer_setting
+    fi
+    librdkafka delete --topic "$topic"
+}
+
+bulk_by_java() {
+    local records
+    records=$(scaled $((slow_bulk_bytes / 1024 / nodes)))
+    new_topic_name
+    librdkafka create --topic "$topic" --partitions $partitions
+    throughput 'produce 1 KiB, Java' java_tool '^.* sent, \([0-9.]*\) records' ProducerPerformance \
+        --record-size 1024 --throughput -1 --command-property acks=all batch.size=262144
+    throughput 'consume 1 KiB, Java' java_tool '^.*, \([0-9.]*\)' ConsumerPerformance
+    librdkafka delete --topic "$topic"
+}
+
+single_records() {
+    local label='one record a request, 4,000/s'
+    throughput "$label" traffic --topic single --rate 4000 --set linger.ms=0 --set batch.num.messages=1
+    latencies "$label: acknowledged" '' p50 p99
+    measure librdkafka end-to-end --topic single --records "$(scaled 2000)" --set linger.ms=0
+    latencies 'one record at a time: read' '' p50 p99
+}
+
+# at_full_and_half_rate LABEL OPTION…: all systems get half of the slowest one's highest rate.
+at_full_and_half_rate() {
+    slowest=0
+    in_turns at_full_rate "$@"
+    in_turns at_half_rate "$1, half rate" "${@:2}"
+}
+
+at_full_rate() {
+    local rate
+    forget_replayed "$@"
+    throughput "$1" traffic "${@:2}"
+    rate=$(value records_s <<<"$measured")
+    slowest=$((slowest && slowest < rate ? slowest : rate))
+}
+
+at_half_rate() {
+    forget_replayed "$@"
+    throughput "$1" traffic "${@:2}" --rate $((slowest / 2))
+    latencies "$1: acknowledged" '' p99 p999
+    [[ $measured != *read_* ]] || latencies "$1: read" read_ p99 p999
+    [[ $measured != *replay_* ]] || row "$1: replayed MB/s" "$(value replay_mb_s <<<"$measured")"
+}
+
+forget_replayed() {
+    [[ $* != *--replay* ]] || forget_data
+}
+
+new_topic_name() {
+    topic=load-$((topics_created += 1))
+}
+
+librdkafka() {
+    timeout $load_seconds_max "$generator" "$1" --bootstrap "$address" "${@:2}"
+}
+
+traffic() {
+    librdkafka traffic --seconds "$(scaled $((load_seconds * 1000)))e-3" --set $consumer_setting "$@"
+}
+
+# java_tool PATTERN CLASS OPTION…: prints as the other generator does. The pattern finds the rate in the tool's last line.
+java_tool() {
+    timeout $load_seconds_max java "${generator_heap[@]}" "${jvm_options[@]}" -cp "$kafka_lib/*" "org.apache.kafka.tools.$2" \
+        --bootstrap-server "$address" --topic "$topic" --num-records "$records" "${@:3}" |
+        sed -n "\$s/$1.*/records=$records records_s=\1/p"
+}
+
+# Waits until what earlier loads have left is written or deleted: until the free space and the cores are at rest.
+settle() {
+    local before after
+    [ -z "${is_warm_up:-}" ] || return 0
+    sync --file-system "$work"
+    for _ in {1..50}; do
+        read -ra before < <(activity)
+        sleep 0.3
+        read -ra after < <(activity)
+        ((after[0] - before[0] > 10 || after[1] - before[1] > 1)) || break
+    done
+}
+
+# The ticks that the cores have worked or waited for the disk, and the free MiB.
+activity() {
+    echo "$(awk '$1 == "cpu" { print $2 + $3 + $4 + $6 }' /proc/stat) $(df --output=avail -m "$work" | tail -1)"
+}
+
+# measure COMMAND…: sets measured to its output, and ticks to the brokers' CPU time meanwhile.
+measure() {
+    local TIMEFORMAT='%R %U %S'
+    settle
+    ticks=$(cpu_ticks)
+    { time measured=$("$@" 2>"$work/generator.log"); } 2>"$work/time" || {
+        # On stdout, which the warm-up doesn't hide.
+        echo "$system has failed: $*"
+        tail "$work/generator.log"
+        exit 1
+    }
+    ticks=$(($(cpu_ticks) - ticks))
+}
+
+# throughput LABEL COMMAND…
+throughput() {
+    measure "${@:2}"
+    row "$1: records/s" "$(value records_s <<<"$measured")"
+    row "$1: CPU µs per record" "$(awk "BEGIN { print $ticks / $(getconf CLK_TCK) / $(value records <<<"$measured") * 1e6 }")"
+    row "$1: cores that the generator used" "$(awk '{ print ($2 + $3) / $1 }' "$work/time")"
+}
+
+# latencies LABEL PREFIX PERCENTILE…
+latencies() {
+    local name
+    for name in "${@:3}"; do
+        row "$1, ${name/999/99.9}, ms" "$(value "$2${name}_ms" <<<"$measured")"
+    done
+}
