@@ -33,8 +33,7 @@ pub struct Reader {
 
 /// Consecutive records.
 pub struct Chunk {
-    /// They may reach beyond the slice.
-    pub batches: Batches,
+    batches: Batches,
     pub slice: Slice,
 }
 

@@ -86,25 +86,21 @@ impl Scan {
         Ok(())
     }
 
-    /// Adds the rows before the first error. Adapters of iterators would copy each record several times.
+    /// Adds the rows before the first error.
     fn decode<'a>(
         &self,
         chunk: &'a Chunk,
         cells: &mut Vec<Value<'a>>,
         rows: &mut usize,
     ) -> Result<()> {
-        let Slice {
-            partition,
-            ref offsets,
-        } = chunk.slice;
-        for batch in &chunk.batches {
-            for record in batch.records() {
-                if record.offset.0 < offsets.end && self.bounds.admit(&record, partition) {
-                    match self.decoder.append(&record, partition, cells) {
-                        Ok(()) => *rows += 1,
-                        Err(error) => self.skip(&self.locate(error, &record, partition)?)?,
-                    }
-                }
+        let partition = chunk.slice.partition;
+        for record in chunk
+            .records()
+            .filter(|it| self.bounds.admit(it, partition))
+        {
+            match self.decoder.append(&record, partition, cells) {
+                Ok(()) => *rows += 1,
+                Err(error) => self.skip(&self.locate(error, &record, partition)?)?,
             }
         }
         Ok(())
