@@ -7,9 +7,11 @@
 //!
 //! The file also knows its space on disk, and so which writes a full disk refuses ([`full_disk`]).
 
+use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard};
+use std::os::unix::fs::MetadataExt;
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 use rustix::fs::XattrFlags;
 
@@ -20,11 +22,18 @@ use klamm_model::Timestamp;
 /// The attribute's name. Its value is a decimal number of bytes.
 const ATTRIBUTE: &str = "user.klamm.synced";
 
+/// A file's device and inode.
+type FileId = (u64, u64);
+
+/// The extents of all open files. A file can be open twice: the journal may still sync it after its
+/// log was reopened.
+static EXTENTS: Mutex<BTreeMap<FileId, Weak<Mutex<Extent>>>> = Mutex::new(BTreeMap::new());
+
 /// A file that records its synced length and respects the simulated disk size.
 #[derive(Debug)]
 pub(super) struct MarkedFile {
     file: RealFile,
-    extent: Mutex<Extent>,
+    extent: Arc<Mutex<Extent>>,
 }
 
 /// The file's space on disk.
@@ -42,13 +51,16 @@ struct Extent {
 
 impl MarkedFile {
     pub fn new(file: RealFile) -> io::Result<MarkedFile> {
-        let extent = Mutex::new(Extent {
-            written: file.len()?,
-            reserved: 0,
-            dirty_from: u64::MAX,
-            synced: 0,
-        });
-        Ok(MarkedFile { file, extent })
+        let metadata = file.as_fd().metadata()?;
+        let extent = Extent::shared((metadata.dev(), metadata.ino()));
+        let marked = MarkedFile { file, extent };
+        let mut extent = marked.extent();
+        // Opening it may have truncated it.
+        let len = marked.file.len()?;
+        extent.written = len;
+        marked.lower(&mut extent, len)?;
+        drop(extent);
+        Ok(marked)
     }
 
     fn extent(&self) -> MutexGuard<'_, Extent> {
@@ -92,6 +104,22 @@ impl MarkedFile {
 }
 
 impl Extent {
+    /// The one that all handles of this file use.
+    fn shared(id: FileId) -> Arc<Mutex<Extent>> {
+        let mut extents = crate::lock(&EXTENTS);
+        if let Some(extent) = extents.get(&id).and_then(Weak::upgrade) {
+            return extent;
+        }
+        let extent = Arc::new(Mutex::new(Extent {
+            written: 0,
+            reserved: 0,
+            dirty_from: u64::MAX,
+            synced: 0,
+        }));
+        extents.insert(id, Arc::downgrade(&extent));
+        extent
+    }
+
     /// How many of these bytes fit on the disk.
     fn take_room(&self, position: u64, bytes: usize) -> usize {
         let has = self.written.max(self.reserved);
@@ -132,7 +160,8 @@ impl File for MarkedFile {
         };
         self.file.sync_data()?;
         let mut extent = self.extent();
-        let synced = written.min(extent.dirty_from);
+        // A later sync through another handle may have ended first.
+        let synced = written.min(extent.dirty_from).max(extent.synced);
         self.record(&mut extent, synced)
     }
 
@@ -176,5 +205,30 @@ impl File for MarkedFile {
 
     fn set_modified(&self, at: Timestamp) -> io::Result<()> {
         self.file.set_modified(at)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fs::{FileSystem, RealFs};
+
+    #[test]
+    fn a_sync_covers_what_was_written_through_another_handle() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("segment");
+        let write_and_sync = |file: &dyn File, position| {
+            let bytes = [IoSlice::new(&[1; 100])];
+            file.write_vectored_at(&bytes, position).unwrap();
+            file.sync_data().unwrap();
+        };
+        let first = RealFs.create(&path).unwrap();
+        write_and_sync(&*first, 0);
+        write_and_sync(&*RealFs.open(&path).unwrap(), 100);
+        first.sync_data().unwrap();
+
+        let mut mark = [0; 20];
+        let len = rustix::fs::getxattr(&path, ATTRIBUTE, &mut mark).unwrap();
+        assert_eq!(&mark[..len], b"200");
     }
 }
