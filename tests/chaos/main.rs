@@ -38,7 +38,6 @@ mod power_loss;
 mod readers;
 mod transactions;
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -122,24 +121,23 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
         recoveries.len(),
         sent.iter().map(Vec::len).sum::<usize>(),
     );
-    let read = read_and_check(&mut testbed, &sent, &seen).await;
+    let read = read_and_check(&testbed, &sent, &seen).await;
     groups.stop_and_check(&read).await;
-    transactions.stop_and_check(&mut testbed.cluster).await;
+    transactions.stop_and_check(&testbed.cluster).await;
     block_in_place(|| connectors.stop_and_check());
     drop(client);
     stop_and_compare(testbed).await;
 }
 
 /// Reads each partition, and compares it with what was sent to it and what its reader has seen.
-async fn read_and_check(testbed: &mut Testbed, sent: &[Vec<Sent>], seen: &[Seen]) -> Vec<Seen> {
+async fn read_and_check(testbed: &Testbed, sent: &[Vec<Sent>], seen: &[Seen]) -> Vec<Seen> {
     let mut all = Vec::new();
     for (partition, (sent, seen)) in (0..).zip(sent.iter().zip(seen)) {
         let read = (testbed.cluster).read_partition(&testbed.client, TOPIC, partition);
         let read = read.await;
         let written = check(sent, &read, Copies::One).map_err(|found| found.to_string());
         if let Err(violation) = written.and_then(|()| readers::check(seen, &read)) {
-            let kept = testbed.cluster.keep_data();
-            panic!("{TOPIC}-{partition}: {violation}; the nodes' data are in {kept:?}");
+            panic!("{TOPIC}-{partition}: {violation}");
         }
         all.push(read);
     }
@@ -219,10 +217,7 @@ async fn stop_and_compare(mut testbed: Testbed) {
                 topic_id,
                 partition,
             };
-            let compare = AssertUnwindSafe(|| testbed.cluster.assert_replicas_of_equal(id));
-            if catch_unwind(compare).is_err() {
-                panic!("the nodes' data are in {:?}", testbed.cluster.keep_data());
-            }
+            testbed.cluster.assert_replicas_of_equal(id);
         }
     }
 }

@@ -4,7 +4,6 @@ mod metadata;
 mod records;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use klamm_client::{Client, ClientConfig, ClientError};
@@ -116,11 +115,6 @@ impl Cluster {
         }
     }
 
-    /// Leaves the data of all nodes on disk when the test ends. Returns where.
-    pub fn keep_data(&mut self) -> Vec<PathBuf> {
-        self.nodes.iter_mut().map(Node::keep_data).collect()
-    }
-
     /// Starts nodes that have ended, and returns when all of them listen.
     pub fn restart(&mut self, nodes: &[BrokerId]) {
         for id in nodes {
@@ -196,6 +190,16 @@ impl Cluster {
     pub fn quarantined(&self, id: BrokerId) -> usize {
         let quarantine = self.nodes[index(id)].data_dir().join("quarantine");
         std::fs::read_dir(quarantine).map_or(0, Iterator::count)
+    }
+}
+
+impl Drop for Cluster {
+    /// A failed test leaves the data on disk, since its failure may be hard to repeat.
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            let kept = Vec::from_iter(self.nodes.iter_mut().map(Node::keep_data));
+            eprintln!("the nodes' data are in {kept:?}");
+        }
     }
 }
 

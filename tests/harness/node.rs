@@ -118,7 +118,7 @@ impl Node {
     }
 
     /// Leaves the data on disk when the test ends, for a look at them. Returns where.
-    pub fn keep_data(&mut self) -> PathBuf {
+    pub(crate) fn keep_data(&mut self) -> PathBuf {
         let dir = Arc::get_mut(&mut self.setup.dir).expect("nobody else uses it");
         dir.disable_cleanup(true);
         self.data_dir().to_owned()

@@ -105,7 +105,7 @@ impl Transactions {
     }
 
     /// After [`Self::kill_writers`]: waits for the copy and for the end of all transactions, and checks the history.
-    pub async fn stop_and_check(mut self, cluster: &mut Cluster) {
+    pub async fn stop_and_check(mut self, cluster: &Cluster) {
         let source = self.read(SOURCE);
         let is_copied = await_copied(cluster, &source).await;
         self.workers.iter_mut().for_each(Worker::leave);
@@ -118,8 +118,8 @@ impl Transactions {
         let written = self.transactions(Workload::AllOrNone);
         if let Err((what, violation)) = check(&written, &source, &seen, &copy) {
             self.journals.disable_cleanup(true);
-            let (journals, data) = (self.journals.path(), cluster.keep_data());
-            panic!("{what}: {violation:?}; the journals are in {journals:?}, the nodes' data in {data:?}");
+            let journals = self.journals.path();
+            panic!("{what}: {violation:?}; the journals are in {journals:?}");
         }
         assert!(is_copied, "the copiers haven't committed their offsets");
         println!(
