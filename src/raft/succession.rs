@@ -8,7 +8,7 @@
 use std::future::{pending, ready};
 
 use async_raft::raft::VoteRequest;
-use async_raft::{RaftNetwork, State};
+use async_raft::{NodeId, RaftNetwork, State};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::watch;
 use tokio::time::{sleep, Duration};
@@ -85,14 +85,24 @@ impl Campaign<'_> {
         let (term, last) = (state.current_term + 1, log.last());
         let request = || VoteRequest::new(term, id, last.index, last.term);
         let needed = others.len().div_ceil(2);
-        let votes = FuturesUnordered::from_iter(
-            others
-                .iter()
-                .map(|voter| self.network.vote(*voter, request())),
-        );
-        let granted = votes.filter(|vote| ready(vote.as_ref().is_ok_and(|it| it.vote_granted)));
+        let votes = others.iter().map(|voter| self.ask(*voter, request));
+        let granted = FuturesUnordered::from_iter(votes).filter(|is_granted| ready(*is_granted));
         let (own, granted) = tokio::join!(self.core.vote(request()), granted.take(needed).count());
         (own.ok()?.vote_granted && granted == needed).then_some(Victory { term })
+    }
+
+    /// Whether the voter grants its vote. It is asked until it answers, or a later term begins.
+    async fn ask(&self, voter: NodeId, request: impl Fn() -> VoteRequest) -> bool {
+        loop {
+            let answer = self.network.vote(voter, request()).await;
+            if self.network.storage.log().hard_state().current_term > request().term {
+                return false;
+            }
+            match answer {
+                Ok(answer) => return answer.vote_granted,
+                Err(_) => sleep(self.network.heartbeat / 10).await,
+            }
+        }
     }
 }
 

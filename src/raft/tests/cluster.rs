@@ -16,6 +16,8 @@ use tokio::time::{sleep, timeout};
 
 use super::oracle::Oracle;
 use super::{copy, create};
+use crate::codec::decode;
+use crate::rpc::{Envelope, Request};
 use crate::{
     Leadership, Raft, RaftReply, RaftRpc, RaftSettings, RaftTransport, RaftTransportError,
 };
@@ -68,6 +70,8 @@ pub(super) struct Net {
     nodes: Mutex<BTreeMap<BrokerId, RunningNode>>,
     /// Messages from the first node to the second are lost.
     cuts: Mutex<BTreeSet<(BrokerId, BrokerId)>>,
+    /// The first node's next request for the vote of the second is lost.
+    lost_votes: Mutex<BTreeSet<(BrokerId, BrokerId)>>,
     faults: Mutex<NetworkFaults>,
     random: SharedRandom,
     runtime: runtime::Handle,
@@ -91,6 +95,19 @@ impl Net {
             .send_modify(|exits| exits.extend(to.iter().map(|node| (of, *node))));
     }
 
+    pub fn lose_next_vote(&self, candidate: BrokerId, voter: BrokerId) {
+        self.lost_votes.lock().unwrap().insert((candidate, voter));
+    }
+
+    fn loses_vote(&self, from: BrokerId, to: BrokerId, rpc: &RaftRpc) -> bool {
+        let is_vote = || {
+            let envelope = decode::<Envelope>("a request", &rpc.0);
+            envelope.is_ok_and(|it| matches!(it.message, Request::Vote(_)))
+        };
+        let mut lost = self.lost_votes.lock().unwrap();
+        lost.contains(&(from, to)) && is_vote() && lost.remove(&(from, to))
+    }
+
     fn running_node(&self, id: BrokerId) -> Option<RunningNode> {
         self.nodes.lock().unwrap().get(&id).cloned()
     }
@@ -105,7 +122,7 @@ impl Net {
     async fn deliver(&self, from: BrokerId, to: BrokerId, rpc: RaftRpc) -> Option<RaftReply> {
         self.delay().await;
         let NetworkFaults { lost, repeated, .. } = *self.faults.lock().unwrap();
-        if !self.is_open(from, to) || self.random.percent(lost) {
+        if !self.is_open(from, to) || self.random.percent(lost) || self.loses_vote(from, to, &rpc) {
             return None;
         }
         let running_node = self.running_node(to)?;
@@ -192,6 +209,7 @@ impl Cluster {
             net: Arc::new(Net {
                 nodes: Mutex::default(),
                 cuts: Mutex::default(),
+                lost_votes: Mutex::default(),
                 faults: Mutex::default(),
                 random: SharedRandom::new(seed),
                 runtime: runtime::Handle::current(),

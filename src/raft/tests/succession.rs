@@ -8,8 +8,6 @@ use super::cluster::{voters, Cluster, TIMEOUT};
 use super::{create, lead};
 use klamm_model::BrokerId;
 
-const ATTEMPTS: u64 = 3;
-
 /// Returns the leader, and its followers, whose election timeouts outlast the test.
 async fn start(count: i32, seed: u64) -> (Cluster, BrokerId, Vec<BrokerId>) {
     let mut cluster = Cluster::new(voters(count), seed);
@@ -29,23 +27,17 @@ async fn start(count: i32, seed: u64) -> (Cluster, BrokerId, Vec<BrokerId>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_voter_that_lacks_entries_leaves_the_succession_to_the_next_one() {
-    // A campaign gives up if a vote is late, as it may be on a busy disk.
-    for seed in 0..ATTEMPTS {
-        let (cluster, leader, followers) = start(3, seed).await;
-        cluster.cut(leader, followers[0]);
-        cluster.write(vec![create(1)]).await;
-        // None of its messages may arrive after the report.
-        cluster.cut_off(leader);
-        cluster.kill(leader).await;
-        cluster.net.report_exit(leader, &followers);
-        let successor = timeout(TIMEOUT / 2, cluster.leader()).await;
-        cluster.stop().await;
-        if let Ok(successor) = successor {
-            return assert_eq!(successor, followers[1]);
-        }
-    }
-    panic!("none of {ATTEMPTS} leaders got a successor");
+async fn a_voter_that_lacks_entries_leaves_the_succession_to_the_next_one_despite_a_lost_vote() {
+    let (cluster, leader, followers) = start(3, 81).await;
+    cluster.cut(leader, followers[0]);
+    cluster.write(vec![create(1)]).await;
+    // None of its messages may arrive after the report.
+    cluster.cut_off(leader);
+    cluster.kill(leader).await;
+    cluster.net.lose_next_vote(followers[1], followers[0]);
+    cluster.net.report_exit(leader, &followers);
+    assert_eq!(cluster.leader().await, followers[1]);
+    cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
