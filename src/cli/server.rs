@@ -50,6 +50,12 @@ pub fn run(args: Args) -> Result<(), CliError> {
     // sled and async-raft log internals at `info`.
     start_logging("info,sled=warn,async_raft=warn");
     let config = Config::load(args.config.as_deref())?;
+    for (name, _) in std::env::vars_os() {
+        let name = name.to_string_lossy();
+        if let Some(intended) = Config::intended_variable(&name) {
+            log::warn!("ignoring the environment variable {name}: did you mean {intended}?");
+        }
+    }
     let data_dir = config.node.data_dir.to_string_lossy();
     if data_dir.contains(",/") {
         log::warn!(

@@ -113,6 +113,30 @@ impl Config {
         config.validate()?;
         Ok(config)
     }
+
+    /// The variable that was probably meant by one that is ignored because its prefix lacks the double underscore.
+    pub fn intended_variable(name: &str) -> Option<String> {
+        let name = name.to_uppercase();
+        let rest = name.strip_prefix(ENVIRONMENT_PREFIX)?;
+        if rest.starts_with(ENVIRONMENT_SEPARATOR) {
+            return None;
+        }
+        let known = config::Config::try_from(&Config::default()).ok()?;
+        variables(ENVIRONMENT_PREFIX, &known.cache)
+            .into_iter()
+            .find(|variable| variable.replace('_', "") == name.replace('_', ""))
+    }
+}
+
+/// The variables of all keys in a section, or the variable of a single key.
+fn variables(prefix: &str, value: &Value) -> Vec<String> {
+    let ValueKind::Table(section) = &value.kind else {
+        return vec![prefix.to_uppercase()];
+    };
+    section
+        .iter()
+        .flat_map(|(name, value)| variables(&[prefix, name].join(ENVIRONMENT_SEPARATOR), value))
+        .collect()
 }
 
 /// Refuses to create a directory whose name was meant as a list, like Kafka's `log.dirs`, or for a shell. One that

@@ -4,7 +4,7 @@ use std::fs;
 
 use klamm_harness::binary::klamm;
 use klamm_harness::http::http_address;
-use klamm_harness::Setup;
+use klamm_harness::{Node, Setup};
 
 use super::{data_dir, failure, setup, stderr, Broker};
 
@@ -124,6 +124,19 @@ fn a_data_directory_that_is_a_list_or_for_a_shell_is_refused_unless_it_exists() 
         .process
         .log()
         .contains("is used as a single directory"));
+}
+
+#[test]
+fn a_setting_in_a_variable_with_single_underscores_gets_a_warning() {
+    let mut node = Node::start_with(&[
+        ("KLAMM_LOG_SYNC_THREADS", "2"),
+        ("KLAMM_BOOTSTRAP", "127.0.0.1:1"),
+        ("KLAMM__LOG__EVICT", "all"),
+    ]);
+    node.wait_for_log("KLAMM_LOG_SYNC_THREADS: did you mean KLAMM__LOG__SYNC_THREADS?");
+    node.stop();
+    let log = node.log();
+    assert_eq!(log.matches("did you mean").count(), 1, "{log}");
 }
 
 #[test]
