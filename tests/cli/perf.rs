@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{data_dir, Broker};
+use super::{data_dir, stderr, Broker};
 
 #[test]
 fn every_load_runs_and_reports_in_json() {
@@ -66,4 +66,15 @@ fn every_load_runs_and_reports_in_json() {
         "100",
     ];
     assert!(json(&polling)["polls"].as_u64() >= Some(20));
+}
+
+#[test]
+fn a_load_that_leaves_out_partitions_says_so() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    broker.stdout(&["topic", "create", "klamm-perf", "--partitions", "2"]);
+    let warnings =
+        |partitions| stderr(&broker.run(&["perf", "consume", "--partitions", partitions]));
+    assert!(warnings("1").contains("only 1 of the 2 partitions"));
+    assert_eq!(warnings("2"), "");
 }

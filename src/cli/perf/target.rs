@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use super::wire::Wire;
 use crate::connection::{block_on, Bootstrap};
 use crate::error::CliError;
-use crate::output::partitions;
+use crate::output::{partitions, warn};
 use klamm_client::{Admin, ClientConfig, NewTopic, PartitionMetadata, Security};
 use klamm_model::ErrorCode;
 
@@ -67,11 +67,11 @@ impl Target {
 
     async fn with_leaders(&self, admin: &Admin) -> Result<Topic, CliError> {
         let deadline = Instant::now() + LEADERS_TIMEOUT;
-        let leaders = loop {
+        let (leaders, count) = loop {
             let name = &self.topic;
             let error = match admin.describe_topic(name).await {
                 Ok(topic) => match self.leaders(admin, &topic.partitions).await? {
-                    Some(leaders) => break leaders,
+                    Some(leaders) => break (leaders, topic.partitions.len()),
                     None => {
                         CliError::failed(format!("topic {name}: some partitions have no leader"))
                     }
@@ -83,6 +83,12 @@ impl Target {
             }
             tokio::time::sleep(LEADERS_POLL_INTERVAL).await;
         };
+        if leaders.len() < count {
+            let (name, used) = (&self.topic, leaders.len());
+            warn(&format!(
+                "using only {used} of the {count} partitions of topic {name}: see --partitions"
+            ));
+        }
         Ok(Topic {
             name: self.topic.clone(),
             leaders,
