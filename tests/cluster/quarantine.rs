@@ -22,13 +22,17 @@ async fn filled(cluster: &Cluster, client: &Client) {
     cluster
         .create_in_segments(client, "orders", SEGMENT_BYTES)
         .await;
+    write_all(client).await;
+    cluster.await_in_sync("orders").await;
+}
+
+async fn write_all(client: &Client) {
     let producer = client.producer(ProducerConfig::default());
     for n in 0..RECORDS {
         let value = vec![n as u8; RECORD_BYTES];
         let record = ProducerRecord::to("orders").value(&value);
         producer.send(record).await.unwrap().await.unwrap();
     }
-    cluster.await_in_sync("orders").await;
 }
 
 /// The oldest segment of the only partition.
@@ -50,6 +54,12 @@ fn flip_a_byte(segment: &Path) {
     let (mut byte, at) = ([0], 3 * RECORD_BYTES as u64 + 500);
     file.read_exact_at(&mut byte, at).unwrap();
     file.write_all_at(&[!byte[0]], at).unwrap();
+}
+
+/// Damages a segment so that its log can't be opened.
+fn cut_last_batch(segment: &Path) {
+    let file = OpenOptions::new().write(true).open(segment).unwrap();
+    file.set_len(file.metadata().unwrap().len() - 10).unwrap();
 }
 
 /// Reads everything as somebody who runs there, in one go.
@@ -90,14 +100,7 @@ async fn a_follower_whose_sealed_segment_is_bad_at_its_start_is_filled_again() {
     let victim = BrokerId(leader.0 % 3 + 1);
     let dir = cluster.node(victim).logs_of_partition(0).remove(0);
     cluster.node(victim).stop();
-    // Its last batch doesn't lead to the next segment any more.
-    let segment = OpenOptions::new()
-        .write(true)
-        .open(first_segment(&dir))
-        .unwrap();
-    segment
-        .set_len(segment.metadata().unwrap().len() - 10)
-        .unwrap();
+    cut_last_batch(&first_segment(&dir));
     let writers = Writers::start(&cluster, "orders", 1).await;
     writers.await_more(RECORDS_BETWEEN).await;
     cluster.node(victim).restart();
@@ -141,4 +144,27 @@ async fn a_bad_byte_that_is_read_is_never_served_and_its_log_is_filled_again_whe
         let expected = usize::from(node == leader || node == follower);
         assert_eq!(cluster.quarantined(node), expected, "{node}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_corrupt_log_that_comes_back_first_hands_over_to_one_that_comes_back_later() {
+    let (corrupt, intact) = (BrokerId(1), BrokerId(2));
+    let mut cluster = Cluster::start();
+    let client = cluster.client().await;
+    cluster.create_on(&client, "orders", &[1, 2]).await;
+    write_all(&client).await;
+    let dir = cluster.node(corrupt).logs_of_partition(0).remove(0);
+    cluster.node(intact).stop();
+    cluster.node(corrupt).stop();
+    cut_last_batch(&first_segment(&dir));
+
+    cluster.node(corrupt).restart();
+    cluster
+        .node(corrupt)
+        .wait_for_log("can't rebuild the corrupt log");
+    cluster.node(intact).restart();
+    cluster.await_quarantined(corrupt).await;
+    cluster.await_replicas("orders", &[1, 2]).await;
+    assert_whole(&read_all(&client, None).await);
+    assert!(cluster.log(corrupt) == cluster.log(intact));
 }

@@ -8,6 +8,7 @@ use actix::prelude::*;
 use super::{NodeResources, Supervisor};
 use klamm_engine::metadata::alter_partition::step_down;
 use klamm_engine::metadata::change::Change;
+use klamm_engine::metadata::give_up_log::CorruptLog;
 use klamm_model::{ErrorCode, LeaderEpoch, PartitionId, Refusal};
 
 impl Supervisor {
@@ -58,10 +59,11 @@ impl Supervisor {
     pub(super) fn give_up_log(
         &self,
         id: PartitionId,
+        log: CorruptLog,
         after: Duration,
         context: &mut Context<Self>,
     ) {
-        let given_up = given_up_log(self.resources.clone(), id, after).into_actor(self);
+        let given_up = given_up_log(self.resources.clone(), id, log, after).into_actor(self);
         context.spawn(given_up.map(move |given_up, supervisor, context| {
             if let Err(refusal) = given_up {
                 let name = supervisor.name(id);
@@ -93,6 +95,7 @@ async fn raised_epoch(
 async fn given_up_log(
     resources: Arc<NodeResources>,
     id: PartitionId,
+    log: CorruptLog,
     after: Duration,
 ) -> Result<(), Refusal> {
     tokio::time::sleep(after).await;
@@ -103,6 +106,7 @@ async fn given_up_log(
         broker: resources.node,
         epoch,
         partition: id,
+        log,
     };
     resources.controller.change_one(change).await.map(|_| ())
 }

@@ -22,7 +22,7 @@ use super::create_topics::{create_topics, NewTopic, NewTopicDefaults};
 use super::delete_topics::{delete_topics, TopicRef};
 use super::elect_leaders::{elect_leader, ElectionType};
 use super::fence_broker::{begin_controlled_shutdown, fence_broker, unfence_broker};
-use super::give_up_log::give_up_log;
+use super::give_up_log::{give_up_log, CorruptLog};
 use super::metadata_version::raised_for;
 use super::producer_ids::allocate_producer_ids;
 use super::readmit_voter::readmit_voter;
@@ -130,6 +130,9 @@ pub enum Change {
         epoch: BrokerEpoch,
         /// The partition whose log is corrupt.
         partition: PartitionId,
+        /// Determines which replicas may take over.
+        #[serde(default, skip_serializing_if = "CorruptLog::is_open")]
+        log: CorruptLog,
     },
     /// See [`change_leader`].
     ChangeLeader {
@@ -349,7 +352,8 @@ impl Change {
                 broker,
                 epoch,
                 partition,
-            } => give_up_log(image, *broker, *epoch, *partition, defaults),
+                log,
+            } => give_up_log(image, *broker, *epoch, *partition, *log, defaults),
             Change::ChangeLeader {
                 partition,
                 leader,

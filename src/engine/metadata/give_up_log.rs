@@ -5,12 +5,31 @@
 //! acknowledged nothing in the new one. So once the broker sees this change in the metadata, nothing relies on its log
 //! any more (ADR 0006).
 
+use serde::{Deserialize, Serialize};
+
 use super::change::Decided;
 use super::election::{settle, Terms};
 use super::fence_broker::{check_broker, HasKept};
 use super::sweep::{of_topic, Sweep};
 use super::{BrokerDefaults, BrokerEpoch, MetadataImage, PartitionChange, Refusal};
 use klamm_model::{BrokerId, ErrorCode, PartitionId};
+
+/// What a broker can still do with its corrupt log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CorruptLog {
+    /// It serves the undamaged part. Only an in-sync replica takes over: an eligible leader first gets the chance to copy
+    /// what was written with acks=1.
+    #[default]
+    Open,
+    /// Nothing. While it leads, no other replica can join the ISR, so an eligible leader may take over too.
+    Offline,
+}
+
+impl CorruptLog {
+    pub(super) fn is_open(&self) -> bool {
+        *self == CorruptLog::Open
+    }
+}
 
 /// Decides whether a broker may give up its log of a partition.
 ///
@@ -24,6 +43,7 @@ pub fn give_up_log(
     broker: BrokerId,
     epoch: BrokerEpoch,
     id: PartitionId,
+    log: CorruptLog,
     defaults: &BrokerDefaults,
 ) -> Decided {
     check_broker(image, broker, epoch)?;
@@ -34,7 +54,9 @@ pub fn give_up_log(
         return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message));
     };
     let may_lead = |id: BrokerId| id != broker && image.is_active(id);
-    if !now.isr.iter().any(|id| may_lead(*id)) {
+    let has_successor = |among: &[BrokerId]| among.iter().copied().any(may_lead);
+    let has_eligible_successor = !log.is_open() && has_successor(&now.eligible_leaders);
+    if !has_successor(&now.isr) && !has_eligible_successor {
         let message = format!("Only broker {broker} is known to have all records of {id}.");
         return Err(Refusal::new(
             ErrorCode::EligibleLeadersNotAvailable,

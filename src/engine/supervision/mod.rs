@@ -244,10 +244,9 @@ impl Supervision {
             Err(OpenError::Corrupt(reason)) => {
                 replica.phase = Phase::Lost;
                 replica.is_corrupt = true;
-                let after = Duration::ZERO;
                 let effects = [
                     Effect::TakeOffline { id, reason },
-                    Effect::GiveUpLog { id, after },
+                    replica.give_up_log(id, Duration::ZERO),
                     Effect::NotifyWaiters,
                 ];
                 return self.and_closed(effects.into());
@@ -324,8 +323,7 @@ impl Supervision {
             return None;
         }
         replica.is_corrupt = true;
-        let after = Duration::ZERO;
-        Some(Effect::GiveUpLog { id, after })
+        Some(replica.give_up_log(id, Duration::ZERO))
     }
 
     /// The metadata still count on a corrupt log, perhaps because no other replica has all of it. The controller is
@@ -334,8 +332,7 @@ impl Supervision {
         let replica = self.replicas.get(&id)?;
         let is_there = matches!(replica.phase, Phase::Running(_) | Phase::Lost);
         let is_there = is_there && self.end == End::NotYet;
-        let after = GIVE_UP_DELAY;
-        (replica.is_corrupt && is_there).then_some(Effect::GiveUpLog { id, after })
+        (replica.is_corrupt && is_there).then(|| replica.give_up_log(id, GIVE_UP_DELAY))
     }
 
     /// The replica, if it is in this phase and hasn't been rebuilt since.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser, Role};
+use crate::metadata::give_up_log::CorruptLog;
 use crate::metadata::Topic;
 use klamm_model::{LeaderEpoch, PartitionId};
 
@@ -161,6 +162,15 @@ impl LocalReplica {
         let after = REOPEN_DELAY_MIN * 2u32.saturating_pow(self.failures.min(16));
         self.failures += 1;
         self.open(id, last_user, after.min(REOPEN_DELAY_MAX))
+    }
+
+    /// Asks the controller to stop counting on the corrupt log.
+    pub fn give_up_log(&self, id: PartitionId, after: Duration) -> Effect {
+        let log = match self.phase {
+            Phase::Lost => CorruptLog::Offline,
+            _ => CorruptLog::Open,
+        };
+        Effect::GiveUpLog { id, log, after }
     }
 
     /// Steps down if this replica leads and another one could.
