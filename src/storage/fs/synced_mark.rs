@@ -25,19 +25,27 @@ const ATTRIBUTE: &str = "user.klamm.synced";
 /// A file's device and inode.
 type FileId = (u64, u64);
 
-/// The extents of all open files. A file can be open twice: the journal may still sync it after its
+/// The state of all open files. A file can be open twice: the journal may still sync it after its
 /// log was reopened.
-static EXTENTS: Mutex<BTreeMap<FileId, Weak<Mutex<Extent>>>> = Mutex::new(BTreeMap::new());
+static FILES: Mutex<BTreeMap<FileId, Weak<Shared>>> = Mutex::new(BTreeMap::new());
 
 /// A file that records its synced length and respects the simulated disk size.
 #[derive(Debug)]
 pub(super) struct MarkedFile {
     file: RealFile,
-    extent: Arc<Mutex<Extent>>,
+    shared: Arc<Shared>,
+}
+
+/// What all handles of a file have in common.
+#[derive(Debug, Default)]
+struct Shared {
+    extent: Mutex<Extent>,
+    /// Held during a sync, since [`Extent::dirty_from`] can only refer to one.
+    syncing: Mutex<()>,
 }
 
 /// The file's space on disk.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Extent {
     /// The end of the last written byte.
     written: u64,
@@ -52,8 +60,8 @@ struct Extent {
 impl MarkedFile {
     pub fn new(file: RealFile) -> io::Result<MarkedFile> {
         let metadata = file.as_fd().metadata()?;
-        let extent = Extent::shared((metadata.dev(), metadata.ino()));
-        let marked = MarkedFile { file, extent };
+        let shared = Shared::of((metadata.dev(), metadata.ino()));
+        let marked = MarkedFile { file, shared };
         let mut extent = marked.extent();
         // Opening it may have truncated it.
         let len = marked.file.len()?;
@@ -64,7 +72,7 @@ impl MarkedFile {
     }
 
     fn extent(&self) -> MutexGuard<'_, Extent> {
-        crate::lock(&self.extent)
+        crate::lock(&self.shared.extent)
     }
 
     fn record(&self, extent: &mut Extent, synced: u64) -> io::Result<()> {
@@ -103,23 +111,16 @@ impl MarkedFile {
     }
 }
 
-impl Extent {
-    /// The one that all handles of this file use.
-    fn shared(id: FileId) -> Arc<Mutex<Extent>> {
-        let mut extents = crate::lock(&EXTENTS);
-        if let Some(extent) = extents.get(&id).and_then(Weak::upgrade) {
-            return extent;
-        }
-        let extent = Arc::new(Mutex::new(Extent {
-            written: 0,
-            reserved: 0,
-            dirty_from: u64::MAX,
-            synced: 0,
-        }));
-        extents.insert(id, Arc::downgrade(&extent));
-        extent
+impl Shared {
+    fn of(id: FileId) -> Arc<Shared> {
+        let mut files = crate::lock(&FILES);
+        let shared = files.get(&id).and_then(Weak::upgrade).unwrap_or_default();
+        files.insert(id, Arc::downgrade(&shared));
+        shared
     }
+}
 
+impl Extent {
     /// How many of these bytes fit on the disk.
     fn take_room(&self, position: u64, bytes: usize) -> usize {
         let has = self.written.max(self.reserved);
@@ -153,6 +154,7 @@ impl File for MarkedFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        let _syncing = crate::lock(&self.shared.syncing);
         let written = {
             let mut extent = self.extent();
             extent.dirty_from = u64::MAX;
@@ -160,8 +162,7 @@ impl File for MarkedFile {
         };
         self.file.sync_data()?;
         let mut extent = self.extent();
-        // A later sync through another handle may have ended first.
-        let synced = written.min(extent.dirty_from).max(extent.synced);
+        let synced = written.min(extent.dirty_from);
         self.record(&mut extent, synced)
     }
 
