@@ -26,7 +26,7 @@ use klamm_model::{BrokerId, ClusterId, Incarnation, PartitionId};
 use klamm_protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm_protocol::Segments;
 use klamm_raft::{Leadership, NoPeers, ProposeError, Raft, RaftRpc, RaftSettings, RaftTransport};
-use klamm_storage::data_dir::{DataDir, Identity};
+use klamm_storage::data_dir::{DataDir, Identity, Registration};
 use klamm_storage::meta::MetaStore;
 
 /// The timeout for each step of the start that needs other nodes.
@@ -239,15 +239,21 @@ pub fn previous_run(
 
 /// Ignores missing logs.
 fn previous_run_of_all(data_dir: &DataDir, config: &Config) -> PreviousRun {
-    let has_kept_all =
-        data_dir.closed_by().is_some() || config.log.flush == config::FlushPolicy::Synced;
+    let has_kept_all = |last: Registration| {
+        data_dir.closed_by().is_some() || last.is_durable.unwrap_or(syncs(config))
+    };
     match (data_dir.registration(), data_dir.identity()) {
-        (Some(epoch), _) if has_kept_all => PreviousRun::Kept(BrokerEpoch(epoch)),
-        (Some(epoch), _) => PreviousRun::Unclean(BrokerEpoch(epoch)),
+        (Some(last), _) if has_kept_all(last) => PreviousRun::Kept(BrokerEpoch(last.broker_epoch)),
+        (Some(last), _) => PreviousRun::Unclean(BrokerEpoch(last.broker_epoch)),
         // The process ended before it could save its first registration, or was an earlier version.
         (None, Some(_)) => PreviousRun::Unclean(BrokerEpoch(-1)),
         (None, None) => PreviousRun::Unknown,
     }
+}
+
+/// Whether records are synced before they are acknowledged.
+fn syncs(config: &Config) -> bool {
+    config.log.flush == config::FlushPolicy::Synced
 }
 
 /// Waits until the active controller has unfenced this run of the broker, and saves its registration. After a timeout
@@ -255,10 +261,10 @@ fn previous_run_of_all(data_dir: &DataDir, config: &Config) -> PreviousRun {
 pub async fn await_unfenced(
     raft: &Raft,
     data_dir: &DataDir,
-    node: BrokerId,
+    config: &Config,
     incarnation: Incarnation,
 ) -> Result<(), NodeError> {
-    let mut images = raft.image();
+    let (node, mut images) = (config.node.id, raft.image());
     let is_unfenced = |image: &Arc<MetadataImage>| {
         image.has_registered(node, incarnation) && image.is_active(node)
     };
@@ -271,7 +277,7 @@ pub async fn await_unfenced(
     }
     let image = raft.image().borrow().clone();
     if let Some(broker) = image.broker(node) {
-        data_dir.save_registration(broker.epoch.0)?;
+        data_dir.save_registration(broker.epoch.0, syncs(config))?;
     }
     Ok(())
 }
@@ -319,4 +325,32 @@ fn current_epoch(raft: &Raft, node: BrokerId) -> Option<BrokerEpoch> {
         .borrow()
         .broker(node)
         .map(|broker| broker.epoch)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use klamm_storage::fs::RealFs;
+
+    #[test]
+    fn a_crashed_run_is_judged_by_its_own_flush_policy() {
+        let dir = tempfile::tempdir().unwrap();
+        let open = || DataDir::open(Arc::new(RealFs), dir.path()).unwrap();
+        let mut config = Config::default();
+        let epoch = BrokerEpoch(7);
+
+        open().save_registration(epoch.0, false).unwrap();
+        config.log.flush = config::FlushPolicy::Synced;
+        assert_eq!(
+            previous_run_of_all(&open(), &config),
+            PreviousRun::Unclean(epoch)
+        );
+
+        open().save_registration(epoch.0, true).unwrap();
+        config.log.flush = config::FlushPolicy::Os;
+        assert_eq!(
+            previous_run_of_all(&open(), &config),
+            PreviousRun::Kept(epoch)
+        );
+    }
 }

@@ -65,7 +65,7 @@ impl Node {
         let control = member.start_controller(&defaults);
         member.register(&control.controller, &listeners).await?;
         let node = member.config.node.id;
-        await_unfenced(&member.raft, &data_dir, node, member.incarnation).await?;
+        await_unfenced(&member.raft, &data_dir, &member.config, member.incarnation).await?;
         // Before any log is opened.
         let image = member.raft.image().borrow().clone();
         remove_stray_logs(&image, &data_dir, node, member.incarnation)?;

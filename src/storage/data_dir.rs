@@ -4,7 +4,7 @@
 //! <data>/lock              held while a broker runs
 //! <data>/meta.properties   the node and the cluster that the data belongs to
 //! <data>/clean-shutdown    exists between a clean shutdown and the next start
-//! <data>/registration      the broker epoch of the last registration
+//! <data>/registration      the last run's broker epoch, see [`Registration`]
 //! <data>/journal/          copies of the latest appends, see [`super::journal`]
 //! <data>/logs/<topic id>-<partition>/
 //! <data>/witnesses/<topic id>-<partition>        marker files, see [`super::log_marker`]
@@ -18,6 +18,7 @@
 
 mod error;
 mod layout;
+mod registration;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -37,12 +38,11 @@ use klamm_model::{BrokerId, ClusterId, Incarnation, PartitionId};
 pub(crate) use error::storage;
 pub use error::DataDirError;
 pub(crate) use layout::Layout;
+pub use registration::Registration;
 
 const LOCK_FILE: &str = "lock";
 const IDENTITY_FILE: &str = "meta.properties";
 const CLEAN_FILE: &str = "clean-shutdown";
-/// The broker epoch of the node's last registration.
-const REGISTRATION_FILE: &str = "registration";
 const LOGS_DIR: &str = "logs";
 const MARKERS_DIR: &str = "witnesses";
 const QUARANTINE_DIR: &str = "quarantine";
@@ -72,7 +72,7 @@ pub struct DataDir {
     identity: Option<Identity>,
     /// The incarnation that wrote the clean-shutdown file.
     closed_by: Option<Incarnation>,
-    registration: Option<i64>,
+    registration: Option<Registration>,
     _lock: Box<dyn Lock>,
 }
 
@@ -98,7 +98,7 @@ impl DataDir {
             _lock: lock,
         };
         dir.closed_by = dir.take_clean_shutdown()?;
-        dir.registration = dir.read_registration()?;
+        dir.registration = Registration::read(&*dir.fs, path)?;
         dir.clean_up()?;
         Ok(dir)
     }
@@ -137,22 +137,14 @@ impl DataDir {
         self.closed_by
     }
 
-    /// The broker epoch of the last registration.
-    pub fn registration(&self) -> Option<i64> {
+    /// The registration of the last run.
+    pub fn registration(&self) -> Option<Registration> {
         self.registration
     }
 
-    /// Saves this run's broker epoch. The next run uses it to find out whether it has all that this
-    /// one acknowledged.
-    pub fn save_registration(&self, broker_epoch: i64) -> Result<(), DataDirError> {
-        let file = self.path.join(REGISTRATION_FILE);
-        let text = format!("version=1\nbroker_epoch={broker_epoch}\n");
-        replace_file(&*self.fs, &file, text.as_bytes()).map_err(storage("write", &file))
-    }
-
-    fn read_registration(&self) -> Result<Option<i64>, DataDirError> {
-        let text = read_text(&*self.fs, &self.path.join(REGISTRATION_FILE))?;
-        Ok(text.and_then(|text| value_of(&text, "broker_epoch")?.parse().ok()))
+    /// Saves this run's broker epoch, and whether it syncs records before it acknowledges them.
+    pub fn save_registration(&self, broker_epoch: i64, syncs: bool) -> Result<(), DataDirError> {
+        Registration::save(&*self.fs, &self.path, broker_epoch, syncs)
     }
 
     /// `None` for a new directory.

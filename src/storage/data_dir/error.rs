@@ -39,7 +39,7 @@ pub enum DataDirError {
     /// A commit of the journal is invalid, although it was synced.
     #[error(
         "{} is damaged at byte {position}. To start without the journal, move its directory away. If the machine has \
-         lost power, logs may then lack their last records, and count as corrupt",
+         lost power, logs may then lack their last records",
         file.display()
     )]
     JournalDamaged {

@@ -28,6 +28,12 @@ impl Layout {
             .contains(&version)
     }
 
+    /// Whether the identity file has this version.
+    pub fn is_recorded(self, fs: &dyn FileSystem, data_dir: &Path) -> io::Result<bool> {
+        let content = read_if_there(fs, &data_dir.join(IDENTITY_FILE))?.unwrap_or_default();
+        Ok(value_of(&String::from_utf8_lossy(&content), "version") == Some(self.version()))
+    }
+
     /// Changes the identity file, if there is one.
     pub fn record(self, fs: &dyn FileSystem, data_dir: &Path) -> io::Result<()> {
         let path = data_dir.join(IDENTITY_FILE);

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use super::format::{Entry, FileId};
 use super::writer::remove_in_order;
 use super::JOURNAL_DIR;
-use crate::data_dir::{storage, DataDirError};
+use crate::data_dir::{storage, DataDirError, Layout, Registration};
 use crate::fs::{parent_of, read_all, FileSystem};
 use klamm_model::plural;
 
@@ -27,6 +27,9 @@ pub fn is_in_use(fs: &dyn FileSystem, data_dir: &Path) -> bool {
 /// Restores what the files have lost, syncs them, and removes the journal's files.
 pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirError> {
     let dir = data_dir.join(JOURNAL_DIR);
+    if !fs.is_dir(&dir).map_err(storage("look for", &dir))? {
+        return start_without(fs, data_dir);
+    }
     let ids = list(fs, &dir).map_err(storage("list", &dir))?;
     if ids.is_empty() {
         return Ok(());
@@ -39,11 +42,13 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
 
     let mut files = BTreeMap::<&str, Copies<'_>>::new();
     for ((id, path), content) in ids.iter().zip(&paths).zip(&contents) {
-        let damaged = |position| DataDirError::JournalDamaged {
-            file: path.clone(),
-            position,
-        };
-        for entry in id.decode(content).map_err(damaged)? {
+        let entries = id.decode(content).or_else(|position| {
+            // The operator can only continue without some of the copies.
+            Registration::record_loss(fs, data_dir)?;
+            let file = path.clone();
+            Err(DataDirError::JournalDamaged { file, position })
+        })?;
+        for entry in entries {
             match entry {
                 Entry::Copy {
                     name,
@@ -65,6 +70,7 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
             // The recovery of its log decides what becomes of it.
             Err(error) if matches!(error.kind(), NotFound | UnexpectedEof) => {
                 is_complete = false;
+                Registration::record_loss(fs, data_dir)?;
                 log::warn!(
                     "can't restore the last records of {} from the journal: {error}. They are kept in {}/*.{UNRESTORED}",
                     path.display(),
@@ -86,6 +92,21 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     emptied.map_err(storage("empty", &dir))
 }
 
+/// Handles a missing directory, which is a loss if the last run has used the journal.
+fn start_without(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirError> {
+    let was_used = Layout::WithJournal.is_recorded(fs, data_dir);
+    if !was_used.map_err(storage("read the layout of", data_dir))? {
+        return Ok(());
+    }
+    log::warn!(
+        "{} is missing: after a power loss, logs may lack their last records",
+        data_dir.join(JOURNAL_DIR).display()
+    );
+    Registration::record_loss(fs, data_dir)?;
+    let recorded = Layout::Plain.record(fs, data_dir);
+    recorded.map_err(storage("write the layout of", data_dir))
+}
+
 fn set_aside_in_order(fs: &dyn FileSystem, paths: &[PathBuf]) -> io::Result<()> {
     for path in paths {
         fs.rename(path, &path.with_extension(UNRESTORED))?;
@@ -96,9 +117,6 @@ fn set_aside_in_order(fs: &dyn FileSystem, paths: &[PathBuf]) -> io::Result<()> 
 
 /// The journal's files, the oldest first.
 fn list(fs: &dyn FileSystem, dir: &Path) -> io::Result<Vec<FileId>> {
-    if !fs.is_dir(dir)? {
-        return Ok(Vec::new());
-    }
     // The last run may have removed a file without a sync. It must not come back.
     fs.sync_dir(dir)?;
     let mut ids = Vec::from_iter(fs.list(dir)?.iter().filter_map(|name| FileId::parse(name)));

@@ -40,6 +40,17 @@ impl Rig {
         rig
     }
 
+    /// With one file, in a directory that belongs to a node.
+    fn claimed() -> Rig {
+        let mut rig = Rig::new(1, 1);
+        let identity = Identity {
+            node_id: BrokerId(1),
+            cluster_id: ClusterId("c".into()),
+        };
+        rig.dir.claim(&identity).unwrap();
+        rig
+    }
+
     /// Replaces a file behind the journal's back.
     fn put(&self, number: usize, text: &str) {
         create_dir_durably(&self.disk, parent_of(&path(number))).unwrap();
@@ -223,13 +234,45 @@ fn copies_for_a_missing_file_are_kept_but_never_replayed() {
 }
 
 #[test]
+fn a_broker_that_has_lost_copies_stops_vouching_for_its_records_until_it_registers_again() {
+    let losses: [fn(&Rig); 3] = [
+        |rig| rig.disk.remove_dir_all(&rig.journal.dir()).unwrap(),
+        |rig| {
+            rig.disk.remove(&path(0)).unwrap();
+            rig.disk.sync_dir(parent_of(&path(0))).unwrap();
+        },
+        |rig| {
+            let file = &rig.journal_files()[0];
+            rig.disk.flip_bit(file, 30, 0);
+            Rig::open(rig.disk.clone()).err().expect("it is damaged");
+            rig.disk.remove(file).unwrap();
+            rig.disk.sync_dir(&rig.journal.dir()).unwrap();
+        },
+    ];
+    let is_durable = |rig: &Rig| rig.dir.registration().unwrap().is_durable.unwrap();
+    for (number, lose) in losses.iter().enumerate() {
+        let mut rig = Rig::claimed();
+        rig.dir.save_registration(1, true).unwrap();
+        rig.commit(0, "one");
+        rig = rig.crash();
+        assert!(is_durable(&rig));
+
+        rig.commit(0, " two");
+        rig.commit(0, " three");
+        rig.disk = rig.disk.crash();
+        lose(&rig);
+        rig.disk.sync_dir(Path::new(DATA)).unwrap();
+        rig = rig.crash().crash();
+        assert!(!is_durable(&rig), "loss {number}");
+
+        rig.dir.save_registration(2, true).unwrap();
+        assert!(is_durable(&rig.crash()), "loss {number}");
+    }
+}
+
+#[test]
 fn the_layout_keeps_earlier_releases_out_until_a_clean_shutdown() {
-    let mut rig = Rig::new(1, 1);
-    let identity = Identity {
-        node_id: BrokerId(1),
-        cluster_id: ClusterId("c".into()),
-    };
-    rig.dir.claim(&identity).unwrap();
+    let rig = Rig::claimed();
     let properties = |rig: &Rig| rig.read("/data/meta.properties".as_ref());
     let plain = properties(&rig);
     rig.commit(0, "one");

@@ -63,9 +63,10 @@ impl Writer {
     fn create(&mut self) -> io::Result<OpenFile> {
         let dir = self.data_dir.join(JOURNAL_DIR);
         if self.next_number == 0 {
-            Layout::WithJournal.record(&*self.fs, &self.data_dir)?;
+            // In this order, since that layout without the directory means that the journal is lost.
             self.fs.create_dir_all(&dir)?;
             self.fs.sync_dir(&self.data_dir)?;
+            Layout::WithJournal.record(&*self.fs, &self.data_dir)?;
         }
         let id = FileId {
             number: self.next_number,

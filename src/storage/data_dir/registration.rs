@@ -1,0 +1,47 @@
+//! What a run of the broker tells the next one, which has to find out whether it has all acknowledged records.
+
+use std::path::Path;
+
+use super::{read_text, storage, value_of, DataDirError};
+use crate::fs::{replace_file, FileSystem};
+
+const REGISTRATION_FILE: &str = "registration";
+
+/// The node's last registration with the controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Registration {
+    /// The epoch that the controller has given it.
+    pub broker_epoch: i64,
+    /// Whether the records that this run has acknowledged survive a power loss. Earlier releases don't say.
+    pub is_durable: Option<bool>,
+}
+
+impl Registration {
+    pub(super) fn read(fs: &dyn FileSystem, data_dir: &Path) -> Result<Option<Self>, DataDirError> {
+        let text = read_text(fs, &data_dir.join(REGISTRATION_FILE))?.unwrap_or_default();
+        let broker_epoch = value_of(&text, "broker_epoch").and_then(|it| it.parse().ok());
+        Ok(broker_epoch.map(|broker_epoch| Registration {
+            broker_epoch,
+            is_durable: value_of(&text, "durable").map(|it| it == "true"),
+        }))
+    }
+
+    pub(super) fn save(
+        fs: &dyn FileSystem,
+        data_dir: &Path,
+        broker_epoch: i64,
+        is_durable: bool,
+    ) -> Result<(), DataDirError> {
+        let file = data_dir.join(REGISTRATION_FILE);
+        let text = format!("version=1\nbroker_epoch={broker_epoch}\ndurable={is_durable}\n");
+        replace_file(fs, &file, text.as_bytes()).map_err(storage("write", &file))
+    }
+
+    /// Records that acknowledged records may be lost, so that the broker doesn't claim to have all of them.
+    pub(crate) fn record_loss(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirError> {
+        match Self::read(fs, data_dir)? {
+            Some(last) => Self::save(fs, data_dir, last.broker_epoch, false),
+            None => Ok(()),
+        }
+    }
+}
