@@ -145,9 +145,10 @@ pub fn usage_rows(
     };
     let per_record = match us_per_record {
         Some(us) => format!("{us:.3} µs per record"),
-        None => "the run was too short for a figure per record".into(),
+        None => "a figure per record needs a run of at least a second".into(),
     };
-    let cpu = format!("{per_record} ({:.1} % of a core)", usage.cpu_percent);
+    let (percent, process) = (usage.cpu_percent, usage.process_id);
+    let cpu = format!("{per_record} ({percent:.1} % of a core), for process {process} only");
     vec![("broker CPU", cpu), ("broker RSS", usage.memory_line())]
 }
 
