@@ -146,17 +146,44 @@ async fn a_bad_byte_that_is_read_is_never_served_and_its_log_is_filled_again_whe
     }
 }
 
+/// Writes to replicas on two nodes, and stops them in this order. Returns the first segment of the last one.
+async fn stop_both(
+    cluster: &mut Cluster,
+    client: &Client,
+    first: BrokerId,
+    last: BrokerId,
+) -> PathBuf {
+    cluster
+        .create_on(client, "orders", &[last.0, first.0])
+        .await;
+    write_all(client).await;
+    cluster.node(first).stop();
+    cluster.node(last).stop();
+    first_segment(&cluster.node(last).logs_of_partition(0).remove(0))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unreadable_log_that_comes_back_first_hands_over_to_one_that_comes_back_later() {
+    let (unreadable, intact) = (BrokerId(1), BrokerId(2));
+    let mut cluster = Cluster::start();
+    let client = cluster.client().await;
+    let segment = stop_both(&mut cluster, &client, intact, unreadable).await;
+    std::fs::remove_file(&segment).unwrap();
+    std::fs::create_dir(&segment).unwrap();
+
+    cluster.node(unreadable).restart();
+    cluster.node(unreadable).wait_for_log("Is a directory");
+    cluster.node(intact).restart();
+    assert_whole(&read_all(&client, None).await);
+    assert_eq!(cluster.quarantined(unreadable), 0);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_corrupt_log_that_comes_back_first_hands_over_to_one_that_comes_back_later() {
     let (corrupt, intact) = (BrokerId(1), BrokerId(2));
     let mut cluster = Cluster::start();
     let client = cluster.client().await;
-    cluster.create_on(&client, "orders", &[1, 2]).await;
-    write_all(&client).await;
-    let dir = cluster.node(corrupt).logs_of_partition(0).remove(0);
-    cluster.node(intact).stop();
-    cluster.node(corrupt).stop();
-    cut_last_batch(&first_segment(&dir));
+    cut_last_batch(&stop_both(&mut cluster, &client, intact, corrupt).await);
 
     cluster.node(corrupt).restart();
     cluster

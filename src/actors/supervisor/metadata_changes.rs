@@ -6,18 +6,20 @@ use std::time::Duration;
 use actix::prelude::*;
 
 use super::{NodeResources, Supervisor};
-use klamm_engine::metadata::alter_partition::step_down;
+use klamm_engine::metadata::alter_partition::{step_down, step_down_for_eligible_leader};
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::give_up_log::CorruptLog;
 use klamm_model::{ErrorCode, LeaderEpoch, PartitionId, Refusal};
 
 impl Supervisor {
-    /// Asks for another leader.
+    /// Asks for another leader, because the log can't be opened here.
     pub(super) fn step_down(&self, id: PartitionId) {
         let (name, resources) = (self.name(id), self.resources.clone());
         actix_rt::spawn(async move {
             let image = resources.raft.image().borrow().clone();
-            let Some(change) = step_down(&image, resources.node, id) else {
+            let change = step_down(&image, resources.node, id)
+                .or_else(|| step_down_for_eligible_leader(&image, resources.node, id));
+            let Some(change) = change else {
                 // By now this node doesn't lead, or no other replica can.
                 return;
             };
@@ -59,11 +61,19 @@ impl Supervisor {
     pub(super) fn give_up_log(
         &self,
         id: PartitionId,
-        log: CorruptLog,
         after: Duration,
         context: &mut Context<Self>,
     ) {
-        let given_up = given_up_log(self.resources.clone(), id, log, after).into_actor(self);
+        context.run_later(after, move |supervisor, context| {
+            // It may have been rebuilt meanwhile.
+            if let Some(log) = supervisor.core.corrupt_log(id) {
+                supervisor.give_up_log_now(id, log, context);
+            }
+        });
+    }
+
+    fn give_up_log_now(&self, id: PartitionId, log: CorruptLog, context: &mut Context<Self>) {
+        let given_up = given_up_log(self.resources.clone(), id, log).into_actor(self);
         context.spawn(given_up.map(move |given_up, supervisor, context| {
             if let Err(refusal) = given_up {
                 let name = supervisor.name(id);
@@ -96,9 +106,7 @@ async fn given_up_log(
     resources: Arc<NodeResources>,
     id: PartitionId,
     log: CorruptLog,
-    after: Duration,
 ) -> Result<(), Refusal> {
-    tokio::time::sleep(after).await;
     let image = resources.raft.image().borrow().clone();
     let broker = image.broker(resources.node);
     let epoch = broker.ok_or(ErrorCode::BrokerIdNotRegistered)?.epoch;

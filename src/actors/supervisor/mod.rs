@@ -152,7 +152,7 @@ impl Supervisor {
                 Effect::RaiseEpoch { id, seen, after } => {
                     self.raise_epoch(id, seen, after, context)
                 }
-                Effect::GiveUpLog { id, log, after } => self.give_up_log(id, log, after, context),
+                Effect::GiveUpLog { id, after } => self.give_up_log(id, after, context),
                 Effect::Close { id, cleanup } => self.close(id, cleanup),
                 Effect::CleanUp { id, cleanup } => self.settle(id, cleanup, context),
                 Effect::Publish => self.publish(),

@@ -78,13 +78,35 @@ pub fn step_down(
     leader: BrokerId,
     partition: PartitionId,
 ) -> Option<Change> {
+    let isr = image.partition(partition)?.isr.iter().copied();
+    hand_over(image, leader, partition, isr.filter(|id| *id != leader))
+}
+
+/// The request of a leader that can't open its log, so that no other replica can join the ISR: an eligible leader takes
+/// its place there. That one has all committed records, but may lack later ones that were written with acks=1.
+pub fn step_down_for_eligible_leader(
+    image: &MetadataImage,
+    leader: BrokerId,
+    partition: PartitionId,
+) -> Option<Change> {
+    let eligible = image.partition(partition)?.eligible_leaders.iter().copied();
+    let successor = eligible.filter(|id| image.is_active(*id)).take(1);
+    hand_over(image, leader, partition, successor)
+}
+
+/// Proposes the successors as the ISR.
+fn hand_over(
+    image: &MetadataImage,
+    leader: BrokerId,
+    partition: PartitionId,
+    successors: impl Iterator<Item = BrokerId>,
+) -> Option<Change> {
     let now = image.partition(partition).filter(|p| p.leader == leader)?;
     let in_sync = |broker: BrokerId| {
         let epoch = image.broker(broker)?.epoch;
         Some(IsrMember { broker, epoch })
     };
-    let others = now.isr.iter().copied().filter(|id| *id != leader);
-    let isr: Vec<IsrMember> = others.filter_map(in_sync).collect();
+    let isr: Vec<IsrMember> = successors.filter_map(in_sync).collect();
     let proposal = IsrChange {
         partition,
         leader_epoch: now.leader_epoch,

@@ -55,7 +55,8 @@ pub fn give_up_log(
     };
     let may_lead = |id: BrokerId| id != broker && image.is_active(id);
     let has_successor = |among: &[BrokerId]| among.iter().copied().any(may_lead);
-    let has_eligible_successor = !log.is_open() && has_successor(&now.eligible_leaders);
+    let has_eligible_successor =
+        !log.is_open() && now.isr == [broker] && has_successor(&now.eligible_leaders);
     if !has_successor(&now.isr) && !has_eligible_successor {
         let message = format!("Only broker {broker} is known to have all records of {id}.");
         return Err(Refusal::new(

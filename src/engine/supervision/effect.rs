@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::metadata::give_up_log::CorruptLog;
 use crate::metadata::{Partition, TopicConfig};
 use klamm_model::{BrokerId, LeaderEpoch, PartitionId};
 
@@ -188,8 +187,6 @@ pub enum Effect {
     GiveUpLog {
         /// The partition whose log is corrupt.
         id: PartitionId,
-        /// Whether the log is still in use.
-        log: CorruptLog,
         /// Zero at first, then the interval between two attempts.
         after: Duration,
     },

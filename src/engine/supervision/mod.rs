@@ -43,6 +43,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::metadata::give_up_log::CorruptLog;
 use super::metadata::{BrokerDefaults, MetadataImage, Partition, Topic, TopicConfig};
 use klamm_model::{BrokerId, Incarnation, LeaderEpoch, PartitionId, TopicId};
 
@@ -244,9 +245,10 @@ impl Supervision {
             Err(OpenError::Corrupt(reason)) => {
                 replica.phase = Phase::Lost;
                 replica.is_corrupt = true;
+                let after = Duration::ZERO;
                 let effects = [
                     Effect::TakeOffline { id, reason },
-                    replica.give_up_log(id, Duration::ZERO),
+                    Effect::GiveUpLog { id, after },
                     Effect::NotifyWaiters,
                 ];
                 return self.and_closed(effects.into());
@@ -323,16 +325,27 @@ impl Supervision {
             return None;
         }
         replica.is_corrupt = true;
-        Some(replica.give_up_log(id, Duration::ZERO))
+        let after = Duration::ZERO;
+        Some(Effect::GiveUpLog { id, after })
+    }
+
+    /// The state of a corrupt log that is still to be given up.
+    pub fn corrupt_log(&self, id: PartitionId) -> Option<CorruptLog> {
+        let replica = self.replicas.get(&id)?;
+        match replica.phase {
+            _ if !replica.is_corrupt || self.end != End::NotYet => None,
+            Phase::Running(_) => Some(CorruptLog::Open),
+            Phase::Lost => Some(CorruptLog::Offline),
+            _ => None,
+        }
     }
 
     /// The metadata still count on a corrupt log, perhaps because no other replica has all of it. The controller is
     /// asked again.
     pub fn give_up_refused(&self, id: PartitionId) -> Option<Effect> {
-        let replica = self.replicas.get(&id)?;
-        let is_there = matches!(replica.phase, Phase::Running(_) | Phase::Lost);
-        let is_there = is_there && self.end == End::NotYet;
-        (replica.is_corrupt && is_there).then(|| replica.give_up_log(id, GIVE_UP_DELAY))
+        let after = GIVE_UP_DELAY;
+        self.corrupt_log(id)
+            .map(|_| Effect::GiveUpLog { id, after })
     }
 
     /// The replica, if it is in this phase and hasn't been rebuilt since.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser, Role};
-use crate::metadata::give_up_log::CorruptLog;
 use crate::metadata::Topic;
 use klamm_model::{LeaderEpoch, PartitionId};
 
@@ -164,19 +163,11 @@ impl LocalReplica {
         self.open(id, last_user, after.min(REOPEN_DELAY_MAX))
     }
 
-    /// Asks the controller to stop counting on the corrupt log.
-    pub fn give_up_log(&self, id: PartitionId, after: Duration) -> Effect {
-        let log = match self.phase {
-            Phase::Lost => CorruptLog::Offline,
-            _ => CorruptLog::Open,
-        };
-        Effect::GiveUpLog { id, log, after }
-    }
-
     /// Steps down if this replica leads and another one could.
     pub fn step_down(&self, id: PartitionId) -> Option<Effect> {
         let partition = &self.assignment.partition;
-        let others_can = partition.isr.iter().any(|id| *id != partition.leader);
+        let mut complete = partition.isr.iter().chain(&partition.eligible_leaders);
+        let others_can = complete.any(|id| *id != partition.leader);
         (self.role == Role::Leader && others_can).then_some(Effect::StepDown { id })
     }
 

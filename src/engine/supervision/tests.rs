@@ -244,8 +244,8 @@ impl Script {
             Effect::RaiseEpoch { id, seen, after } => {
                 format!("raise {} epoch {seen} after {after:?}", name(id))
             }
-            Effect::GiveUpLog { id, log, after } => {
-                format!("give up the {log:?} log of {} after {after:?}", name(id))
+            Effect::GiveUpLog { id, after } => {
+                format!("give up the log of {} after {after:?}", name(id))
             }
             Effect::Close { id, cleanup } => format!("close {} {cleanup:?}", name(id)),
             Effect::CleanUp { id, cleanup } => format!("clean up {} {cleanup:?}", name(id)),
