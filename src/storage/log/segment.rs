@@ -106,7 +106,8 @@ impl OffsetPosition {
     /// The position in the index entry, or the segment's start if there is none.
     pub fn from_entry(base: Offset, entry: io::Result<Option<OffsetEntry>>) -> OffsetPosition {
         match entry {
-            Ok(Some(entry)) => OffsetPosition {
+            // The first batch has no entry. A torn one may name it, and point at any zeros, which would pass for offset 0.
+            Ok(Some(entry)) if entry.relative_offset > 0 => OffsetPosition {
                 offset: base + i64::from(entry.relative_offset),
                 position: u64::from(entry.position),
             },

@@ -116,7 +116,9 @@ impl Recovery {
             let loaded = Indexer::load(&self.fs, &self.dir, base, point, size).map_err(failed)?;
             let start = loaded.start_for(point);
             let mut scanner = start.scanner(file, size, Check::Headers);
-            if scanner.scan_to(point, |_, _| ()).map_err(failed)?.is_none() {
+            let bad = scanner.scan_to(point, |_, _| ()).map_err(failed)?;
+            // Otherwise the index entry may be wrong.
+            if bad.is_none() && scanner.expected() == point {
                 indexer = loaded;
                 indexer.largest = Some(l);
                 return Ok((indexer, scanner.here()));

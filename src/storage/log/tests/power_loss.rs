@@ -372,6 +372,11 @@ impl World {
             model.start_durable,
             model.start_asked
         );
+        let written = model.known.last().map_or(start, |last| last.next);
+        assert!(
+            end <= written.max(start),
+            "seed {seed}: {end} was never written"
+        );
         assert_eq!(log.synced_offset(), end, "seed {seed}");
         let there = model.known.iter();
         let there = there.filter(|k| k.next > start && k.next <= end);

@@ -113,6 +113,24 @@ fn missing_and_wrong_indexes_are_rebuilt() {
 }
 
 #[test]
+fn a_torn_index_entry_does_not_make_zeros_within_a_batch_pass_for_a_header() {
+    let fs = FaultyFs::new(1);
+    let mut log = open(&fs, config()).unwrap();
+    // From its 50th byte on, the first one looks like a header with offset 0.
+    let first = batch_at(NOW, 4, 1, stamp(0, 0), Codec::None);
+    append(&mut log, &[first, batch(1, 1_500)]);
+    log.close().unwrap();
+    let all = read_all_from(&open(&fs, config()).unwrap(), Offset(0)).unwrap();
+    let index = segment_path(Path::new(DIR), Offset(0), OffsetEntry::SUFFIX);
+    for position in 0..=u8::MAX {
+        replace_unsynced(&fs, &index, &[0, 0, 0, 0, 0, 0, 0, position]).unwrap();
+        let log = open(&fs, config()).unwrap();
+        assert_eq!(log.end_offset(), Offset(5), "position {position}");
+        assert_eq!(read_all_from(&log, Offset(0)).unwrap(), all);
+    }
+}
+
+#[test]
 fn records_scanned_by_one_recovery_count_as_synced_in_the_next() {
     let fs = FaultyFs::new(1);
     let mut log = open(&fs, config()).unwrap();
