@@ -106,8 +106,9 @@ impl OffsetPosition {
     /// The position in the index entry, or the segment's start if there is none.
     pub fn from_entry(base: Offset, entry: io::Result<Option<OffsetEntry>>) -> OffsetPosition {
         match entry {
-            // The first batch has no entry. A torn one may name it, and point at any zeros, which would pass for offset 0.
-            Ok(Some(entry)) if entry.relative_offset > 0 => OffsetPosition {
+            // The first batch has no entry, so a zero means a torn one. Readers might not notice: they take position 0
+            // for certain, and any zeros in the file for offset 0.
+            Ok(Some(entry)) if entry.relative_offset > 0 && entry.position > 0 => OffsetPosition {
                 offset: base + i64::from(entry.relative_offset),
                 position: u64::from(entry.position),
             },

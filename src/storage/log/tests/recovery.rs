@@ -131,6 +131,21 @@ fn a_torn_index_entry_does_not_make_zeros_within_a_batch_pass_for_a_header() {
 }
 
 #[test]
+fn an_index_entry_that_has_lost_its_position_does_not_make_the_log_corrupt() {
+    let fs = FaultyFs::new(1);
+    let mut log = open(&fs, config()).unwrap();
+    let all = fill(&mut log, 100);
+    log.close().unwrap();
+    let index = segment_path(Path::new(DIR), Offset(0), OffsetEntry::SUFFIX);
+    let mut entries = read_all(&fs, &index).unwrap();
+    entries[4..8].fill(0);
+    replace_unsynced(&fs, &index, &entries).unwrap();
+    let indexed = Offset(OffsetEntry::decode(&entries[..8]).relative_offset.into());
+    let log = open(&fs, config()).unwrap();
+    assert!(all.ends_with(&read_all_from(&log, indexed).unwrap()));
+}
+
+#[test]
 fn records_scanned_by_one_recovery_count_as_synced_in_the_next() {
     let fs = FaultyFs::new(1);
     let mut log = open(&fs, config()).unwrap();
