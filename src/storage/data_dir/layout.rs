@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use super::{value_of, IDENTITY_FILE};
+use super::{read_text, value_of, DataDirError, IDENTITY_FILE};
 use crate::fs::{read_if_there, replace_file, FileSystem};
 
 /// Earlier releases know only the plain layout, and refuse any other. A clean shutdown restores it.
@@ -29,9 +29,9 @@ impl Layout {
     }
 
     /// Whether the identity file has this version.
-    pub fn is_recorded(self, fs: &dyn FileSystem, data_dir: &Path) -> io::Result<bool> {
-        let content = read_if_there(fs, &data_dir.join(IDENTITY_FILE))?.unwrap_or_default();
-        Ok(value_of(&String::from_utf8_lossy(&content), "version") == Some(self.version()))
+    pub fn is_recorded(self, fs: &dyn FileSystem, data_dir: &Path) -> Result<bool, DataDirError> {
+        let text = read_text(fs, &data_dir.join(IDENTITY_FILE))?.unwrap_or_default();
+        Ok(value_of(&text, "version") == Some(self.version()))
     }
 
     /// Changes the identity file, if there is one.

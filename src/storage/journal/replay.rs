@@ -70,7 +70,6 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
             // The recovery of its log decides what becomes of it.
             Err(error) if matches!(error.kind(), NotFound | UnexpectedEof) => {
                 is_complete = false;
-                Registration::record_loss(fs, data_dir)?;
                 log::warn!(
                     "can't restore the last records of {} from the journal: {error}. They are kept in {}/*.{UNRESTORED}",
                     path.display(),
@@ -87,15 +86,17 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     );
     let emptied = match is_complete {
         true => remove_in_order(fs, &paths),
-        false => set_aside_in_order(fs, &paths),
+        false => {
+            Registration::record_loss(fs, data_dir)?;
+            set_aside_in_order(fs, &paths)
+        }
     };
     emptied.map_err(storage("empty", &dir))
 }
 
 /// Handles a missing directory, which is a loss if the last run has used the journal.
 fn start_without(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirError> {
-    let was_used = Layout::WithJournal.is_recorded(fs, data_dir);
-    if !was_used.map_err(storage("read the layout of", data_dir))? {
+    if !Layout::WithJournal.is_recorded(fs, data_dir)? {
         return Ok(());
     }
     log::warn!(
