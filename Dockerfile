@@ -1,0 +1,30 @@
+# The broker and its command line, without a shell. See docs/CONTAINERS.md.
+#
+#   docker build --tag klamm .
+
+# Both stages have the same release of Debian, since the binary links to its C library.
+FROM rust:1.95-bookworm AS build
+WORKDIR /src
+COPY . .
+RUN cargo build --locked --profile dist --bin klamm \
+    && install -D target/dist/klamm out/usr/local/bin/klamm \
+    && install -D -m 644 packaging/container.toml out/etc/klamm/klamm.toml \
+    && mkdir volume \
+    && rm -r target
+
+FROM gcr.io/distroless/cc-debian12:nonroot
+COPY --from=build /src/out/ /
+# A new volume gets the owner of this directory.
+COPY --from=build --chown=65532:65532 /src/volume/ /var/lib/klamm/
+# A number, so that Kubernetes can tell that it isn't root.
+USER 65532:65532
+# A relative data_dir, such as the default, is on the volume.
+WORKDIR /var/lib/klamm
+VOLUME ["/var/lib/klamm"]
+# Kafka's protocol, Klamm's protocol, HTTP.
+EXPOSE 9092 7070 8081
+HEALTHCHECK --interval=5s --timeout=5s --start-period=2m \
+    CMD ["klamm", "health", "--config", "/etc/klamm/klamm.toml"]
+# The settings are in a file and not in ENV, which would override a config that is mounted in its place.
+ENTRYPOINT ["klamm"]
+CMD ["server", "--config", "/etc/klamm/klamm.toml"]
