@@ -99,8 +99,8 @@ pub struct ApiSettings {
     pub message_max_bytes: usize,
     /// The configs of topics that don't set them.
     pub defaults: BrokerDefaults,
-    /// Kafka's name for the security of the listener for its clients, such as `SASL_SSL`.
-    pub security_protocol: &'static str,
+    /// For each listener for Kafka's clients: the name of its endpoints, and its name in Kafka's configs.
+    pub kafka_listeners: Vec<(String, String)>,
     /// The other configs of this broker, for DescribeConfigs.
     pub static_configs: Vec<StaticConfig>,
 }

@@ -4,6 +4,7 @@ mod certificates;
 pub mod cordon;
 mod drain;
 mod offline;
+mod ok_to_stop;
 pub mod quorum;
 mod status;
 mod unregister;
@@ -21,6 +22,9 @@ pub enum Command {
     /// Show the brokers, the metadata voters, and the number of partitions without a leader or with
     /// replicas out of sync
     Status(Status),
+    /// Exit with 0 if these nodes can stop now without making a partition unwritable or costing the
+    /// voters their majority. Only the partitions that this user may describe count
+    OkToStop(ok_to_stop::Args),
     /// Cordon a broker and move all its replicas to others; fails if some can't be moved
     Drain(Drain),
     /// Keep new partitions off a broker
@@ -46,6 +50,7 @@ pub struct Readmit {
 pub async fn run(command: Command) -> Result<(), CliError> {
     match command {
         Command::Status(args) => status::status(args).await,
+        Command::OkToStop(args) => ok_to_stop::ok_to_stop(args).await,
         Command::Drain(args) => drain::drain(args).await,
         Command::Cordon(args) => cordon::cordon(args).await,
         Command::Uncordon(args) => cordon::uncordon(args).await,

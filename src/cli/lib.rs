@@ -11,12 +11,14 @@ mod choices;
 mod client_files;
 mod cluster;
 mod completions;
+mod config;
 mod connect;
 mod consume;
 mod elect;
 #[cfg(feature = "chaos")]
 mod fault;
 mod group;
+mod health;
 mod json_record;
 mod lines;
 mod log;
@@ -62,6 +64,10 @@ struct Cli {
 enum Command {
     /// Run a broker
     Server(server::Args),
+    /// Check a broker's config
+    #[command(subcommand)]
+    Config(config::Command),
+    Health(health::Args),
     /// Create, list, describe, alter and delete topics
     #[command(subcommand)]
     Topic(topic::Command),
@@ -131,6 +137,8 @@ pub fn main() -> ExitCode {
 fn run(command: Command) -> Result<(), CliError> {
     match command {
         Command::Server(args) => server::run(args),
+        Command::Config(command) => config::run(command),
+        Command::Health(args) => block_on(health::run(args)),
         Command::Topic(command) => block_on(topic::run(command)),
         Command::Produce(args) => block_on(produce::run(args)),
         Command::Consume(args) => block_on(consume::run(args)),

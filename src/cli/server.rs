@@ -9,12 +9,38 @@ use super::error::CliError;
 use super::output::start_logging;
 
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub struct ConfigFile {
     /// Configuration file in TOML; config/klamm.toml documents every key. Environment variables
     /// named KLAMM__SECTION__KEY override it. Without a file the defaults apply: data in ./data,
     /// clients connect to 127.0.0.1:7070
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+}
+
+impl ConfigFile {
+    /// Reads the file and the environment, and warns of probable mistakes.
+    pub fn load(&self) -> Result<Config, CliError> {
+        let config = Config::load(self.config.as_deref())?;
+        for (name, _) in std::env::vars_os() {
+            let name = name.to_string_lossy();
+            if let Some(intended) = Config::intended_variable(&name) {
+                log::warn!("ignoring the environment variable {name}: did you mean {intended}?");
+            }
+        }
+        let data_dir = config.node.data_dir.to_string_lossy();
+        if data_dir.contains(",/") {
+            log::warn!(
+            "node.data_dir looks like a list, but it is used as a single directory: \"{data_dir}\""
+        );
+        }
+        Ok(config)
+    }
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(flatten)]
+    file: ConfigFile,
     /// Highest metadata version to support, to imitate an earlier build
     #[cfg(feature = "chaos")]
     #[arg(long, env = "KLAMM_METADATA_VERSION_MAX", value_name = "VERSION")]
@@ -49,18 +75,6 @@ impl Args {
 pub fn run(args: Args) -> Result<(), CliError> {
     // sled and async-raft log internals at `info`.
     start_logging("info,sled=warn,async_raft=warn");
-    let config = Config::load(args.config.as_deref())?;
-    for (name, _) in std::env::vars_os() {
-        let name = name.to_string_lossy();
-        if let Some(intended) = Config::intended_variable(&name) {
-            log::warn!("ignoring the environment variable {name}: did you mean {intended}?");
-        }
-    }
-    let data_dir = config.node.data_dir.to_string_lossy();
-    if data_dir.contains(",/") {
-        log::warn!(
-            "node.data_dir looks like a list, but it is used as a single directory: \"{data_dir}\""
-        );
-    }
+    let config = args.file.load()?;
     node::run(config, args.versions()).map_err(|error| CliError::failed(error.to_string()))
 }

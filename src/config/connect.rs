@@ -56,6 +56,17 @@ impl From<List> for String {
 }
 
 impl Connect {
+    /// Replaces the values in `defaults` whose keys suggest a secret, so that the config can be shown.
+    pub fn hide_secrets(&mut self) {
+        const SECRETS: [&str; 4] = ["password", "secret", "token", "user.info"];
+        for entry in &mut self.defaults.0 {
+            let key = entry.split('=').next().unwrap_or_default();
+            if SECRETS.iter().any(|it| key.to_lowercase().contains(it)) {
+                *entry = format!("{key}=hidden");
+            }
+        }
+    }
+
     /// The keys and values of `defaults`.
     pub fn default_entries(&self) -> impl Iterator<Item = (String, String)> + '_ {
         let entries = self.defaults.0.iter().filter_map(|it| it.split_once('='));
@@ -79,10 +90,10 @@ impl Config {
     /// and a listener for clients admits them too. A port that was opened for the metrics then gives nobody more.
     pub fn admits_anonymous_to_connect(&self) -> bool {
         let listeners = &self.listeners;
-        let is_open = [&listeners.native, &listeners.kafka]
-            .iter()
-            .any(|it| it.enabled && it.authentication.is_none_or(|methods| methods.none));
-        let is_local = listeners.http.bind.ip().to_canonical().is_loopback();
+        let mut for_clients = listeners.for_clients();
+        let is_open =
+            for_clients.any(|(_, it)| it.authentication.is_none_or(|methods| methods.none));
+        let is_local = listeners.http.bind.is_loopback();
         self.connect.allow_anonymous || (is_local && is_open)
     }
 }

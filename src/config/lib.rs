@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use klamm_model::BrokerId;
 
 pub use audit::{Audit, AUDIT_BATCH_BYTES_MAX};
+pub use bind::Bind;
 pub use cluster::{
     Cluster, ClusterNode, ClusterNodes, ReplicaSelector, Secret, Voters, SECRET_BYTES_MIN,
 };
@@ -23,7 +24,8 @@ pub use connect::{Connect, List};
 pub use groups::{ConsumerAssignor, ConsumerAssignors, Groups, MigrationPolicy};
 pub use hosts::{Host, Hosts};
 pub use listeners::{
-    HttpListener, Listener, Listeners, PeerListener, FRAME_OVERHEAD_BYTES, PEER_FRAME_BYTES_MAX,
+    HttpListener, Listener, Listeners, PeerListener, Protocol, FRAME_OVERHEAD_BYTES,
+    PEER_FRAME_BYTES_MAX,
 };
 pub use load::ConfigError;
 pub use log::{Evict, FlushPolicy, Log, TimestampType};
@@ -47,6 +49,7 @@ macro_rules! section {
 }
 
 mod audit;
+mod bind;
 mod checks;
 mod choices;
 mod cluster;

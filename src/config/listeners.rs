@@ -1,11 +1,14 @@
 //! `[listeners]`: where clients and other nodes connect, and how much they may use.
 
+use std::collections::BTreeMap;
+use std::fmt;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
-use serde::{Deserialize, Serialize};
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::checks::{key, require, Key};
-use super::{Authentication, ConfigError, Hosts, Log, TlsMode};
+use super::{Authentication, Bind, ConfigError, Hosts, Log, TlsMode};
 
 /// Room in a frame for names and numbers, beside the largest record batch.
 pub const FRAME_OVERHEAD_BYTES: usize = 4096;
@@ -18,30 +21,92 @@ const IN_FLIGHT_BYTES_MAX: usize = i32::MAX as usize;
 /// 1 TiB, which is more memory than a broker has.
 const QUEUED_BYTES_MAX: usize = 1 << 40;
 
-section! {
-    /// `[listeners]`: one section for each listener, and what they share.
-    Listeners {
-        /// Kafka's `queued.max.request.bytes`: the memory for unanswered requests of all
-        /// connections. Above it only small requests are read.
-        queued_max_request_bytes: usize = 256 * 1024 * 1024,
-        /// The MessagePack protocol.
-        native: Listener = Listener::on_port(7070),
-        /// Kafka's protocol.
-        kafka: Listener = Listener::on_port(9092),
-        /// The other nodes of the cluster.
-        peer: PeerListener = PeerListener::default(),
-        /// Metrics, health checks and the schema registry.
-        http: HttpListener = HttpListener::default(),
+/// The name of the listener on which nodes are clients of each other. It has no section.
+const RESERVED_NAME: &str = "node";
+
+/// `[listeners]`: one section for each listener, and what they share.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Listeners {
+    /// Kafka's `queued.max.request.bytes`: the memory for unanswered requests of all
+    /// connections. Above it only small requests are read.
+    pub queued_max_request_bytes: usize,
+    /// The MessagePack protocol.
+    pub native: Listener,
+    /// Kafka's protocol.
+    pub kafka: Listener,
+    /// The other nodes of the cluster.
+    pub peer: PeerListener,
+    /// Metrics, health checks and the schema registry.
+    pub http: HttpListener,
+    /// Further listeners for clients, by the names of their sections.
+    #[serde(flatten)]
+    pub named: BTreeMap<String, Listener>,
+}
+
+impl Default for Listeners {
+    fn default() -> Listeners {
+        Listeners {
+            queued_max_request_bytes: 256 * 1024 * 1024,
+            native: Listener::built_in(Protocol::Native, 7070),
+            kafka: Listener::built_in(Protocol::Kafka, 9092),
+            peer: PeerListener::default(),
+            http: HttpListener::default(),
+            named: BTreeMap::new(),
+        }
     }
 }
 
+/// With serde's `flatten`, the environment's strings would no longer be converted to numbers, and errors would lose
+/// their keys.
+impl<'de> Deserialize<'de> for Listeners {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Listeners, D::Error> {
+        deserializer.deserialize_map(Listeners::default())
+    }
+}
+
+impl<'de> Visitor<'de> for Listeners {
+    type Value = Listeners;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a section")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut section: A) -> Result<Listeners, A::Error> {
+        while let Some(name) = section.next_key::<String>()? {
+            match name.as_str() {
+                "queued_max_request_bytes" => {
+                    self.queued_max_request_bytes = section.next_value()?
+                }
+                "native" => self.native = section.next_value()?,
+                "kafka" => self.kafka = section.next_value()?,
+                "peer" => self.peer = section.next_value()?,
+                "http" => self.http = section.next_value()?,
+                _ => drop(self.named.insert(name, section.next_value()?)),
+            }
+        }
+        Ok(self)
+    }
+}
+
+/// What the clients of a listener speak.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Protocol {
+    /// Kafka's protocol.
+    Kafka,
+    /// Klamm's MessagePack protocol.
+    Native,
+}
+
 section! {
-    /// `[listeners.native]` and `[listeners.kafka]`: a listener for clients.
+    /// `[listeners.native]`, `[listeners.kafka]` and `[listeners.NAME]`: a listener for clients.
     Listener {
         /// Whether the broker opens this listener.
         enabled: bool = true,
-        /// An IP address and a port; port 0 selects a free one.
-        bind: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 0)),
+        /// What its clients speak.
+        protocol: Protocol = Protocol::Kafka,
+        /// Where it accepts connections.
+        bind: Bind = Bind::loopback(0),
         /// The address that clients are told to connect to, as `host:port`, if it isn't `bind`.
         advertised: Option<String> = None,
         /// Whether connections are encrypted.
@@ -72,8 +137,8 @@ section! {
 section! {
     /// `[listeners.peer]`: the listener for the other nodes, if `[cluster]` names any.
     PeerListener {
-        /// An IP address and a port.
-        bind: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 7170)),
+        /// Where it accepts connections.
+        bind: Bind = Bind::loopback(7170),
         /// The address for nodes that don't find this one in their `cluster.nodes`, as `host:port`.
         /// By default it is the one in this node's `cluster.nodes`.
         advertised: Option<String> = None,
@@ -96,8 +161,8 @@ section! {
     HttpListener {
         /// Whether the broker opens this listener.
         enabled: bool = true,
-        /// An IP address and a port; port 0 selects a free one.
-        bind: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 8081)),
+        /// Where it accepts connections.
+        bind: Bind = Bind::loopback(8081),
         /// Whether connections are encrypted.
         tls: TlsMode = TlsMode::Off,
         /// Who may connect. On loopback the default is `none`; elsewhere it must be set.
@@ -116,22 +181,36 @@ section! {
 }
 
 impl Listeners {
+    /// The enabled listeners for clients, with their names.
+    pub fn for_clients(&self) -> impl Iterator<Item = (&str, &Listener)> {
+        self.sections().filter(|(_, listener)| listener.enabled)
+    }
+
+    fn sections(&self) -> impl Iterator<Item = (&str, &Listener)> {
+        let named = self.named.iter().map(|(name, it)| (name.as_str(), it));
+        [("native", &self.native), ("kafka", &self.kafka)]
+            .into_iter()
+            .chain(named)
+    }
+
     /// The HTTP listener if it is enabled, unless another listener has its port. That one goes first, since configs of
     /// earlier versions don't know HTTP.
     pub fn http(&self) -> Option<&HttpListener> {
-        let clients = [&self.native, &self.kafka].into_iter();
-        let clients = clients.filter(|listener| listener.enabled);
-        let mut ports = clients.map(|listener| listener.bind.port());
-        let port = self.http.bind.port();
-        let is_taken = port != 0 && (ports.any(|it| it == port) || self.peer.bind.port() == port);
+        let mut others = self
+            .for_clients()
+            .map(|(_, it)| &it.bind)
+            .chain([&self.peer.bind]);
+        let port = self.http.bind.address.port();
+        let is_taken = port != 0 && others.any(|it| it.address.port() == port);
         (self.http.enabled && !is_taken).then_some(&self.http)
     }
 }
 
 impl Listener {
-    fn on_port(port: u16) -> Listener {
+    fn built_in(protocol: Protocol, port: u16) -> Listener {
         Listener {
-            bind: SocketAddr::from(([127, 0, 0, 1], port)),
+            protocol,
+            bind: Bind::loopback(port),
             ..Listener::default()
         }
     }
@@ -140,21 +219,27 @@ impl Listener {
     pub fn advertised(&self, bound: SocketAddr) -> (String, u16) {
         match self.advertised.as_deref().and_then(host_and_port) {
             Some((host, port)) => (host.to_owned(), port),
-            None => (bound.ip().to_string(), bound.port()),
+            None => (self.bind.host(), bound.port()),
         }
+    }
+
+    /// The host that clients are told.
+    pub fn advertised_host(&self) -> String {
+        self.advertised(self.bind.address).0
     }
 }
 
 pub(super) fn validate(listeners: &Listeners, log: &Log) -> Result<(), ConfigError> {
-    let (native, kafka) = (&listeners.native, &listeners.kafka);
     key!(listeners.http.connections_max).at_least(1)?;
     key!(listeners.http.timeout_ms).timeout()?;
     require(
-        native.enabled || kafka.enabled,
+        listeners.for_clients().next().is_some(),
         "listeners.native.enabled",
         "and listeners.kafka.enabled can't both be false: nobody could reach the broker",
     )?;
-    for (name, listener) in [("native", native), ("kafka", kafka)] {
+    validate_names(listeners)?;
+    validate_addresses(listeners)?;
+    for (name, listener) in listeners.sections() {
         validate_listener(name, listener, log)?;
         let in_flight = listener.in_flight_bytes_max;
         key!(listeners.queued_max_request_bytes).require(
@@ -165,9 +250,57 @@ pub(super) fn validate(listeners: &Listeners, log: &Log) -> Result<(), ConfigErr
     key!(listeners.queued_max_request_bytes).at_most(QUEUED_BYTES_MAX)
 }
 
+/// A name must be usable in the name of an environment variable.
+fn validate_names(listeners: &Listeners) -> Result<(), ConfigError> {
+    for (name, listener, protocol) in [
+        ("native", &listeners.native, Protocol::Native),
+        ("kafka", &listeners.kafka, Protocol::Kafka),
+    ] {
+        let reason =
+            format!("must be \"{name}\": for the other protocol, add a listener with another name");
+        require(
+            listener.protocol == protocol,
+            &format!("listeners.{name}.protocol"),
+            reason,
+        )?;
+    }
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+    let is_word = |word: &str| !word.is_empty() && word.chars().all(is_allowed);
+    for name in listeners.named.keys() {
+        let key = format!("listeners.{name}");
+        let reason =
+            "must be named with lower-case letters, digits and single underscores between them";
+        require(name.split('_').all(is_word), &key, reason)?;
+        require(
+            name != RESERVED_NAME,
+            &key,
+            "has a reserved name: choose another",
+        )?;
+    }
+    Ok(())
+}
+
+fn validate_addresses(listeners: &Listeners) -> Result<(), ConfigError> {
+    for (at, (name, listener)) in listeners.for_clients().enumerate() {
+        let mut earlier = listeners.for_clients().take(at);
+        if let Some((other, _)) = earlier.find(|(_, it)| it.bind.collides_with(&listener.bind)) {
+            let reason = format!(
+                "is {}, but listeners.{other} uses that port: change one, or set listeners.{other}.enabled = false",
+                listener.bind
+            );
+            return Err(ConfigError::value(
+                &format!("listeners.{name}.bind"),
+                reason,
+            ));
+        }
+    }
+    Ok(())
+}
+
 fn validate_listener(name: &str, listener: &Listener, log: &Log) -> Result<(), ConfigError> {
     let Listener {
         enabled: _,
+        protocol: _,
         bind,
         advertised,
         tls,
@@ -186,7 +319,7 @@ fn validate_listener(name: &str, listener: &Listener, log: &Log) -> Result<(), C
     match advertised {
         Some(text) => validate_advertised(&key("advertised"), text)?,
         None => require(
-            !bind.ip().is_unspecified(),
+            !bind.address.ip().is_unspecified(),
             &key("advertised"),
             format!("must say where clients reach this broker, since bind is {bind}"),
         )?,

@@ -10,7 +10,7 @@ use config::{Environment, File, FileFormat, Value, ValueKind};
 use thiserror::Error;
 
 use super::choices::choices;
-use super::{text_file, Config};
+use super::{text_file, Config, Listener};
 
 /// Variables are named `KLAMM__SECTION__KEY`.
 const ENVIRONMENT_PREFIX: &str = "KLAMM";
@@ -104,9 +104,9 @@ impl Config {
             )
             .build()
             .map_err(unreadable)?;
-        let known = config::Config::try_from(&Config::default()).map_err(unreadable)?;
+        let known = config::Config::try_from(&defaults_for(&given)?).map_err(unreadable)?;
         check("", &given.cache, &known.cache)?;
-        // Both listeners have the same type but different defaults, so serde can't supply them.
+        // The listeners for clients have the same type but different defaults, so serde can't supply them.
         let whole = config::Config::builder().add_source(known);
         let whole = whole.add_source(given).build().map_err(unreadable)?;
         let config: Config = whole.try_deserialize().map_err(with_key)?;
@@ -126,6 +126,38 @@ impl Config {
             .into_iter()
             .find(|variable| variable.replace('_', "") == name.replace('_', ""))
     }
+}
+
+/// The defaults, with a listener for each section of `[listeners]` that has a name of the user's choice.
+fn defaults_for(given: &config::Config) -> Result<Config, ConfigError> {
+    let mut defaults = Config::default();
+    let built_in = config::Config::try_from(&defaults.listeners).map_err(unreadable)?;
+    let built_in = built_in.cache.into_table().map_err(unreadable)?;
+    for (name, section) in given.get_table("listeners").unwrap_or_default() {
+        let Some(section) = section
+            .into_table()
+            .ok()
+            .filter(|_| !built_in.contains_key(&name))
+        else {
+            continue;
+        };
+        let key = format!("listeners.{name}");
+        // Without a protocol it is more likely a typo than a new listener.
+        if !section.contains_key("protocol") {
+            let mut error = unknown_key(key, "listeners", built_in.keys());
+            if let ConfigError::UnknownKey { known, .. } = &mut error {
+                known.push_str(
+                    ". A listener with another name needs protocol = \"kafka\" or \"native\"",
+                );
+            }
+            return Err(error);
+        }
+        if !section.contains_key("bind") {
+            return Err(ConfigError::value(&join(&key, "bind"), "must be set"));
+        }
+        defaults.listeners.named.insert(name, Listener::default());
+    }
+    Ok(defaults)
 }
 
 /// The variables of all keys in a section, or the variable of a single key.

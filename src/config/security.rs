@@ -2,13 +2,12 @@
 
 mod oauth;
 
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use super::checks::{key, require};
-use super::{Config, ConfigError, Secret};
+use super::{Bind, Config, ConfigError, Secret};
 use klamm_model::Principal;
 
 pub use klamm_model::{Authentication, Authorization};
@@ -122,9 +121,9 @@ impl From<SuperUsers> for String {
 }
 
 /// The keys about security of an enabled listener for clients.
-struct ListenerKeys {
-    name: &'static str,
-    bind: SocketAddr,
+struct ListenerKeys<'a> {
+    name: &'a str,
+    bind: &'a Bind,
     tls: TlsMode,
     authentication: Option<Authentication>,
     plain_without_tls: bool,
@@ -136,7 +135,7 @@ impl Config {
         self.listener_keys().try_for_each(|listener| {
             let ListenerKeys { name, bind, .. } = listener;
             require(
-                listener.authentication.is_some() || bind.ip().to_canonical().is_loopback(),
+                listener.authentication.is_some() || bind.is_loopback(),
                 &format!("listeners.{name}.authentication"),
                 format!(
                     "must be set, since bind is {bind}: run \"klamm security init\", or set it to \"none\" to admit anyone who can reach the port"
@@ -147,7 +146,7 @@ impl Config {
 
     /// Whether any key restricts who may connect or what they may do, or turns on TLS for clients.
     pub fn has_security(&self) -> bool {
-        let restricts = |it: ListenerKeys| {
+        let restricts = |it: ListenerKeys<'_>| {
             it.authentication
                 .is_some_and(|it| it != Authentication::NONE)
         };
@@ -162,8 +161,8 @@ impl Config {
     }
 
     /// The names of the listeners that accept passwords in plaintext.
-    pub fn plaintext_password_listeners(&self) -> impl Iterator<Item = &'static str> + '_ {
-        let accepts = |it: &ListenerKeys| {
+    pub fn plaintext_password_listeners(&self) -> impl Iterator<Item = &str> {
+        let accepts = |it: &ListenerKeys<'_>| {
             let has_plain = it.authentication.is_some_and(|it| it.plain);
             has_plain && it.plain_without_tls && it.tls != TlsMode::Required
         };
@@ -176,20 +175,18 @@ impl Config {
         all.any(|it| it.authentication.is_some_and(|it| it.token))
     }
 
-    fn listener_keys(&self) -> impl Iterator<Item = ListenerKeys> + '_ {
+    fn listener_keys(&self) -> impl Iterator<Item = ListenerKeys<'_>> {
         let all = &self.listeners;
-        let clients = [("native", &all.native), ("kafka", &all.kafka)].into_iter();
-        let clients = clients.filter(|(_, it)| it.enabled);
-        let clients = clients.map(|(name, it)| ListenerKeys {
+        let clients = all.for_clients().map(|(name, it)| ListenerKeys {
             name,
-            bind: it.bind,
+            bind: &it.bind,
             tls: it.tls,
             authentication: it.authentication,
             plain_without_tls: it.plain_without_tls,
         });
         clients.chain(all.http().map(|it| ListenerKeys {
             name: "http",
-            bind: it.bind,
+            bind: &it.bind,
             tls: it.tls,
             authentication: it.authentication,
             plain_without_tls: it.plain_without_tls,
@@ -210,7 +207,7 @@ pub(super) fn validate(config: &Config) -> Result<(), ConfigError> {
     security.oauth.validate()
 }
 
-fn validate_listener(listener: &ListenerKeys, tls: &Tls) -> Result<(), ConfigError> {
+fn validate_listener(listener: &ListenerKeys<'_>, tls: &Tls) -> Result<(), ConfigError> {
     let name = listener.name;
     let has_tls = listener.tls != TlsMode::Off;
     require(

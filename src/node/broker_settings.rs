@@ -2,7 +2,10 @@
 
 use std::fmt::Display;
 
-use klamm_config::{Config, MigrationPolicy, TimestampType, TlsMode, FRAME_OVERHEAD_BYTES};
+use super::listeners::KAFKA_LISTENER;
+use klamm_config::{
+    Config, Listener, MigrationPolicy, Protocol, TimestampType, TlsMode, FRAME_OVERHEAD_BYTES,
+};
 use klamm_engine::metadata::broker_configs::StaticConfig;
 use klamm_engine::metadata::{BrokerDefaults, ConfigKind};
 use klamm_model::Refusal;
@@ -129,10 +132,16 @@ const SETTINGS: &[Setting] = &[
         doc: "The minimum session timeout of a member.",
     },
     Setting {
+        name: "listener.security.protocol.map",
+        kind: ConfigKind::String,
+        value: |c| listed(c, |name, it| format!("{name}:{}", security_protocol(it))),
+        doc: "The security of each listener for Kafka's clients.",
+    },
+    Setting {
         name: "listeners",
         kind: ConfigKind::List,
-        value: |c| text(format!("{}://{}", security_protocol(c), c.listeners.kafka.bind)),
-        doc: "The address on which the broker accepts Kafka's clients.",
+        value: |c| listed(c, |name, it| format!("{name}://{}", it.bind)),
+        doc: "The addresses on which the broker accepts Kafka's clients.",
     },
     Setting {
         name: "log.cleaner.backoff.ms",
@@ -299,9 +308,24 @@ fn migration_policy(config: &Config) -> &'static str {
     }
 }
 
+/// The listeners for Kafka's clients: the name of each one's section, its name in Kafka's configs, and its settings.
+pub fn kafka_listeners(config: &Config) -> impl Iterator<Item = (&str, String, &Listener)> {
+    let all = config.listeners.for_clients();
+    let all = all.filter(|(_, listener)| listener.protocol == Protocol::Kafka);
+    all.map(|(section, listener)| match section {
+        KAFKA_LISTENER => (section, security_protocol(listener).to_owned(), listener),
+        _ => (section, section.to_uppercase(), listener),
+    })
+}
+
+/// One entry for each listener for Kafka's clients.
+fn listed(config: &Config, entry: fn(&str, &Listener) -> String) -> Option<String> {
+    let entries = kafka_listeners(config).map(|(_, name, listener)| entry(&name, listener));
+    text(Vec::from_iter(entries).join(","))
+}
+
 /// Kafka's name for the most that the listener offers.
-pub fn security_protocol(config: &Config) -> &'static str {
-    let listener = &config.listeners.kafka;
+fn security_protocol(listener: &Listener) -> &'static str {
     let has_sasl = listener
         .authentication
         .is_some_and(|it| it.scram || it.plain || it.token);
@@ -372,27 +396,17 @@ pub fn broker_defaults(config: &Config) -> Result<BrokerDefaults, Refusal> {
 /// limit.
 pub fn largest_batch(config: &Config) -> (usize, &'static str) {
     let listeners = &config.listeners;
-    let (kafka, native, peer) = (&listeners.kafka, &listeners.native, &listeners.peer);
-    let frames = [
-        (
-            kafka.enabled,
-            kafka.frame_bytes_max,
-            "listeners.kafka.frame_bytes_max",
-        ),
-        (
-            native.enabled,
-            native.frame_bytes_max,
-            "listeners.native.frame_bytes_max",
-        ),
-        (
-            config.cluster.is_configured(),
-            peer.frame_bytes_max,
-            "listeners.peer.frame_bytes_max",
-        ),
-    ];
-    let used = frames.into_iter().filter(|(is_used, _, _)| *is_used);
-    let frames = used.map(|(_, bytes_max, key)| (bytes_max - FRAME_OVERHEAD_BYTES, key));
-    frames
-        .min_by_key(|(bytes_max, _)| *bytes_max)
-        .unwrap_or((usize::MAX, ""))
+    let for_clients = listeners
+        .for_clients()
+        .map(|(name, it)| (name, it.frame_bytes_max));
+    let peer = ("peer", listeners.peer.frame_bytes_max);
+    let frames = for_clients.chain(config.cluster.is_configured().then_some(peer));
+    // Among equal limits, messages name that of Kafka's clients.
+    match frames.min_by_key(|(name, bytes_max)| (*bytes_max, *name != KAFKA_LISTENER)) {
+        Some((name, bytes_max)) => {
+            let key = format!("listeners.{name}.frame_bytes_max");
+            (bytes_max - FRAME_OVERHEAD_BYTES, key.leak())
+        }
+        None => (usize::MAX, ""),
+    }
 }

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::NodeError;
 use klamm_actors::service::{OnFailure, Services};
-use klamm_config::{Config, Secret, TlsMode};
+use klamm_config::{Config, Listener, Secret, TlsMode};
 use klamm_transport::{Password, ServerFiles, ServerPasswords, ServerTls};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -21,6 +21,23 @@ const WARNING_DAYS: [u32; 3] = [1, 7, 30];
 
 /// Loads the certificate, if a listener uses it, and starts the service that follows its files.
 pub fn start(config: &Config, services: &Services) -> Result<Option<Arc<ServerTls>>, NodeError> {
+    let Some(watcher) = load(config)? else {
+        return Ok(None);
+    };
+    let server = watcher.server.clone();
+    services.start("certificate", OnFailure::Restart, move || {
+        watcher.clone().run()
+    });
+    Ok(Some(server))
+}
+
+/// Loads the certificate, if a listener uses it, and warns of its flaws.
+pub fn check(config: &Config) -> Result<(), NodeError> {
+    load(config)?.iter_mut().for_each(Watcher::warn);
+    Ok(())
+}
+
+fn load(config: &Config) -> Result<Option<Watcher>, NodeError> {
     let tls = config.tls.clone();
     let Some(certificate) = tls.certificate_file.filter(|_| config.has_tls_listener()) else {
         return Ok(None);
@@ -34,18 +51,13 @@ pub fn start(config: &Config, services: &Services) -> Result<Option<Arc<ServerTl
         key: password(tls.key_password, tls.key_password_file),
         client_authorities: password(tls.ca_password, tls.ca_password_file),
     };
-    let server = Arc::new(ServerTls::load_with(&files, passwords)?);
-    let watcher = Watcher {
-        server: server.clone(),
+    Ok(Some(Watcher {
+        server: Arc::new(ServerTls::load_with(&files, passwords)?),
         files,
         hosts: advertised_hosts(config),
         last_error: None,
         last_warning: None,
-    };
-    services.start("certificate", OnFailure::Restart, move || {
-        watcher.clone().run()
-    });
-    Ok(Some(server))
+    }))
 }
 
 fn password(text: Option<Secret>, file: Option<PathBuf>) -> Option<Password> {
@@ -55,9 +67,9 @@ fn password(text: Option<Secret>, file: Option<PathBuf>) -> Option<Password> {
 
 /// The hosts to which clients with TLS connect.
 fn advertised_hosts(config: &Config) -> Vec<String> {
-    let listeners = [&config.listeners.native, &config.listeners.kafka].into_iter();
-    let with_tls = listeners.filter(|it| it.enabled && it.tls != TlsMode::Off);
-    with_tls.map(|it| it.advertised(it.bind).0).collect()
+    let listeners = config.listeners.for_clients().map(|(_, it)| it);
+    let with_tls = listeners.filter(|it| it.tls != TlsMode::Off);
+    with_tls.map(Listener::advertised_host).collect()
 }
 
 #[derive(Clone)]

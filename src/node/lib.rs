@@ -33,6 +33,7 @@ use tokio::time::timeout;
 use klamm_actors::service::Services;
 use klamm_actors::supervisor::{NodeResources, SupervisorHandle};
 use klamm_api::ApiContext;
+use klamm_config::Config;
 use klamm_model::Incarnation;
 use klamm_server::NodeListener;
 use klamm_services::NodeHandle;
@@ -44,6 +45,14 @@ pub use versions::Versions;
 
 use listeners::BoundListener;
 use membership::{leave, Links};
+
+/// Checks what a start checks of a valid config before it opens the data directory, and logs the same warnings.
+pub fn check(config: &Config) -> Result<(), NodeError> {
+    security::authentication(config)?;
+    certificate::check(config)?;
+    broker_settings::broker_defaults(config).map_err(NodeError::Defaults)?;
+    Ok(())
+}
 
 /// A broker in the current actix system.
 pub struct Node {

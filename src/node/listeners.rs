@@ -1,4 +1,4 @@
-//! The listeners for clients: one for each encoding, and one for the nodes of the cluster.
+//! The listeners for clients: those in the config, and one for the nodes of the cluster.
 
 use std::io;
 use std::sync::Arc;
@@ -17,8 +17,10 @@ use klamm_protocol::Encoding;
 use klamm_security::authentication::ListenerSettings;
 use klamm_server::{Budget, ConnectionLimits, Listener, ListenerLimits, ListenerTls, NodeListener};
 
-/// The name of the listener for Klamm's own protocol.
+/// The name of the built-in listener for Klamm's own protocol.
 pub const NATIVE_LISTENER: &str = "native";
+/// The name of the built-in listener for Kafka's protocol.
+pub const KAFKA_LISTENER: &str = "kafka";
 
 /// A listener that is bound to its address.
 pub struct BoundListener {
@@ -36,33 +38,32 @@ impl BoundListener {
         security: &Security,
     ) -> Result<Vec<BoundListener>, NodeError> {
         let budget = Budget::new(listeners.queued_max_request_bytes);
-        let known = [
-            (NATIVE_LISTENER, Encoding::MessagePack, &listeners.native),
-            ("kafka", Encoding::Kafka, &listeners.kafka),
-        ];
         let mut all = Vec::new();
-        for (name, encoding, config) in known {
-            if config.enabled {
-                let tls = security.listener_tls(config.tls);
-                all.push(BoundListener::bind(name, encoding, config, tls, budget.clone()).await?);
-            }
+        for (name, config) in listeners.for_clients() {
+            // Each request refers to it, and it lives as long as the process.
+            let name = name.to_owned().leak();
+            let tls = security.listener_tls(config.tls);
+            all.push(BoundListener::bind(name, config, tls, budget.clone()).await?);
         }
         Ok(all)
     }
 
     async fn bind(
         name: &'static str,
-        encoding: Encoding,
         config: &config::Listener,
         tls: Option<ListenerTls>,
         budget: Arc<Budget>,
     ) -> Result<BoundListener, NodeError> {
+        let encoding = match config.protocol {
+            config::Protocol::Kafka => Encoding::Kafka,
+            config::Protocol::Native => Encoding::MessagePack,
+        };
         let settings = settings(name, encoding, config);
         let limits = limits(encoding, config);
-        let bound = Listener::bind(config.bind, settings, tls, limits, budget).await;
+        let bound = Listener::bind(config.bind.address, settings, tls, limits, budget).await;
         let listener = bound.map_err(|source| NodeError::Bind {
             listener: name,
-            address: config.bind,
+            address: config.bind.address,
             source,
         })?;
         Ok(BoundListener {
@@ -95,7 +96,10 @@ impl BoundListener {
             config::TlsMode::Optional => " with or without TLS",
             config::TlsMode::Required => " with TLS",
         };
-        Ok(format!("on {address} for {clients}{tls}"))
+        Ok(match self.name {
+            NATIVE_LISTENER | KAFKA_LISTENER => format!("on {address} for {clients}{tls}"),
+            name => format!("on {address} for {clients}{tls} (listener {name})"),
+        })
     }
 
     /// Starts the service that accepts connections.

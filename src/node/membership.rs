@@ -11,13 +11,14 @@ use std::time::Duration;
 use actix::{Arbiter, ArbiterHandle};
 use async_trait::async_trait;
 use bytes::Bytes;
-use tokio::time::{sleep, timeout_at, Instant};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout, timeout_at, Instant};
 
 use super::versions::Versions;
 use super::NodeError;
 use klamm_actors::controller::ControllerHandle;
 use klamm_actors::peer::{Handlers, PeerIdentity, PeerService, PeerSettings, Peers, RaftLinks};
-use klamm_actors::service::Services;
+use klamm_actors::service::{OnFailure, Services};
 use klamm_config::{self as config, Config};
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::register_broker::{bootstrap_cluster, PreviousRun, LOST_LOGS_MAX};
@@ -37,6 +38,9 @@ const UNFENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a stopping broker waits until other brokers lead its partitions.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The quorum counts as lost after this many election timeouts without a leader.
+const ELECTIONS_BEFORE_QUORUM_LOSS: u64 = 5;
 
 /// The links to the other nodes.
 pub struct Links {
@@ -62,7 +66,7 @@ impl Links {
         };
         settings.versions = versions.links.clone();
         settings.cluster_id = data_dir.identity().map(|mine| mine.cluster_id.clone());
-        let address = config.listeners.peer.bind;
+        let address = config.listeners.peer.bind.address;
         let socket = Peers::bind(address).map_err(|source| NodeError::Bind {
             listener: "peer",
             address,
@@ -132,6 +136,26 @@ pub async fn start_raft(
     };
     unless_faulty(&raft, led).await?;
     Ok(raft)
+}
+
+/// Whether this node reaches a majority of the voters. An election doesn't change that.
+pub fn watch_quorum(raft: &Raft, config: &Config, services: &Services) -> watch::Receiver<bool> {
+    let patience = ELECTIONS_BEFORE_QUORUM_LOSS * config.metadata.election_timeout_max_ms;
+    let (has_quorum, receiver) = watch::channel(true);
+    let mut leadership = raft.leadership();
+    let is_led = |now: &Leadership| *now != Leadership::Follower { leader: None };
+    services.start("quorum_watch", OnFailure::Restart, async move || {
+        // The waits fail if Raft has stopped.
+        while leadership.wait_for(|now| !is_led(now)).await.is_ok() {
+            let elected = timeout(Duration::from_millis(patience), leadership.wait_for(is_led));
+            has_quorum.send_replace(elected.await.is_ok());
+            if leadership.wait_for(is_led).await.is_err() {
+                return;
+            }
+            has_quorum.send_replace(true);
+        }
+    });
+    receiver
 }
 
 /// Waits for a step of the start, but fails if Raft stops in the meantime.

@@ -31,28 +31,7 @@ pub struct Security {
 
 impl Security {
     pub fn start(config: &Config, services: &Services) -> Result<Security, NodeError> {
-        check_open_listeners(config)?;
-        for name in config.plaintext_password_listeners() {
-            log::warn!(
-                "listener {name} accepts passwords without TLS (listeners.{name}.plain_without_tls): whoever can read \
-                 its traffic can read them"
-            );
-        }
-        let security = &config.security;
-        let mapping_rules = security.principal_mapping_rules.parse();
-        let mapping_rules = mapping_rules.map_err(|reason| ConfigError::Value {
-            key: "security.principal_mapping_rules".into(),
-            reason: format!("is invalid: {reason}"),
-        })?;
-        let secret = config.cluster.secret.as_ref();
-        let authentication = AuthenticationSettings {
-            node_key: secret.map_or_else(NodeKey::random, |it| NodeKey::new(it.as_bytes())),
-            mapping_rules,
-            session_lifetime: Some(Duration::from_millis(security.session_lifetime_ms))
-                .filter(|lifetime| !lifetime.is_zero()),
-            accepts_tokens: config.has_token_listener(),
-            issuer: token_issuer::of_config(&security.oauth)?,
-        };
+        let authentication = authentication(config)?;
         let tls =
             certificate::start(config, services)?.map(|it| (it, Arbiter::with_tokio_rt(runtime)));
         Ok(Security {
@@ -84,6 +63,32 @@ impl Security {
             mode => ClientSecurity::of_node_with_tls(key, mode == TlsMode::Required),
         }
     }
+}
+
+/// Fails for an invalid setting, and warns of risky ones.
+pub fn authentication(config: &Config) -> Result<AuthenticationSettings, NodeError> {
+    check_open_listeners(config)?;
+    for name in config.plaintext_password_listeners() {
+        log::warn!(
+                "listener {name} accepts passwords without TLS (listeners.{name}.plain_without_tls): whoever can read \
+                 its traffic can read them"
+            );
+    }
+    let security = &config.security;
+    let mapping_rules = security.principal_mapping_rules.parse();
+    let mapping_rules = mapping_rules.map_err(|reason| ConfigError::Value {
+        key: "security.principal_mapping_rules".into(),
+        reason: format!("is invalid: {reason}"),
+    })?;
+    let secret = config.cluster.secret.as_ref();
+    Ok(AuthenticationSettings {
+        node_key: secret.map_or_else(NodeKey::random, |it| NodeKey::new(it.as_bytes())),
+        mapping_rules,
+        session_lifetime: Some(Duration::from_millis(security.session_lifetime_ms))
+            .filter(|lifetime| !lifetime.is_zero()),
+        accepts_tokens: config.has_token_listener(),
+        issuer: token_issuer::of_config(&security.oauth)?,
+    })
 }
 
 /// A broker that predates authentication still starts after its upgrade, since its config couldn't have the key. That

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::broker_settings::{largest_batch, security_protocol, static_configs};
+use super::broker_settings::{kafka_listeners, largest_batch, static_configs};
 use klamm_actors::partition::LogKeeperSettings;
 use klamm_actors::supervisor::PartitionSettings;
 use klamm_api::ApiSettings;
@@ -45,7 +45,9 @@ pub fn api_settings(config: &Config, defaults: BrokerDefaults) -> ApiSettings {
         batch_bytes_max: largest_batch(config).0,
         message_max_bytes: config.log.message_max_bytes,
         defaults,
-        security_protocol: security_protocol(config),
+        kafka_listeners: (kafka_listeners(config))
+            .map(|(section, name, _)| (section.to_owned(), name))
+            .collect(),
         static_configs: static_configs(config),
     }
 }

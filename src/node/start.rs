@@ -13,7 +13,7 @@ use super::coordinators::start_coordinators;
 use super::disk_watch::{DiskWatch, Probe};
 use super::listeners::{node_listener, BoundListener};
 use super::membership::{
-    await_unfenced, join_cluster, previous_run, start_raft, unless_faulty, Links,
+    await_unfenced, join_cluster, previous_run, start_raft, unless_faulty, watch_quorum, Links,
 };
 use super::process::runtime;
 use super::registration::{registration, Registrar};
@@ -78,7 +78,7 @@ impl Node {
             id: node,
             security: context.security.clone(),
             images: member.raft.image(),
-            controller: control.controller,
+            has_quorum: watch_quorum(&member.raft, &member.config, &member.services),
         });
         member
             .handle

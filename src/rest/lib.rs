@@ -164,6 +164,11 @@ impl Response {
         }
     }
 
+    /// The body, whatever the status.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
     /// The body of a successful response.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, RestError> {
         self.success()?;

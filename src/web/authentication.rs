@@ -303,7 +303,7 @@ mod tests {
         };
         let remote = Remote {
             address: ([127, 0, 0, 1], 1).into(),
-            local_address: config.bind,
+            local_address: config.bind.address,
             is_tls: true,
             subject: Some("CN=admin".into()),
         };

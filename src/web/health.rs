@@ -1,5 +1,7 @@
 //! `/health/live` and `/health/ready`, for load balancers, containers and service managers.
 
+use std::sync::atomic::Ordering;
+
 use axum::extract::Request;
 use axum::http::header::ALLOW;
 use axum::http::{Method, StatusCode};
@@ -8,7 +10,8 @@ use serde_json::json;
 
 use crate::error::json_response;
 use crate::node::{NodeState, Phase};
-use klamm_model::BrokerId;
+use klamm_engine::metadata::{MetadataImage, Partition};
+use klamm_model::{plural, BrokerId};
 
 /// `None` if the request isn't a health check.
 pub fn answer(node: &NodeState, request: &Request) -> Option<Response> {
@@ -30,20 +33,42 @@ pub fn answer(node: &NodeState, request: &Request) -> Option<Response> {
     })
 }
 
-/// Why clients can't use this broker.
-fn obstacle(node: &NodeState) -> Option<&'static str> {
+/// Why the broker isn't ready. A rolling update stops the next node when this one is, so after a start it also waits for
+/// its replicas. A replica that falls behind later doesn't count, since clients can still use the broker.
+fn obstacle(node: &NodeState) -> Option<String> {
     let Some(broker) = node.broker.get() else {
-        return Some("the broker is starting");
+        return Some("the broker is starting".into());
     };
-    match *node.phase.borrow() {
-        Phase::Starting => Some("the broker is starting: recovering its logs"),
-        Phase::Stopping => Some("the broker is stopping"),
-        Phase::Serving if !broker.images.borrow().is_active(broker.id) => {
-            Some("the active controller has fenced this broker")
+    let (phase, image) = (*node.phase.borrow(), broker.images.borrow().clone());
+    Some(match phase {
+        Phase::Starting => "the broker is starting: recovering its logs".into(),
+        Phase::Stopping => "the broker is stopping".into(),
+        _ if !image.is_active(broker.id) => "the active controller has fenced this broker".into(),
+        _ if !*broker.has_quorum.borrow() => {
+            "this node can't reach a majority of the voters".into()
         }
-        Phase::Serving if broker.controller.active_broker() == BrokerId::NONE => {
-            Some("this node can't reach a majority of the voters, or they are electing a leader")
-        }
-        Phase::Serving => None,
-    }
+        _ if node.has_caught_up.load(Ordering::Relaxed) => return None,
+        Phase::Serving => match catching_up(&image, broker.id) {
+            0 => {
+                node.has_caught_up.store(true, Ordering::Relaxed);
+                return None;
+            }
+            count => format!(
+                "the broker is starting: waiting for {} to catch up",
+                plural(count, "replica")
+            ),
+        },
+    })
+}
+
+/// The number of the broker's replicas that their partitions are waiting for. A partition without a leader has nothing
+/// to copy, and one that is being moved here still has its former replicas.
+fn catching_up(image: &MetadataImage, broker: BrokerId) -> usize {
+    let is_awaited = |partition: &Partition| {
+        partition.leader != BrokerId::NONE
+            && !partition.isr.contains(&broker)
+            && !partition.adding_replicas.contains(&broker)
+    };
+    let partitions = image.partitions_on(broker);
+    partitions.filter(|(_, _, it)| is_awaited(it)).count()
 }

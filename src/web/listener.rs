@@ -29,7 +29,7 @@ pub struct Acceptor {
 impl Acceptor {
     pub fn new(config: &HttpListener, shared: Shared, threads: Vec<ArbiterHandle>) -> Acceptor {
         Acceptor {
-            address: config.bind,
+            address: config.bind.address,
             listener: None,
             places: Arc::new(Semaphore::new(config.connections_max)),
             shared: Arc::new(shared),

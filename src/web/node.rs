@@ -1,10 +1,10 @@
 //! [`NodeState`]: what the listener knows of its node.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use tokio::sync::watch;
 
-use klamm_actors::controller::ControllerHandle;
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::BrokerId;
 use klamm_security::Security;
@@ -17,8 +17,8 @@ pub struct JoinedBroker {
     pub security: Arc<Security>,
     /// The metadata, which say whether the broker is fenced.
     pub images: watch::Receiver<Arc<MetadataImage>>,
-    /// Knows the active controller.
-    pub controller: ControllerHandle,
+    /// Becomes false when the broker has known no active controller for longer than an election takes.
+    pub has_quorum: watch::Receiver<bool>,
 }
 
 /// Shared by all connections.
@@ -27,6 +27,8 @@ pub struct NodeState {
     /// Set once the broker has joined its cluster. It may still be recovering its logs.
     pub broker: OnceLock<JoinedBroker>,
     pub phase: watch::Sender<Phase>,
+    /// Whether all its replicas have been in sync since its start.
+    pub has_caught_up: AtomicBool,
 }
 
 /// Whether the broker's listeners accept connections.

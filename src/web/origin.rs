@@ -37,9 +37,8 @@ impl OwnOrigins {
             Ipv4Addr::LOCALHOST.to_string(),
             Ipv6Addr::LOCALHOST.to_string(),
         ];
-        let for_clients = [&listeners.native, &listeners.kafka].into_iter();
-        let for_clients = for_clients.filter(|it| it.enabled);
-        names.extend(for_clients.map(|it| it.advertised(it.bind).0));
+        names.extend(listeners.http.bind.name.clone());
+        names.extend(listeners.for_clients().map(|(_, it)| it.advertised_host()));
         names.extend(config.peer_address().map(|(name, _)| name));
         OwnOrigins {
             names,

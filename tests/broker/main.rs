@@ -27,6 +27,7 @@ mod kafka_listener;
 mod large_requests;
 mod lost_and_found;
 mod lost_writes;
+mod named_listeners;
 mod produce;
 mod read_committed;
 mod schema_validation;

@@ -14,6 +14,7 @@ use tempfile::TempDir;
 
 mod access;
 mod cluster;
+mod config;
 mod consume;
 mod errors;
 mod escaping;

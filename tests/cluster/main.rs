@@ -19,6 +19,7 @@ mod placement;
 mod portable;
 mod quarantine;
 mod readers;
+mod rolling_updates;
 mod schemas;
 mod services;
 mod stops;

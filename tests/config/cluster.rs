@@ -91,11 +91,15 @@ fn five_files_make_a_cluster_with_three_voters_on_one_machine() {
     for config in &configs {
         assert_eq!(config.cluster, configs[0].cluster);
         assert_eq!(config.cluster.voters(), [1, 2, 3].map(BrokerId));
-        let bind = config.listeners.peer.bind;
+        let bind = config.listeners.peer.bind.address;
         let address = (bind.ip().to_string(), bind.port());
         assert_eq!(config.peer_address(), Some(address));
         let listeners = &config.listeners;
-        ports.extend([listeners.native.bind, listeners.kafka.bind, bind]);
+        ports.extend([
+            listeners.native.bind.address,
+            listeners.kafka.bind.address,
+            bind,
+        ]);
         directories.insert(config.node.data_dir.clone());
     }
     assert_eq!((ports.len(), directories.len()), (15, 5));

@@ -44,8 +44,8 @@ fn a_section_with_few_keys_keeps_the_defaults_of_its_own_listener() {
     expected.listeners.kafka.connections_max = 5;
     expected.listeners.native.enabled = false;
     assert_eq!(config, expected);
-    assert_eq!(config.listeners.kafka.bind.port(), 9092);
-    assert_eq!(config.listeners.native.bind.port(), 7070);
+    assert_eq!(config.listeners.kafka.bind.address.port(), 9092);
+    assert_eq!(config.listeners.native.bind.address.port(), 7070);
 }
 
 #[test]

@@ -43,10 +43,10 @@ fn an_unknown_key_is_refused_with_its_path_and_its_neighbours() {
 }
 
 /// A config's text, the key that is refused, and part of the reason.
-type Case = (&'static str, &'static str, &'static str);
+pub type Case = (&'static str, &'static str, &'static str);
 
 /// Parses each text. The error must name the key and contain the reason.
-fn assert_refused(cases: &[Case]) {
+pub fn assert_refused(cases: &[Case]) {
     for (text, key, reason) in cases {
         let error = parse(text, &[]).unwrap_err().to_string();
         assert!(

@@ -7,6 +7,7 @@ use klamm::config::{Config, ConfigError};
 mod cluster;
 mod defaults;
 mod invalid;
+mod listeners;
 mod security;
 mod sources;
 

@@ -25,7 +25,7 @@ fn the_environment_overrides_the_file_and_the_file_the_defaults() {
     assert_eq!(config.node.id, BrokerId(9));
     assert_eq!(config.node.rack.as_deref(), Some("007"));
     assert_eq!(config.node.data_dir, Path::new("/srv/klamm"));
-    assert_eq!(config.listeners.native.bind.port(), 0);
+    assert_eq!(config.listeners.native.bind.address.port(), 0);
     assert_eq!(config.log.flush, FlushPolicy::Os);
     assert_eq!(config.log.retention_ms, -1);
     assert_eq!(

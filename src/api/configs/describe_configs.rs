@@ -15,9 +15,6 @@ use klamm_protocol::describe_configs::{
     Response, RESOURCE_BROKER, RESOURCE_TOPIC,
 };
 
-/// The listener for Kafka's clients.
-const KAFKA_LISTENER: &str = "kafka";
-
 pub async fn answer(replicas: &Replicas, mut request: Request, session: &Session) -> Response {
     // Repeated resources are described once, as in Kafka: the response is a thousand times larger than the request.
     let mut seen = HashSet::new();
@@ -121,22 +118,23 @@ fn broker_configs(
         .collect())
 }
 
-/// The address for Kafka's clients.
+/// The addresses for Kafka's clients.
 fn advertised_listeners(replicas: &Replicas) -> StaticConfig {
     let image = replicas.cluster.image();
     let broker = image.broker(replicas.cluster.node);
-    let endpoint = broker.and_then(|broker| broker.endpoint(KAFKA_LISTENER));
-    let protocol = replicas.settings.security_protocol;
-    let address = endpoint.map(|endpoint| match endpoint.host.contains(':') {
-        true => format!("{protocol}://[{}]:{}", endpoint.host, endpoint.port),
-        false => format!("{protocol}://{}:{}", endpoint.host, endpoint.port),
-    });
+    let listeners = replicas.settings.kafka_listeners.iter();
+    let addresses = Vec::from_iter(listeners.filter_map(|(listener, name)| {
+        Some(format!(
+            "{name}://{}",
+            broker?.endpoint(listener)?.address()
+        ))
+    }));
     StaticConfig {
         name: "advertised.listeners",
         kind: ConfigKind::List,
-        value: address,
+        value: (!addresses.is_empty()).then(|| addresses.join(",")),
         default: None,
-        doc: "The address to which Kafka's clients connect.",
+        doc: "The addresses to which Kafka's clients connect.",
     }
 }
 

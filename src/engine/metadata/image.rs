@@ -33,6 +33,16 @@ pub struct Endpoint {
     pub port: u16,
 }
 
+impl Endpoint {
+    /// `host:port`, with an IPv6 address in brackets.
+    pub fn address(&self) -> String {
+        match self.host.contains(':') {
+            true => format!("[{}]:{}", self.host, self.port),
+            false => format!("{}:{}", self.host, self.port),
+        }
+    }
+}
+
 /// Identifies a registration of a broker. It is the image's version at the time of the registration, so a later
 /// registration always has a higher epoch (KIP-631).
 #[derive(

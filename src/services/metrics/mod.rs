@@ -87,7 +87,7 @@ pub fn install(setup: &mut Setup<'_>) {
     let metrics = Arc::new(Metrics {
         node: setup.node.clone(),
         certificate: setup.certificate.clone(),
-        needs: needed_right(config.bind),
+        needs: needed_right(config.bind.address),
         detail: match config.partition_metrics {
             true => Detail::Partitions,
             false => Detail::Topics,
