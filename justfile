@@ -118,6 +118,10 @@ chaos-sql MINUTES='60' SEED='1':
 package:
     packaging/build.sh
 
+# The Dockerfile, the Compose files and the Helm chart, with real nodes in namespaces; needs root and micromamba
+containers *ARGS:
+    tests/containers/run.sh {{ARGS}}
+
 # The README's first steps, on free ports and a temporary directory
 smoke:
     .ci/smoke
