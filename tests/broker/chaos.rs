@@ -287,7 +287,8 @@ fn the_client_library_delivers_once_and_in_order_whichever_actor_fails() {
     wire.create_topic(PLAN.topic, PLAN.partitions, &[]);
     let load = ClientLoad::start(broker.address, PLAN.topic, PLAN.partitions);
     for round in 0..12 {
-        load.wait_for_acknowledged(rng.below(BATCHES));
+        // At least one, so that the client has connected.
+        load.wait_for_acknowledged(1 + rng.below(BATCHES));
         let partition = format!("orders-{}", round % PLAN.partitions);
         // One that is just being rebuilt can't be broken.
         inject(&mut wire, "partition_leader", &partition, "panic");
