@@ -176,6 +176,7 @@ fn node(id: BrokerId, handlers: Handlers) -> Result<(Peers, String), Failure> {
         false => TlsMode::Off,
     };
     let settings = PeerSettings {
+        address: None,
         node: id,
         incarnation: Incarnation::random(),
         cluster_id: None,

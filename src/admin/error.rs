@@ -22,6 +22,9 @@ pub enum AdminError {
     /// This partition has more replicas than there are brokers to take them.
     #[error("partition {0} has a replication factor of {factor}, and there are too few brokers for that", factor = .0.replicas.len())]
     TooFewBrokers(Placement),
+    /// This replication factor is higher than this number of brokers, which can take replicas.
+    #[error("a replication factor of {0} needs as many brokers, but only {1} can take replicas")]
+    ReplicationFactor(usize, usize),
     /// The text isn't a valid reassignment plan, for this reason.
     #[error("{0}")]
     InvalidPlan(String),

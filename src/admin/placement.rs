@@ -84,6 +84,50 @@ pub fn evacuate(
     replace(placed, &|id| id == broker, others)
 }
 
+/// Gives each partition this many replicas. New ones go to `brokers`. Those on other brokers are dropped first, and
+/// then the last ones.
+pub fn resize(
+    placed: &[Placement],
+    factor: usize,
+    brokers: &Brokers,
+) -> Result<Vec<Placement>, AdminError> {
+    let mut replicas = Counts::default();
+    let mut planned = placed.to_vec();
+    for Placement {
+        topic,
+        replicas: ids,
+        ..
+    } in &mut planned
+    {
+        while ids.len() > factor {
+            let elsewhere = ids.iter().rposition(|id| !brokers.contains_key(id));
+            ids.remove(elsewhere.unwrap_or(ids.len() - 1));
+        }
+        ids.iter().for_each(|id| replicas.add(topic, *id));
+    }
+    for partition in &mut planned {
+        if !fill(partition, factor, brokers, &mut replicas) {
+            return Err(AdminError::ReplicationFactor(factor, brokers.len()));
+        }
+    }
+    Ok(planned)
+}
+
+/// Adds replicas until the partition has this many. Returns false if there are too few brokers.
+fn fill(partition: &mut Placement, count: usize, brokers: &Brokers, replicas: &mut Counts) -> bool {
+    while partition.replicas.len() < count {
+        let free = brokers.keys().filter(|id| !partition.replicas.contains(id));
+        let best = free.min_by_key(|id| {
+            let in_rack = in_same_rack(brokers, **id, &partition.replicas);
+            (in_rack, replicas.of(&partition.topic, **id), **id)
+        });
+        let Some(&best) = best else { return false };
+        partition.replicas.push(best);
+        replicas.add(&partition.topic, best);
+    }
+    true
+}
+
 /// Moves the replicas on brokers for which `is_removed` holds to `brokers`.
 fn replace(
     placed: &[Placement],
@@ -103,17 +147,11 @@ fn replace(
             leaders.add(&partition.topic, first);
         }
     }
+    let mut targets = brokers.clone();
+    targets.retain(|id, _| !is_removed(*id));
     for (before, now) in placed.iter().zip(&mut kept) {
-        while now.replicas.len() < before.replicas.len() {
-            let free =
-                (brokers.keys()).filter(|id| !is_removed(**id) && !now.replicas.contains(id));
-            let best = free.min_by_key(|id| {
-                let in_rack = in_same_rack(brokers, **id, &now.replicas);
-                (in_rack, replicas.of(&now.topic, **id), **id)
-            });
-            let best = *best.ok_or_else(|| AdminError::TooFewBrokers(before.clone()))?;
-            now.replicas.push(best);
-            replicas.add(&now.topic, best);
+        if !fill(now, before.replicas.len(), &targets, &mut replicas) {
+            return Err(AdminError::TooFewBrokers(before.clone()));
         }
         if before.replicas.first() != now.replicas.first() {
             choose_leader(now, &mut leaders);

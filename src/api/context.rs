@@ -101,6 +101,8 @@ pub struct ApiSettings {
     pub defaults: BrokerDefaults,
     /// For each listener for Kafka's clients: the name of its endpoints, and its name in Kafka's configs.
     pub kafka_listeners: Vec<(String, String)>,
+    /// Whether the config makes this node one of the cluster's first voters.
+    pub is_founder: bool,
     /// The other configs of this broker, for DescribeConfigs.
     pub static_configs: Vec<StaticConfig>,
 }

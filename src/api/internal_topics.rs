@@ -56,9 +56,17 @@ impl ApiContext {
         }
     }
 
+    /// The nodes in the config count even before they have registered.
+    fn internal_topic_settings(&self) -> InternalTopicSettings {
+        let mut settings = self.internal_topics.settings;
+        let registered = i16::try_from(self.cluster.image().brokers().len());
+        settings.nodes = settings.nodes.max(registered.unwrap_or(i16::MAX));
+        settings
+    }
+
     async fn create_internal_topic(&self, topic: &InternalTopic) -> Result<(), Refusal> {
         self.check_creatable(topic)?;
-        let new = topic.new_topic(&self.internal_topics.settings, TopicId::random());
+        let new = topic.new_topic(&self.internal_topic_settings(), TopicId::random());
         let change = Change::CreateTopics(vec![new]);
         match self.cluster.controller.change_one(change).await {
             Ok(commands) => await_leaders(self, &[Ok(commands)], CREATION_TIMEOUT_MS).await,
@@ -75,7 +83,7 @@ impl ApiContext {
             return Ok(topic);
         };
         self.check_creatable(declared)?;
-        let own = declared.new_topic(&self.internal_topics.settings, topic.id);
+        let own = declared.new_topic(&self.internal_topic_settings(), topic.id);
         if topic.assignments.is_empty() && topic.partitions == -1 {
             topic.partitions = own.partitions;
         }

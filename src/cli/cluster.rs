@@ -3,13 +3,16 @@
 mod certificates;
 pub mod cordon;
 mod drain;
+mod join;
 mod offline;
 mod ok_to_stop;
 pub mod quorum;
+mod remove;
 mod status;
 mod unregister;
+mod voter;
 
-use super::connection::Bootstrap;
+use super::connection::{block_on, Bootstrap};
 use super::error::CliError;
 use super::output::print;
 use drain::Drain;
@@ -22,6 +25,15 @@ pub enum Command {
     /// Show the brokers, the metadata voters, and the number of partitions without a leader or with
     /// replicas out of sync
     Status(Status),
+    /// Add a node to a running cluster: get an ID and the cluster's settings, write a config, and run the node
+    Join(join::Args),
+    /// Move a node's replicas to other nodes, take its vote, and unregister it once it has stopped
+    Remove(remove::Remove),
+    /// Give a node's replicas and its vote to another node, and remove it
+    Replace(remove::Replace),
+    /// Add or remove voters of the metadata
+    #[command(subcommand)]
+    Voter(voter::Command),
     /// Exit with 0 if these nodes can stop now without making a partition unwritable or costing the
     /// voters their majority. Only the partitions that this user may describe count
     OkToStop(ok_to_stop::Args),
@@ -47,15 +59,19 @@ pub struct Readmit {
     bootstrap: Bootstrap,
 }
 
-pub async fn run(command: Command) -> Result<(), CliError> {
+pub fn run(command: Command) -> Result<(), CliError> {
     match command {
-        Command::Status(args) => status::status(args).await,
-        Command::OkToStop(args) => ok_to_stop::ok_to_stop(args).await,
-        Command::Drain(args) => drain::drain(args).await,
-        Command::Cordon(args) => cordon::cordon(args).await,
-        Command::Uncordon(args) => cordon::uncordon(args).await,
-        Command::Unregister(args) => unregister::unregister(args).await,
-        Command::Readmit(args) => readmit(args).await,
+        Command::Status(args) => block_on(status::status(args)),
+        Command::Join(args) => join::join(args),
+        Command::Remove(args) => block_on(remove::remove(args)),
+        Command::Replace(args) => block_on(remove::replace(args)),
+        Command::Voter(command) => block_on(voter::run(command)),
+        Command::OkToStop(args) => block_on(ok_to_stop::ok_to_stop(args)),
+        Command::Drain(args) => block_on(drain::drain(args)),
+        Command::Cordon(args) => block_on(cordon::cordon(args)),
+        Command::Uncordon(args) => block_on(cordon::uncordon(args)),
+        Command::Unregister(args) => block_on(unregister::unregister(args)),
+        Command::Readmit(args) => block_on(readmit(args)),
     }
 }
 

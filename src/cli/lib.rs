@@ -156,7 +156,7 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Audit(args) => block_on(audit::run(args)),
         Command::Security(command) => security::run(command),
         Command::Perf(command) => perf::run(command),
-        Command::Cluster(command) => block_on(cluster::run(command)),
+        Command::Cluster(command) => cluster::run(command),
         Command::Actors(args) => block_on(actors::run(args)),
         Command::Log(command) => log::run(command),
         Command::Completions(args) => completions::run(args),

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
-use klamm_admin::brokers;
-use klamm_admin::placement::Placement;
+use klamm_admin::placement::{self, Placement};
 use klamm_admin::reassignment::{self, State};
+use klamm_admin::{brokers, AdminError};
 use klamm_client::{Admin, PartitionOutcome};
 use klamm_config::text_file;
 use klamm_model::BrokerId;
@@ -155,15 +155,38 @@ async fn execute(args: Execute) -> Result<(), CliError> {
     }
     start_moves(&admin, &plan).await?;
     if args.wait {
-        let progress = |left| inform(&format!("{} still moving", partitions(left)));
-        let states = reassignment::wait(&admin, &plan, progress).await?;
-        let missed = states.iter().filter(|state| **state != State::Moved);
-        fail_if(missed.count(), "another reassignment replaced the moves of")?;
+        await_moves(&admin, &plan).await?;
         if args.throttle.is_some() {
             remove_throttles(&admin, plan.iter().map(|it| &*it.topic).collect()).await?;
         }
     }
     Ok(())
+}
+
+/// Changes a topic's replication factor, and waits for the moves.
+pub async fn resize(
+    bootstrap: &Bootstrap,
+    admin: &Admin,
+    topic: &str,
+    factor: usize,
+) -> Result<(), CliError> {
+    let mut placed = reassignment::current(admin).await?;
+    placed.retain(|partition| partition.topic == topic);
+    if placed.is_empty() {
+        return Err(AdminError::UnknownTopic(topic.to_owned()).into());
+    }
+    let brokers = without_cordoned(bootstrap, admin, brokers::active(admin).await?).await;
+    let planned = placement::resize(&placed, factor, &brokers)?;
+    start_moves(admin, &placement::changed(&placed, planned.clone())).await?;
+    // Also those that an earlier command has started.
+    await_moves(admin, &planned).await
+}
+
+async fn await_moves(admin: &Admin, plan: &[Placement]) -> Result<(), CliError> {
+    let progress = |left| inform(&format!("{} still moving", partitions(left)));
+    let states = reassignment::wait(admin, plan, progress).await?;
+    let missed = states.iter().filter(|state| **state != State::Moved);
+    fail_if(missed.count(), "another reassignment replaced the moves of")
 }
 
 /// Starts to move partitions, and prints them. If some are refused, the others still move.

@@ -13,7 +13,8 @@ use super::secret_file;
 use klamm_config::ClusterNodes;
 use klamm_transport::{Authority, Issued};
 
-use nodes::{Plan, NODE_CERTIFICATE_FILE, NODE_KEY_FILE};
+use nodes::Plan;
+pub use nodes::{NODE_CERTIFICATE_FILE, NODE_KEY_FILE};
 
 const CA_KEY_FILE: &str = "ca.key";
 /// The name in the first client certificate, and of its directory.

@@ -8,7 +8,7 @@ use klamm_node::{self as node, Versions};
 use super::error::CliError;
 use super::output::start_logging;
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub struct ConfigFile {
     /// Configuration file in TOML; config/klamm.toml documents every key. Environment variables
     /// named KLAMM__SECTION__KEY override it. Without a file the defaults apply: data in ./data,
@@ -37,7 +37,7 @@ impl ConfigFile {
     }
 }
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub struct Args {
     #[command(flatten)]
     file: ConfigFile,
@@ -77,4 +77,11 @@ pub fn run(args: Args) -> Result<(), CliError> {
     start_logging("info,sled=warn,async_raft=warn");
     let config = args.file.load()?;
     node::run(config, args.versions()).map_err(|error| CliError::failed(error.to_string()))
+}
+
+/// Like `klamm server --config FILE`.
+pub fn run_with(file: PathBuf) -> Result<(), CliError> {
+    let mut args = Args::default();
+    args.file.config = Some(file);
+    run(args)
 }

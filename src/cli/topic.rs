@@ -26,7 +26,7 @@ pub enum Command {
     List(Listing),
     /// Show a topic's partitions and settings
     Describe(Describe),
-    /// Change a topic's settings, or add partitions
+    /// Change a topic's settings or its replication factor, or add partitions
     Alter(Alter),
     /// Delete topics and all their records
     Delete(Delete),
@@ -69,13 +69,16 @@ pub struct Describe {
 }
 
 #[derive(Debug, clap::Args)]
-#[group(id = "change", required = true, multiple = true, args = ["partitions", "configs", "defaults"])]
+#[group(id = "change", required = true, multiple = true, args = ["partitions", "replication_factor", "configs", "defaults"])]
 pub struct Alter {
     /// The topic's name
     name: String,
     /// New total number of partitions; it can only grow
     #[arg(long, value_name = "N")]
     partitions: Option<i32>,
+    /// New number of replicas of each partition. Returns when they are in sync
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    replication_factor: Option<u16>,
     /// Change a setting; may be repeated
     #[arg(long = "config", value_name = "NAME=VALUE", value_parser = name_and_value)]
     configs: Vec<(String, String)>,
@@ -135,6 +138,9 @@ async fn alter(args: Alter) -> Result<(), CliError> {
     if !changes.is_empty() {
         let resource = Resource::Topic(args.name.clone());
         admin.alter_configs(&resource, &changes).await?;
+    }
+    if let Some(factor) = args.replication_factor {
+        reassign::resize(&args.bootstrap, &admin, &args.name, factor.into()).await?;
     }
     if let Some(count) = args.partitions {
         admin.create_partitions(&args.name, count).await?;

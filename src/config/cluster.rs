@@ -4,7 +4,7 @@
 //! write them in the same way.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -18,6 +18,8 @@ pub use klamm_model::ReplicaSelector;
 /// The shortest secret, in bytes: the output size of HMAC-SHA256. RFC 2104 discourages shorter
 /// keys.
 pub const SECRET_BYTES_MIN: usize = 32;
+/// The file in the data directory of a node that has generated its secret, because its config has none.
+pub const GENERATED_SECRET_FILE: &str = "cluster.secret";
 /// A longer file is probably the wrong one.
 const SECRET_BYTES_MAX: usize = 4096;
 /// The most nodes in a config. Each one connects to all others.
@@ -31,12 +33,14 @@ const DEFAULT_VOTERS: usize = 3;
 const HEARTBEATS_PER_SESSION_MIN: u64 = 2;
 
 section! {
-    /// `[cluster]`: the nodes of the cluster. Without `nodes` this node is a cluster by itself.
+    /// `[cluster]`: the nodes of the cluster. Without `nodes` this node founds a cluster by itself.
     Cluster {
-        /// The nodes of the cluster, including this one.
+        /// Nodes of the cluster. The others are in the metadata.
         nodes: ClusterNodes = ClusterNodes::default(),
-        /// The nodes that vote on the metadata. If it is empty, [`Cluster::voters`] selects them.
+        /// The first voters of a new cluster. If it is empty, [`Cluster::voters`] selects them.
         voters: Voters = Voters::default(),
+        /// The number of voters that the cluster grows to. If it is 0, [`Cluster::wanted_voters`] selects it.
+        voter_count: usize = 0,
         /// The secret that all nodes share. [`Config::load`] also puts it here if it is in a file.
         secret: Option<Secret> = None,
         /// The file that holds the secret, instead of `secret`.
@@ -154,6 +158,18 @@ impl Secret {
         Secret(secret.into())
     }
 
+    /// Reads a file that contains only the secret.
+    pub fn read(path: &Path) -> Result<Secret, ConfigError> {
+        let key = "cluster.secret_file";
+        let text = text_file::read(path).map_err(|reason| {
+            ConfigError::value(key, format!("{} can't be read: {reason}", path.display()))
+        })?;
+        // Editors add a newline at the end.
+        let secret = text.trim_end_matches(['\n', '\r']);
+        validate_secret(key, secret)?;
+        Ok(Secret::new(secret))
+    }
+
     /// The key for the HMACs with which nodes authenticate.
     pub fn as_bytes(&self) -> &[u8] {
         self.0.as_bytes()
@@ -183,7 +199,7 @@ impl Cluster {
         self.nodes.0.iter().find(|node| node.id == id)
     }
 
-    /// The nodes that vote on the metadata. Unless the config names them, they are all nodes of a
+    /// The first voters of a new cluster. Unless the config names them, they are all nodes of a
     /// cluster with one, three or five, and otherwise the three with the lowest ids.
     pub fn voters(&self) -> Vec<BrokerId> {
         if !self.voters.0.is_empty() {
@@ -197,19 +213,20 @@ impl Cluster {
         voters
     }
 
+    /// The number of voters that the cluster grows to: by default as many as it began with, but at least three unless
+    /// the config names them.
+    pub fn wanted_voters(&self) -> usize {
+        match (self.voter_count, self.voters.0.len()) {
+            (0, 0) => self.voters().len().max(DEFAULT_VOTERS),
+            (0, count) | (count, _) => count,
+        }
+    }
+
     /// Reads the secret from its file, if there is one.
     pub(super) fn read_secret_file(&mut self) -> Result<(), ConfigError> {
-        let Some(path) = self.secret_file.take() else {
-            return Ok(());
-        };
-        let key = "cluster.secret_file";
-        let text = text_file::read(&path).map_err(|reason| {
-            ConfigError::value(key, format!("{} can't be read: {reason}", path.display()))
-        })?;
-        // Editors add a newline at the end.
-        let secret = text.trim_end_matches(['\n', '\r']);
-        validate_secret(key, secret)?;
-        self.secret = Some(Secret::new(secret));
+        if let Some(path) = self.secret_file.take() {
+            self.secret = Some(Secret::read(&path)?);
+        }
         Ok(())
     }
 }
@@ -227,10 +244,14 @@ pub(super) fn validate(config: &Config) -> Result<(), ConfigError> {
     if let Some(secret) = &cluster.secret {
         validate_secret("cluster.secret", &secret.0)?;
     }
+    key!(cluster.voter_count).require(
+        |it| it == 0 || VOTER_COUNTS.contains(&it),
+        "must be 1, 3 or 5, or 0 for the default",
+    )?;
     match cluster.is_configured() {
         true => {
-            validate_nodes(cluster, config.node.id)?;
-            validate_voters(cluster)?;
+            validate_nodes(config)?;
+            validate_voters(cluster, config.node.id)?;
             validate_secret_source(cluster)
         }
         false => require(
@@ -241,7 +262,8 @@ pub(super) fn validate(config: &Config) -> Result<(), ConfigError> {
     }
 }
 
-fn validate_nodes(cluster: &Cluster, this: BrokerId) -> Result<(), ConfigError> {
+fn validate_nodes(config: &Config) -> Result<(), ConfigError> {
+    let (cluster, this) = (&config.cluster, config.node.id);
     let key = "cluster.nodes";
     let nodes = &cluster.nodes.0;
     require(
@@ -264,13 +286,13 @@ fn validate_nodes(cluster: &Cluster, this: BrokerId) -> Result<(), ConfigError> 
         )?;
     }
     require(
-        cluster.node(this).is_some(),
+        cluster.node(this).is_some() || config.listeners.peer.advertised.is_some(),
         key,
-        format!("must include this node, {this} (node.id)"),
+        format!("must include this node, {this} (node.id), unless listeners.peer.advertised says where it is"),
     )
 }
 
-fn validate_voters(cluster: &Cluster) -> Result<(), ConfigError> {
+fn validate_voters(cluster: &Cluster, this: BrokerId) -> Result<(), ConfigError> {
     let key = "cluster.voters";
     let voters = cluster.voters();
     for (at, voter) in voters.iter().enumerate() {
@@ -285,8 +307,9 @@ fn validate_voters(cluster: &Cluster) -> Result<(), ConfigError> {
             format!("names node {voter}, which isn't in cluster.nodes"),
         )?;
     }
+    let has_only_seeds = cluster.voters.0.is_empty() && cluster.node(this).is_none();
     require(
-        VOTER_COUNTS.contains(&voters.len()),
+        has_only_seeds || VOTER_COUNTS.contains(&voters.len()),
         key,
         format!(
             "must name 1, 3 or 5 of the {} nodes in cluster.nodes, but names {}",

@@ -18,7 +18,8 @@ use klamm_model::BrokerId;
 pub use audit::{Audit, AUDIT_BATCH_BYTES_MAX};
 pub use bind::Bind;
 pub use cluster::{
-    Cluster, ClusterNode, ClusterNodes, ReplicaSelector, Secret, Voters, SECRET_BYTES_MIN,
+    Cluster, ClusterNode, ClusterNodes, ReplicaSelector, Secret, Voters, GENERATED_SECRET_FILE,
+    SECRET_BYTES_MIN,
 };
 pub use connect::{Connect, List};
 pub use groups::{ConsumerAssignor, ConsumerAssignors, Groups, MigrationPolicy};
@@ -30,6 +31,7 @@ pub use listeners::{
 pub use load::ConfigError;
 pub use log::{Evict, FlushPolicy, Log, TimestampType};
 pub use security::{Authentication, Authorization, OAuth, Security, SuperUsers, Tls, TlsMode};
+pub use settings::{without_defaults, Settings};
 pub use transactions::Transactions;
 
 /// Declares a section with the default of each key.
@@ -61,6 +63,7 @@ mod load;
 mod log;
 pub mod properties;
 mod security;
+mod settings;
 pub mod text_file;
 mod transactions;
 mod validate;
@@ -161,13 +164,26 @@ section! {
 }
 
 impl Config {
-    /// The host and port at which other nodes reach this one. `None` for a single node.
-    pub fn peer_address(&self) -> Option<(String, u16)> {
-        let node = self.cluster.node(self.node.id)?;
-        let advertised = self.listeners.peer.advertised.as_deref();
-        match advertised.and_then(listeners::host_and_port) {
-            Some((host, port)) => Some((host.to_owned(), port)),
-            None => Some((node.host.clone(), node.port)),
+    /// The host and port at which other nodes reach this one, if its peer listener has this port.
+    pub fn peer_address(&self, port: u16) -> (String, u16) {
+        let peer = &self.listeners.peer;
+        let advertised = peer
+            .advertised
+            .as_deref()
+            .and_then(listeners::host_and_port);
+        let for_clients = self.listeners.for_clients().next().map(|(_, it)| it);
+        match (advertised, self.cluster.node(self.node.id), for_clients) {
+            (Some((host, port)), ..) => (host.to_owned(), port),
+            (_, Some(node), _) => (node.host.clone(), node.port),
+            (.., Some(listener)) if peer.bind.address.ip().is_unspecified() => {
+                (listener.advertised_host(), port)
+            }
+            _ => (peer.bind.host(), port),
         }
+    }
+
+    /// Fails if `[listeners.peer]` is invalid. Without `cluster.nodes` that only keeps other nodes from joining.
+    pub fn check_peer_listener(&self) -> Result<(), ConfigError> {
+        listeners::validate_peer(&self.listeners, &self.log)
     }
 }

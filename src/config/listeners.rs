@@ -135,12 +135,12 @@ section! {
 }
 
 section! {
-    /// `[listeners.peer]`: the listener for the other nodes, if `[cluster]` names any.
+    /// `[listeners.peer]`: the listener for the other nodes.
     PeerListener {
         /// Where it accepts connections.
         bind: Bind = Bind::loopback(7170),
         /// The address for nodes that don't find this one in their `cluster.nodes`, as `host:port`.
-        /// By default it is the one in this node's `cluster.nodes`.
+        /// By default it is the one in this node's `cluster.nodes`, or else `bind`.
         advertised: Option<String> = None,
         /// Whether the links between nodes are encrypted. They need no certificate.
         tls: TlsMode = TlsMode::Off,

@@ -20,7 +20,7 @@ impl Config {
         cluster::validate(self)?;
         listeners::validate(&self.listeners, &self.log)?;
         if self.cluster.is_configured() {
-            listeners::validate_peer(&self.listeners, &self.log)?;
+            self.check_peer_listener()?;
         }
         security::validate(self)?;
         log::validate(&self.log)?;

@@ -240,12 +240,6 @@ const SETTINGS: &[Setting] = &[
         doc: "The number of replicas with which __consumer_offsets is created. It is lower if there are fewer nodes.",
     },
     Setting {
-        name: "process.roles",
-        kind: ConfigKind::List,
-        value: |c| text(process_roles(c)),
-        doc: "The roles of this node. A controller votes on the metadata.",
-    },
-    Setting {
         name: "queued.max.request.bytes",
         kind: ConfigKind::Long,
         value: |c| text(c.listeners.queued_max_request_bytes),
@@ -334,15 +328,6 @@ fn security_protocol(listener: &Listener) -> &'static str {
         (false, _) => "SSL",
         (true, TlsMode::Off) => "SASL_PLAINTEXT",
         (true, _) => "SASL_SSL",
-    }
-}
-
-/// A single node is its own controller.
-fn process_roles(config: &Config) -> &'static str {
-    let cluster = &config.cluster;
-    match !cluster.is_configured() || cluster.voters().contains(&config.node.id) {
-        true => "broker,controller",
-        false => "broker",
     }
 }
 

@@ -9,6 +9,8 @@ mod certificate;
 mod coordinators;
 mod disk_watch;
 mod error;
+mod invitation;
+mod links;
 mod listeners;
 mod local_client;
 mod membership;
@@ -40,11 +42,13 @@ use klamm_services::NodeHandle;
 use klamm_web::Web;
 
 pub use error::NodeError;
+pub use invitation::{request_invitation, Invitation};
 pub use process::run;
 pub use versions::Versions;
 
+use links::Links;
 use listeners::BoundListener;
-use membership::{leave, Links};
+use membership::{has_other_nodes, leave};
 
 /// Checks what a start checks of a valid config before it opens the data directory, and logs the same warnings.
 pub fn check(config: &Config) -> Result<(), NodeError> {
@@ -98,7 +102,7 @@ impl Node {
         self.front.stop_all().await;
         self.context.security.audit.stopping();
         let is_flushed = audit::flush(&self.context.security.audit).await;
-        if self.links.is_some() {
+        if has_other_nodes(&self.resources.raft, self.resources.node) {
             let NodeResources {
                 controller,
                 raft,

@@ -3,7 +3,7 @@
 //! | Broker | Way |
 //! |---|---|
 //! | this node | a pair of sockets within the process |
-//! | another node | its address in `cluster.nodes`, like the links |
+//! | another node | its peer listener, like the links |
 //! | another node of an earlier build | the address that its native listener advertises |
 //!
 //! So services depend on no listener for users: not on its address, its limits or its security.
@@ -51,7 +51,10 @@ impl Dialer {
             let socket = self.listener.connect().map_err(|error| error.to_string())?;
             return Ok(NodeRoute::Open(Box::new(socket)));
         }
-        let peers = self.peers.as_ref().ok_or("cluster.nodes isn't set")?;
+        let peers = self
+            .peers
+            .as_ref()
+            .ok_or("this node has no peer listener")?;
         match peers.connect_as_client(broker).await {
             Ok(ClientSocket::Direct(stream)) => Ok(NodeRoute::Open(Box::new(stream))),
             Ok(ClientSocket::Checksummed(socket)) => {

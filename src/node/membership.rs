@@ -1,23 +1,22 @@
-//! How a node joins and leaves its cluster: the links to the other nodes, the copy of the metadata, the cluster's ID,
-//! and the state of its registration.
-//!
-//! Without `cluster.nodes` in the config a node is a cluster by itself, and has no links.
+//! How a node joins and leaves its cluster: the copy of the metadata, the cluster's ID, and the state of its registration.
 
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{Arbiter, ArbiterHandle};
 use async_trait::async_trait;
+use base64::prelude::{Engine, BASE64_URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout, timeout_at, Instant};
 
+use super::links::Links;
+use super::settings::founders;
 use super::versions::Versions;
 use super::NodeError;
 use klamm_actors::controller::ControllerHandle;
-use klamm_actors::peer::{Handlers, PeerIdentity, PeerService, PeerSettings, Peers, RaftLinks};
+use klamm_actors::peer::{PeerIdentity, PeerService, RaftLinks};
 use klamm_actors::service::{OnFailure, Services};
 use klamm_config::{self as config, Config};
 use klamm_engine::metadata::change::Change;
@@ -42,76 +41,22 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The quorum counts as lost after this many election timeouts without a leader.
 const ELECTIONS_BEFORE_QUORUM_LOSS: u64 = 5;
 
-/// The links to the other nodes.
-pub struct Links {
-    pub peers: Peers,
-    pub handlers: Handlers,
-    /// The thread of the control links and handshakes. It does nothing else, so that load doesn't delay heartbeats.
-    pub control: Arbiter,
-}
-
-impl Links {
-    /// Starts to accept and open connections. `None` for a single node.
-    pub fn start(
-        config: &Config,
-        versions: &Versions,
-        data_dir: &DataDir,
-        incarnation: Incarnation,
-        services: &Services,
-        data: &[ArbiterHandle],
-    ) -> Result<Option<Links>, NodeError> {
-        let settings = PeerSettings::of(config, incarnation).map_err(std::io::Error::other)?;
-        let Some(mut settings) = settings else {
-            return Ok(None);
-        };
-        settings.versions = versions.links.clone();
-        settings.cluster_id = data_dir.identity().map(|mine| mine.cluster_id.clone());
-        let address = config.listeners.peer.bind.address;
-        let socket = Peers::bind(address).map_err(|source| NodeError::Bind {
-            listener: "peer",
-            address,
-            source,
-        })?;
-        let control = Arbiter::with_tokio_rt(super::process::runtime);
-        let handlers = Handlers::default();
-        let peers = Peers::start(
-            settings,
-            socket,
-            handlers.clone(),
-            services,
-            control.handle(),
-            data,
-        );
-        for node in &config.cluster.nodes.0 {
-            peers.introduce(node.id, node.address());
-        }
-        Ok(Some(Links {
-            peers,
-            handlers,
-            control,
-        }))
-    }
-}
-
-/// Starts Raft, and returns when the voters have a leader.
-pub async fn start_raft(
+/// Starts Raft. Without links, it can only be a single voter.
+pub fn start_raft(
     config: &Config,
     versions: &Versions,
     data_dir: &DataDir,
     links: Option<&Links>,
 ) -> Result<Raft, NodeError> {
     let store = MetaStore::open(&data_dir.metadata_dir())?;
-    let voters = match links {
-        Some(_) => config.cluster.voters(),
-        None => vec![config.node.id],
-    };
     let settings = RaftSettings {
         heartbeat: Duration::from_millis(config.metadata.heartbeat_ms),
         election_timeout_min: Duration::from_millis(config.metadata.election_timeout_min_ms),
         election_timeout_max: Duration::from_millis(config.metadata.election_timeout_max_ms),
         snapshot_every_bytes: config.metadata.snapshot_every_bytes,
         metadata_version_max: versions.metadata_max,
-        ..RaftSettings::new(config.node.id, voters)
+        seeds: config.cluster.nodes.0.iter().map(|node| node.id).collect(),
+        ..RaftSettings::new(config.node.id, founders(config))
     };
     let transport: Arc<dyn RaftTransport> = match links {
         // After this time the next request is sent anyway.
@@ -126,6 +71,23 @@ pub async fn start_raft(
         let service = Arc::new(RaftService(raft.clone()));
         links.handlers.serve(Kind::RAFT, service);
     }
+    Ok(raft)
+}
+
+/// Whether the metadata names other nodes than this one.
+pub fn has_other_nodes(raft: &Raft, node: BrokerId) -> bool {
+    let has_other_voters =
+        (raft.voters().borrow().iter()).any(|voters| voters.keys().any(|id| *id != node));
+    has_other_voters
+        || raft
+            .image()
+            .borrow()
+            .brokers()
+            .any(|broker| broker.id != node)
+}
+
+/// Returns when the voters have a leader.
+pub async fn await_leader(raft: &Raft) -> Result<(), NodeError> {
     let mut leadership = raft.leadership();
     let led = async {
         let known = leadership.wait_for(|now| *now != Leadership::Follower { leader: None });
@@ -134,8 +96,30 @@ pub async fn start_raft(
             _ => Err(NodeError::NoLeader),
         }
     };
-    unless_faulty(&raft, led).await?;
-    Ok(raft)
+    unless_faulty(raft, led).await
+}
+
+/// Writes the file from which `kafka-metadata-quorum.sh add-controller` reads the id of this node's copy of the metadata.
+/// Nothing else needs it.
+pub fn write_directory_id(raft: &Raft, data_dir: &DataDir) {
+    let Some((
+        directory,
+        Identity {
+            node_id,
+            cluster_id,
+        },
+    )) = raft.directory().zip(data_dir.identity())
+    else {
+        return;
+    };
+    let directory = BASE64_URL_SAFE_NO_PAD.encode(directory.0);
+    let text = format!(
+        "version=1\ncluster.id={cluster_id}\nnode.id={node_id}\ndirectory.id={directory}\n"
+    );
+    let path = data_dir.metadata_dir().join("meta.properties");
+    if let Err(error) = std::fs::write(&path, text) {
+        log::debug!("can't write {}: {error}", path.display());
+    }
 }
 
 /// Whether this node reaches a majority of the voters. An election doesn't change that.

@@ -4,14 +4,12 @@
 //! that it doesn't know. So during a rolling upgrade the next controller must get the registration again.
 
 use std::collections::BTreeSet;
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout, Instant};
 
-use super::listeners::BoundListener;
 use super::membership::JOIN_TIMEOUT;
 use super::versions::Versions;
 use super::NodeError;
@@ -19,7 +17,7 @@ use klamm_actors::controller::ControllerHandle;
 use klamm_config::Config;
 use klamm_engine::metadata::change::{Change, Decided};
 use klamm_engine::metadata::register_broker::{BrokerRegistration, PreviousRun};
-use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::{Endpoint, MetadataImage};
 use klamm_model::{BrokerId, ClusterId, Incarnation, PartitionId};
 use klamm_raft::{Leadership, Raft};
 
@@ -31,25 +29,22 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 /// The registration of this run of the broker.
 pub fn registration(
     config: &Config,
-    listeners: &[BoundListener],
+    endpoints: Vec<Endpoint>,
     cluster_id: &ClusterId,
     incarnation: Incarnation,
     (previous_run, lost): (PreviousRun, BTreeSet<PartitionId>),
     versions: &Versions,
-) -> io::Result<BrokerRegistration> {
-    Ok(BrokerRegistration {
+) -> BrokerRegistration {
+    BrokerRegistration {
         cluster_id: Some(cluster_id.clone()),
         id: config.node.id,
         incarnation,
-        endpoints: listeners
-            .iter()
-            .map(BoundListener::endpoint)
-            .collect::<io::Result<_>>()?,
+        endpoints,
         rack: config.node.rack.clone(),
         past: previous_run,
         lost,
         metadata_version_max: Some(versions.metadata_max),
-    })
+    }
 }
 
 /// Registers this run of the broker.

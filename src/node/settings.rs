@@ -7,11 +7,13 @@ use klamm_actors::partition::LogKeeperSettings;
 use klamm_actors::supervisor::PartitionSettings;
 use klamm_api::ApiSettings;
 use klamm_config::{Config, FlushPolicy, AUDIT_BATCH_BYTES_MAX};
+use klamm_engine::controller::Growth;
 use klamm_engine::metadata::change::ChangeSettings;
 use klamm_engine::metadata::create_topics::NewTopicDefaults;
 use klamm_engine::metadata::internal_topics::InternalTopicSettings;
 use klamm_engine::metadata::{BrokerDefaults, MetadataLimits};
 use klamm_engine::replica::CommitRule;
+use klamm_model::BrokerId;
 
 /// The time after which a follower that is behind isn't in sync any more: Kafka's `replica.lag.time.max.ms`. Kafka's
 /// default is longer, since its followers fetch.
@@ -48,6 +50,7 @@ pub fn api_settings(config: &Config, defaults: BrokerDefaults) -> ApiSettings {
         kafka_listeners: (kafka_listeners(config))
             .map(|(section, name, _)| (section.to_owned(), name))
             .collect(),
+        is_founder: founders(config).contains(&config.node.id),
         static_configs: static_configs(config),
     }
 }
@@ -67,7 +70,7 @@ pub fn change_settings(config: &Config, defaults: BrokerDefaults) -> ChangeSetti
             message_bytes_max_key,
             ..MetadataLimits::default()
         },
-        voters: config.cluster.voters(),
+        quorum: Default::default(),
     }
 }
 
@@ -83,5 +86,21 @@ pub fn internal_topic_settings(config: &Config) -> InternalTopicSettings {
         audit_replication_factor: config.audit.replication_factor,
         audit_retention_ms: config.audit.retention_ms,
         audit_batch_bytes_max: AUDIT_BATCH_BYTES_MAX as i64,
+    }
+}
+
+/// The first voters, if the cluster is new.
+pub fn founders(config: &Config) -> Vec<BrokerId> {
+    match config.cluster.is_configured() {
+        true => config.cluster.voters(),
+        false => vec![config.node.id],
+    }
+}
+
+pub fn growth(config: &Config) -> Growth {
+    Growth {
+        voters: config.cluster.wanted_voters(),
+        is_requested: config.cluster.voter_count != 0,
+        internal_topics: internal_topic_settings(config),
     }
 }

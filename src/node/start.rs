@@ -11,17 +11,24 @@ use tokio_util::sync::CancellationToken;
 use super::broker_settings::broker_defaults;
 use super::coordinators::start_coordinators;
 use super::disk_watch::{DiskWatch, Probe};
+use super::invitation::InvitationService;
+use super::links::Links;
 use super::listeners::{node_listener, BoundListener};
 use super::membership::{
-    await_unfenced, join_cluster, previous_run, start_raft, unless_faulty, watch_quorum, Links,
+    await_leader, await_unfenced, has_other_nodes, join_cluster, previous_run, start_raft,
+    unless_faulty, watch_quorum, write_directory_id,
 };
 use super::process::runtime;
 use super::registration::{registration, Registrar};
 use super::security::{authorizer, protect_metadata, Security};
-use super::settings::{api_settings, change_settings, internal_topic_settings, partition_settings};
+use super::settings::{
+    api_settings, change_settings, growth, internal_topic_settings, partition_settings,
+};
 use super::stray_logs::remove_stray_logs;
 use super::{audit, local_client, Node, NodeError, Versions};
-use klamm_actors::controller::{keep_sessions, ChangeService, ControllerHandle, QuorumService};
+use klamm_actors::controller::{
+    keep_growing, keep_sessions, ChangeService, ControllerHandle, QuorumService,
+};
 use klamm_actors::log_dir::LogDir;
 use klamm_actors::partition::{
     follow_links, LogLeases, LogWorkers, Partitions, ReplicationReceiver,
@@ -169,12 +176,13 @@ impl Member {
             incarnation,
             &services,
             &handles(&arbiters),
-        )?;
+        );
         let previous_run = previous_run(data_dir, &config)?;
-        let raft = start_raft(&config, &versions, data_dir, links.as_ref()).await?;
-        protect_metadata(&data_dir.metadata_dir());
+        let (raft, links) = start_metadata(&config, &versions, data_dir, links, &services)?;
+        await_leader(&raft).await?;
         let joined = join_cluster(&raft, &versions, data_dir, config.node.id);
         let cluster_id = unless_faulty(&raft, joined).await?;
+        write_directory_id(&raft, data_dir);
         Ok(Member {
             config,
             versions,
@@ -212,6 +220,16 @@ impl Member {
             links.handlers.serve(Kind::CONTROLLER, service);
             let service = Arc::new(QuorumService(raft.clone()));
             links.handlers.serve(Kind::QUORUM, service);
+            let service = InvitationService::new(
+                &self.config,
+                self.cluster_id.clone(),
+                controller.clone(),
+                links,
+            );
+            links.handlers.serve(Kind::JOIN, Arc::new(service));
+            let (growth, controller) = (growth(&self.config), controller.clone());
+            let grow = async move || keep_growing(growth, &controller).await;
+            self.services.start("growth", OnFailure::Restart, grow);
         }
         let session_timeout = Duration::from_millis(self.config.cluster.broker_session_timeout_ms);
         let (raft, fencer, peers) = (raft.clone(), controller.clone(), self.peers());
@@ -233,17 +251,19 @@ impl Member {
         controller: &ControllerHandle,
         listeners: &[BoundListener],
     ) -> Result<(), NodeError> {
+        let for_clients = listeners.iter().map(BoundListener::endpoint);
+        let for_nodes = self.links.iter().map(|links| Ok(links.endpoint.clone()));
         let registrar = Registrar {
             controller: controller.clone(),
             raft: self.raft.clone(),
             registration: registration(
                 &self.config,
-                listeners,
+                for_clients.chain(for_nodes).collect::<io::Result<_>>()?,
                 &self.cluster_id,
                 self.incarnation,
                 self.previous_run.clone(),
                 &self.versions,
-            )?,
+            ),
         };
         unless_faulty(&self.raft, registrar.register()).await?;
         let repeat = async move || registrar.repeat().await;
@@ -402,6 +422,35 @@ impl Member {
             registry: self.services.registry().clone(),
             stopping,
         })
+    }
+}
+
+/// Starts Raft. A node whose links have failed to start continues only if it is alone: their port may belong to another
+/// single broker.
+fn start_metadata(
+    config: &Config,
+    versions: &Versions,
+    data_dir: &DataDir,
+    links: Result<Links, NodeError>,
+    services: &Services,
+) -> Result<(Raft, Option<Links>), NodeError> {
+    let links = if config.cluster.is_configured() {
+        Ok(links?)
+    } else {
+        links
+    };
+    let raft = start_raft(config, versions, data_dir, links.as_ref().ok())?;
+    protect_metadata(&data_dir.metadata_dir());
+    match links {
+        Ok(links) => {
+            links.follow(config, &raft, services);
+            Ok((raft, Some(links)))
+        }
+        Err(error) if has_other_nodes(&raft, config.node.id) => Err(error),
+        Err(error) => {
+            log::info!("no other nodes can join this one: {error}");
+            Ok((raft, None))
+        }
     }
 }
 

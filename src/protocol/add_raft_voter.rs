@@ -18,7 +18,7 @@ pub struct Request {
     pub timeout_ms: i32,
     /// The node to add.
     pub voter_id: BrokerId,
-    /// The ID of the node's copy of the metadata.
+    /// The ID of the node's copy of the metadata. In Klamm's protocol, all zeros mean whichever copy it has.
     pub voter_directory_id: DirectoryId,
     /// The node's addresses for the other voters.
     pub listeners: Vec<Listener>,

@@ -15,7 +15,7 @@ pub struct Request {
     pub cluster_id: Option<String>,
     /// The node to remove.
     pub voter_id: BrokerId,
-    /// The ID of the node's copy of the metadata.
+    /// The ID of the node's copy of the metadata. In Klamm's protocol, all zeros mean whichever copy it has.
     pub voter_directory_id: DirectoryId,
 }
 

@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::RaftError;
+use klamm_engine::metadata::voters::Voters;
 use klamm_engine::metadata::{MetadataCommand, ProposalId};
 
 /// The deepest nesting that is accepted. Metadata has only a few levels.
@@ -18,6 +20,9 @@ const DEPTH_MAX: usize = 32;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct LogBatch {
     pub proposals: Vec<LoggedProposal>,
+    /// The voters from this entry on, if it changes them. Its command says the same, but is decoded only when applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub voters: Option<Arc<Voters>>,
 }
 
 impl LogBatch {

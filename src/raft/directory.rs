@@ -6,7 +6,8 @@
 //! Each voter stores the first id that it sees of every other one. A voter with another copy takes
 //! no part until the cluster readmits it (`docs/adr/0012-voter-identity.md`).
 //!
-//! The list of voters is stored too, since a voter with another list would count other majorities.
+//! This concerns the founders of a cluster. Their list is stored too, since a founder with another
+//! list would count other majorities. Once the voters have changed, the log names each one's copy.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -29,21 +30,23 @@ enum JoinState {
     #[serde(rename = "Forming")]
     Joining,
     Joined,
-    /// The copy of an observer, which neither votes nor acknowledges.
+    /// The copy of a node that isn't a founder. It votes only if the log names it.
     Observing,
 }
 
-/// A node's part in the quorum.
+/// What a node is according to its config, if its copy is new.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    Voter,
-    /// Follows without a vote.
+    /// It knows no other node.
+    Alone,
+    Founder,
     Observer,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Record {
     id: DirectoryId,
+    /// The founders.
     voters: BTreeSet<NodeId>,
     #[serde(rename = "standing")]
     state: JoinState,
@@ -69,18 +72,18 @@ impl Directory {
     ) -> Result<Directory, RaftError> {
         let configured: BTreeSet<NodeId> = voters.iter().copied().collect();
         let stored = tree.get(KEY_DIRECTORY)?;
-        let record = match stored {
+        let mut record = match stored {
             Some(bytes) => decode::<Record>("the record of the voters", &bytes)?,
             None => {
                 // Earlier builds had no such record. If they wrote anything, the voter has joined.
-                let has_joined = voters.len() == 1 || has_entries_or_votes(&tree)?;
+                let has_joined = has_entries_or_votes(&tree)?;
                 let record = Record {
                     id: DirectoryId::random(),
                     voters: configured.clone(),
                     state: match role {
                         Role::Observer => JoinState::Observing,
-                        Role::Voter if has_joined => JoinState::Joined,
-                        Role::Voter => JoinState::Joining,
+                        Role::Founder if !has_joined => JoinState::Joining,
+                        Role::Founder | Role::Alone => JoinState::Joined,
                     },
                     known: BTreeMap::new(),
                 };
@@ -88,14 +91,16 @@ impl Directory {
                 record
             }
         };
-        if record.voters != configured {
-            return Err(RaftError::OtherVoters {
-                stored: list(&record.voters),
-                configured: list(&configured),
-            });
+        if record.state != JoinState::Joined {
+            // It has promised nothing as a founder.
+            record.voters = configured;
         }
         if record.state == JoinState::Joining {
             clear(&tree)?;
+            if role == Role::Observer {
+                record.state = JoinState::Observing;
+                write(&tree, &record)?;
+            }
         }
         Ok(Directory {
             tree,
@@ -113,6 +118,22 @@ impl Directory {
         self.record().known.get(&voter).copied()
     }
 
+    /// Only a founder is sure of them. Any other node has them from its config.
+    pub fn founders(&self) -> HashSet<NodeId> {
+        self.record().voters.iter().copied().collect()
+    }
+
+    /// Whether this node and that one are both founders.
+    pub fn is_fellow_founder(&self, node: NodeId) -> bool {
+        let record = self.record();
+        record.state != JoinState::Observing && record.voters.contains(&node)
+    }
+
+    pub fn is_joining(&self) -> bool {
+        self.record().state == JoinState::Joining
+    }
+
+    /// Whether this copy takes part as a founder.
     pub fn has_joined(&self) -> bool {
         self.record().state == JoinState::Joined
     }
@@ -122,23 +143,24 @@ impl Directory {
         self.change(|record| record.state = JoinState::Joined)
     }
 
-    /// Whether this is the right copy of a voter's metadata: the readmitted one if there is one,
-    /// otherwise the first that was seen, which is stored if it is new. An observer accepts any
-    /// copy.
+    /// Gives up on being a founder. On disk when it returns.
+    pub fn observe(&self) -> Result<(), RaftError> {
+        self.change(|record| record.state = JoinState::Observing)
+    }
+
+    /// Whether this is the right copy of a founder's metadata: the readmitted one if there is one,
+    /// otherwise the first that was seen, which is stored if it is new. Any copy is right unless
+    /// both nodes are founders.
     pub fn recognises(
         &self,
         voter: NodeId,
         id: DirectoryId,
         readmitted: Option<DirectoryId>,
     ) -> Result<bool, RaftError> {
-        let (state, first) = {
-            let record = self.record();
-            (record.state, record.known.get(&voter).copied())
-        };
-        if state == JoinState::Observing {
+        if !self.is_fellow_founder(voter) {
             return Ok(true);
         }
-        let is_known = match readmitted.or(first) {
+        let is_known = match readmitted.or(self.known(voter)) {
             Some(known) => known == id,
             None => {
                 self.change(|record| {
@@ -196,19 +218,19 @@ fn clear(tree: &MetaTree) -> Result<(), RaftError> {
     Ok(tree.flush()?)
 }
 
-/// The ids, separated by commas.
-fn list(voters: &BTreeSet<NodeId>) -> String {
-    Vec::from_iter(voters.iter().map(NodeId::to_string)).join(",")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use klamm_storage::meta::MetaStore;
 
     fn open(store: &MetaStore, voters: &[NodeId]) -> Result<Directory, RaftError> {
+        let role = if voters.len() == 1 {
+            Role::Alone
+        } else {
+            Role::Founder
+        };
         let voters = voters.iter().copied().collect();
-        Directory::open(store.tree("raft").unwrap(), &voters, Role::Voter)
+        Directory::open(store.tree("raft").unwrap(), &voters, role)
     }
 
     #[test]
@@ -236,12 +258,11 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_list_of_voters_is_refused() {
+    fn the_config_does_not_change_the_founders() {
         let dir = tempfile::tempdir().unwrap();
         let store = MetaStore::open(dir.path()).unwrap();
         assert!(open(&store, &[1]).unwrap().has_joined(), "it is alone");
-        let refused = open(&store, &[1, 2, 3]).unwrap_err().to_string();
-        assert!(refused.contains("1,2,3"), "{refused}");
+        assert_eq!(open(&store, &[1, 2, 3]).unwrap().founders(), [1].into());
     }
 
     #[test]

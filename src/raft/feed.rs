@@ -14,6 +14,7 @@ use tokio::time::{sleep, Instant};
 
 use super::directory::Directory;
 use super::log::LogPosition;
+use super::network::PeerClient;
 use super::observers::Observers;
 use super::rpc::{node_id, Envelope, Follow, Followed, Reply, Request};
 use super::server::reply_bytes;
@@ -32,12 +33,12 @@ const ENTRIES_BYTES_MAX: u64 = 1 << 20;
 /// The state that requests are answered from.
 #[derive(Clone)]
 pub(super) struct Source {
-    pub id: NodeId,
-    pub storage: Arc<Storage>,
-    pub directory: Arc<Directory>,
-    pub leadership: watch::Receiver<Leadership>,
-    pub observers: Arc<Observers>,
-    pub copies: Arc<CopyServer>,
+    id: NodeId,
+    storage: Arc<Storage>,
+    directory: Arc<Directory>,
+    leadership: watch::Receiver<Leadership>,
+    observers: Arc<Observers>,
+    copies: Arc<CopyServer>,
 }
 
 /// The requests in progress. Dropping it cancels them.
@@ -83,8 +84,24 @@ impl Feed {
 }
 
 impl Source {
+    pub fn new(
+        client: &PeerClient,
+        leadership: watch::Receiver<Leadership>,
+        observers: Arc<Observers>,
+    ) -> Source {
+        Source {
+            id: client.id,
+            storage: client.storage.clone(),
+            directory: client.directory.clone(),
+            leadership,
+            observers,
+            copies: Arc::new(CopyServer::new(client.storage.clone())),
+        }
+    }
+
     async fn answer(&self, envelope: Envelope) -> anyhow::Result<Reply> {
         match envelope.message {
+            Request::Follow(follow) if self.is_foreign(&follow) => Ok(Reply::NotNow),
             Request::Follow(follow) => {
                 let committed = self.storage.state().applied();
                 let (from, directory) = (envelope.from, envelope.directory);
@@ -102,6 +119,12 @@ impl Source {
             Request::Copy(part) if self.leads() => self.copies.part(part, CopyKind::Latest).await,
             _ => Ok(Reply::NotNow),
         }
+    }
+
+    /// A node that has lost its disk and knew no others founds a new cluster at its old address.
+    fn is_foreign(&self, follow: &Follow) -> bool {
+        let images = self.storage.state().images();
+        follow.cluster.is_some() && follow.cluster.as_ref() != images.borrow().cluster_id()
     }
 
     fn leads(&self) -> bool {

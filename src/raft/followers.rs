@@ -17,28 +17,23 @@ pub(super) struct Follower {
     pub caught_up: Option<Instant>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Inner {
     term: u64,
     followers: BTreeMap<NodeId, Follower>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Followers {
     inner: Mutex<Inner>,
     progress: watch::Sender<()>,
 }
 
 impl Followers {
-    pub fn new(others: impl IntoIterator<Item = NodeId>) -> Followers {
-        let followers = others
-            .into_iter()
-            .map(|voter| (voter, Follower::default()))
-            .collect();
-        Followers {
-            inner: Mutex::new(Inner { term: 0, followers }),
-            progress: watch::Sender::new(()),
-        }
+    /// Forgets all that is known, and tracks these voters from now on.
+    pub fn reset(&self, others: impl IntoIterator<Item = NodeId>) {
+        let unknown = others.into_iter().map(|voter| (voter, Follower::default()));
+        self.inner().followers = unknown.collect();
     }
 
     /// Records that a voter has answered, as a follower, a request from the time `sent`.
@@ -134,7 +129,8 @@ mod tests {
 
     #[test]
     fn a_silent_follower_does_not_lag() {
-        let followers = Followers::new([2, 3]);
+        let followers = Followers::default();
+        followers.reset([2, 3]);
         let began = Instant::now();
         let later = began + Duration::from_secs(5);
         assert!(

@@ -6,6 +6,7 @@
 use std::collections::HashSet;
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 use std::{io, thread};
 
 use async_raft::NodeId;
@@ -13,29 +14,31 @@ use bytes::Bytes;
 use tokio::runtime;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::sleep;
 
 use super::codec::{encode, Applied, LogBatch};
 use super::directory::{Directory, Role};
-use super::followers::Followers;
 use super::network::{Network, PeerClient};
-use super::observer::Observer;
-use super::observers::Observers;
 use super::proposer::{Answer, ChangeKind, QueuedProposal, PROPOSAL_BYTES_MAX, QUEUED_MAX};
 use super::quorum::{Quorum, QuorumView};
-use super::rpc::{node_id, voters};
+use super::roles::Node;
+use super::rpc::{node_id, other_seeds, voters};
 use super::server::{IncomingRpc, INCOMING_MAX};
 use super::storage::{Storage, TREE};
 use super::transport::RaftTransport;
-use super::voter::{core_config, Voter};
+use super::voter::core_config;
 use super::{Leadership, ProposeError, RaftError, RaftSettings};
+use klamm_engine::metadata::voters::Voters;
 use klamm_engine::metadata::{MetadataCommand, MetadataImage};
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, DirectoryId};
 use klamm_storage::meta::MetaStore;
 
 pub(super) type Core = async_raft::Raft<LogBatch, Applied, Network, Storage>;
 
 /// Threads for disk access: one for the log, one for snapshots.
 const BLOCKING_THREADS_MAX: usize = 2;
+/// After this time the outcome of a change of the voters counts as unknown. It takes one election.
+const VOTER_CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A message from another node, encoded.
 #[derive(Clone, Debug)]
@@ -53,6 +56,7 @@ pub struct Raft {
     rpcs: mpsc::Sender<IncomingRpc>,
     leadership: watch::Receiver<Leadership>,
     images: watch::Receiver<Arc<MetadataImage>>,
+    voters: watch::Receiver<Option<Arc<Voters>>>,
     fault: watch::Receiver<Option<String>>,
     stop: watch::Sender<Stop>,
     stopped: watch::Receiver<Stop>,
@@ -91,25 +95,27 @@ impl Raft {
     ) -> Result<Raft, RaftError> {
         let voters: HashSet<NodeId> = voters(&settings)?.into_iter().collect();
         let id = node_id(settings.node)?;
-        let role = match voters.contains(&id) {
-            true => Role::Voter,
-            false => Role::Observer,
+        let role = match (
+            voters.contains(&id),
+            voters.len(),
+            other_seeds(&settings).count(),
+        ) {
+            (true, 1, 0) => Role::Alone,
+            (true, ..) => Role::Founder,
+            (false, ..) => Role::Observer,
         };
-        let others = voters.iter().copied().filter(|voter| *voter != id);
-        let others: HashSet<NodeId> = others.collect();
         core_config(&settings)?;
         let directory = Arc::new(Directory::open(store.tree(TREE)?, &voters, role)?);
         let storage = Arc::new(Storage::open(
             &store,
-            voters,
             settings.snapshot_every_bytes,
             settings.metadata_version_max,
         )?);
         drop(store);
         let view = QuorumView {
             node: settings.node,
-            followers: Arc::new(Followers::new(others.iter().copied())),
-            observers: Arc::new(Observers::default()),
+            followers: Arc::default(),
+            observers: Arc::default(),
             storage: Arc::downgrade(&storage),
             directory: Arc::downgrade(&directory),
         };
@@ -121,16 +127,13 @@ impl Raft {
         });
         let (raft, channels, has_stopped) = Raft::new(view.clone(), &storage);
         let stopping = channels.stopping.clone();
-        match role {
-            Role::Voter => {
-                let voter = Voter::new(settings, others, client, view, channels);
-                spawn_thread(storage, voter.run(), stopping, has_stopped)?;
-            }
-            Role::Observer => {
-                let observer = Observer::new(&settings, others, client, channels)?;
-                spawn_thread(storage, observer.run(), stopping, has_stopped)?;
-            }
-        }
+        let node = Node {
+            settings,
+            client,
+            view,
+            channels,
+        };
+        spawn_thread(storage, node.run(), stopping, has_stopped)?;
         Ok(raft)
     }
 
@@ -146,6 +149,7 @@ impl Raft {
             rpcs,
             leadership,
             images: storage.state().images(),
+            voters: storage.voters(),
             fault: storage.fault(),
             stop,
             stopped,
@@ -162,6 +166,9 @@ impl Raft {
 
     /// Commits the commands, all or none, and returns an image that includes them. Proposals that
     /// arrive during a write share the next one.
+    ///
+    /// A change of the voters takes an election. If it removes this node, the node only gives up its
+    /// leadership, and the change has to be proposed to the next leader.
     pub async fn propose(
         &self,
         commands: Vec<MetadataCommand>,
@@ -172,19 +179,49 @@ impl Raft {
         if bytes > PROPOSAL_BYTES_MAX {
             return Err(ProposeError::TooLarge { bytes });
         }
-        self.submit(Some(encoded.into()), kind).await
+        let voters = commands
+            .into_iter()
+            .rev()
+            .find_map(|command| match command {
+                MetadataCommand::SetVoters { voters, .. } => Some(Arc::new(voters)),
+                _ => None,
+            });
+        let image = self
+            .submit(Some(encoded.into()), kind, voters.clone())
+            .await?;
+        match voters {
+            Some(voters) => self.await_commit(&voters).await,
+            None => Ok(image),
+        }
+    }
+
+    /// Waits until these voters, which are in this node's log, are committed.
+    async fn await_commit(&self, voters: &Arc<Voters>) -> Answer {
+        let (mut images, mut logged) = (self.image(), self.voters());
+        tokio::select! {
+            biased;
+            Ok(image) = images.wait_for(|it| it.voters() == Some(voters)) => Ok(image.clone()),
+            _ = logged.wait_for(|it| it.as_ref() != Some(voters)) => Err(ProposeError::Unknown),
+            () = sleep(VOTER_CHANGE_TIMEOUT) => Err(ProposeError::Unknown),
+        }
     }
 
     /// Returns when everything is applied here that was committed on any node before the call.
     pub async fn barrier(&self) -> Result<(), ProposeError> {
-        self.submit(None, ChangeKind::Other).await.map(|_| ())
+        self.submit(None, ChangeKind::Other, None).await.map(|_| ())
     }
 
-    async fn submit(&self, commands: Option<Bytes>, kind: ChangeKind) -> Answer {
+    async fn submit(
+        &self,
+        commands: Option<Bytes>,
+        kind: ChangeKind,
+        voters: Option<Arc<Voters>>,
+    ) -> Answer {
         let (answer, answered) = oneshot::channel();
         let queued = QueuedProposal {
             commands,
             kind,
+            voters,
             answer,
         };
         let sent = self.proposals.send(queued).await;
@@ -204,6 +241,16 @@ impl Raft {
             Leadership::Leader { term } => self.view.quorum(term),
             Leadership::Follower { .. } => None,
         }
+    }
+
+    /// The latest voters that this node knows of, which may not be committed yet. `None` while the founders vote.
+    pub fn voters(&self) -> watch::Receiver<Option<Arc<Voters>>> {
+        self.voters.clone()
+    }
+
+    /// Identifies this node's copy of the metadata. `None` once Raft has stopped.
+    pub fn directory(&self) -> Option<DirectoryId> {
+        Some(self.view.directory.upgrade()?.id())
     }
 
     /// The current metadata image, now and later.

@@ -1,4 +1,4 @@
-//! How a new copy of the metadata joins the quorum, before async-raft runs.
+//! How a new copy of the metadata joins the quorum, if the config makes its node a founder.
 //!
 //! The copy may belong to a new cluster, or replace one that was lost, and the voter can't tell
 //! which. A replacement must not pass for a new voter, because the lost copy may have voted and
@@ -7,11 +7,13 @@
 //! others, and then copies the leader's state (proof in
 //! `docs/adr/0012-voter-identity.md`).
 //!
+//! The config may also be out of date. If any node reports that the cluster exists and that this
+//! copy isn't one of its voters, the node becomes an observer.
+//!
 //! Meanwhile this voter answers greetings, so that a new cluster can form, and rejects everything
 //! else.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
 use async_raft::storage::HardState;
 use async_raft::NodeId;
@@ -19,13 +21,11 @@ use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, Duration, Instant};
 
-use super::directory::Directory;
 use super::network::PeerClient;
-use super::rpc::{Greeted, Lead, Reply, Request};
-use super::server::{answer_greeting, decode_envelope, reply_bytes, IncomingRpc};
+use super::rpc::{other_seeds, Greeted, Lead, Reply, Request};
+use super::server::{admit, answer_greeting, respond, IncomingRpc};
 use super::state_copy::{fetch, CopyKind, StateCopy};
-use super::storage::Storage;
-use super::RaftError;
+use super::{RaftError, RaftSettings};
 use klamm_model::plural;
 
 /// How often an unchanged state is logged again.
@@ -49,6 +49,26 @@ enum Decision {
     Wait { replies: usize, needed: usize },
     /// A voter knows another copy of this voter's metadata.
     UnknownCopy,
+    /// The cluster has other voters.
+    Observe,
+    /// No founder has entries, but another node has.
+    FoundersLost,
+}
+
+/// Decides on the replies of the other founders, and of further seeds.
+fn decision_with_seeds(others: usize, replies: &[Greeted], of_seeds: &[Greeted]) -> Decision {
+    if replies
+        .iter()
+        .chain(of_seeds)
+        .any(|it| it.excluded_at.is_some())
+    {
+        return Decision::Observe;
+    }
+    let of_founders = replies.iter().filter(|it| !it.has_other_founders);
+    match decision(others, &Vec::from_iter(of_founders.copied())) {
+        Decision::FormCluster if of_seeds.iter().any(|it| it.has_entries) => Decision::FoundersLost,
+        decision => decision,
+    }
 }
 
 fn decision(others: usize, replies: &[Greeted]) -> Decision {
@@ -59,7 +79,7 @@ fn decision(others: usize, replies: &[Greeted]) -> Decision {
     // The silent voters must be too few to have formed a majority with an earlier copy.
     let needed = match has_state {
         true => others,
-        false => others / 2 + 1,
+        false => others.min(others / 2 + 1),
     };
     if replies.len() < needed {
         let replies = replies.len();
@@ -73,17 +93,34 @@ fn decision(others: usize, replies: &[Greeted]) -> Decision {
 }
 
 pub(super) struct Joining<'a> {
-    pub client: &'a PeerClient,
-    pub others: &'a HashSet<NodeId>,
-    pub directory: &'a Directory,
-    pub storage: &'a Arc<Storage>,
-    pub reply_timeout: Duration,
-    pub heartbeat: Duration,
+    client: &'a PeerClient,
+    /// The other founders.
+    others: HashSet<NodeId>,
+    /// The seeds that aren't founders.
+    seeds: HashSet<NodeId>,
+    settings: &'a RaftSettings,
 }
 
-impl Joining<'_> {
+impl<'a> Joining<'a> {
+    pub fn new(client: &'a PeerClient, settings: &'a RaftSettings) -> Joining<'a> {
+        let mut others = client.directory.founders();
+        let seeds = other_seeds(settings)
+            .filter(|it| !others.contains(it))
+            .collect();
+        others.remove(&client.id);
+        Joining {
+            client,
+            others,
+            seeds,
+            settings,
+        }
+    }
+
     /// Returns when this copy may take part.
     pub async fn run(&self, incoming: &mut mpsc::Receiver<IncomingRpc>) -> Result<(), RaftError> {
+        if !self.client.directory.is_joining() {
+            return Ok(());
+        }
         tokio::select! {
             joined = self.join() => joined,
             () = self.answer(incoming) => Err(RaftError::Stopped),
@@ -92,9 +129,17 @@ impl Joining<'_> {
 
     async fn join(&self) -> Result<(), RaftError> {
         let mut last_logged: Option<(Decision, Instant)> = None;
+        let (directory, began) = (&self.client.directory, Instant::now());
         loop {
-            let replies = self.greet_all().await;
-            let decision = decision(self.others.len(), &replies);
+            let (replies, of_seeds) =
+                tokio::join!(self.greet(&self.others), self.greet(&self.seeds));
+            let mut decision = decision_with_seeds(self.others.len(), &replies, &of_seeds);
+            // Seeds may be started later, but those that run must get the time to connect.
+            let (replies, needed) = (of_seeds.len(), self.seeds.len());
+            let is_early = began.elapsed() < 2 * self.settings.election_timeout_max;
+            if decision == Decision::FormCluster && replies < needed && is_early {
+                decision = Decision::Wait { replies, needed };
+            }
             let is_news = last_logged
                 .is_none_or(|(what, when)| what != decision || when.elapsed() >= LOG_INTERVAL);
             if is_news {
@@ -102,28 +147,34 @@ impl Joining<'_> {
                 last_logged = Some((decision, Instant::now()));
             }
             match decision {
-                Decision::FormCluster => return self.directory.join(),
+                Decision::FormCluster => return directory.join(),
                 Decision::Copy { term } => {
                     if let Some(copy) = self.copy().await? {
                         self.install(copy, term).await?;
-                        return self.directory.join();
+                        return directory.join();
                     }
                 }
-                Decision::Wait { .. } | Decision::UnknownCopy => {}
+                Decision::Observe => return directory.observe(),
+                Decision::Wait { .. } | Decision::UnknownCopy | Decision::FoundersLost => {}
             }
-            sleep(self.heartbeat).await;
+            sleep(self.settings.heartbeat).await;
         }
     }
 
     fn log_decision(&self, decision: Decision) {
-        let (node, id) = (self.client.id, self.directory.id());
+        let (node, id) = (self.client.id, self.client.directory.id());
         match decision {
             Decision::FormCluster => log::info!("the voters are forming a new cluster"),
+            Decision::Observe => log::info!("the cluster exists already, and has other voters: joining it without a vote"),
+            Decision::FoundersLost => log::error!(
+                "other nodes in cluster.nodes belong to a cluster, but its voters have no metadata: start them with \
+                 their own disks. To found a new cluster instead, stop the other nodes and remove their data"
+            ),
             Decision::Copy { .. } => {
                 log::info!("this voter will copy the metadata from the leader once one is elected");
             }
             Decision::Wait { replies, needed } => log::info!(
-                "this voter has no metadata yet: waiting for {} to answer ({replies} so far)", plural(needed, "other voter")
+                "this voter has no metadata yet: waiting for {} to answer ({replies} so far)", plural(needed, "other node")
             ),
             Decision::UnknownCopy => log::error!(
                 "the other voters exclude this node, because they know a different copy of its metadata: its disk \
@@ -133,10 +184,10 @@ impl Joining<'_> {
         }
     }
 
-    async fn greet_all(&self) -> Vec<Greeted> {
-        let greetings = self.others.iter().map(|voter| {
+    async fn greet(&self, nodes: &HashSet<NodeId>) -> Vec<Greeted> {
+        let greetings = nodes.iter().map(|voter| {
             let greeting = self.client.call(*voter, Request::Greet);
-            tokio::time::timeout(self.reply_timeout, greeting)
+            tokio::time::timeout(self.settings.election_timeout_min, greeting)
         });
         let answers = join_all(greetings).await;
         let greeted = answers.into_iter().filter_map(|answer| match answer {
@@ -148,7 +199,7 @@ impl Joining<'_> {
 
     /// The leader's state. `None` if no voter leads, or if the state changed during the copy.
     async fn copy(&self) -> Result<Option<StateCopy>, RaftError> {
-        for voter in self.others {
+        for voter in &self.others {
             let copy = fetch(self.client, *voter, CopyKind::Latest).await?;
             if copy.is_some() {
                 return Ok(copy);
@@ -164,26 +215,21 @@ impl Joining<'_> {
             current_term: term.max(copy.position.term),
             voted_for: Some(self.client.id),
         };
-        let installed = self.storage.install(copy, hard_state).await;
+        let installed = self.client.storage.install(copy, hard_state).await;
         installed.map_err(|error| RaftError::Damaged(error.to_string()))
     }
 
     /// Answers greetings until all handles are dropped.
     async fn answer(&self, incoming: &mut mpsc::Receiver<IncomingRpc>) {
-        while let Some(IncomingRpc { from, rpc, answer }) = incoming.recv().await {
-            let greeted = decode_envelope(from, &rpc, self.others).and_then(|envelope| {
-                match envelope.message {
-                    Request::Greet => answer_greeting(
-                        self.directory,
-                        self.storage,
-                        &envelope,
-                        Some(NO_VOTE_TO_GIVE),
-                    ),
-                    _ => Err(RaftError::NotJoined),
+        while let Some(request) = incoming.recv().await {
+            let reply = match admit(self.client, &request) {
+                Ok(envelope) if matches!(envelope.message, Request::Greet) => {
+                    answer_greeting(self.client, &envelope, NO_VOTE_TO_GIVE)
                 }
-            });
-            let reply = greeted.and_then(|reply| reply_bytes(self.directory, reply));
-            let _ = answer.send(reply);
+                Ok(_) => Err(RaftError::NotJoined),
+                Err(rejection) => rejection,
+            };
+            respond(self.client, request.answer, reply);
         }
     }
 }
@@ -198,6 +244,8 @@ mod tests {
             has_entries,
             term,
             lead: None,
+            excluded_at: None,
+            has_other_founders: false,
         }
     }
 

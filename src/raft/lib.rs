@@ -2,14 +2,18 @@
 //! keeps a copy of it.
 //!
 //! All use of the crate async-raft is in here, behind the handle [`Raft`]. async-raft has serious bugs
-//! (`docs/adr/0002-async-raft.md`), so only a small part of it is used: a fixed set of voters, without its snapshots
-//! and its reads. This crate decides which entries to apply, from this node's own log.
+//! (`docs/adr/0002-async-raft.md`), so only a small part of it is used: without its membership changes, its
+//! snapshots and its reads. This crate decides which entries to apply, from this node's own log.
 //!
 //! | File | Contents |
 //! |---|---|
 //! | `handle` | [`Raft`]: start, propose, stop; the thread that Raft runs on |
+//! | `roles` | a node joins, and is then a voter or an observer |
+//! | `membership` | who the voters are |
+//! | `reconfiguration` | how they change |
 //! | `voter` | the tasks of a voter |
 //! | `observer` | the tasks of a node without a vote |
+//! | `fetcher` | copies committed entries from another node |
 //! | `proposer` | writes proposals, several in one log entry |
 //! | `pre_vote` | allows an election only if a majority has no leader |
 //! | `succession` | replaces a leader at once when its process has exited |
@@ -36,8 +40,8 @@
 //! | `forwarded` | the messages between other controllers and the active one |
 //! | `transport` | the trait that carries messages to other voters |
 //!
-//! A cluster has one, three or five voters, which never change, and any number of observers, which
-//! follow without a vote.
+//! A cluster is founded by one, three or five voters, which can be changed one at a time. Any number
+//! of observers follow without a vote.
 
 use std::time::Duration;
 
@@ -53,6 +57,7 @@ mod commit_notifier;
 mod core_queue;
 mod directory;
 mod feed;
+mod fetcher;
 mod followers;
 mod forwarded;
 mod guard;
@@ -60,12 +65,15 @@ mod handle;
 mod joining;
 mod leadership;
 mod log;
+mod membership;
 mod network;
 mod observer;
 mod observers;
 mod pre_vote;
 mod proposer;
 mod quorum;
+mod reconfiguration;
+mod roles;
 mod rpc;
 mod server;
 mod snapshot;
@@ -88,10 +96,13 @@ pub use transport::{NoPeers, RaftTransport, RaftTransportError};
 /// The quorum's members and timeouts.
 #[derive(Clone, Debug)]
 pub struct RaftSettings {
-    /// This node. It is an observer unless it is one of the voters.
+    /// This node.
     pub node: BrokerId,
-    /// One, three or five nodes. They never change while the cluster exists.
+    /// The voters that found the cluster if it is new: one, three or five. A node that isn't one of them only asks them
+    /// for the metadata.
     pub voters: Vec<BrokerId>,
+    /// Further nodes that may have the metadata.
+    pub seeds: Vec<BrokerId>,
     /// The interval between a leader's heartbeats.
     pub heartbeat: Duration,
     /// Without a leader, a voter starts an election after a random time between this one and
@@ -113,6 +124,7 @@ impl RaftSettings {
         RaftSettings {
             node,
             voters,
+            seeds: Vec::new(),
             heartbeat: Duration::from_millis(150),
             election_timeout_min: Duration::from_millis(500),
             election_timeout_max: Duration::from_millis(1_000),
@@ -140,8 +152,10 @@ pub enum Leadership {
 /// Why Raft can't start, can't go on, or rejects a message.
 #[derive(Debug, Error)]
 pub enum RaftError {
-    /// An observer has received a request that only voters answer.
-    #[error("this node isn't a voter: check that cluster.voters is the same on all nodes")]
+    /// A request that only the founders of a cluster send each other is from or for another node.
+    #[error(
+        "one of the two nodes isn't a voter: check that cluster.voters is the same on all nodes"
+    )]
     NoVote,
     /// The number of voters is wrong, or one is listed twice.
     #[error("the metadata needs 1, 3 or 5 distinct voters, but the config lists {count}")]
@@ -152,17 +166,6 @@ pub enum RaftError {
     /// A node's id is negative.
     #[error("voter id {0} is invalid: it must be 0 or above")]
     BadVoterId(BrokerId),
-    /// The configured voters differ from those in the metadata store.
-    #[error(
-        "the metadata on this node belongs to the voters {stored}, but the config names {configured}: \
-         the voters of a cluster can't change, so correct cluster.voters"
-    )]
-    OtherVoters {
-        /// The ids in the metadata store, with commas.
-        stored: String,
-        /// The configured ids, with commas.
-        configured: String,
-    },
     /// This voter's copy of the metadata is new and may not take part yet.
     #[error("this voter hasn't joined the quorum yet")]
     NotJoined,
@@ -224,6 +227,9 @@ pub enum ProposeError {
         /// The size of the encoded commands.
         bytes: usize,
     },
+    /// Nothing was changed: the proposal was decided on other voters than the present ones.
+    #[error("the voters are being changed")]
+    VotersChanged,
     /// Nothing was changed. Deletions may still succeed.
     #[error("the controller's disk has no room for the metadata change")]
     NoRoom,

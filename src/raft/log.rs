@@ -10,14 +10,15 @@
 //! between. So its position has a key of its own.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use async_raft::raft::Entry;
+use async_raft::raft::{Entry, EntryPayload};
 use async_raft::storage::HardState;
 use serde::{Deserialize, Serialize};
 
 use super::codec::{decode, encode, LogBatch};
 use super::RaftError;
+use klamm_engine::metadata::voters::Voters;
 use klamm_storage::meta::{MetaBatch, MetaError, MetaTree};
 
 mod parts;
@@ -25,7 +26,7 @@ mod parts;
 use parts::{bytes_of, entry_key, keys_of, parse_key, put_entries, EntryInfo, PREFIX_ENTRY};
 
 const KEY_HARD_STATE: &[u8] = b"h";
-/// The index that was applied when the last entry was appended.
+/// The index that was known to be committed when the last entry was appended.
 const KEY_APPLIED: &[u8] = b"a";
 /// The position up to which entries are removed.
 const KEY_CUT: &[u8] = b"t";
@@ -51,6 +52,8 @@ impl LogPosition {
 #[derive(Debug)]
 struct Inner {
     entries: BTreeMap<u64, EntryInfo>,
+    /// The entries that change the voters. Those below the cut may remain.
+    voters: BTreeMap<u64, Arc<Voters>>,
     /// Entries up to here are removed; a snapshot covers them.
     cut: LogPosition,
     hard_state: HardState,
@@ -96,6 +99,7 @@ impl Log {
         };
         let mut inner = Inner {
             entries: BTreeMap::new(),
+            voters: BTreeMap::new(),
             cut,
             hard_state,
             bytes: 0,
@@ -143,6 +147,7 @@ impl Log {
                 return Err(RaftError::Damaged(what));
             }
             before = entry.term;
+            self.inner().voters.extend(voters_of(&entry));
             if let Some(info) = self.inner().entries.get_mut(&index) {
                 info.term = entry.term;
             }
@@ -166,6 +171,11 @@ impl Log {
             index: *index,
             term: info.term,
         })
+    }
+
+    /// The voters of the last entry that changes them.
+    pub fn voters(&self) -> Option<Arc<Voters>> {
+        self.inner().voters.values().next_back().cloned()
     }
 
     /// Total size of the entries above the cut.
@@ -193,6 +203,28 @@ impl Log {
     /// `applied` is stored too, so that a restart knows what was committed without asking other
     /// nodes.
     pub fn append(&self, entries: &[Entry<LogBatch>], applied: u64) -> Result<(), RaftError> {
+        self.write(entries, applied, applied)
+    }
+
+    /// The same for entries that are committed, and that a restart may therefore apply.
+    pub fn append_committed(
+        &self,
+        entries: &[Entry<LogBatch>],
+        applied: u64,
+    ) -> Result<(), RaftError> {
+        self.write(
+            entries,
+            applied,
+            entries.last().map_or(applied, |it| it.index),
+        )
+    }
+
+    fn write(
+        &self,
+        entries: &[Entry<LogBatch>],
+        applied: u64,
+        committed: u64,
+    ) -> Result<(), RaftError> {
         let Some(first) = entries.first().map(|entry| entry.index) else {
             return Ok(());
         };
@@ -205,13 +237,14 @@ impl Log {
         let mut batch = MetaBatch::default();
         self.remove_from(first, &mut batch);
         let mut added = put_entries(&mut batch, first, entries)?;
-        batch.put(KEY_APPLIED, encode(&applied)?);
+        batch.put(KEY_APPLIED, encode(&committed)?);
         self.tree.apply(batch)?;
         self.tree.flush()?;
         let mut inner = self.inner();
         inner.drop_from(first);
         inner.bytes += bytes_of(added.values());
         inner.entries.append(&mut added);
+        inner.voters.extend(entries.iter().filter_map(voters_of));
         Ok(())
     }
 
@@ -235,6 +268,7 @@ impl Log {
         *self.inner() = Inner {
             bytes: bytes_of(added.values()),
             entries: added,
+            voters: entries.iter().filter_map(voters_of).collect(),
             cut,
             hard_state: hard_state.clone(),
         };
@@ -398,6 +432,13 @@ impl Log {
     }
 }
 
+fn voters_of(entry: &Entry<LogBatch>) -> Option<(u64, Arc<Voters>)> {
+    match &entry.payload {
+        EntryPayload::Normal(normal) => Some((entry.index, normal.data.voters.clone()?)),
+        _ => None,
+    }
+}
+
 impl Inner {
     fn add_part(&mut self, index: u64, part: u16, bytes: usize) -> Result<(), RaftError> {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
@@ -425,6 +466,7 @@ impl Inner {
     }
 
     fn drop_from(&mut self, index: u64) {
+        self.voters.split_off(&index);
         let gone = self.entries.split_off(&index);
         self.bytes -= bytes_of(gone.values());
     }

@@ -30,11 +30,22 @@ pub(super) struct PeerClient {
     pub storage: Arc<Storage>,
 }
 
+/// Another node's report that this one isn't a voter.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Exclusion {
+    pub by: NodeId,
+    /// The last committed entry there.
+    pub committed: u64,
+}
+
 impl PeerClient {
     pub async fn call(&self, target: NodeId, message: Request) -> Result<Reply> {
         // After a failure of the store, memory may differ from the disk.
         self.storage.check()?;
+        let is_for_all = message.is_for_all();
+        let to = self.storage.directory_of(target).filter(|_| !is_for_all);
         let envelope = Envelope {
+            to,
             from: self.id,
             directory: self.directory.id(),
             message,
@@ -44,7 +55,15 @@ impl PeerClient {
         let reply = self.transport.call(voter, rpc).await?;
         let answered: Answered = decode("a voter's answer", &reply.0)?;
         let readmitted = self.storage.readmitted(target);
-        let is_known = (self.directory).recognises(target, answered.directory, readmitted)?;
+        let is_known = match to {
+            Some(directory) => directory == answered.directory,
+            None => {
+                is_for_all
+                    || self
+                        .directory
+                        .recognises(target, answered.directory, readmitted)?
+            }
+        };
         match answered.reply {
             _ if !is_known => Err(anyhow!(
                 "voter {target} has a different copy of the metadata than before"

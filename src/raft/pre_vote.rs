@@ -18,7 +18,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout, Duration, Instant};
 
-use super::network::PeerClient;
+use super::network::{Exclusion, PeerClient};
 use super::rpc::{Lead, Reply, Request};
 use super::{Leadership, RaftSettings};
 
@@ -143,6 +143,8 @@ pub(super) struct PreVote<'a> {
     pub client: &'a PeerClient,
     pub others: &'a HashSet<NodeId>,
     pub leader_contact: &'a LeaderContact,
+    /// Receives the report of a node that has committed more than this one, and doesn't count it as a voter.
+    pub exclusions: &'a watch::Sender<Option<Exclusion>>,
 }
 
 impl PreVote<'_> {
@@ -197,6 +199,14 @@ impl PreVote<'_> {
             if let Ok(Ok(Reply::Greeted(greeted))) =
                 timeout(self.leader_contact.heartbeat, requests).await
             {
+                let is_news = |committed: &u64| *committed > self.client.storage.state().applied();
+                if let Some(committed) = greeted.excluded_at.filter(is_news) {
+                    self.exclusions.send_replace(Some(Exclusion {
+                        by: voter,
+                        committed,
+                    }));
+                    return pending().await;
+                }
                 match greeted.lead {
                     // An earlier build, which doesn't report a leader: don't wait for it.
                     None => return Duration::ZERO,

@@ -15,9 +15,11 @@ use uuid::Uuid;
 
 use super::codec::{LogBatch, LoggedProposal};
 use super::handle::Core;
+use super::reconfiguration::VoterChange;
 use super::rpc::broker_id;
 use super::storage::{Storage, DISK_TIMEOUT};
 use super::{Leadership, ProposeError};
+use klamm_engine::metadata::voters::Voters;
 use klamm_engine::metadata::{MetadataCommand, MetadataImage, ProposalId, SessionId};
 use klamm_model::BrokerId;
 
@@ -44,6 +46,8 @@ pub(super) type Answer = Result<Arc<MetadataImage>, ProposeError>;
 pub(super) struct QueuedProposal {
     pub commands: Option<Bytes>,
     pub kind: ChangeKind,
+    /// The new voters, if it changes them.
+    pub voters: Option<Arc<Voters>>,
     pub answer: oneshot::Sender<Answer>,
 }
 
@@ -82,51 +86,77 @@ pub(super) struct Proposer<'a> {
 }
 
 impl Proposer<'_> {
-    /// Runs until all handles are dropped. If it is stopped earlier, queued proposals stay in the
-    /// queue, but the outcome of those being written is reported as unknown.
-    pub async fn run(mut self) {
-        let session = SessionId(Uuid::new_v4());
-        let mut sequence = 0;
-        let mut gathered = Vec::new();
-        while let Some(first) = self.queued.recv().await {
-            self.gather(first, &mut gathered);
+    /// Runs until all handles are dropped, or returns a change of the voters, which async-raft can't
+    /// write. If it is stopped earlier, queued proposals stay in the queue, but the outcome of those
+    /// being written is reported as unknown.
+    pub async fn run(mut self) -> Option<VoterChange> {
+        let mut last_id = ProposalId {
+            proposer: self.node,
+            session: SessionId(Uuid::new_v4()),
+            sequence: 0,
+        };
+        loop {
+            let first = self.queued.recv().await?;
+            let mut gathered = self.gather(first);
             // With other voters, one that has room may soon lead.
             if self.is_alone {
                 self.refuse_without_room(&mut gathered).await;
             }
-            if gathered.is_empty() {
-                continue;
+            let of_voters = gathered.pop_if(|last| last.voters.is_some());
+            if !gathered.is_empty() {
+                self.write_together(gathered, &mut last_id).await;
             }
-            let mut batch = LogBatch::default();
-            for commands in gathered.iter_mut().filter_map(|w| w.commands.take()) {
-                sequence += 1;
-                let id = ProposalId {
-                    proposer: self.node,
-                    session,
-                    sequence,
-                };
-                batch.proposals.push(LoggedProposal { id, commands });
-            }
-            let answer = self.write(batch).await;
-            for queued in gathered.drain(..) {
-                // The caller may have given up.
-                let _ = queued.answer.send(answer.clone());
+            if let Some(change) = of_voters.and_then(|proposal| self.accept(proposal)) {
+                return Some(change);
             }
         }
     }
 
-    fn gather(&mut self, first: QueuedProposal, gathered: &mut Vec<QueuedProposal>) {
-        let mut bytes = size(&first);
-        gathered.push(first);
-        while gathered.len() < BATCH_LEN_MAX && bytes < BATCH_BYTES_MAX {
-            match self.queued.try_recv() {
-                Ok(next) => {
-                    bytes += size(&next);
-                    gathered.push(next);
-                }
-                Err(_) => break,
+    async fn write_together(&self, mut gathered: Vec<QueuedProposal>, id: &mut ProposalId) {
+        let mut batch = LogBatch::default();
+        for commands in gathered.iter_mut().filter_map(|it| it.commands.take()) {
+            id.sequence += 1;
+            batch.proposals.push(LoggedProposal { id: *id, commands });
+        }
+        let answer = self.write(batch).await;
+        for queued in gathered {
+            // The caller may have given up.
+            let _ = queued.answer.send(answer.clone());
+        }
+    }
+
+    /// Refuses a change of the voters unless this node leads.
+    fn accept(&self, mut proposal: QueuedProposal) -> Option<VoterChange> {
+        match *self.leadership.borrow() {
+            Leadership::Leader { term } => Some(VoterChange {
+                voters: proposal.voters.take()?,
+                proposal,
+                term,
+            }),
+            Leadership::Follower { leader } => {
+                // The caller may have given up.
+                let _ = proposal
+                    .answer
+                    .send(Err(ProposeError::NotLeader { leader }));
+                None
             }
         }
+    }
+
+    /// The proposals that wait, up to the first that changes the voters.
+    fn gather(&mut self, first: QueuedProposal) -> Vec<QueuedProposal> {
+        let (mut gathered, mut bytes, mut next) = (Vec::new(), 0, Some(first));
+        while let Some(proposal) = next.take() {
+            bytes += size(&proposal);
+            if proposal.voters.is_none()
+                && gathered.len() + 1 < BATCH_LEN_MAX
+                && bytes < BATCH_BYTES_MAX
+            {
+                next = self.queued.try_recv().ok();
+            }
+            gathered.push(proposal);
+        }
+        gathered
     }
 
     /// On a nearly full disk, refuses the changes that need the most room.
@@ -199,7 +229,7 @@ fn size(queued: &QueuedProposal) -> usize {
     queued.commands.as_ref().map_or(0, Bytes::len)
 }
 
-/// For nodes that never lead: rejects each proposal with the leader's id.
+/// For observers: rejects each proposal with the leader's id.
 pub(super) async fn reject_proposals(
     queued: &mut mpsc::Receiver<QueuedProposal>,
     leadership: watch::Receiver<Leadership>,

@@ -12,7 +12,12 @@ use super::followers::{Follower, Followers};
 use super::observers::{Observer, Observers};
 use super::rpc::broker_id;
 use super::storage::Storage;
+use klamm_engine::metadata::voters::{MetadataReplica, QuorumStatus};
 use klamm_model::{BrokerId, DirectoryId};
+
+/// A node that is caught up was heard within this time, and lacks at most this many entries.
+const SILENCE_MS_MAX: u64 = 1_000;
+const LAG_MAX: u64 = 64;
 
 /// All voters and observers. Log ends are counted as in Kafka: the index after the last entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +50,24 @@ pub struct QuorumReplica {
     pub caught_up_ms_ago: Option<u64>,
 }
 
+impl Quorum {
+    /// What the controller decides on.
+    pub fn status(&self) -> QuorumStatus {
+        let replica = |it: &QuorumReplica| MetadataReplica {
+            id: it.id,
+            directory: it.directory.unwrap_or(DirectoryId::NONE),
+            is_caught_up: it.heard_ms_ago.is_some_and(|ms| ms <= SILENCE_MS_MAX)
+                && it
+                    .log_end
+                    .is_some_and(|end| end + LAG_MAX >= self.high_watermark),
+        };
+        QuorumStatus {
+            voters: self.voters.iter().map(replica).collect(),
+            observers: self.observers.iter().map(replica).collect(),
+        }
+    }
+}
+
 /// The state from which the handle builds the status. Its references are weak, because the store is released when Raft
 /// stops.
 #[derive(Clone, Debug)]
@@ -72,7 +95,9 @@ impl QuorumView {
         let other = |(voter, known): (NodeId, Follower)| {
             Some(QuorumReplica {
                 id: broker_id(voter)?,
-                directory: storage.readmitted(voter).or(directory.known(voter)),
+                directory: (storage.directory_of(voter))
+                    .or(storage.readmitted(voter))
+                    .or(directory.known(voter)),
                 log_end: known.acknowledged.map(|index| index + 1),
                 heard_ms_ago: ago(known.last_contact),
                 caught_up_ms_ago: ago(known.caught_up),
@@ -91,12 +116,15 @@ impl QuorumView {
             })
         };
         let observers = self.observers.recent(now).into_iter().filter_map(observer);
+        let is_promoted =
+            |it: &QuorumReplica| voters.iter().any(|voter| voter.directory == it.directory);
+        let observers = observers.filter(|it| !is_promoted(it)).collect();
         Some(Quorum {
             leader: self.node,
             term,
             high_watermark: storage.state().applied() + 1,
             voters,
-            observers: observers.collect(),
+            observers,
         })
     }
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::codec::LogBatch;
 use super::log::LogPosition;
 use super::{RaftError, RaftSettings};
-use klamm_model::{BrokerId, DirectoryId};
+use klamm_model::{BrokerId, ClusterId, DirectoryId};
 
 pub(super) type Append = AppendEntriesRequest<LogBatch>;
 pub(super) type Appended = AppendEntriesResponse;
@@ -25,6 +25,9 @@ pub(super) struct Envelope {
     /// The sender's copy of the metadata.
     pub directory: DirectoryId,
     pub message: Request,
+    /// The copy that the sender counts as a voter. `None` while the founders vote, and for requests that any node answers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<DirectoryId>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -61,14 +64,17 @@ pub(super) struct Part {
 }
 
 /// An observer's request for entries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Follow {
-    /// The last entry that the observer has.
+    /// The last entry that the observer has applied.
     pub after: LogPosition,
     /// The leader that the observer knows of. The voter answers at once if there is another one.
     pub leader: Option<NodeId>,
     /// The longest to wait for new entries.
     pub wait_ms: u32,
+    /// The cluster whose metadata it has. `None` if it has none yet, and from earlier builds.
+    #[serde(default)]
+    pub cluster: Option<ClusterId>,
 }
 
 impl Request {
@@ -81,7 +87,7 @@ impl Request {
         }
     }
 
-    /// Whether observers may send it.
+    /// Whether any node may send and answer it.
     pub fn is_for_all(&self) -> bool {
         matches!(self, Request::State(_) | Request::Follow(_))
     }
@@ -130,6 +136,12 @@ pub(super) struct Greeted {
     /// `None` from earlier builds.
     #[serde(default)]
     pub lead: Option<Lead>,
+    /// The last committed entry, if according to it the sender's copy has no vote.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub excluded_at: Option<u64>,
+    /// The two nodes aren't founders together, so this answer doesn't count towards founding a cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_other_founders: bool,
 }
 
 /// Tells a voter whether it may start an election.
@@ -158,7 +170,13 @@ pub(super) fn broker_id(node: NodeId) -> Option<BrokerId> {
     i32::try_from(node).ok().map(BrokerId)
 }
 
-/// The configured voters. There must be 1, 3 or 5.
+/// The seeds, except this node.
+pub(super) fn other_seeds(settings: &RaftSettings) -> impl Iterator<Item = NodeId> + '_ {
+    let others = settings.seeds.iter().filter(|seed| **seed != settings.node);
+    others.filter_map(|seed| node_id(*seed).ok())
+}
+
+/// The configured voters. Founders must be 1, 3 or 5.
 pub(super) fn voters(settings: &RaftSettings) -> Result<Vec<NodeId>, RaftError> {
     let voters = &settings.voters;
     let mut ids = voters
@@ -169,6 +187,7 @@ pub(super) fn voters(settings: &RaftSettings) -> Result<Vec<NodeId>, RaftError> 
     ids.dedup();
     match ids.len() {
         1 | 3 | 5 if ids.len() == voters.len() => Ok(ids),
+        1.. if !voters.contains(&settings.node) => Ok(ids),
         _ => Err(RaftError::NumberOfVoters {
             count: voters.len(),
         }),

@@ -2,9 +2,6 @@
 //! committed entries and state. Greetings are answered at once: a voter sends them while its
 //! async-raft waits, and the one here may be waiting too.
 
-use std::collections::HashSet;
-use std::sync::Arc;
-
 use async_raft::NodeId;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -14,9 +11,9 @@ use super::core_queue::{CoreQueue, CoreRequest};
 use super::directory::Directory;
 use super::feed::Feed;
 use super::handle::Core;
+use super::network::PeerClient;
 use super::pre_vote::LeaderContact;
-use super::rpc::{node_id, Answered, Envelope, Greeted, Lead, Reply, Request};
-use super::storage::Storage;
+use super::rpc::{broker_id, node_id, Answered, Envelope, Greeted, Lead, Reply, Request};
 use super::{Leadership, RaftError, RaftReply, RaftRpc};
 use klamm_model::BrokerId;
 
@@ -36,11 +33,10 @@ pub(super) struct IncomingRpc {
 
 pub(super) struct Server<'a> {
     pub core: Core,
-    pub storage: Arc<Storage>,
-    pub directory: Arc<Directory>,
+    pub client: &'a PeerClient,
     pub feed: Feed,
-    /// All voters except this one.
-    pub others: &'a HashSet<NodeId>,
+    /// Whether this is the only voter.
+    pub is_alone: bool,
     pub incoming: &'a mut mpsc::Receiver<IncomingRpc>,
     pub leader_contact: &'a LeaderContact,
     pub leadership: watch::Receiver<Leadership>,
@@ -49,121 +45,148 @@ pub(super) struct Server<'a> {
 }
 
 impl Server<'_> {
-    /// Runs until all handles are dropped.
-    pub async fn run(mut self) {
+    /// Runs until all handles are dropped. `first` is a request that has arrived before async-raft's start.
+    pub async fn run(mut self, first: Option<IncomingRpc>) {
         let (core_requests, requests) = mpsc::channel(INCOMING_MAX);
         let core_queue = CoreQueue {
             core: self.core.clone(),
-            storage: self.storage.clone(),
-            directory: self.directory.clone(),
+            storage: self.client.storage.clone(),
+            directory: self.client.directory.clone(),
             behind: self.behind,
             requests,
         };
-        tokio::join!(self.dispatch(core_requests), core_queue.run());
+        let dispatch = async move {
+            first
+                .into_iter()
+                .for_each(|it| self.dispatch(it, &core_requests));
+            while let Some(request) = self.incoming.recv().await {
+                self.dispatch(request, &core_requests);
+            }
+        };
+        tokio::join!(dispatch, core_queue.run());
     }
 
-    /// Answers each request or passes it on.
-    async fn dispatch(&mut self, core_requests: mpsc::Sender<CoreRequest>) {
-        while let Some(IncomingRpc { from, rpc, answer }) = self.incoming.recv().await {
-            if answer.is_closed() {
-                // The sender has given up, and will ask again.
-                continue;
-            }
-            let reply = match self.decode_known(from, &rpc) {
-                Ok(envelope) if Feed::serves(&envelope.message) => {
-                    self.feed.serve(envelope, answer);
-                    continue;
-                }
-                Ok(envelope) if matches!(envelope.message, Request::Greet) => {
-                    let lead = self.leader_contact.status(*self.leadership.borrow());
-                    answer_greeting(&self.directory, &self.storage, &envelope, Some(lead))
-                }
-                Ok(envelope) => {
-                    self.record_leader(&envelope.message);
-                    let message = envelope.message;
-                    match core_requests.try_send(CoreRequest { message, answer }) {
-                        Ok(()) => {}
-                        // The sender may have given up.
-                        Err(TrySendError::Full(CoreRequest { answer, .. })) => {
-                            let _ = answer.send(Err(RaftError::Busy));
-                        }
-                        Err(TrySendError::Closed(_)) => return,
-                    }
-                    continue;
-                }
-                Err(Rejection::UnknownCopy) => Ok(Reply::UnknownCopy),
-                Err(Rejection::Error(error)) => Err(error),
-            };
-            let reply = reply.and_then(|reply| reply_bytes(&self.directory, reply));
-            // The sender may have given up.
-            let _ = answer.send(reply);
+    /// Answers a request or passes it on.
+    fn dispatch(&mut self, request: IncomingRpc, core_requests: &mpsc::Sender<CoreRequest>) {
+        if request.answer.is_closed() {
+            // The sender has given up, and will ask again.
+            return;
         }
+        let reply = match admit(self.client, &request) {
+            Ok(envelope) if Feed::serves(&envelope.message) => {
+                return self.feed.serve(envelope, request.answer)
+            }
+            Ok(envelope) if matches!(envelope.message, Request::Greet) => {
+                let lead = self.leader_contact.status(*self.leadership.borrow());
+                answer_greeting(self.client, &envelope, lead)
+            }
+            // The sender was removed, and nobody has been elected without this node. If async-raft stepped down, it could
+            // never win an election again, since it counts no votes until another node answers.
+            Ok(_) if self.is_alone => Ok(Reply::NotNow),
+            Ok(Envelope { message, .. }) => {
+                self.record_leader(&message);
+                let answer = request.answer;
+                if let Err(TrySendError::Full(full)) =
+                    core_requests.try_send(CoreRequest { message, answer })
+                {
+                    respond(self.client, full.answer, Err(RaftError::Busy));
+                }
+                return;
+            }
+            Err(rejection) => rejection,
+        };
+        respond(self.client, request.answer, reply);
     }
 
     /// Records that there is a leader before async-raft sees the message, since it may be busy.
     fn record_leader(&self, message: &Request) {
-        let term = self.storage.log().hard_state().current_term;
+        let term = self.client.storage.log().hard_state().current_term;
         if matches!(message, Request::Append { request, .. } if request.term >= term) {
             self.leader_contact.leader();
         }
     }
+}
 
-    /// Decodes a request. A voter's copy of the metadata must be known, except for a greeting,
-    /// which makes it known.
-    fn decode_known(&self, sender: BrokerId, rpc: &RaftRpc) -> Result<Envelope, Rejection> {
-        let envelope = decode_envelope(sender, rpc, self.others)?;
-        self.storage.check().map_err(|_| RaftError::Stopped)?;
-        let is_voter = self.others.contains(&envelope.from);
-        let is_greeting = matches!(envelope.message, Request::Greet);
-        if is_voter && !is_greeting && !recognises(&self.directory, &self.storage, &envelope)? {
-            return Err(Rejection::UnknownCopy);
+/// Answers requests on an observer, until a leader or candidate counts it as a voter. Returns that request, or `None` when
+/// all handles are dropped.
+pub(super) async fn serve_without_core(
+    client: &PeerClient,
+    mut feed: Feed,
+    leadership: &watch::Receiver<Leadership>,
+    incoming: &mut mpsc::Receiver<IncomingRpc>,
+) -> Option<IncomingRpc> {
+    loop {
+        let request = incoming.recv().await?;
+        let reply = match admit(client, &request) {
+            Ok(envelope) if Feed::serves(&envelope.message) => {
+                feed.serve(envelope, request.answer);
+                continue;
+            }
+            Ok(envelope) if matches!(envelope.message, Request::Greet) => {
+                let is_led = *leadership.borrow() != Leadership::Follower { leader: None };
+                let lead = Lead {
+                    is_led: is_led || envelope.to.is_none(),
+                    refuses_for_ms: 0,
+                };
+                answer_greeting(client, &envelope, lead)
+            }
+            Ok(envelope) if envelope.to.is_some() => return Some(request),
+            Ok(_) => Err(RaftError::NoVote),
+            Err(rejection) => rejection,
+        };
+        respond(client, request.answer, reply);
+    }
+}
+
+/// Decodes a request, and checks that its sender may send it. The error is the answer if not.
+///
+/// Once the voters have changed, each sender checks the copies that it counts, and may be a voter that this node hasn't
+/// heard of. Among founders, the receiver checks the sender's copy too, except for a greeting, which makes it known.
+pub(super) fn admit(
+    client: &PeerClient,
+    request: &IncomingRpc,
+) -> Result<Envelope, Result<Reply, RaftError>> {
+    let envelope = decode_envelope(client.id, request.from, &request.rpc).map_err(Err)?;
+    client
+        .storage
+        .check()
+        .map_err(|_| Err(RaftError::Stopped))?;
+    let is_for_all = envelope.message.is_for_all() || matches!(envelope.message, Request::Greet);
+    let is_admitted = match envelope.to {
+        Some(directory) => directory == client.directory.id(),
+        None if is_for_all => true,
+        None if client.directory.is_fellow_founder(envelope.from) => {
+            recognises(client, &envelope).map_err(Err)?
         }
-        Ok(envelope)
-    }
+        None => return Err(Err(RaftError::NoVote)),
+    };
+    is_admitted
+        .then_some(envelope)
+        .ok_or(Ok(Reply::UnknownCopy))
 }
 
-/// For nodes without a vote: rejects all requests.
-pub(super) async fn reject_all(incoming: &mut mpsc::Receiver<IncomingRpc>) {
-    while let Some(IncomingRpc { answer, .. }) = incoming.recv().await {
-        // The sender may have given up.
-        let _ = answer.send(Err(RaftError::NoVote));
-    }
-}
-
-/// Why a request is rejected.
-enum Rejection {
-    /// The sender's copy of the metadata isn't the known one.
-    UnknownCopy,
-    Error(RaftError),
-}
-
-impl From<RaftError> for Rejection {
-    fn from(error: RaftError) -> Rejection {
-        Rejection::Error(error)
-    }
-}
-
-/// Decodes a request and checks its sender: it must be another voter, unless any node may send this
-/// request.
-pub(super) fn decode_envelope(
+fn decode_envelope(
+    receiver: NodeId,
     sender: BrokerId,
     rpc: &RaftRpc,
-    others: &HashSet<NodeId>,
 ) -> Result<Envelope, RaftError> {
     let envelope: Envelope = decode("a node's message", &rpc.0)
         .map_err(|error| RaftError::BadMessage(error.to_string()))?;
     let from = envelope.from;
-    let is_itself = node_id(sender)? == from;
     let uses_own_id = envelope
         .message
         .sender()
         .is_none_or(|sender| sender == from);
-    let may_ask = others.contains(&from) || envelope.message.is_for_all();
-    if !may_ask || !is_itself || !uses_own_id {
-        let what = format!("node {sender} isn't a voter, or claims to be another one");
+    if node_id(sender)? != from || from == receiver || !uses_own_id {
+        let what = format!("node {sender} claims to be another one");
         return Err(RaftError::BadMessage(what));
     }
     Ok(envelope)
+}
+
+pub(super) fn respond(client: &PeerClient, answer: Answer, reply: Result<Reply, RaftError>) {
+    // The sender may have given up.
+    let _ = answer.send(reply.and_then(|reply| reply_bytes(&client.directory, reply)));
 }
 
 pub(super) fn reply_bytes(directory: &Directory, reply: Reply) -> Result<RaftReply, RaftError> {
@@ -174,28 +197,42 @@ pub(super) fn reply_bytes(directory: &Directory, reply: Reply) -> Result<RaftRep
     encode(&answered).map(|bytes| RaftReply(bytes.into()))
 }
 
-/// Whether the request comes from the known copy of that voter's metadata.
-fn recognises(
-    directory: &Directory,
-    storage: &Storage,
-    envelope: &Envelope,
-) -> Result<bool, RaftError> {
-    let readmitted = storage.readmitted(envelope.from);
-    directory.recognises(envelope.from, envelope.directory, readmitted)
+/// Whether the request comes from the known copy of that founder's metadata.
+fn recognises(client: &PeerClient, envelope: &Envelope) -> Result<bool, RaftError> {
+    let readmitted = client.storage.readmitted(envelope.from);
+    (client.directory).recognises(envelope.from, envelope.directory, readmitted)
 }
 
 /// The answer to a greeting. Its term is high enough for a replaced voter: if the lost copy voted
 /// in a later term, then the candidate reports that term itself.
 pub(super) fn answer_greeting(
-    directory: &Directory,
-    storage: &Storage,
+    client: &PeerClient,
     envelope: &Envelope,
-    lead: Option<Lead>,
+    lead: Lead,
 ) -> Result<Reply, RaftError> {
+    let (log, excluded_at) = (client.storage.log(), excluded_at(client, envelope));
+    let is_founder = envelope.to.is_none() && excluded_at.is_none();
+    let has_other_founders = !client.directory.is_fellow_founder(envelope.from);
     Ok(Reply::Greeted(Greeted {
-        is_recognised: recognises(directory, storage, envelope)?,
-        has_entries: storage.log().last().index > 0,
-        term: storage.log().hard_state().current_term,
-        lead,
+        // Earlier builds go by this alone.
+        is_recognised: is_founder && !has_other_founders && recognises(client, envelope)?,
+        has_other_founders,
+        has_entries: log.last().index > 0,
+        term: log.hard_state().current_term,
+        lead: Some(lead),
+        excluded_at,
     }))
+}
+
+/// The last committed entry, if according to it the sender has no vote.
+fn excluded_at(client: &PeerClient, envelope: &Envelope) -> Option<u64> {
+    let (state, directory) = (client.storage.state(), &client.directory);
+    let is_excluded = match state.images().borrow().voters() {
+        Some(voters) => {
+            let voter = broker_id(envelope.from).and_then(|id| voters.get(&id));
+            voter.is_none_or(|voter| voter.directory != envelope.directory)
+        }
+        None => directory.has_joined() && !directory.is_fellow_founder(envelope.from),
+    };
+    Some(state.applied()).filter(|committed| is_excluded && *committed > 0)
 }

@@ -1,5 +1,5 @@
 //! Selects the voter that an observer follows: the leader, which knows first what is committed, or
-//! any other one that answers.
+//! any other one that answers. If none does, the voters may have changed, which a seed may know.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +21,9 @@ pub(super) enum Retry {
 
 #[derive(Debug)]
 pub(super) struct Sources {
-    voters: Vec<NodeId>,
+    /// The voters, followed by the other seeds.
+    nodes: Vec<NodeId>,
+    voters: usize,
     current: usize,
     /// Failures in a row.
     failures: usize,
@@ -29,50 +31,70 @@ pub(super) struct Sources {
 }
 
 impl Sources {
-    /// There must be at least one voter.
-    pub fn new(voters: Vec<NodeId>) -> Sources {
+    pub fn new(voters: impl IntoIterator<Item = NodeId>, seeds: &[NodeId]) -> Sources {
+        let voters = Vec::from_iter(voters);
+        let seeds = seeds.iter().filter(|seed| !voters.contains(seed));
         Sources {
-            voters,
+            nodes: voters.iter().chain(seeds).copied().collect(),
+            voters: voters.len(),
             current: 0,
             failures: 0,
             failed_at: BTreeMap::new(),
         }
     }
 
-    /// The voter to ask.
-    pub fn current(&self) -> NodeId {
-        self.voters[self.current]
+    /// The node to ask. `None` if there is none at all.
+    pub fn current(&self) -> Option<NodeId> {
+        self.nodes.get(self.current).copied()
     }
 
-    /// The current voter has answered. If it knows no leader, it may be cut off, so another one is
+    /// The current node has answered. If it knows no leader, it may be cut off, so another one is
     /// next.
     pub fn answered(&mut self, leader: Option<NodeId>, now: Instant) {
         self.failures = 0;
-        self.failed_at.remove(&self.current());
-        match leader {
-            None => self.advance(),
-            Some(leader) => {
-                let failed_at = self.failed_at.get(&leader);
-                let is_avoided = failed_at.is_some_and(|at| now.duration_since(*at) < AVOIDED);
-                let index = self.voters.iter().position(|voter| *voter == leader);
-                self.current = index.filter(|_| !is_avoided).unwrap_or(self.current);
-            }
+        self.failed_at.remove(&self.nodes[self.current]);
+        let Some(leader) = leader else {
+            // Others may still name it as the leader.
+            self.failed_at.insert(self.nodes[self.current], now);
+            return self.advance();
+        };
+        if !self.nodes[..self.voters].contains(&leader) {
+            let current = self.nodes[self.current];
+            self.nodes.retain(|node| *node != leader);
+            self.nodes.insert(self.voters, leader);
+            self.voters += 1;
+            self.select(current);
+        }
+        let failed_at = self.failed_at.get(&leader);
+        if failed_at.is_none_or(|at| now.duration_since(*at) >= AVOIDED) {
+            self.select(leader);
         }
     }
 
-    /// The current voter has failed to answer.
+    /// The current node has failed to answer.
     pub fn failed(&mut self, now: Instant) -> Retry {
-        self.failed_at.insert(self.current(), now);
+        self.failed_at.insert(self.nodes[self.current], now);
         self.failures += 1;
         self.advance();
-        match self.failures.is_multiple_of(self.voters.len()) {
+        match self.failures.is_multiple_of(self.nodes.len()) {
             true => Retry::AfterDelay,
             false => Retry::Next,
         }
     }
 
+    fn select(&mut self, node: NodeId) {
+        self.current = self.nodes.iter().position(|it| *it == node).unwrap_or(0);
+    }
+
+    /// Seeds name no leader and answer late, so they have their turn only after as many failures as there are voters.
     fn advance(&mut self) {
-        self.current = (self.current + 1) % self.voters.len();
+        let is_seeds_turn = self.failures >= self.voters || self.current >= self.voters;
+        let count = if is_seeds_turn {
+            self.nodes.len()
+        } else {
+            self.voters
+        };
+        self.current = (self.current + 1) % count;
     }
 }
 
@@ -82,35 +104,52 @@ mod tests {
 
     #[test]
     fn the_leader_is_followed_unless_it_has_just_failed() {
-        let mut sources = Sources::new(vec![1, 2, 3]);
+        let mut sources = Sources::new([1, 2, 3], &[]);
         let begin = Instant::now();
-        assert_eq!(sources.current(), 1);
+        assert_eq!(sources.current(), Some(1));
         sources.answered(Some(3), begin);
-        assert_eq!(sources.current(), 3);
+        assert_eq!(sources.current(), Some(3));
         sources.answered(Some(3), begin);
-        assert_eq!(sources.current(), 3);
+        assert_eq!(sources.current(), Some(3));
         assert_eq!(sources.failed(begin), Retry::Next);
-        assert_eq!(sources.current(), 1);
+        assert_eq!(sources.current(), Some(1));
         // This voter doesn't know yet that the leader is gone.
         sources.answered(Some(3), begin);
-        assert_eq!(sources.current(), 1);
+        assert_eq!(sources.current(), Some(1));
         sources.answered(Some(3), begin + AVOIDED);
-        assert_eq!(sources.current(), 3);
+        assert_eq!(sources.current(), Some(3));
         // This leader isn't configured.
         sources.answered(Some(9), begin);
-        assert_eq!(sources.current(), 3);
+        assert_eq!(sources.current(), Some(9));
+    }
+
+    #[test]
+    fn seeds_are_asked_only_when_the_voters_fail() {
+        let (mut sources, now) = (Sources::new([1, 2], &[2, 7]), Instant::now());
+        sources.answered(None, now);
+        sources.answered(None, now);
+        assert_eq!(sources.current(), Some(1));
+        sources.failed(now);
+        sources.failed(now);
+        assert_eq!(sources.current(), Some(7));
     }
 
     #[test]
     fn a_voter_without_a_leader_is_left_for_the_next_one() {
-        let mut sources = Sources::new(vec![1, 2, 3]);
+        let mut sources = Sources::new([1, 2, 3], &[]);
         sources.answered(None, Instant::now());
-        assert_eq!(sources.current(), 2);
+        assert_eq!(sources.current(), Some(2));
+        sources.answered(Some(1), Instant::now());
+        assert_eq!(
+            sources.current(),
+            Some(2),
+            "it would ask both in turns, without a pause"
+        );
     }
 
     #[test]
     fn a_pause_follows_when_all_voters_have_failed() {
-        let mut sources = Sources::new(vec![1, 2]);
+        let mut sources = Sources::new([1, 2], &[]);
         let now = Instant::now();
         let rests = [(); 4].map(|()| sources.failed(now));
         assert_eq!(

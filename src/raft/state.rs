@@ -80,6 +80,11 @@ impl StateMachine {
         self.inner().applied.index
     }
 
+    /// The last applied entry.
+    pub fn position(&self) -> LogPosition {
+        self.inner().applied
+    }
+
     /// Replaces the image by another voter's, and runs `replace` under the same lock, so that
     /// nothing is applied in between.
     pub fn install(

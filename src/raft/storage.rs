@@ -1,7 +1,7 @@
 //! The storage of one node's Raft: log, snapshot and state machine, behind async-raft's storage
 //! trait.
 //!
-//! Membership is always the configured voters. async-raft's snapshots are disabled: this crate
+//! async-raft's members are fixed while it runs. Its snapshots are disabled: this crate
 //! writes its own ([`super::snapshot`]) and truncates the log at the one before the last. So a node
 //! that was away briefly still finds the entries that it lacks. One that was away longer copies the
 //! whole state (`docs/adr/0020-raft-log-truncation.md`).
@@ -14,6 +14,7 @@ use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use async_raft::raft::EntryPayload;
 use async_raft::storage::HardState;
 use async_raft::NodeId;
 use thiserror::Error;
@@ -25,11 +26,12 @@ use tokio_util::sync::CancellationToken;
 use super::codec::encode;
 use super::log::{Log, LogPosition};
 use super::pre_vote::PreVoteRequests;
-use super::rpc::broker_id;
+use super::rpc::{broker_id, LogEntry};
 use super::snapshot::Snapshots;
 use super::state::StateMachine;
 use super::state_copy::{EncodedCopy, StateCopy};
 use super::RaftError;
+use klamm_engine::metadata::voters::Voters;
 use klamm_model::DirectoryId;
 use klamm_storage::meta::{MetaBatch, MetaError, MetaStore};
 
@@ -54,7 +56,10 @@ pub(super) struct Fault(String);
 
 #[derive(Debug)]
 pub(super) struct Storage {
-    voters: HashSet<NodeId>,
+    /// For async-raft's next start.
+    members: Mutex<HashSet<NodeId>>,
+    /// See [`Storage::voters`].
+    voters: watch::Sender<Option<Arc<Voters>>>,
     parts: Arc<Parts>,
     fault: watch::Sender<Option<String>>,
     /// Start of async-raft's current write, if any. There is only one at a time.
@@ -74,6 +79,8 @@ pub(super) struct Storage {
     /// Cancelled on shutdown, so that no write waits for room any more.
     closing: CancellationToken,
 }
+
+type AppendFn = fn(&Log, &[LogEntry], u64) -> Result<(), RaftError>;
 
 /// The result of an attempt to write.
 enum WriteOutcome {
@@ -96,6 +103,11 @@ impl Parts {
         !matches!(self.log.reserve(bytes), Err(MetaError::NoRoom { .. }))
     }
 
+    fn voters(&self) -> Option<Arc<Voters>> {
+        let applied = || self.state.images().borrow().voters().cloned();
+        self.log.voters().or_else(applied)
+    }
+
     fn snapshots(&self) -> MutexGuard<'_, Snapshots> {
         self.snapshots
             .lock()
@@ -107,7 +119,6 @@ impl Storage {
     /// Reads the state from disk and applies the entries that are known to be committed.
     pub fn open(
         store: &MetaStore,
-        voters: HashSet<NodeId>,
         snapshot_every_bytes: u64,
         metadata_version_max: u16,
     ) -> Result<Storage, RaftError> {
@@ -124,7 +135,8 @@ impl Storage {
             state,
         };
         Ok(Storage {
-            voters,
+            members: Mutex::default(),
+            voters: watch::Sender::new(parts.voters()),
             parts: Arc::new(parts),
             fault: watch::Sender::new(None),
             writes_since: watch::Sender::new(None),
@@ -146,6 +158,22 @@ impl Storage {
 
     pub fn log(&self) -> &Log {
         &self.parts.log
+    }
+
+    /// The latest voters in the log, committed or not. `None` while the founders vote.
+    pub fn voters(&self) -> watch::Receiver<Option<Arc<Voters>>> {
+        self.voters.subscribe()
+    }
+
+    fn publish_voters(&self) {
+        let next = self.parts.voters();
+        self.voters
+            .send_if_modified(|now| std::mem::replace(now, next.clone()) != next);
+    }
+
+    /// The voters that async-raft starts with.
+    pub fn members(&self) -> MutexGuard<'_, HashSet<NodeId>> {
+        self.members.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Pre-votes, which async-raft's storage calls ask for.
@@ -236,7 +264,22 @@ impl Storage {
             self.log_room(true);
         }
         self.writes_since.send_replace(None);
+        self.publish_voters();
         written
+    }
+
+    /// Appends entries with one of the log's functions for that.
+    pub async fn append(&self, entries: &[LogEntry], append: AppendFn) -> anyhow::Result<()> {
+        let entries = entries.to_vec();
+        let batches = entries.iter().filter_map(|entry| match &entry.payload {
+            EntryPayload::Normal(normal) => Some(normal.data.bytes()),
+            _ => None,
+        });
+        let bytes = SMALL_WRITE_BYTES + batches.sum::<u64>();
+        self.write(bytes, move |parts| {
+            append(&parts.log, &entries, parts.state.applied())
+        })
+        .await
     }
 
     /// Waits before the next check for room. Fails on shutdown.
@@ -402,13 +445,20 @@ impl Storage {
             Ok((bytes, position.index, log.bytes()))
         });
         let (bytes, index, covered) = installed.await?;
+        self.publish_voters();
         self.snapshot_bytes.store(bytes, Ordering::Relaxed);
         self.snapshot_index.store(index, Ordering::Relaxed);
         self.covered_bytes.store(covered, Ordering::Relaxed);
         Ok(())
     }
 
-    /// The copy of the metadata with which a voter was readmitted, if it was.
+    /// The copy of the metadata that votes for this node. `None` if it has no vote, or while the founders vote.
+    pub fn directory_of(&self, voter: NodeId) -> Option<DirectoryId> {
+        let voters = self.voters.borrow();
+        Some(voters.as_ref()?.get(&broker_id(voter)?)?.directory)
+    }
+
+    /// The copy of the metadata with which a founder was readmitted, if it was.
     pub fn readmitted(&self, voter: NodeId) -> Option<DirectoryId> {
         let voter = broker_id(voter)?;
         self.parts.state.images().borrow().readmitted(voter)

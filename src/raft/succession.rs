@@ -50,12 +50,20 @@ pub(super) struct Campaign<'a> {
 }
 
 impl Campaign<'_> {
+    /// How long this voter waits for those with lower ids to succeed this leader.
+    pub fn delay_after(&self, former_leader: BrokerId) -> Duration {
+        let is_ahead =
+            |it: &&NodeId| **it < self.network.client.id && broker_id(**it) != Some(former_leader);
+        let ahead = self.pre_vote.others.iter().filter(is_ahead).count();
+        self.network.heartbeat / 2 * ahead as u32
+    }
+
     /// Returns only if it wins. Otherwise a vote or a heartbeat has started async-raft's own timeout.
-    pub async fn run(&self, former_leader: BrokerId) -> Victory {
+    pub async fn run(&self, delay: Duration) -> Victory {
         let heartbeat = self.network.heartbeat;
         while self.core.metrics().borrow().current_leader.is_none() {
             tokio::select! {
-                victory = self.stand(former_leader) => match victory {
+                victory = self.stand(delay) => match victory {
                     Some(victory) => return victory,
                     None => break,
                 },
@@ -66,14 +74,10 @@ impl Campaign<'_> {
         pending().await
     }
 
-    async fn stand(&self, former_leader: BrokerId) -> Option<Victory> {
+    async fn stand(&self, delay: Duration) -> Option<Victory> {
         let (id, log) = (self.network.client.id, self.network.storage.log());
-        let (others, heartbeat) = (self.pre_vote.others, self.network.heartbeat);
-        let former_term = log.hard_state().current_term;
-        let ahead = others
-            .iter()
-            .filter(|it| **it < id && broker_id(**it) != Some(former_leader));
-        sleep(heartbeat / 2 * ahead.count() as u32).await;
+        let (others, former_term) = (self.pre_vote.others, log.hard_state().current_term);
+        sleep(delay).await;
         sleep(self.pre_vote.await_majority().await).await;
         // This is refused, but only after any vote that is being saved.
         self.core.vote(VoteRequest::new(0, id, 0, 0)).await.ok()?;

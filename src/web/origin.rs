@@ -39,7 +39,7 @@ impl OwnOrigins {
         ];
         names.extend(listeners.http.bind.name.clone());
         names.extend(listeners.for_clients().map(|(_, it)| it.advertised_host()));
-        names.extend(config.peer_address().map(|(name, _)| name));
+        names.push(config.peer_address(0).0);
         OwnOrigins {
             names,
             certificate,

@@ -20,6 +20,7 @@ mod errors;
 mod escaping;
 mod fault;
 mod groups;
+mod join;
 mod log;
 mod perf;
 mod produce;

@@ -9,6 +9,7 @@ mod command_line;
 mod encrypted_links;
 mod full_disk;
 mod groups;
+mod growth;
 mod hanging_disk;
 mod large_batches;
 mod metrics;

@@ -34,9 +34,20 @@ fn the_environment_makes_a_node_one_of_a_cluster() {
         cluster.secret.as_ref().unwrap().as_bytes(),
         SECRET.as_bytes()
     );
-    assert_eq!(config.peer_address(), Some(("::1".to_owned(), 7170)));
+    assert_eq!(config.peer_address(1), ("::1".to_owned(), 7170));
     assert!(!Config::default().cluster.is_configured());
-    assert_eq!(Config::default().peer_address(), None);
+    assert_eq!(
+        Config::default().peer_address(1),
+        ("127.0.0.1".to_owned(), 1)
+    );
+}
+
+#[test]
+fn a_node_with_its_own_address_needs_only_seeds() {
+    let text = "node.id = 7\ncluster.nodes = '1@a:1,2@b:1'\nlisteners.peer.advertised = 'c:1'";
+    let config = parse(text, &[("KLAMM__CLUSTER__SECRET", SECRET)]).unwrap();
+    assert_eq!(config.peer_address(2), ("c".to_owned(), 1));
+    assert_eq!(config.cluster.wanted_voters(), 3);
 }
 
 #[test]
@@ -93,7 +104,7 @@ fn five_files_make_a_cluster_with_three_voters_on_one_machine() {
         assert_eq!(config.cluster.voters(), [1, 2, 3].map(BrokerId));
         let bind = config.listeners.peer.bind.address;
         let address = (bind.ip().to_string(), bind.port());
-        assert_eq!(config.peer_address(), Some(address));
+        assert_eq!(config.peer_address(0), address);
         let listeners = &config.listeners;
         ports.extend([
             listeners.native.bind.address,

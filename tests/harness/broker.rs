@@ -20,6 +20,7 @@ use crate::wire::Wire;
 pub const ENCODINGS: [Encoding; 2] = [Encoding::MessagePack, Encoding::Kafka];
 
 const HTTP_BIND: &str = "listeners.http.bind";
+const PEER_BIND: &str = "listeners.peer.bind";
 
 /// A config and a data directory, on which one broker after the other can run.
 pub struct Setup {
@@ -126,6 +127,9 @@ impl Setup {
         // An earlier build may not know it.
         if program == binary::path() && !lines.iter().any(|line| line.starts_with(HTTP_BIND)) {
             lines.push(format!("{HTTP_BIND} = {:?}", self.http));
+        }
+        if !lines.iter().any(|line| line.starts_with(PEER_BIND)) {
+            lines.push(format!("{PEER_BIND} = '127.0.0.1:0'"));
         }
         std::fs::write(&config, lines.join("\n")).expect("a file can be written");
         let mut command = Command::new(program);

@@ -19,9 +19,20 @@ pub const RACK_AWARE: (&str, &str) = ("KLAMM__CLUSTER__REPLICA_SELECTOR", "rack-
 /// The voters, and all nodes of most clusters.
 pub const NODES: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
+/// The settings of all nodes, unless a test changes them.
+const COMMON: [(&str, &str); 2] = [
+    // So that all groups have the same coordinator.
+    ("KLAMM__GROUPS__OFFSETS_TOPIC_NUM_PARTITIONS", "1"),
+    ("KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS", "0"),
+];
+const SECRET: &str = "KLAMM__CLUSTER__SECRET";
+const PEER_BIND: &str = "KLAMM__LISTENERS__PEER__BIND";
+
 /// Nodes 1, 2 and so on, of which the first three are voters. Each has its own rack.
 pub struct Cluster {
     nodes: Vec<Node>,
+    /// The environment of nodes that join, with the first node as their seed.
+    for_later_nodes: Vec<(String, String)>,
 }
 
 impl Cluster {
@@ -47,6 +58,12 @@ impl Cluster {
     ) -> Cluster {
         let addresses: Vec<String> = (0..count).map(|_| free_address()).collect();
         let ids = (1..).map(BrokerId);
+        let replicated = [
+            (SECRET, "a secret that only tests use, no cluster"),
+            ("KLAMM__TOPICS__DEFAULT_REPLICATION_FACTOR", "3"),
+            ("KLAMM__TOPICS__MIN_INSYNC_REPLICAS", "2"),
+        ];
+        let shared = [&COMMON, &replicated[..], settings].concat();
         let launch = |(id, address): (BrokerId, &String)| {
             let reach = |(to, address): (BrokerId, &String)| match to == id {
                 true => format!("{to}@{address}"),
@@ -58,23 +75,56 @@ impl Cluster {
                 ("KLAMM__NODE__ID", &*number),
                 ("KLAMM__CLUSTER__NODES", &nodes),
                 ("KLAMM__CLUSTER__VOTERS", "1,2,3"),
-                (
-                    "KLAMM__CLUSTER__SECRET",
-                    "a secret that only tests use, no cluster",
-                ),
-                ("KLAMM__LISTENERS__PEER__BIND", address),
-                ("KLAMM__TOPICS__DEFAULT_REPLICATION_FACTOR", "3"),
-                ("KLAMM__TOPICS__MIN_INSYNC_REPLICAS", "2"),
-                // So that all groups have the same coordinator.
-                ("KLAMM__GROUPS__OFFSETS_TOPIC_NUM_PARTITIONS", "1"),
-                ("KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS", "0"),
+                (PEER_BIND, address),
                 ("KLAMM__NODE__RACK", &rack),
             ];
-            Node::launch_with(&[own, settings].concat())
+            Node::launch_with(&[own, &shared].concat())
         };
         let mut nodes: Vec<Node> = ids.clone().zip(&addresses).map(launch).collect();
         nodes.iter_mut().for_each(Node::await_listening);
-        Cluster { nodes }
+        Cluster::of(nodes, &addresses[0], &shared)
+    }
+
+    /// One node without any setting for a cluster, which others can [join](Cluster::join).
+    pub fn start_single(settings: &[(&str, &str)]) -> Cluster {
+        let (address, shared) = (free_address(), [&COMMON, settings].concat());
+        let node = Node::start_with(&[&shared[..], &[(PEER_BIND, &address)]].concat());
+        let secret = std::fs::read_to_string(node.data_dir().join("cluster.secret")).unwrap();
+        Cluster::of(
+            vec![node],
+            &address,
+            &[&shared[..], &[(SECRET, secret.trim())]].concat(),
+        )
+    }
+
+    fn of(nodes: Vec<Node>, seed: &str, shared: &[(&str, &str)]) -> Cluster {
+        let seed = ("KLAMM__CLUSTER__NODES".to_owned(), format!("1@{seed}"));
+        let shared = shared
+            .iter()
+            .map(|(key, value)| (key.to_string(), value.to_string()));
+        Cluster {
+            nodes,
+            for_later_nodes: shared.chain([seed]).collect(),
+        }
+    }
+
+    /// Starts a further node that knows only the first one, and returns when it listens.
+    pub fn join(&mut self) -> BrokerId {
+        let id = BrokerId(self.nodes.len() as i32 + 1);
+        let (number, address, rack) = (id.to_string(), free_address(), rack(id));
+        let own = [
+            ("KLAMM__NODE__ID", &*number),
+            ("KLAMM__NODE__RACK", &rack),
+            (PEER_BIND, &address),
+            ("KLAMM__LISTENERS__PEER__ADVERTISED", &address),
+        ];
+        let shared = self
+            .for_later_nodes
+            .iter()
+            .map(|(key, value)| (&**key, &**value));
+        self.nodes
+            .push(Node::start_with(&Vec::from_iter(shared.chain(own))));
+        id
     }
 
     /// Restarts the nodes with HTTP listeners on fixed ports, and returns their addresses.

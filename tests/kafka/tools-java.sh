@@ -339,7 +339,7 @@ features() {
 
 fixed_voters() {
     fails at MetadataQuorumCommand remove-controller --controller-id 1 --controller-directory-id AAAAAAAAAAAAAAAAAAAAAQ |
-        says "UnsupportedVersionException: Cluster doesn't support removing voter because the kraft.version feature is 0"
+        says 'VoterNotFoundException: Voter 1 has another directory ID'
 }
 
 acls() {

@@ -44,6 +44,7 @@ pub fn settings(node: BrokerId) -> PeerSettings {
         secret: PeerSecret::new(SECRET),
         tls: LinkTls::default(),
         resolver: Resolver::system(),
+        address: None,
         versions: VERSIONS,
         timing: Timing {
             alive_interval: Duration::from_millis(50),

@@ -66,16 +66,10 @@ fn a_foreign_cluster_is_refused_and_a_node_without_one_is_not() {
 }
 
 #[test]
-fn a_node_that_was_not_introduced_is_refused() {
+fn a_node_that_was_not_introduced_may_connect_with_the_secret() {
     run(async {
-        let three = [BrokerId(3)];
-        is_rejected(
-            settings(ONE),
-            settings(TWO),
-            &three,
-            RefusalCode::UnknownNode,
-        )
-        .await;
+        let state = dialed(settings(ONE), settings(TWO), &[]).await;
+        assert!(matches!(state, LinkState::Up { .. }), "{state:?}");
     });
 }
 

@@ -56,7 +56,7 @@ impl Metadata {
                 },
                 defaults,
                 limits: MetadataLimits::default(),
-                voters: (0..NODES).map(id).collect(),
+                quorum: Default::default(),
             },
             broken,
         };

@@ -9,6 +9,7 @@
 //! restart it waits for a barrier before it decides anything, since a proposal of its predecessor may still be under
 //! way.
 
+mod growth;
 mod handle;
 mod quorum;
 mod remote;
@@ -31,6 +32,7 @@ use klamm_engine::metadata::narrate;
 use klamm_model::{ErrorCode, Refusal};
 use klamm_raft::{Leadership, ProposeError, Raft};
 
+pub use growth::keep_growing;
 pub use handle::ControllerHandle;
 pub use klamm_raft::{Quorum, QuorumReplica};
 pub use quorum::QuorumService;
@@ -78,7 +80,9 @@ impl ChangeError {
 impl From<&ProposeError> for ChangeError {
     fn from(error: &ProposeError) -> ChangeError {
         let code = match error {
-            ProposeError::NotLeader { .. } => return ChangeError::NotActive,
+            ProposeError::NotLeader { .. } | ProposeError::VotersChanged => {
+                return ChangeError::NotActive
+            }
             ProposeError::Unknown => ErrorCode::RequestTimedOut,
             ProposeError::NoRoom => ErrorCode::KafkaStorageError,
             _ => ErrorCode::BrokerNotAvailable,
@@ -155,7 +159,11 @@ impl Handler<Ask> for Controller {
 impl Controller {
     /// Decides the next batch, and the one after it when that is written.
     fn write_next(&mut self, context: &mut Context<Self>) {
-        let count = self.waiting.len().min(BATCH_LEN_MAX);
+        let waiting = self.waiting.iter().take(BATCH_LEN_MAX);
+        let together = waiting
+            .take_while(|it| !it.ask.change.is_of_voters())
+            .count();
+        let count = together.max(1).min(self.waiting.len());
         let batch: Vec<Waiting> = self.waiting.drain(..count).collect();
         self.work = match batch.is_empty() {
             true => return self.work = Work::Idle,
@@ -228,10 +236,17 @@ impl Deciding {
             self.caught_up.set(true);
         }
         let image = self.raft.image().borrow().clone();
+        let quorum = self
+            .raft
+            .quorum()
+            .ok_or(ProposeError::NotLeader { leader: None })?;
+        let settings = ChangeSettings {
+            quorum: quorum.status(),
+            ..(*self.settings).clone()
+        };
         let asked = asked.into_iter();
         let changes = asked.clone().map(|ask| (&ask.change, ask.intent));
-        let ChangeBatch { decided, commands } =
-            ChangeBatch::decide(changes, &image, &self.settings);
+        let ChangeBatch { decided, commands } = ChangeBatch::decide(changes, &image, &settings);
         if commands.is_empty() {
             // A partition leader that asks for the ISR that it already has wants to know whether it still leads.
             // Without a write nothing has confirmed yet that this controller is still active.

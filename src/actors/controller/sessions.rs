@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::{ChangeError, ControllerHandle};
-use crate::peer::{Down, LinkState, PeerHandle, Peers};
+use crate::peer::{Down, LinkState, Peers};
 use klamm_engine::controller::{BrokerSessions, LeaderBalancer, Liveness};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_model::{plural, BrokerId, Uptime};
@@ -29,7 +29,6 @@ pub async fn keep_sessions(
     peers: Option<&Peers>,
 ) {
     let all_peers = || peers.map(Peers::all).unwrap_or_default();
-    let mut links: Vec<_> = all_peers().iter().map(PeerHandle::control).collect();
     let (mut leadership, mut images) = (raft.leadership(), raft.image());
     let session_ms = i64::try_from(session.as_millis()).unwrap_or(i64::MAX);
     loop {
@@ -41,8 +40,11 @@ pub async fn keep_sessions(
         let mut sessions = BrokerSessions::new(node, session_ms, Uptime::now());
         while *leadership.borrow_and_update() == term {
             let now = Uptime::now();
+            let (changes, mut links) = (peers.map(Peers::changes), Vec::new());
             for peer in all_peers() {
-                sessions.observe(peer.node(), presence(*peer.control().borrow()), now);
+                let mut link = peer.control();
+                sessions.observe(peer.node(), presence(*link.borrow_and_update()), now);
+                links.push(link);
             }
             let image = images.borrow_and_update().clone();
             let due = sessions.due(&image, now);
@@ -73,6 +75,7 @@ pub async fn keep_sessions(
                 changed = leadership.changed() => if changed.is_err() { return },
                 changed = images.changed() => if changed.is_err() { return },
                 () = any_changed(&mut links) => {}
+                Some(_) = async { changes?.changed().await.ok() } => {}
                 () = sleep(rest.max(Duration::from_millis(1))) => {}
             }
         }

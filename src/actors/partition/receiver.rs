@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, pending, FutureExt};
 
 use super::directory::Partitions;
 use crate::peer::{LinkState, PeerHandle, PeerReceiver, Peers, Received, Session};
@@ -51,7 +51,7 @@ impl PeerReceiver for ReplicationReceiver {
     }
 }
 
-/// Notifies all leaders whenever a data link goes down or up. Returns when the links are gone.
+/// Notifies all leaders whenever a data link goes down or up.
 pub async fn follow_links(peers: &Peers, partitions: &Partitions) {
     let follow = async |peer: PeerHandle| {
         let mut state = peer.data();
@@ -66,5 +66,13 @@ pub async fn follow_links(peers: &Peers, partitions: &Partitions) {
             }
         }
     };
-    join_all(peers.all().into_iter().map(&follow)).await;
+    let mut changes = peers.changes();
+    loop {
+        changes.mark_unchanged();
+        let all = join_all(peers.all().into_iter().map(&follow));
+        tokio::select! {
+            _ = changes.changed() => {}
+            () = all.then(|_| pending()) => {}
+        }
+    }
 }

@@ -39,7 +39,7 @@ impl Peers {
         let unreachable = |reason: &str| ClientLaneError::Unreachable(reason.into());
         let hub = &self.hub;
         let (links, address) = (hub.links(node).zip(hub.address(node)))
-            .ok_or_else(|| unreachable("it isn't in this node's cluster.nodes"))?;
+            .ok_or_else(|| unreachable("this node doesn't know its address"))?;
         match *links.control.state().borrow() {
             LinkState::Up { version, .. } if version >= CLIENT_LANE_VERSION => {}
             LinkState::Up { .. } => return Err(ClientLaneError::Unsupported),

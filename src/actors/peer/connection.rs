@@ -107,6 +107,9 @@ async fn admit(
     if let Err(refusal) = hub.add_session(Side::Acceptor, &session) {
         return Err(refuse(established.connection, refusal).await);
     }
+    if let Some(address) = &established.address {
+        hub.announce(established.peer.node, address.clone());
+    }
     hub.dial_now(established.peer.node);
     start(established, session, traffic, hub.clone(), permit)
 }

@@ -1,5 +1,6 @@
 //! [`Peers`] and [`PeerHandle`]: how the rest of the node reaches other nodes.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -102,10 +103,25 @@ impl Peers {
         Peers { hub }
     }
 
-    /// Adds a node of the cluster, with its address as `host:port`. All others are refused. For a known node the
+    /// Adds a node of the cluster, with its address as `host:port`, and opens links to it. For a known node the
     /// address changes with the next attempt to connect.
     pub fn introduce(&self, node: BrokerId, address: impl Into<String>) {
         self.hub.introduce(node, address.into());
+    }
+
+    /// Closes the links to a node, which isn't one of the cluster any more.
+    pub async fn forget(&self, node: BrokerId) {
+        self.hub.forget(node).await;
+    }
+
+    /// Notified when a node is introduced or forgotten.
+    pub fn changes(&self) -> watch::Receiver<()> {
+        self.hub.links_changed.subscribe()
+    }
+
+    /// The addresses that nodes have sent when they connected to this one, while they are connected.
+    pub fn announced(&self) -> watch::Receiver<BTreeMap<BrokerId, String>> {
+        self.hub.announced.subscribe()
     }
 
     /// This node belongs to this cluster: refuses peers of others from now on. Open connections stay.

@@ -33,6 +33,7 @@ pub struct LocalIdentity {
     pub node: BrokerId,
     pub incarnation: Incarnation,
     pub cluster_id: Option<ClusterId>,
+    pub address: Option<String>,
     pub secret: PeerSecret,
     pub tls: TlsMode,
     pub versions: RangeInclusive<u16>,
@@ -77,6 +78,8 @@ pub struct Established {
     pub lane: Lane,
     /// The largest frame that the peer accepts. Earlier builds don't send it.
     pub frame_bytes_max: Option<usize>,
+    /// The address of a peer that has opened the connection, if it has sent one.
+    pub address: Option<String>,
     pub connection: Connection,
 }
 
@@ -112,6 +115,7 @@ pub async fn dial(
         peer,
         lane,
         frame_bytes_max,
+        address: None,
         connection: wire.into_connection(keys.of_dialer, keys.of_acceptor, me.frame_bytes_max)?,
     })
 }
@@ -144,6 +148,7 @@ async fn greet(
         to,
         lane,
         nonce: nonce(),
+        address: me.address.clone(),
     };
     let hello = hello.encode();
     wire.write(&hello).await?;
@@ -174,7 +179,7 @@ async fn greet(
 }
 
 fn check_challenge(challenge: &Challenge, me: &LocalIdentity, to: BrokerId) -> Result<(), Refusal> {
-    if challenge.node != to {
+    if challenge.node != to && to != BrokerId::NONE {
         return Err(wrong_node(challenge.node, to));
     }
     check_cluster(me, challenge.cluster_id.as_ref())?;
@@ -234,6 +239,7 @@ pub async fn accept(
     Ok(Opened::Link(Box::new(Established {
         peer,
         lane: hello.lane,
+        address: hello.address,
         // The dialer doesn't send its limit. It isn't needed: this side only sends answers, which have no limit.
         frame_bytes_max: Some(me.frame_bytes_max),
         connection: wire.into_connection(keys.of_acceptor, keys.of_dialer, me.frame_bytes_max)?,
@@ -242,7 +248,14 @@ pub async fn accept(
 
 fn check_hello(hello: &Hello, me: &LocalIdentity) -> Result<PeerIdentity, Refusal> {
     let version = hello.version(&me.versions)?;
-    if hello.to != me.node {
+    let is_visitor = hello.node.0 < 0;
+    if is_visitor && hello.to != BrokerId::NONE {
+        return Err(Refusal::new(
+            RefusalCode::UnknownNode,
+            format!("no node has the id {}", hello.node),
+        ));
+    }
+    if !is_visitor && hello.to != me.node {
         return Err(wrong_node(me.node, hello.to));
     }
     if hello.node == me.node {

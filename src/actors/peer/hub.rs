@@ -38,6 +38,10 @@ pub struct Hub {
     cluster_id: Mutex<Option<ClusterId>>,
     roster: Mutex<Roster>,
     links: Mutex<BTreeMap<BrokerId, Links>>,
+    /// Notified when a node gets links, or loses them.
+    pub links_changed: watch::Sender<()>,
+    /// See [`Peers::announced`](super::Peers::announced).
+    pub announced: watch::Sender<BTreeMap<BrokerId, String>>,
     closing: CancellationToken,
     /// While this is true, there are no connections.
     isolated: watch::Sender<bool>,
@@ -62,6 +66,8 @@ impl Hub {
             liveness: LivenessCheck::default(),
             roster: Mutex::default(),
             links: Mutex::default(),
+            announced: watch::Sender::default(),
+            links_changed: watch::Sender::new(()),
             closing: CancellationToken::new(),
             isolated: watch::Sender::new(false),
             session_ended: Notify::new(),
@@ -74,6 +80,7 @@ impl Hub {
             node: settings.node,
             incarnation: settings.incarnation,
             cluster_id: locked(&self.cluster_id).clone(),
+            address: settings.address.clone(),
             secret: settings.secret.clone(),
             tls: settings.tls.mode(),
             versions: settings.versions.clone(),
@@ -102,6 +109,18 @@ impl Hub {
             link
         });
         links.insert(node, Links { control, data });
+        self.links_changed.send_replace(());
+    }
+
+    /// The node has left the cluster. Ends the links to it.
+    pub async fn forget(&self, node: BrokerId) {
+        let Some(Links { control, data }) = locked(&self.links).remove(&node) else {
+            return;
+        };
+        self.links_changed.send_replace(());
+        control.end(self).await;
+        data.end(self).await;
+        locked(&self.roster).forget(node);
     }
 
     pub fn links(&self, node: BrokerId) -> Option<Links> {
@@ -157,8 +176,20 @@ impl Hub {
         Ok(())
     }
 
+    /// Records the address of a node that has opened a session.
+    pub fn announce(&self, node: BrokerId, address: String) {
+        self.announced
+            .send_if_modified(|all| all.insert(node, address.clone()) != Some(address));
+    }
+
     pub fn remove_session(&self, session: &Arc<Session>) {
-        locked(&self.roster).remove_session(session);
+        let (mut roster, node) = (locked(&self.roster), session.peer().node);
+        roster.remove_session(session);
+        if !roster.has_accepted(node) {
+            self.announced
+                .send_if_modified(|all| all.remove(&node).is_some());
+        }
+        drop(roster);
         self.session_ended.notify_waiters();
     }
 

@@ -13,7 +13,7 @@ use arc_swap::ArcSwapOption;
 use tokio::net::TcpStream;
 use tokio::sync::{watch, Notify};
 use tokio::time::Instant;
-use tokio_util::sync::DropGuard;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::backoff::{Attempt, Backoff};
 use super::drive::{drive, Ended};
@@ -45,6 +45,8 @@ pub struct Link {
     state: watch::Sender<LinkState>,
     /// The peer can be reached: don't wait for the backoff.
     dial_now: Notify,
+    /// The peer has left the cluster.
+    ended: CancellationToken,
     gauges: Arc<LinkGauges>,
     actor: Handle<PeerLink>,
     _registration: Registration,
@@ -67,6 +69,7 @@ impl Link {
             session: ArcSwapOption::empty(),
             state,
             dial_now: Notify::new(),
+            ended: CancellationToken::new(),
             gauges,
             _registration: hub.services.registry().register(status.clone()),
             actor: Handle::new(status, MAILBOX_CAPACITY),
@@ -144,7 +147,6 @@ impl Link {
 
     /// Starts the actor, and a service that restarts it until the node closes its links.
     pub(super) fn start(self: &Arc<Link>, hub: &Arc<Hub>) {
-        let name = format!("{}_link_{}", self.lane, self.node);
         let (link, shared, arbiter) =
             (self.clone(), hub.clone(), hub.arbiter(self.node, self.lane));
         let start = move |alive| {
@@ -155,8 +157,22 @@ impl Link {
             };
             PeerLink::start_in_arbiter(&arbiter, move |_| actor)
         };
-        hub.services
-            .keep_alive(&hub.control_arbiter, &name, self.actor.clone(), start);
+        hub.services.keep_alive(
+            &hub.control_arbiter,
+            &self.service(),
+            self.actor.clone(),
+            start,
+        );
+    }
+
+    /// Ends the actor and its service.
+    pub(super) async fn end(&self, hub: &Hub) {
+        self.ended.cancel();
+        hub.services.stop(&self.service()).await;
+    }
+
+    fn service(&self) -> String {
+        format!("{}_link_{}", self.lane, self.node)
     }
 
     /// Connects again and again, and drives each connection until it ends.
@@ -277,6 +293,9 @@ impl Drop for SessionGuard<'_> {
         // First, so that a caller whose request is lost finds the link down.
         match &self.ended {
             Some(ended) => self.link.down(down_after(ended), ended),
+            None if self.link.ended.is_cancelled() => {
+                self.link.down(Down::Left, &"it isn't registered")
+            }
             None => self.link.down(Down::Broken, &"its actor crashed"),
         }
         self.session.closed();
@@ -324,8 +343,13 @@ impl Actor for PeerLink {
             status.faults.connect(context.address().recipient());
         }
         let run = self.link.clone().run(self.hub.clone());
-        let run = run.into_actor(self);
-        context.spawn(run.map(|(), actor, context| {
+        let run = self
+            .link
+            .ended
+            .clone()
+            .run_until_cancelled_owned(run)
+            .into_actor(self);
+        context.spawn(run.map(|_, actor, context| {
             actor.link.actor.status().stopped();
             context.stop();
         }));

@@ -14,6 +14,7 @@
 //! | `connection` | `PeerConnection`, the actor of a connection that a peer has opened |
 //! | `client_lane` | further connections, on which a node is a client of another one |
 //! | `checksummed` | their frames, if they have no TLS |
+//! | `visitor` | a request from a process that wants to become a node |
 //! | `handshake` | both sides prove who they are |
 //! | `tls` | [`LinkTls`]: encryption, if it is configured |
 //! | `drive` | the read and write loops of an open connection |
@@ -48,11 +49,12 @@ mod state;
 mod tests;
 mod tls;
 mod traffic;
+mod visitor;
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use klamm_config::Config;
+use klamm_config::{Config, Secret};
 use klamm_model::{BrokerId, ClusterId, Incarnation};
 use klamm_protocol::peer::{PeerSecret, VERSIONS};
 use klamm_transport::{Resolver, TlsError};
@@ -66,6 +68,7 @@ pub use raft_transport::RaftLinks;
 pub use session::{PushError, Received, Session, SessionLimits};
 pub use state::{Down, LinkState};
 pub use tls::LinkTls;
+pub use visitor::{visit, Visit};
 
 use session::assumed_frame_bytes_max;
 
@@ -89,6 +92,8 @@ pub struct PeerSettings {
     pub incarnation: Incarnation,
     /// `None` before this node has joined a cluster; see [`Peers::join`].
     pub cluster_id: Option<ClusterId>,
+    /// Where other nodes reach it, as `host:port`. It tells each one that it connects to.
+    pub address: Option<String>,
     /// The same on all nodes of the cluster.
     pub secret: PeerSecret,
     /// Whether links are encrypted.
@@ -113,18 +118,20 @@ pub struct PeerSettings {
 const DATA_SILENCE_FACTOR: u32 = 5;
 
 impl PeerSettings {
-    /// From the config. `None` if it is that of a single node.
-    pub fn of(config: &Config, incarnation: Incarnation) -> Result<Option<PeerSettings>, TlsError> {
+    /// From the config.
+    pub fn of(
+        config: &Config,
+        secret: &Secret,
+        incarnation: Incarnation,
+    ) -> Result<PeerSettings, TlsError> {
         let cluster = &config.cluster;
-        let Some(secret) = cluster.secret.as_ref().filter(|_| cluster.is_configured()) else {
-            return Ok(None);
-        };
         let listener = &config.listeners.peer;
         let silent_after = Duration::from_millis(cluster.broker_session_timeout_ms);
-        Ok(Some(PeerSettings {
+        Ok(PeerSettings {
             node: config.node.id,
             incarnation,
             cluster_id: None,
+            address: None,
             secret: PeerSecret::new(secret.as_bytes()),
             tls: LinkTls::new(listener.tls)?,
             resolver: Resolver::system(),
@@ -138,7 +145,7 @@ impl PeerSettings {
             frame_bytes_max: listener.frame_bytes_max,
             in_flight_bytes_max: listener.in_flight_bytes_max,
             handshake_timeout: Duration::from_millis(listener.handshake_timeout_ms),
-        }))
+        })
     }
 
     /// `peer_accepts` is the peer's `frame_bytes_max`. Earlier builds don't send it.

@@ -33,7 +33,7 @@ impl RaftTransport for RaftLinks {
     ) -> Result<RaftReply, RaftTransportError> {
         let failed = |reason: String| RaftTransportError { voter, reason };
         let peer = self.peers.peer(voter);
-        let peer = peer.ok_or_else(|| failed("it isn't one of the cluster's nodes".into()))?;
+        let peer = peer.ok_or_else(|| failed("this node doesn't know its address".into()))?;
         let answer = peer.call(Kind::RAFT, body.into(), self.timeout).await;
         let answer = answer.map_err(|error| failed(error.to_string()))?;
         Ok(RaftReply(answer))

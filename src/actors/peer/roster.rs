@@ -22,15 +22,16 @@ pub enum Side {
     Acceptor,
 }
 
-/// The known nodes. Others are refused.
+/// The nodes that were introduced, and others while they are connected: a new node connects before it can register.
 #[derive(Default)]
 pub struct Roster {
     nodes: BTreeMap<BrokerId, Node>,
 }
 
+#[derive(Default)]
 struct Node {
-    /// `host:port`.
-    address: String,
+    /// `host:port`. `None` unless it was introduced.
+    address: Option<String>,
     incarnation: Option<Incarnation>,
     former: VecDeque<Incarnation>,
     sessions: Vec<(Side, Arc<Session>)>,
@@ -39,31 +40,22 @@ struct Node {
 impl Roster {
     /// Adds a node, or changes its address.
     pub fn introduce(&mut self, node: BrokerId, address: String) {
-        match self.nodes.get_mut(&node) {
-            Some(known) => known.address = address,
-            None => {
-                let known = Node {
-                    address,
-                    incarnation: None,
-                    former: VecDeque::new(),
-                    sessions: Vec::new(),
-                };
-                self.nodes.insert(node, known);
-            }
-        }
+        self.nodes.entry(node).or_default().address = Some(address);
+    }
+
+    /// Removes a node's address. Its sessions stay.
+    pub fn forget(&mut self, node: BrokerId) {
+        self.change(node, |known| known.address = None);
     }
 
     pub fn address(&self, node: BrokerId) -> Option<&str> {
-        self.nodes.get(&node).map(|node| node.address.as_str())
+        self.nodes.get(&node)?.address.as_deref()
     }
 
     /// Whether this incarnation of the node is admitted now.
     pub fn check(&self, node: BrokerId, incarnation: Incarnation) -> Result<(), Refusal> {
         let Some(known) = self.nodes.get(&node) else {
-            return Err(Refusal::new(
-                RefusalCode::UnknownNode,
-                format!("node {node} isn't one of this cluster's nodes"),
-            ));
+            return Ok(());
         };
         let is_here = known.sessions.iter().any(|(_, there)| there.is_open());
         match known.incarnation {
@@ -83,9 +75,7 @@ impl Roster {
     ) -> Result<Vec<Arc<Session>>, Refusal> {
         let peer = session.peer();
         self.check(peer.node, peer.incarnation)?;
-        let Some(known) = self.nodes.get_mut(&peer.node) else {
-            return Ok(Vec::new());
-        };
+        let known = self.nodes.entry(peer.node).or_default();
         let mut replaced = Vec::new();
         let is_another = known.incarnation != Some(peer.incarnation);
         if is_another {
@@ -109,11 +99,28 @@ impl Roster {
     }
 
     pub fn remove_session(&mut self, session: &Arc<Session>) {
-        if let Some(known) = self.nodes.get_mut(&session.peer().node) {
-            known
-                .sessions
-                .retain(|(_, there)| !Arc::ptr_eq(there, session));
+        let is_other = |(_, there): &(Side, Arc<Session>)| !Arc::ptr_eq(there, session);
+        self.change(session.peer().node, |known| known.sessions.retain(is_other));
+    }
+
+    /// Changes a node, and drops it if it has neither an address nor a session then.
+    fn change(&mut self, node: BrokerId, change: impl FnOnce(&mut Node)) {
+        if let Some(known) = self.nodes.get_mut(&node) {
+            change(known);
+            if known.address.is_none() && known.sessions.is_empty() {
+                self.nodes.remove(&node);
+            }
         }
+    }
+
+    /// Whether there is a session that the node has opened.
+    pub fn has_accepted(&self, node: BrokerId) -> bool {
+        let mut sessions = self
+            .nodes
+            .get(&node)
+            .into_iter()
+            .flat_map(|it| &it.sessions);
+        sessions.any(|(side, _)| *side == Side::Acceptor)
     }
 
     /// Of all nodes.
@@ -156,9 +163,15 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_node_is_refused() {
-        let refused = roster().check(BrokerId(9), Incarnation::random());
-        assert_eq!(code(refused), Some(RefusalCode::UnknownNode));
+    fn a_node_that_was_not_introduced_is_known_while_it_is_connected() {
+        let (mut roster, session) = (
+            Roster::default(),
+            session(Incarnation::random(), Lane::Control),
+        );
+        roster.add_session(Side::Acceptor, &session).unwrap();
+        assert_eq!((roster.sessions().len(), roster.address(NODE)), (1, None));
+        roster.remove_session(&session);
+        assert!(roster.nodes.is_empty());
     }
 
     #[test]

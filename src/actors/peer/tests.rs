@@ -25,6 +25,7 @@ fn node(id: i32, silent_after: Duration) -> TestNode {
         secret: PeerSecret::new(b"a secret for tests, and long enough"),
         tls: LinkTls::default(),
         resolver: klamm_transport::Resolver::system(),
+        address: None,
         versions: VERSIONS,
         timing: Timing {
             alive_interval: Duration::from_millis(50),

@@ -1,12 +1,24 @@
-//! AddRaftVoter, which always fails: see [`raft_voters`](super::raft_voters).
+//! AddRaftVoter: makes a node a voter. The request's listeners are ignored, since the node has registered its own.
 
-use super::raft_voters::{refusal, VoterChange};
+use std::time::Duration;
+
+use super::raft_voters::{change_voters, voter_key};
 use crate::{with_error, Cluster, Session};
+use klamm_engine::metadata::change::Change;
 use klamm_protocol::add_raft_voter::{Request, Response};
 
-pub async fn answer(cluster: &Cluster, request: Request, _: &Session) -> Response {
-    let voter = (request.voter_id, request.voter_directory_id);
-    let requested = request.cluster_id.as_deref();
-    let refusal = refusal(&cluster.id.0, VoterChange::Add, requested, voter);
-    with_error!(refusal, Response)
+pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> Response {
+    let added = async {
+        let voter = (request.voter_id, request.voter_directory_id);
+        let key = voter_key(
+            cluster,
+            session,
+            "Add",
+            request.cluster_id.as_deref(),
+            voter,
+        )?;
+        let timeout = Duration::from_millis(request.timeout_ms.try_into().unwrap_or(0));
+        change_voters(cluster, session, Change::AddVoter(key), timeout).await
+    };
+    with_error!(added.await.err(), Response)
 }

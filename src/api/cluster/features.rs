@@ -10,11 +10,13 @@ use klamm_model::BrokerId;
 const RELEASE_LEVEL: i16 = 30;
 
 /// Kafka's features that are always enabled. Each has only one level.
-const KAFKA_FEATURES: [(&str, i16); 4] = [
+const KAFKA_FEATURES: [(&str, i16); 5] = [
     // Replicas outside of the ISR that can become leader without loss (KIP-966).
     ("eligible.leader.replicas.version", 1),
     // The consumer group protocol (KIP-848).
     ("group.version", 1),
+    // Voters can be added and removed (KIP-853).
+    ("kraft.version", 1),
     ("metadata.version", RELEASE_LEVEL),
     // Each transaction has its own epoch, and the broker adds partitions to it (KIP-890).
     ("transaction.version", 2),

@@ -1,12 +1,21 @@
-//! RemoveRaftVoter, which always fails: see [`raft_voters`](super::raft_voters).
+//! RemoveRaftVoter: makes a voter an observer.
 
-use super::raft_voters::{refusal, VoterChange};
+use super::raft_voters::{change_voters, voter_key, TIMEOUT_MAX};
 use crate::{with_error, Cluster, Session};
+use klamm_engine::metadata::change::Change;
 use klamm_protocol::remove_raft_voter::{Request, Response};
 
-pub async fn answer(cluster: &Cluster, request: Request, _: &Session) -> Response {
-    let voter = (request.voter_id, request.voter_directory_id);
-    let requested = request.cluster_id.as_deref();
-    let refusal = refusal(&cluster.id.0, VoterChange::Remove, requested, voter);
-    with_error!(refusal, Response)
+pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> Response {
+    let removed = async {
+        let voter = (request.voter_id, request.voter_directory_id);
+        let key = voter_key(
+            cluster,
+            session,
+            "Remove",
+            request.cluster_id.as_deref(),
+            voter,
+        )?;
+        change_voters(cluster, session, Change::RemoveVoter(key), TIMEOUT_MAX).await
+    };
+    with_error!(removed.await.err(), Response)
 }

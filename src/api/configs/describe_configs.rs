@@ -108,7 +108,11 @@ fn broker_configs(
         read_only: true,
         ..describe_entry(&entry)
     };
-    let known_here = [advertised_listeners(replicas), log_dirs(replicas)];
+    let known_here = [
+        advertised_listeners(replicas),
+        log_dirs(replicas),
+        process_roles(replicas),
+    ];
     let fixed = replicas.settings.static_configs.iter().chain(&known_here);
     Ok(own
         .iter()
@@ -135,6 +139,22 @@ fn advertised_listeners(replicas: &Replicas) -> StaticConfig {
         value: (!addresses.is_empty()).then(|| addresses.join(",")),
         default: None,
         doc: "The addresses to which Kafka's clients connect.",
+    }
+}
+
+fn process_roles(replicas: &Replicas) -> StaticConfig {
+    let cluster = &replicas.cluster;
+    let is_voter = match cluster.image().voters() {
+        Some(voters) => voters.contains_key(&cluster.node),
+        None => replicas.settings.is_founder,
+    };
+    let both = "broker,controller";
+    StaticConfig {
+        name: "process.roles",
+        kind: ConfigKind::List,
+        value: Some(if is_voter { both } else { "broker" }.to_owned()),
+        default: Some(both.to_owned()),
+        doc: "Whether this node also votes on the metadata.",
     }
 }
 

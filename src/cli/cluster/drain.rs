@@ -1,8 +1,9 @@
 //! `klamm cluster drain`: moves all replicas of a broker to other brokers. It succeeds only when the
 //! metadata show no replica on the broker, so a script may remove the machine then.
 
+use klamm_admin::placement::{Brokers, Placement};
 use klamm_admin::{brokers, drain, AdminError};
-use klamm_client::ClientError;
+use klamm_client::{Admin, ClientError};
 use klamm_model::BrokerId;
 
 use super::cordon::{print_cordoned, without_cordoned};
@@ -28,10 +29,7 @@ pub struct Drain {
 /// Cordons the broker, and moves its replicas. Partitions without a replica there aren't touched.
 pub async fn drain(args: Drain) -> Result<(), CliError> {
     let (admin, broker) = (args.bootstrap.admin().await?, BrokerId(args.broker));
-    let mut others = brokers::active(&admin).await?;
-    others.remove(&broker);
-    let others = without_cordoned(&args.bootstrap, &admin, others).await;
-    let planned = drain::plan(&admin, broker, &others).await?;
+    let (others, planned) = plan(&args.bootstrap, &admin, broker).await?;
     if args.dry_run {
         for partition in &planned {
             let replicas = joined(&partition.replicas);
@@ -39,7 +37,29 @@ pub async fn drain(args: Drain) -> Result<(), CliError> {
         }
         return Ok(());
     }
-    match brokers::cordon(&admin, broker).await {
+    start(&admin, broker, &others).await?;
+    match args.no_wait {
+        true => Ok(()),
+        false => wait(&admin, broker).await,
+    }
+}
+
+/// The brokers that can take the replicas, and the moves.
+pub async fn plan(
+    bootstrap: &Bootstrap,
+    admin: &Admin,
+    broker: BrokerId,
+) -> Result<(Brokers, Vec<Placement>), AdminError> {
+    let mut others = brokers::active(admin).await?;
+    others.remove(&broker);
+    let others = without_cordoned(bootstrap, admin, others).await;
+    let planned = drain::plan(admin, broker, &others).await?;
+    Ok((others, planned))
+}
+
+/// Cordons the broker, and starts to move its replicas to the others.
+pub async fn start(admin: &Admin, broker: BrokerId, others: &Brokers) -> Result<(), CliError> {
+    match brokers::cordon(admin, broker).await {
         Ok(()) => print_cordoned(broker)?,
         // The controller may run an earlier version, or this user may only move partitions.
         Err(error @ ClientError::Refused { .. }) if !error.is_retriable() => {
@@ -50,12 +70,13 @@ pub async fn drain(args: Drain) -> Result<(), CliError> {
         Err(error) => return Err(error.into()),
     }
     // Partitions may have been added to the broker before it was cordoned.
-    start_moves(&admin, &drain::plan(&admin, broker, &others).await?).await?;
-    if args.no_wait {
-        return Ok(());
-    }
+    start_moves(admin, &drain::plan(admin, broker, others).await?).await
+}
+
+/// Waits until the broker has no replicas.
+pub async fn wait(admin: &Admin, broker: BrokerId) -> Result<(), CliError> {
     let status = |left| format!("broker {broker} still has {}", partitions(left));
-    match drain::wait(&admin, broker, |left| inform(&status(left))).await {
+    match drain::wait(admin, broker, |left| inform(&status(left))).await {
         Ok(()) => print(&format!("broker {broker} is drained")),
         Err(AdminError::DrainStalled(_, remaining)) => {
             remaining.iter().try_for_each(|it| print(&it.to_string()))?;

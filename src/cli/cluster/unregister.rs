@@ -36,8 +36,7 @@ async fn check_dispensable(admin: &Admin, broker: BrokerId) -> Result<(), CliErr
     let voters = admin.describe_quorum().await?.current_voters;
     if voters.iter().any(|voter| voter.replica_id == broker) {
         reasons.push(
-            "is a voter, and would still count toward the majority (replace it under the same ID)"
-                .to_owned(),
+            format!("is a voter, and would still count toward the majority (use `klamm cluster remove {broker}`)"),
         );
     }
     let topics = admin.newest_topics().await?;

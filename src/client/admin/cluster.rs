@@ -10,7 +10,8 @@ use crate::ClientError;
 use klamm_model::BrokerId;
 use klamm_protocol::describe_cluster::DescribeClusterBroker;
 use klamm_protocol::{
-    describe_actors, describe_cluster, describe_quorum, readmit_voter, unregister_broker,
+    add_raft_voter, describe_actors, describe_cluster, describe_quorum, readmit_voter,
+    remove_raft_voter, unregister_broker,
 };
 use klamm_transport::Resolver;
 
@@ -116,6 +117,37 @@ impl Admin {
         let response = response.await?;
         let (code, message) = (response.error_code, response.error_message);
         check_code(format!("voter {voter}"), "ReadmitVoter", code, message)
+    }
+
+    /// Makes a running node a voter of the metadata. Returns when the change is committed, which takes an election.
+    pub async fn add_voter(&self, node: BrokerId) -> Result<(), ClientError> {
+        let request = add_raft_voter::Request {
+            voter_id: node,
+            timeout_ms: i32::MAX,
+            ..Default::default()
+        };
+        let response = self.change::<add_raft_voter::Api>(&request).await?;
+        check_code(
+            format!("node {node}"),
+            "AddRaftVoter",
+            response.error_code,
+            response.error_message,
+        )
+    }
+
+    /// Takes a node's vote. Fails if no majority of the other voters is running.
+    pub async fn remove_voter(&self, node: BrokerId) -> Result<(), ClientError> {
+        let request = remove_raft_voter::Request {
+            voter_id: node,
+            ..Default::default()
+        };
+        let response = self.change::<remove_raft_voter::Api>(&request).await?;
+        check_code(
+            format!("node {node}"),
+            "RemoveRaftVoter",
+            response.error_code,
+            response.error_message,
+        )
     }
 
     /// Removes a broker that is gone for good from the cluster. Fails while it is connected.

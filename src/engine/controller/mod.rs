@@ -10,6 +10,7 @@
 //! a quarter of a session: perhaps its own node hung, and the links are about to come up again.
 
 mod balance;
+mod growth;
 #[cfg(test)]
 mod tests;
 
@@ -20,6 +21,7 @@ use super::metadata::{Broker, BrokerState, MetadataImage};
 use klamm_model::{BrokerId, Incarnation, Uptime};
 
 pub use balance::LeaderBalancer;
+pub use growth::Growth;
 
 /// A new controller waits for a session divided by this number if a broker was silent for a whole session.
 const GRACE_OF_A_SESSION: i64 = 4;

@@ -158,7 +158,7 @@ fn decide(image: &mut MetadataImage, change: &Change) -> Vec<Decided> {
         },
         defaults: BrokerDefaults::default(),
         limits: MetadataLimits::default(),
-        voters: Vec::new(),
+        quorum: Default::default(),
     };
     let decided = change.decide(image, &settings);
     for command in decided.iter().flatten().flatten() {

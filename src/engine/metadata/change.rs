@@ -24,6 +24,7 @@ use super::elect_leaders::{elect_leader, ElectionType};
 use super::fence_broker::{begin_controlled_shutdown, fence_broker, unfence_broker};
 use super::give_up_log::{give_up_log, CorruptLog};
 use super::metadata_version::raised_for;
+use super::node_ids::reserve_node_id;
 use super::producer_ids::allocate_producer_ids;
 use super::readmit_voter::readmit_voter;
 use super::reassign::{reassign_partition, Reassignment, ReplicationFactor};
@@ -31,9 +32,10 @@ use super::register_broker::{register_broker, BrokerRegistration};
 use super::sweep::is_full;
 use super::token_key::set_token_key;
 use super::unregister_broker::unregister_broker;
+use super::voters::{add_voter, remove_voter, QuorumStatus, VoterKey};
 use super::{
     BrokerDefaults, BrokerEpoch, MetadataCommand, MetadataImage, MetadataLimits, Refusal,
-    VERSION_OF_ACCESS, VERSION_OF_QUOTAS,
+    VERSION_OF_ACCESS, VERSION_OF_QUOTAS, VERSION_OF_VOTER_CHANGES,
 };
 use klamm_model::{
     Acl, AclFilter, BrokerId, DirectoryId, LeaderEpoch, PartitionId, RoleChange, TokenKey,
@@ -160,6 +162,15 @@ pub enum Change {
         /// Without it an existing key stays, and the change succeeds.
         replace: bool,
     },
+    /// See [`add_voter`].
+    AddVoter(VoterKey),
+    /// See [`remove_voter`].
+    RemoveVoter(VoterKey),
+    /// See [`reserve_node_id`].
+    ReserveNodeId {
+        /// The highest id in the config of the node that asks.
+        above: BrokerId,
+    },
 }
 
 /// Whether a change is applied or only validated.
@@ -193,8 +204,8 @@ pub struct ChangeSettings {
     pub defaults: BrokerDefaults,
     /// Changes that exceed the limits are refused.
     pub limits: MetadataLimits,
-    /// The voters of the Raft quorum.
-    pub voters: Vec<BrokerId>,
+    /// The state of the Raft quorum at the time of the decision.
+    pub quorum: QuorumStatus,
 }
 
 impl Change {
@@ -225,12 +236,19 @@ impl Change {
             | Change::UnregisterBroker { .. }
             | Change::GiveUpLog { .. }
             | Change::ChangeLeader { .. }
-            | Change::SetTokenKey { .. } => 1,
+            | Change::SetTokenKey { .. }
+            | Change::AddVoter(_)
+            | Change::RemoveVoter(_)
+            | Change::ReserveNodeId { .. } => 1,
         }
     }
 
-    /// For changes of users, ACLs, roles, the key for tokens, and quotas: the metadata version that came with them.
-    /// Builds without it can't decode the change.
+    /// Whether it adds or removes a voter. Such a change must be decided alone.
+    pub fn is_of_voters(&self) -> bool {
+        matches!(self, Change::AddVoter(_) | Change::RemoveVoter(_))
+    }
+
+    /// The metadata version that came with the change, if some release can't decode it.
     pub fn introduced_with(&self) -> Option<u16> {
         match self {
             Change::AlterCredentials(_) | Change::CreateAcls(_) | Change::DeleteAcls(_) => {
@@ -238,6 +256,9 @@ impl Change {
             }
             Change::AlterQuotas(_) | Change::AlterRoles(_) | Change::SetTokenKey { .. } => {
                 Some(VERSION_OF_QUOTAS)
+            }
+            Change::AddVoter(_) | Change::RemoveVoter(_) | Change::ReserveNodeId { .. } => {
+                Some(VERSION_OF_VOTER_CHANGES)
             }
             _ => None,
         }
@@ -263,18 +284,20 @@ impl Change {
     /// Decides each part, in order. A part that needs a later metadata version than the cluster's also upgrades the
     /// version, or is refused. See [`super::metadata_version`].
     pub fn decide(&self, image: &MetadataImage, settings: &ChangeSettings) -> Vec<Decided> {
-        let voters = &settings.voters[..];
-        let raised = |part: Decided| raised_for(image, part?, voters, self.gone());
+        let voters = Vec::from_iter(settings.quorum.voters.iter().map(|voter| voter.id));
+        let raised = |part: Decided| raised_for(image, part?, &voters, self.gone(image));
         let parts = self.decide_parts(image, settings);
         parts.into_iter().map(raised).collect()
     }
 
     /// The broker that this change declares gone, or whose metadata it declares lost. The versions that it supports
     /// don't count.
-    fn gone(&self) -> Option<BrokerId> {
+    fn gone(&self, image: &MetadataImage) -> Option<BrokerId> {
         match self {
             Change::UnregisterBroker { broker } => Some(*broker),
             Change::ReadmitVoter { voter, .. } => Some(*voter),
+            // Otherwise a founder that is gone for good could never be removed.
+            Change::RemoveVoter(voter) => Some(voter.id).filter(|id| !image.is_active(*id)),
             _ => None,
         }
     }
@@ -322,12 +345,13 @@ impl Change {
             Change::DeleteAcls(filters) => delete_acls(image, filters, limits),
             Change::AlterQuotas(changes) => alter_quotas(image, changes, limits),
             Change::AlterRoles(changes) => alter_roles(image, changes, limits),
-            _ => self.decide_single(image, defaults).into_iter().collect(),
+            _ => self.decide_single(image, settings).into_iter().collect(),
         }
     }
 
     /// Decides a change that always has exactly one part. `None` for changes with a list of parts.
-    fn decide_single(&self, image: &MetadataImage, defaults: &BrokerDefaults) -> Option<Decided> {
+    fn decide_single(&self, image: &MetadataImage, settings: &ChangeSettings) -> Option<Decided> {
+        let (defaults, quorum) = (&settings.defaults, &settings.quorum);
         let decided = match self {
             Change::RegisterBroker(broker) => register_broker(image, broker, defaults),
             Change::FenceBroker { broker, epoch } => fence_broker(image, *broker, *epoch, defaults),
@@ -360,6 +384,9 @@ impl Change {
                 seen,
             } => change_leader(image, *partition, *leader, *seen),
             Change::SetTokenKey { key, replace } => Ok(set_token_key(image, key, *replace)),
+            Change::AddVoter(key) => add_voter(image, quorum, *key),
+            Change::RemoveVoter(key) => remove_voter(image, quorum, *key),
+            Change::ReserveNodeId { above } => reserve_node_id(image, quorum, *above),
             Change::CreateTopics(_)
             | Change::DeleteTopics(_)
             | Change::CreatePartitions(_)

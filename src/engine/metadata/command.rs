@@ -29,6 +29,7 @@
 //! | 9 | `SetCredential`, `DeleteCredential`, `CreateAcl`, `DeleteAcls` |
 //! | 10 | `SetQuotas`, `ChangeRole`, `SetTokenKey` |
 //! | 11 | the topics `_klamm_connect` and `_klamm_connect_offsets`; the topic configs of mirrors |
+//! | 12 | `SetVoters`, `ReserveNodeId` |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,6 +39,7 @@ use super::config_catalogue::is_new_to_earlier_builds;
 use super::internal_topics::InternalTopic;
 use super::mirror_configs::is_mirror_config;
 use super::schema_configs::is_schema_config;
+use super::voters::Voters;
 use super::{BrokerEpoch, BrokerState, Endpoint};
 use klamm_model::{
     Acl, BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
@@ -46,7 +48,7 @@ use klamm_model::{
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 11;
+pub const METADATA_VERSION: u16 = 12;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
@@ -64,6 +66,8 @@ pub const VERSION_OF_QUOTAS: u16 = 10;
 pub const VERSION_OF_CONNECT: u16 = 11;
 /// The first version with mirror topics. Earlier builds would let clients write to them.
 const VERSION_OF_MIRRORS: u16 = 11;
+/// The first version in which the voters can change.
+pub const VERSION_OF_VOTER_CHANGES: u16 = 12;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -237,6 +241,18 @@ pub enum MetadataCommand {
         /// Without it, no effect if the cluster has a key.
         replace: bool,
     },
+    /// Adds or removes one voter. Raft goes by it as soon as it is in the log, so it always takes effect.
+    SetVoters {
+        /// All voters from now on.
+        voters: Voters,
+        /// The copy of the metadata that is removed.
+        retired: Option<DirectoryId>,
+    },
+    /// Reserves a node id, and all below it, for nodes that are about to join.
+    ReserveNodeId {
+        /// No effect if a higher one is reserved.
+        id: BrokerId,
+    },
 }
 
 impl MetadataCommand {
@@ -269,6 +285,9 @@ impl MetadataCommand {
             MetadataCommand::SetQuotas { .. }
             | MetadataCommand::ChangeRole { .. }
             | MetadataCommand::SetTokenKey { .. } => VERSION_OF_QUOTAS,
+            MetadataCommand::SetVoters { .. } | MetadataCommand::ReserveNodeId { .. } => {
+                VERSION_OF_VOTER_CHANGES
+            }
             MetadataCommand::SetMetadataVersion { version } => *version,
         }
     }

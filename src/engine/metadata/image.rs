@@ -3,13 +3,14 @@
 //! Cloning an image only copies a few reference counts. So every node publishes its latest image, and readers can keep
 //! one as long as they like, without locks.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::command::VERSION_OF_FENCING;
+use super::voters::Voters;
 use super::{ProposalId, METADATA_VERSION};
 use crate::access::Access;
 use crate::quota::Quotas;
@@ -18,8 +19,9 @@ use klamm_model::{
     TopicId, TopicName,
 };
 
-/// The listener on which nodes are clients of each other. It registers no endpoint: its clients reach brokers by their
-/// ids, so any other endpoint can stand in for it in responses.
+/// The listener on which nodes are clients of each other. Its endpoint is a node's address for the other nodes. Earlier
+/// builds don't register one, but its clients reach brokers by their ids, so any other endpoint can stand in for it in
+/// responses.
 pub const NODE_LISTENER: &str = "node";
 
 /// The address of a broker on one of its listeners.
@@ -107,6 +109,15 @@ impl Broker {
     pub fn endpoint(&self, listener: &str) -> Option<&Endpoint> {
         let is_wanted = |it: &&Endpoint| it.listener == listener || listener == NODE_LISTENER;
         self.endpoints.iter().find(is_wanted)
+    }
+
+    /// Where the other nodes reach it, as `host:port`. `None` if it hasn't registered that.
+    pub fn peer_address(&self) -> Option<String> {
+        let endpoint = self
+            .endpoints
+            .iter()
+            .find(|it| it.listener == NODE_LISTENER);
+        endpoint.map(Endpoint::address)
     }
 }
 
@@ -228,6 +239,11 @@ pub struct MetadataImage {
     pub(super) broker_configs: Arc<BrokerConfigs>,
     pub(super) access: Arc<Access>,
     pub(super) quotas: Arc<Quotas>,
+    pub(super) voters: Option<Arc<Voters>>,
+    /// The copies of the metadata that were voters.
+    pub(super) retired_directories: Arc<BTreeSet<DirectoryId>>,
+    /// The highest node id that was given out.
+    pub(super) reserved_node_id: Option<BrokerId>,
 }
 
 type BrokerConfigs = BTreeMap<Option<BrokerId>, BTreeMap<String, String>>;
@@ -358,6 +374,16 @@ impl MetadataImage {
         self.readmitted.get(&voter).copied()
     }
 
+    /// The voters. `None` if they are still those that founded the cluster.
+    pub fn voters(&self) -> Option<&Arc<Voters>> {
+        self.voters.as_ref()
+    }
+
+    /// Whether this copy of the metadata was removed from the voters.
+    pub fn is_retired(&self, directory: DirectoryId) -> bool {
+        self.retired_directories.contains(&directory)
+    }
+
     /// The first producer id that isn't allocated yet.
     pub fn next_producer_id(&self) -> i64 {
         self.next_producer_id
@@ -394,6 +420,12 @@ struct StoredImage {
     access: Arc<Access>,
     #[serde(default, skip_serializing_if = "Quotas::is_empty")]
     quotas: Arc<Quotas>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    voters: Option<Arc<Voters>>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    retired_directories: Arc<BTreeSet<DirectoryId>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    reserved_node_id: Option<BrokerId>,
 }
 
 impl From<StoredImage> for MetadataImage {
@@ -414,6 +446,9 @@ impl From<StoredImage> for MetadataImage {
             broker_configs: stored.broker_configs,
             access: stored.access,
             quotas: stored.quotas,
+            voters: stored.voters,
+            retired_directories: stored.retired_directories,
+            reserved_node_id: stored.reserved_node_id,
         }
     }
 }
@@ -433,6 +468,9 @@ impl From<MetadataImage> for StoredImage {
             broker_configs: image.broker_configs,
             access: image.access,
             quotas: image.quotas,
+            voters: image.voters,
+            retired_directories: image.retired_directories,
+            reserved_node_id: image.reserved_node_id,
         }
     }
 }

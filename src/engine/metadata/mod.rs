@@ -38,7 +38,8 @@ mod limits;
 pub mod metadata_version;
 mod mirror_configs;
 mod narration;
-mod placement;
+pub mod node_ids;
+pub(crate) mod placement;
 pub mod producer_ids;
 mod proposal;
 mod protection;
@@ -54,13 +55,14 @@ mod token_key;
 mod topic_config;
 pub mod unregister_broker;
 mod valid_value;
+pub mod voters;
 
 #[cfg(test)]
 mod tests;
 
 pub use command::{
     MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_CONNECT,
-    VERSION_OF_QUOTAS, VERSION_OF_TRANSACTIONS,
+    VERSION_OF_QUOTAS, VERSION_OF_TRANSACTIONS, VERSION_OF_VOTER_CHANGES,
 };
 pub use config_catalogue::{ConfigKey, BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS};
 pub use image::{

@@ -60,6 +60,8 @@ impl Narrator<'_> {
             ReadmitVoter { voter, directory } => {
                 format!("readmitted voter {voter} with metadata directory {directory}")
             }
+            SetVoters { voters, .. } => format!("changed the voters to {}", list(voters.keys())),
+            ReserveNodeId { id } => format!("reserved the id {id} for a new node"),
             CreateTopic { name, id, partitions, configs } => new_topic(name, *id, partitions, configs),
             DeleteTopic { id } => format!("deleted topic {} (id {id})", self.name(*id)),
             AddPartitions { id, partitions, .. } => {

@@ -24,7 +24,7 @@ struct Load {
     replicas: usize,
 }
 
-pub(super) struct Placement<'a> {
+pub(crate) struct Placement<'a> {
     racks: BTreeMap<BrokerId, Option<&'a str>>,
     loads: BTreeMap<BrokerId, Load>,
     /// The brokers that can currently be leaders and be in sync.
@@ -101,12 +101,17 @@ impl<'a> Placement<'a> {
             return refuse("all brokers are currently fenced or in controlled shutdown.".into());
         }
         Ok((0..partitions)
-            .map(|_| self.place_one(replication_factor))
+            .map(|_| self.extend(Vec::new(), replication_factor))
             .collect())
     }
 
-    fn place_one(&mut self, replication_factor: usize) -> Vec<BrokerId> {
-        let mut replicas: Vec<BrokerId> = Vec::with_capacity(replication_factor);
+    /// Adds to a partition's replicas until it has this many, or there are no more brokers.
+    pub fn extend(
+        &mut self,
+        mut replicas: Vec<BrokerId>,
+        replication_factor: usize,
+    ) -> Vec<BrokerId> {
+        let existing = replicas.len();
         while replicas.len() < replication_factor {
             let candidates = self.loads.iter().filter(|(id, _)| !replicas.contains(id));
             let best = candidates.min_by_key(|(id, load)| {
@@ -131,7 +136,8 @@ impl<'a> Placement<'a> {
                 None => break,
             }
         }
-        self.count(&replicas, |load, leads| {
+        self.count(&replicas[existing..], |load, is_first| {
+            let leads = is_first && existing == 0;
             load.replicas += 1;
             load.topic_replicas += 1;
             load.leaders += usize::from(leads);

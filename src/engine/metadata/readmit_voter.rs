@@ -8,8 +8,15 @@ use super::{MetadataCommand, MetadataImage, Refusal};
 use klamm_model::{BrokerId, DirectoryId, ErrorCode};
 
 /// Readmits a voter with this copy, even if its broker was unregistered. Refused while the broker is registered and not
-/// fenced, because then its known copy isn't lost.
+/// fenced, because then its known copy isn't lost. Only for founders: once the voters have changed, the lost copy is
+/// removed and the new one added.
 pub fn readmit_voter(image: &MetadataImage, voter: BrokerId, directory: DirectoryId) -> Decided {
+    if image.voters().is_some() {
+        let message = format!(
+            "This cluster replaces a lost copy of the metadata by itself: start node {voter} with its empty disk."
+        );
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    }
     if image
         .broker(voter)
         .is_some_and(|broker| !broker.is_fenced())

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::image::DELETED_TOPICS_KEPT_MAX;
+use super::voters::Voters;
 use super::{
     Broker, BrokerEpoch, BrokerState, MetadataCommand, MetadataImage, Partition, PartitionChange,
     Topic,
@@ -74,6 +75,8 @@ impl MetadataImage {
             }
             C::ChangePartitions { topic, changes } => self.change_partitions(*topic, changes),
             C::ReadmitVoter { voter, directory } => self.readmit_voter(*voter, *directory),
+            C::SetVoters { voters, retired } => self.set_voters(voters, *retired),
+            C::ReserveNodeId { id } => self.reserved_node_id = self.reserved_node_id.max(Some(*id)),
             C::SetMetadataVersion { version } => {
                 self.metadata_version = self.metadata_version.max(*version);
             }
@@ -104,6 +107,13 @@ impl MetadataImage {
 
     fn readmit_voter(&mut self, voter: BrokerId, directory: DirectoryId) {
         Arc::make_mut(&mut self.readmitted).insert(voter, directory);
+    }
+
+    fn set_voters(&mut self, voters: &Voters, retired: Option<DirectoryId>) {
+        let all_retired = Arc::make_mut(&mut self.retired_directories);
+        all_retired.extend(retired);
+        all_retired.retain(|it| voters.values().all(|voter| voter.directory != *it));
+        self.voters = Some(Arc::new(voters.clone()));
     }
 
     /// Registers a broker. An update from the same incarnation keeps the broker's epoch and state.

@@ -52,6 +52,7 @@ const CLUSTER_ID_BYTES_MAX: usize = 255;
 
 /// The first field of a hello, by which a connection to the wrong port is recognized.
 const MAGIC: &str = "klamm peer";
+/// Without the optional ones.
 const HELLO_FIELDS: u32 = 9;
 /// First version in which a welcome contains the largest frame size.
 const WELCOME_SIZE_VERSION: u16 = 2;
@@ -114,18 +115,20 @@ pub struct Hello {
     pub node: BrokerId,
     /// The dialer's present process.
     pub incarnation: Incarnation,
-    /// The node that the dialer wants to reach.
+    /// The node that the dialer wants to reach. A process that isn't a node yet sends -1 for any.
     pub to: BrokerId,
     /// The purpose of the connection.
     pub lane: Lane,
     /// Random, so that proofs can't be replayed.
     pub nonce: Nonce,
+    /// Where the dialer accepts connections itself, as `host:port`. Earlier builds don't send it.
+    pub address: Option<String>,
 }
 
 impl Hello {
     /// The frame with its length.
     pub fn encode(&self) -> Bytes {
-        let mut frame = FrameBuilder::new(HELLO_FIELDS);
+        let mut frame = FrameBuilder::new(HELLO_FIELDS + u32::from(self.address.is_some()));
         frame.str(MAGIC);
         frame.int((*self.versions.start()).into());
         frame.int((*self.versions.end()).into());
@@ -135,6 +138,9 @@ impl Hello {
         frame.int(self.to.0.into());
         frame.int((self.lane as u8).into());
         frame.bin(&self.nonce);
+        if let Some(address) = &self.address {
+            frame.str(address);
+        }
         frame.finish()
     }
 
@@ -158,6 +164,7 @@ impl Hello {
             to: BrokerId(fields.int("to")?),
             lane: Lane::from_code(fields.int("lane")?).ok_or_else(|| malformed("lane"))?,
             nonce: fields.array("nonce")?,
+            address: fields.str("address").ok().map(one_line),
         })
     }
 

@@ -116,6 +116,8 @@ impl Kind {
     pub const VERIFY_TRANSACTION: Kind = Kind(6);
     /// Transaction markers for the partitions that a node leads. On the data lane.
     pub const WRITE_MARKERS: Kind = Kind(7);
+    /// A new node asks for its id and its settings. It has no id yet, so it uses a negative one.
+    pub const JOIN: Kind = Kind(8);
     /// Records for a follower. One-way.
     pub const PUSH: Kind = Kind(16);
     /// A follower's acknowledgement of records. One-way.
@@ -134,6 +136,7 @@ impl fmt::Display for Kind {
             Kind::PING => f.write_str("ping"),
             Kind::VERIFY_TRANSACTION => f.write_str("verify transaction"),
             Kind::WRITE_MARKERS => f.write_str("write markers"),
+            Kind::JOIN => f.write_str("join"),
             Kind::PUSH => f.write_str("push"),
             Kind::ACK => f.write_str("ack"),
             Kind::CLIENT_BYTES => f.write_str("client bytes"),

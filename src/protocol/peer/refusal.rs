@@ -28,7 +28,7 @@ pub enum RefusalCode {
     /// The nodes belong to different clusters.
     #[error("wrong cluster")]
     ForeignCluster = 3,
-    /// The node isn't in `cluster.nodes`.
+    /// The node's id is invalid, or that of its peer. Earlier builds also refuse nodes that aren't in `cluster.nodes`.
     #[error("unknown node")]
     UnknownNode = 4,
     /// The address belongs to another node than the dialer expects.

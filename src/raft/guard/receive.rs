@@ -52,6 +52,10 @@ pub(crate) fn check(log: &Log, applied: u64, mut request: Append) -> Checked {
         known += 1;
     }
     entries.drain(..known);
+    if entries.first().is_some_and(|entry| entry.index <= applied) {
+        // A former observer has entries from terms that it has never seen, and so doesn't know that this leader is deposed.
+        return differs(request, applied, verified);
+    }
     // A new leader may not know yet how far its predecessor committed.
     let commit = request.leader_commit.min(last).max(applied);
     let request = if entries.is_empty() {

@@ -4,12 +4,13 @@ use std::io::Cursor;
 use std::sync::atomic::Ordering;
 
 use async_raft::async_trait::async_trait;
-use async_raft::raft::{Entry, EntryPayload, MembershipConfig};
+use async_raft::raft::{Entry, MembershipConfig};
 use async_raft::storage::{CurrentSnapshotData, HardState, InitialState};
 use async_raft::RaftStorage;
 
 use super::{Fault, Parts, Storage, SMALL_WRITE_BYTES};
 use crate::codec::{Applied, LogBatch};
+use crate::log::Log;
 use crate::pre_vote::PreVoteOutcome;
 use crate::RaftError;
 
@@ -20,7 +21,7 @@ impl RaftStorage<LogBatch, Applied> for Storage {
 
     async fn get_membership_config(&self) -> anyhow::Result<MembershipConfig> {
         Ok(MembershipConfig {
-            members: self.voters.clone(),
+            members: self.members().clone(),
             members_after_consensus: None,
         })
     }
@@ -28,7 +29,7 @@ impl RaftStorage<LogBatch, Applied> for Storage {
     async fn get_initial_state(&self) -> anyhow::Result<InitialState> {
         let last = self.parts.log.last();
         let mut hard_state = self.parts.log.hard_state();
-        if self.voters.len() == 1 && self.is_pristine() {
+        if self.members().len() == 1 && self.is_pristine() {
             // The node may have stopped between its first term and its first entry. async-raft
             // wouldn't initialise it then. No other voter needs to remember that term.
             hard_state.current_term = 0;
@@ -86,14 +87,7 @@ impl RaftStorage<LogBatch, Applied> for Storage {
     }
 
     async fn replicate_to_log(&self, entries: &[Entry<LogBatch>]) -> anyhow::Result<()> {
-        let entries = entries.to_vec();
-        let batches = entries.iter().filter_map(|entry| match &entry.payload {
-            EntryPayload::Normal(normal) => Some(normal.data.bytes()),
-            _ => None,
-        });
-        let bytes = SMALL_WRITE_BYTES + batches.sum::<u64>();
-        let append = move |parts: &Parts| parts.log.append(&entries, parts.state.applied());
-        self.write(bytes, append).await
+        self.append(entries, Log::append).await
     }
 
     async fn apply_entry_to_state_machine(

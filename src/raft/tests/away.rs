@@ -160,7 +160,7 @@ async fn a_voter_that_was_away_briefly_gets_entries() {
 
 fn storage(dir: &TempDir) -> Storage {
     let store = MetaStore::open(dir.path()).unwrap();
-    Storage::open(&store, [1, 2, 3].into(), 1 << 20, METADATA_VERSION).unwrap()
+    Storage::open(&store, 1 << 20, METADATA_VERSION).unwrap()
 }
 
 #[tokio::test]

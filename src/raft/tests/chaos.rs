@@ -1,7 +1,8 @@
 //! Random faults, while all nodes are written to: nodes are killed, cut off or all restarted at
 //! once, and messages are delayed, lost and repeated. There are three voters, or five in each fifth
 //! round, and one observer. In each third round the log is so short that a node that was away
-//! copies the state.
+//! copies the state. A second test has five nodes, which are made voters and observers at random
+//! during the faults.
 //!
 //! `KLAMM_ROUNDS=50 cargo test -p klamm-raft chaos` runs more rounds. `KLAMM_SEED=17` repeats the
 //! faults of a round, but not their exact timing.
@@ -15,9 +16,10 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout, Instant};
 use uuid::Uuid;
 
+use super::changes::toggle;
 use super::cluster::{voters, Cluster, NetworkFaults, SharedRandom};
 use super::create;
-use crate::{Raft, RaftSettings};
+use crate::{ProposeError, Raft, RaftSettings};
 use klamm_engine::metadata::{MetadataCommand, MetadataImage};
 use klamm_model::{BrokerId, Incarnation, TopicId};
 
@@ -35,11 +37,64 @@ pub(super) fn number_of(name: &str) -> Option<u64> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn random_faults_lose_no_acknowledged_write_and_all_nodes_agree() {
-    let first = number_of("KLAMM_SEED").unwrap_or(1);
-    let rounds = number_of("KLAMM_ROUNDS").unwrap_or(1);
-    for seed in first..first + rounds {
-        let written = round(seed).await;
+    for seed in seeds() {
+        let founders = if seed.is_multiple_of(5) { 5 } else { 3 };
+        let cluster = Cluster::with_observers(settings(founders, seed), &[OBSERVER], seed);
+        let written = round(Arc::new(cluster), seed).await;
         println!("KLAMM_SEED={seed}: {written}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn neither_do_changes_of_the_voters_during_the_faults() {
+    for seed in seeds() {
+        let founders = if seed.is_multiple_of(2) { 3 } else { 1 };
+        let settings = RaftSettings {
+            seeds: (1..=5).map(BrokerId).collect(),
+            ..settings(founders, seed)
+        };
+        let observers = Vec::from_iter(founders + 1..=5);
+        let cluster = Arc::new(Cluster::with_observers(settings, &observers, seed));
+        let changes = Arc::new(AtomicU64::new(0));
+        let changer = tokio::spawn(change_voters(cluster.clone(), changes.clone(), seed));
+        let written = round(cluster, seed).await;
+        changer.await.unwrap();
+        println!("KLAMM_SEED={seed}: {written}, {changes:?} changes of the voters");
+    }
+}
+
+fn seeds() -> std::ops::Range<u64> {
+    let first = number_of("KLAMM_SEED").unwrap_or(1);
+    first..first + number_of("KLAMM_ROUNDS").unwrap_or(1)
+}
+
+fn settings(founders: i32, seed: u64) -> RaftSettings {
+    let has_short_logs = seed.is_multiple_of(3);
+    RaftSettings {
+        snapshot_every_bytes: if has_short_logs { 2_000 } else { 20_000 },
+        ..voters(founders)
+    }
+}
+
+/// For one round, asks nodes that consider themselves the leader to add or remove a random voter, whether or not it runs.
+async fn change_voters(cluster: Arc<Cluster>, changes: Arc<AtomicU64>, seed: u64) {
+    let (random, end) = (SharedRandom::new(!seed), Instant::now() + ROUND);
+    while Instant::now() < end {
+        sleep(Duration::from_millis(random.below(100))).await;
+        let Some((_, node)) = pick_node(&cluster, &random) else {
+            continue;
+        };
+        let id = BrokerId(1 + random.below(5) as i32);
+        if let Some(command) = node.quorum().and_then(|quorum| toggle(&quorum, id)) {
+            let proposed = timeout(WRITE_TIMEOUT, node.propose(vec![command])).await;
+            let is_logged = !matches!(
+                proposed,
+                Ok(Err(
+                    ProposeError::NotLeader { .. } | ProposeError::VotersChanged
+                ))
+            );
+            changes.fetch_add(is_logged.into(), Ordering::Relaxed);
+        }
     }
 }
 
@@ -53,13 +108,7 @@ struct WriteOutcome {
     stop: AtomicBool,
 }
 
-async fn round(seed: u64) -> String {
-    let has_short_logs = seed.is_multiple_of(3);
-    let settings = RaftSettings {
-        snapshot_every_bytes: if has_short_logs { 2_000 } else { 20_000 },
-        ..voters(if seed.is_multiple_of(5) { 5 } else { 3 })
-    };
-    let cluster = Arc::new(Cluster::with_observers(settings, &[OBSERVER], seed));
+async fn round(cluster: Arc<Cluster>, seed: u64) -> String {
     cluster.start_all().await;
     cluster.leader().await;
     let written = Arc::new(WriteOutcome::default());
@@ -131,7 +180,7 @@ async fn write(
 ) {
     while !written.stop.load(Ordering::Relaxed) {
         let number = u128::from(written.next.fetch_add(1, Ordering::Relaxed) + 1);
-        let Some(node) = pick_node(&cluster, &random) else {
+        let Some((is_alive, node)) = pick_node(&cluster, &random) else {
             sleep(Duration::from_millis(10)).await;
             continue;
         };
@@ -143,7 +192,8 @@ async fn write(
             register(broker, number)
         };
         let proposed = timeout(WRITE_TIMEOUT, node.propose(vec![command])).await;
-        if !matches!(proposed, Ok(Ok(_))) {
+        // A single voter may commit it after the copy of its disk was made.
+        if !matches!(proposed, Ok(Ok(_))) || !is_alive.load(Ordering::SeqCst) {
             sleep(Duration::from_millis(5 + random.below(35))).await;
         } else if is_topic {
             written.topics.lock().unwrap().push(number);
@@ -153,14 +203,15 @@ async fn write(
     }
 }
 
-/// Usually a node that considers itself the leader, even if there are others.
-fn pick_node(cluster: &Cluster, random: &SharedRandom) -> Option<Raft> {
+/// Usually a node that considers itself the leader, even if there are others. With it comes whether it is alive.
+fn pick_node(cluster: &Cluster, random: &SharedRandom) -> Option<(Arc<AtomicBool>, Raft)> {
     let mut nodes = cluster.leaders();
     if nodes.is_empty() || random.percent(5) {
         nodes = cluster.running();
     }
     let picked = nodes.get(random.below(nodes.len().max(1) as u64) as usize)?;
-    cluster.net.node(*picked)
+    let running = cluster.net.running_node(*picked)?;
+    Some((running.is_alive, running.raft))
 }
 
 fn register(id: BrokerId, number: u128) -> MetadataCommand {
@@ -192,7 +243,7 @@ async fn inject_faults(cluster: &Cluster, random: &SharedRandom) -> String {
                     // Some voters may learn of it only by their timeouts.
                     cluster
                         .net
-                        .report_exit(leader, &cluster.voters()[random.below(2) as usize..]);
+                        .report_exit(leader, &nodes[random.below(2) as usize..]);
                     kills += 1;
                 }
             }

@@ -58,11 +58,11 @@ pub(super) struct NetworkFaults {
 
 /// A node from one start to the next.
 #[derive(Clone)]
-struct RunningNode {
-    raft: Raft,
+pub(super) struct RunningNode {
+    pub raft: Raft,
     /// False once it is killed. Its answers are ignored from then on, though it may still run for a
     /// while.
-    is_alive: Arc<AtomicBool>,
+    pub is_alive: Arc<AtomicBool>,
 }
 
 /// The network between the nodes.
@@ -108,7 +108,7 @@ impl Net {
         lost.contains(&(from, to)) && is_vote() && lost.remove(&(from, to))
     }
 
-    fn running_node(&self, id: BrokerId) -> Option<RunningNode> {
+    pub fn running_node(&self, id: BrokerId) -> Option<RunningNode> {
         self.nodes.lock().unwrap().get(&id).cloned()
     }
 
@@ -146,6 +146,7 @@ struct NodeTransport {
     id: BrokerId,
     is_alive: Arc<AtomicBool>,
     net: Arc<Net>,
+    oracle: Arc<Oracle>,
 }
 
 #[async_trait]
@@ -158,6 +159,13 @@ impl RaftTransport for NodeTransport {
         };
         if !self.is_alive.load(Ordering::SeqCst) {
             return Err(failed("the sender is dead"));
+        }
+        if let Ok(Envelope {
+            message: Request::Append { request, .. },
+            ..
+        }) = decode("a request", &rpc.0)
+        {
+            self.oracle.observe_leader(self.id, request.term);
         }
         let (answer, answered) = oneshot::channel();
         let (net, from) = (self.net.clone(), self.id);
@@ -266,19 +274,15 @@ impl Cluster {
             id,
             is_alive: is_alive.clone(),
             net: self.net.clone(),
+            oracle: self.oracle.clone(),
         });
         let started = spawn_blocking(move || {
             let store = MetaStore::open(&dir).unwrap();
             Raft::start(settings, store, wire).unwrap()
         });
         let raft = started.await.unwrap();
-        let (oracle, mut images) = (self.oracle.clone(), raft.image());
-        self.watchers.lock().unwrap().push(tokio::spawn(async move {
-            while images.changed().await.is_ok() {
-                let image = images.borrow_and_update().clone();
-                oracle.observe(id, &image);
-            }
-        }));
+        let watcher = watch_node(id, &raft, is_alive.clone(), self.oracle.clone());
+        self.watchers.lock().unwrap().push(watcher);
         let running_node = RunningNode { raft, is_alive };
         self.net.nodes.lock().unwrap().insert(id, running_node);
     }
@@ -371,7 +375,7 @@ impl Cluster {
         };
         timeout(TIMEOUT, found)
             .await
-            .expect("somebody should lead by now")
+            .unwrap_or_else(|_| panic!("nobody leads: {:#?}", self.describe()))
     }
 
     async fn any_leadership_changes(&self) {
@@ -405,7 +409,7 @@ impl Cluster {
         };
         timeout(TIMEOUT, written)
             .await
-            .expect("it should be written by now")
+            .unwrap_or_else(|_| panic!("nothing can be written: {:#?}", self.describe()))
     }
 
     /// Waits until all nodes have the same image with everything that was acknowledged.
@@ -435,7 +439,9 @@ impl Cluster {
             let (leadership, image) = (running_node.raft.leadership(), running_node.raft.image());
             let fault = running_node.raft.fault().now_or_never();
             let (leadership, version) = (*leadership.borrow(), image.borrow().version());
-            format!("{id}: {leadership:?}, version {version}, fault {fault:?}")
+            let voters = running_node.raft.voters().borrow().clone();
+            let voters = voters.map(|voters| Vec::from_iter(voters.keys().map(|id| id.0)));
+            format!("{id}: {leadership:?}, version {version}, voters {voters:?}, fault {fault:?}")
         };
         nodes.iter().map(describe).collect()
     }
@@ -449,6 +455,34 @@ impl Cluster {
             watcher.abort();
         }
     }
+}
+
+/// Shows the oracle a node's images and terms, until it is killed.
+fn watch_node(
+    id: BrokerId,
+    raft: &Raft,
+    is_alive: Arc<AtomicBool>,
+    oracle: Arc<Oracle>,
+) -> JoinHandle<()> {
+    let (mut images, mut leadership) = (raft.image(), raft.leadership());
+    tokio::spawn(async move {
+        loop {
+            tokio::select! {
+                Ok(()) = images.changed() => {}
+                Ok(()) = leadership.changed() => {}
+                else => return,
+            }
+            let (image, now) = (images.borrow().clone(), *leadership.borrow());
+            // A single voter continues to commit, but not to the disk that it restarts with.
+            if !is_alive.load(Ordering::SeqCst) {
+                return;
+            }
+            oracle.observe(id, &image);
+            if let Leadership::Leader { term } = now {
+                oracle.observe_leader(id, term);
+            }
+        }
+    })
 }
 
 pub(super) fn three_voters() -> RaftSettings {

@@ -130,6 +130,8 @@ impl RaftTransport for Lagging {
             }),
             // An answer of an earlier build, which doesn't report a leader.
             Request::Greet if voter == BrokerId(2) => Reply::Greeted(Greeted {
+                excluded_at: None,
+                has_other_founders: false,
                 is_recognised: true,
                 has_entries: true,
                 term: 1,
@@ -169,6 +171,7 @@ async fn a_follower_that_has_caught_up_gets_new_entries_without_another_write() 
     let raft = Raft::start(settings, store, lagging).unwrap();
     // The third voter was the leader until now, and reports everything as committed.
     let sent = Envelope {
+        to: None,
         from: 3,
         directory: DirectoryId::random(),
         message: Request::Append {

@@ -20,6 +20,7 @@ use klamm_model::{BrokerId, Incarnation, TopicId};
 use klamm_storage::meta::MetaStore;
 
 mod away;
+mod changes;
 mod chaos;
 mod cluster;
 mod faults;
@@ -116,7 +117,7 @@ fn copy_into(from: &Path, to: &Path) {
 
 fn open_storage(dir: &Path) -> Storage {
     let store = MetaStore::open(dir).unwrap();
-    Storage::open(&store, [1].into(), 1 << 20, METADATA_VERSION).unwrap()
+    Storage::open(&store, 1 << 20, METADATA_VERSION).unwrap()
 }
 
 fn entry(index: u64, term: u64, sequence: u64, commands: &[MetadataCommand]) -> Entry<LogBatch> {
@@ -131,7 +132,10 @@ fn entry(index: u64, term: u64, sequence: u64, commands: &[MetadataCommand]) -> 
         term,
         index,
         payload: EntryPayload::Normal(EntryNormal {
-            data: LogBatch { proposals },
+            data: LogBatch {
+                proposals,
+                voters: None,
+            },
         }),
     }
 }

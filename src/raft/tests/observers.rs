@@ -195,11 +195,17 @@ async fn an_observer_follows_a_single_voter() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_observer_rejects_requests() {
+async fn an_observer_gives_founders_no_vote() {
     let cluster = Cluster::with_observers(three_voters(), &[4], 48);
     cluster.start_all().await;
     cluster.converge().await;
-    let asked = crate::RaftRpc(bytes::Bytes::from_static(b"anything"));
+    let envelope = crate::rpc::Envelope {
+        from: 1,
+        directory: klamm_model::DirectoryId::random(),
+        message: crate::rpc::Request::Vote(async_raft::raft::VoteRequest::new(9, 1, 9, 9)),
+        to: None,
+    };
+    let asked = crate::RaftRpc(crate::codec::encode(&envelope).unwrap().into());
     let answer = cluster.node(FOURTH).handle(BrokerId(1), asked).await;
     assert!(
         matches!(answer, Err(crate::RaftError::NoVote)),

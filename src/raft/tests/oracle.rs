@@ -1,4 +1,4 @@
-//! The check that all nodes have the same metadata.
+//! The checks that all nodes have the same metadata, and that a term has one leader.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -10,6 +10,7 @@ use klamm_model::BrokerId;
 #[derive(Default)]
 pub(super) struct Oracle {
     images: Mutex<BTreeMap<u64, (BrokerId, Arc<MetadataImage>)>>,
+    leaders: Mutex<BTreeMap<u64, BrokerId>>,
     wrong: Mutex<Vec<String>>,
 }
 
@@ -24,6 +25,14 @@ impl Oracle {
             let (version, other) = (image.version(), first.0);
             drop(images);
             self.fail(format!("{id} and {other} differ at version {version}"));
+        }
+    }
+
+    /// The node acts as the leader of this term.
+    pub fn observe_leader(&self, id: BrokerId, term: u64) {
+        let first = *self.leaders.lock().unwrap().entry(term).or_insert(id);
+        if first != id {
+            self.fail(format!("{id} and {first} both lead in term {term}"));
         }
     }
 

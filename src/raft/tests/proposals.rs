@@ -68,10 +68,11 @@ async fn a_store_in_use_and_two_voters_are_refused() {
         refused,
         Err(RaftError::NumberOfVoters { count: 2 })
     ));
-    // A voter can't become an observer either.
+    // The config only says how a cluster begins.
     let other = RaftSettings::new(NODE, vec![BrokerId(2)]);
-    let refused = Raft::start(other, store, Arc::new(NoPeers));
-    assert!(matches!(refused, Err(RaftError::OtherVoters { .. })));
+    let raft = Raft::start(other, store, Arc::new(NoPeers)).unwrap();
+    super::lead(&raft).await;
+    raft.shutdown().await;
 }
 
 #[tokio::test]

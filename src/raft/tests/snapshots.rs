@@ -43,7 +43,7 @@ async fn the_log_stays_bounded_and_the_image_survives_its_cuts() {
     // The log reaches back to the snapshot before the last one, and the next snapshot is due.
     assert!(on_disk < 350_000, "{on_disk} bytes of log");
     drop(tree);
-    let storage = Storage::open(&store, [1].into(), 100_000, METADATA_VERSION).unwrap();
+    let storage = Storage::open(&store, 100_000, METADATA_VERSION).unwrap();
     assert_eq!(storage.log().bytes(), on_disk as u64);
     drop((store, storage));
 

@@ -105,7 +105,7 @@ async fn metadata_of_a_later_version_is_not_copied() {
     for (known, is_taken) in [(4, false), (5, true)] {
         let dir = TempDir::new().unwrap();
         let store = MetaStore::open(dir.path()).unwrap();
-        let storage = Storage::open(&store, [1].into(), 1 << 20, known).unwrap();
+        let storage = Storage::open(&store, 1 << 20, known).unwrap();
         let installed = storage.install(copy(), vote.clone()).await;
         assert_eq!(installed.is_ok(), is_taken, "{installed:?}");
         let has_it = storage.state().images().borrow().cluster_id().is_some();

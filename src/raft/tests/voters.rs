@@ -123,8 +123,7 @@ pub(super) async fn prepare(cluster: &Cluster, id: BrokerId, terms: &[(u64, usiz
 
 pub(super) async fn prepare_in(dir: &Path, terms: &[(u64, usize)], own: u64) {
     let store = MetaStore::open(dir).unwrap();
-    let voters = [1, 2, 3].into();
-    let storage = Storage::open(&store, voters, 1 << 20, METADATA_VERSION).unwrap();
+    let storage = Storage::open(&store, 1 << 20, METADATA_VERSION).unwrap();
     let terms = terms
         .iter()
         .flat_map(|(term, count)| std::iter::repeat_n(*term, *count));
@@ -217,6 +216,7 @@ async fn messages_that_are_not_from_a_voter_are_refused() {
     let raft = cluster.node(BrokerId(1));
     let enveloped = |from: u64, message: Request| {
         let envelope = crate::rpc::Envelope {
+            to: None,
             from,
             directory: klamm_model::DirectoryId::random(),
             message,
@@ -243,14 +243,16 @@ async fn messages_that_are_not_from_a_voter_are_refused() {
         // From another node than the authenticated one.
         (3, forged(2, 2)),
         (9, enveloped(8, Request::State(part))),
-        // Only voters may send these.
+        // Only voters may send this.
         (9, enveloped(9, Request::Copy(part))),
-        (9, enveloped(9, Request::Greet)),
     ];
     for (from, message) in messages {
         let refused = raft.handle(BrokerId(from), RaftRpc(message.clone())).await;
         assert!(
-            matches!(refused, Err(RaftError::BadMessage(_))),
+            matches!(
+                refused,
+                Err(RaftError::BadMessage(_) | crate::RaftError::NoVote)
+            ),
             "{message:?}: {refused:?}"
         );
     }

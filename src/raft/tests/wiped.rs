@@ -22,7 +22,7 @@ fn topic(number: u128) -> TopicId {
 fn copy_of(cluster: &Cluster, id: BrokerId) -> DirectoryId {
     let store = MetaStore::open(&cluster.dir(id)).unwrap();
     let voters = [1, 2, 3].into();
-    let directory = Directory::open(store.tree(TREE).unwrap(), &voters, Role::Voter);
+    let directory = Directory::open(store.tree(TREE).unwrap(), &voters, Role::Founder);
     directory.unwrap().id()
 }
 

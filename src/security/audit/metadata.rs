@@ -94,6 +94,10 @@ pub(super) fn describe(image: &MetadataImage, change: &Change, part: usize) -> O
             let details = json!({ "voter": voter, "directory": directory });
             ChangeEvent::new("readmit_voter", details)
         }
+        Change::AddVoter(voter) => ChangeEvent::new("add_voter", json!({ "voter": voter.id })),
+        Change::RemoveVoter(voter) => {
+            ChangeEvent::new("remove_voter", json!({ "voter": voter.id }))
+        }
         Change::UnregisterBroker { broker } => {
             ChangeEvent::new("unregister_broker", json!({ "broker": broker }))
         }
@@ -112,6 +116,7 @@ pub(super) fn describe(image: &MetadataImage, change: &Change, part: usize) -> O
         | Change::ControlledShutdown { .. }
         | Change::AlterPartition { .. }
         | Change::AllocateProducerIds { .. }
+        | Change::ReserveNodeId { .. }
         | Change::GiveUpLog { .. }
         | Change::ChangeLeader { .. } => return None,
     };

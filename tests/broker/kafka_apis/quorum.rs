@@ -70,19 +70,12 @@ fn the_quorum_of_the_metadata_is_described_and_no_other_in_each_version() {
 }
 
 #[test]
-fn voters_cannot_be_added_or_removed() {
+fn invalid_changes_of_the_voters_are_refused() {
     let broker = Setup::new().start();
     let mut wire = broker.connect_kafka();
-    let (unsupported, invalid) = (ErrorCode::UnsupportedVersion, ErrorCode::InvalidRequest);
+    let invalid = ErrorCode::InvalidRequest;
     let known = DirectoryId::random();
     let cases = [
-        (
-            None,
-            BrokerId(2),
-            known,
-            unsupported,
-            "kraft.version feature is 0",
-        ),
         (
             None,
             BrokerId(-1),

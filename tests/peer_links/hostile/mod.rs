@@ -83,6 +83,7 @@ impl RawPeer {
 
 fn hello() -> Hello {
     Hello {
+        address: None,
         versions: 1..=1,
         cluster_id: Some(ClusterId("ours".into())),
         node: RAW,

@@ -185,13 +185,6 @@ fn false_claims_in_a_greeting_are_refused_before_any_proof() {
         let claims = [
             (
                 Hello {
-                    node: BrokerId(77),
-                    ..hello()
-                },
-                RefusalCode::UnknownNode,
-            ),
-            (
-                Hello {
                     node: TWO,
                     ..hello()
                 },

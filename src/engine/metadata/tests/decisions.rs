@@ -25,7 +25,7 @@ pub fn settings() -> ChangeSettings {
         },
         defaults: BrokerDefaults::default(),
         limits: MetadataLimits::default(),
-        voters: Vec::new(),
+        quorum: Default::default(),
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use super::*;
+use crate::metadata::voters::Voter;
 use klamm_model::{
     DirectoryId, LeaderEpoch, PartitionId, QuotaEntity, QuotaKind, ScramMechanism, TokenKey,
 };
@@ -115,6 +116,21 @@ fn broker_commands() -> Vec<Named> {
                 directory: DirectoryId(uuid::Uuid::from_u128(7)),
             },
         ),
+        (
+            "SetVoters",
+            C::SetVoters {
+                voters: [(
+                    BrokerId(2),
+                    Voter {
+                        directory: DirectoryId(uuid::Uuid::from_u128(7)),
+                        address: Some("a:1".into()),
+                    },
+                )]
+                .into(),
+                retired: Some(DirectoryId(uuid::Uuid::from_u128(8))),
+            },
+        ),
+        ("ReserveNodeId", C::ReserveNodeId { id: BrokerId(4) }),
         (
             "SetBrokerConfigs",
             C::SetBrokerConfigs {

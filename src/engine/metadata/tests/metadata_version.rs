@@ -7,6 +7,7 @@ use crate::metadata::broker_configs::BrokerConfigChanges;
 use crate::metadata::change::{Change, ChangeSettings, Intent};
 use crate::metadata::change_batch::ChangeBatch;
 use crate::metadata::register_broker::BrokerRegistration;
+use crate::metadata::voters::QuorumStatus;
 use klamm_model::ErrorCode as E;
 
 fn registration_of(id: i32, incarnation: u128, known: Option<u16>) -> BrokerRegistration {
@@ -31,7 +32,7 @@ pub fn speaking(metadata_version: u16, known: &[Option<u16>]) -> MetadataImage {
 
 fn voters(ids: &[i32]) -> ChangeSettings {
     ChangeSettings {
-        voters: brokers(ids),
+        quorum: QuorumStatus::of_voters(brokers(ids)),
         ..settings()
     }
 }

@@ -21,6 +21,7 @@ mod quotas_and_roles;
 mod replay;
 mod sweeps;
 mod topics;
+mod voters;
 
 fn topic_id(number: u128) -> TopicId {
     TopicId(Uuid::from_u128(number))

@@ -18,6 +18,7 @@ fn hex(bytes: &[u8]) -> String {
 
 fn hello() -> Hello {
     Hello {
+        address: None,
         versions: 1..=3,
         cluster_id: Some(ClusterId("ours".into())),
         node: BrokerId(1),

@@ -282,7 +282,7 @@ fn each_change_of_a_batch_sees_the_effects_of_those_before() {
         new_topics: DEFAULTS,
         defaults: BrokerDefaults::default(),
         limits: MetadataLimits::default(),
-        voters: Vec::new(),
+        quorum: Default::default(),
     };
     let create = |id: u128| {
         Change::CreateTopics(vec![NewTopic {

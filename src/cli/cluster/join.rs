@@ -1,0 +1,160 @@
+//! `klamm cluster join`: sets up a new node of a running cluster, and runs it.
+
+mod settings;
+
+use std::env;
+use std::path::{absolute, Path, PathBuf};
+
+use klamm_config::{Config, Host, Secret, Settings, GENERATED_SECRET_FILE};
+use klamm_node::request_invitation;
+
+use crate::connection::block_on;
+use crate::error::CliError;
+use crate::output::{inform, print};
+use crate::{secret_file, server};
+use settings::NewNode;
+
+const PEER_PORT: u16 = 7170;
+const SECRET_FILE_VARIABLE: &str = "KLAMM__CLUSTER__SECRET_FILE";
+const CONFIG_FILE: &str = "klamm.toml";
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// The address of any node's peer listener, as HOST or HOST:PORT [default port: 7170]
+    address: Host,
+    /// The file with the cluster's secret. A node without a secret in its config has generated one in its data
+    /// directory [default: the secret in KLAMM__CLUSTER__SECRET or …__SECRET_FILE, or else data/cluster.secret]
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// The directory for the node's config and data. If it has a config already, that node is started again
+    /// [default: node-ID]
+    #[arg(long)]
+    dir: Option<PathBuf>,
+    /// The name or address at which clients and other nodes reach this machine [default: its address on the way to
+    /// ADDRESS, or what that node advertises if it is on the same machine]
+    #[arg(long)]
+    host: Option<Host>,
+    /// The rack or zone of this machine
+    #[arg(long)]
+    rack: Option<String>,
+    /// Only write the config, for `klamm server --config`
+    #[arg(long)]
+    no_start: bool,
+}
+
+pub fn join(args: Args) -> Result<(), CliError> {
+    let existing = args.dir.as_ref().map(|dir| dir.join(CONFIG_FILE));
+    let file = match existing.filter(|file| file.exists()) {
+        Some(file) => {
+            inform(&format!(
+                "{} exists, so this node has joined already",
+                file.display()
+            ));
+            file
+        }
+        None => write_config(&args)?,
+    };
+    match args.no_start {
+        true => Ok(()),
+        false => server::run_with(file),
+    }
+}
+
+fn write_config(args: &Args) -> Result<PathBuf, CliError> {
+    if args.host.as_ref().is_some_and(|host| host.port.is_some()) {
+        return Err(CliError::Usage(
+            "--host can't have a port: the node has several".into(),
+        ));
+    }
+    let secret = secret(args.secret_file.as_deref())?;
+    let address = Host {
+        port: args.address.port.or(Some(PEER_PORT)),
+        ..args.address.clone()
+    };
+    let (invitation, [local, remote]) = block_on(async {
+        let invited = request_invitation(&address.to_string(), &secret).await;
+        invited.map_err(|reason| {
+            CliError::failed(format!("can't join the cluster at {address}: {reason}"))
+        })
+    })?;
+    let (id, cluster) = (invitation.node_id, invitation.cluster_id.clone());
+    let dir = args
+        .dir
+        .clone()
+        .unwrap_or_else(|| format!("node-{id}").into());
+    let file = dir.join(CONFIG_FILE);
+    if file.exists() {
+        let file = file.display();
+        return Err(CliError::failed(format!(
+            "{file} belongs to another node: choose a directory with --dir"
+        )));
+    }
+    let data_dir = absolute(dir.join("data"))
+        .map_err(|error| CliError::io(dir.display().to_string(), error))?;
+    let node = NewNode {
+        host: args.host.as_ref().map(|it| it.name.clone()),
+        ip: local.ip().to_canonical(),
+        rack: args.rack.clone(),
+        data_dir,
+        // The variable would contradict a secret in the config.
+        secret: match env::var(SECRET_FILE_VARIABLE) {
+            Ok(file) => ("cluster.secret_file", file),
+            Err(_) => (
+                "cluster.secret",
+                String::from_utf8_lossy(secret.as_bytes()).into_owned(),
+            ),
+        },
+        seed: address,
+        shares_machine: local.ip() == remote.ip(),
+    };
+    let settings = node.settings(invitation)?;
+    let text = format!(
+        "# Node {id} of the cluster {cluster}. Keep this file private: it gives access to the cluster.\n\n{}",
+        toml(&settings)
+    );
+    Config::parse(Some(&text), [])?;
+    secret_file::write(&file, &text)?;
+    print(&format!("node {id} has its config in {}", file.display()))?;
+    if settings.contains_key("tls.certificate_file") && !args.no_start {
+        return Err(CliError::failed(format!(
+            "the cluster uses TLS: put the files that [tls] names into {} (`klamm security certificate` makes them), \
+             and run `klamm server --config {}`",
+            dir.display(),
+            file.display()
+        )));
+    }
+    Ok(file)
+}
+
+fn secret(file: Option<&Path>) -> Result<Secret, CliError> {
+    if let Some(file) = file {
+        return Ok(Secret::read(file)?);
+    }
+    let config = Config::load(None)?;
+    let generated = config.node.data_dir.join(GENERATED_SECRET_FILE);
+    match config.cluster.secret {
+        Some(secret) => Ok(secret),
+        None if generated.exists() => Ok(Secret::read(&generated)?),
+        None => Err(CliError::Usage(format!(
+            "--secret-file is missing. The secret is cluster.secret in the nodes' configs, or else in the file \
+             {GENERATED_SECRET_FILE} in the first node's data directory"
+        ))),
+    }
+}
+
+/// The settings, under the headings of their sections.
+fn toml(settings: &Settings) -> String {
+    let mut lines = Vec::from_iter(
+        settings
+            .iter()
+            .filter_map(|(key, value)| Some((key.rsplit_once('.')?, value))),
+    );
+    lines.sort_by_key(|((section, _), _)| (*section != "node", *section));
+    let sections = lines.chunk_by(|(a, _), (b, _)| a.0 == b.0).map(|section| {
+        let lines = section
+            .iter()
+            .map(|((_, key), value)| format!("{key} = {value}\n"));
+        format!("[{}]\n{}", section[0].0 .0, String::from_iter(lines))
+    });
+    Vec::from_iter(sections).join("\n")
+}

@@ -1,0 +1,266 @@
+//! Clusters that gain and lose nodes and voters while clients write.
+
+use std::fs;
+use std::time::Instant;
+
+use klamm::model::BrokerId;
+use klamm::model::Outcome::Commit;
+use klamm_harness::connect::{append, FEW_PARTITIONS, STRING_CONVERTER};
+use klamm_harness::history::{check, Copies, Outcome};
+use klamm_harness::http::{get, register_schema};
+use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC};
+use klamm_harness::node::free_address;
+use klamm_harness::raw_cluster::RawCluster;
+use klamm_harness::raw_producer::{RawProducer, PROTOCOLS};
+use klamm_harness::{eventually, Cluster, Connect, WAIT_MAX};
+use serde_json::{json, Value};
+use tokio::task::block_in_place;
+
+use crate::command_line::{fails, succeeds};
+
+/// How many records of each writer are acknowledged from one event to the next.
+const RECORDS_BETWEEN: usize = 30;
+
+fn json_of(cluster: &Cluster, arguments: &[&str]) -> Value {
+    let printed = succeeds(cluster, &[arguments, &["--output", "json"]].concat());
+    serde_json::from_str(&printed).unwrap_or_else(|_| panic!("{printed}"))
+}
+
+/// Waits until the cluster is healthy, and has these voters.
+fn await_voters(cluster: &Cluster, expected: &[i64]) {
+    eventually(&format!("the voters are {expected:?}"), || {
+        let status = json_of(cluster, &["cluster", "status"]);
+        let voters = status["quorum"]["voters"].as_array().into_iter().flatten();
+        voters
+            .map(|it| it["id"].as_i64().unwrap())
+            .eq(expected.iter().copied())
+            && status["stale"].is_null()
+            && status["under_replicated_partitions"] == 0
+    });
+}
+
+/// One node that has become three voters, with the writers' topic on all of them.
+async fn grown() -> (Cluster, MixedWriters) {
+    let mut cluster = Cluster::start_single(&[FEW_PARTITIONS]);
+    create_topic(&cluster);
+    cluster.join();
+    cluster.join();
+    let writers = MixedWriters::start(&cluster, &[ONE_REQUEST]).await;
+    await_voters(&cluster, &[1, 2, 3]);
+    succeeds(
+        &cluster,
+        &["topic", "alter", TOPIC, "--replication-factor", "3"],
+    );
+    (cluster, writers)
+}
+
+fn create_topic(cluster: &Cluster) {
+    succeeds(
+        cluster,
+        &[
+            "topic",
+            "create",
+            TOPIC,
+            "--partitions",
+            &PARTITIONS.to_string(),
+        ],
+    );
+}
+
+async fn assert_nothing_failed_or_was_lost(cluster: &Cluster, writers: MixedWriters) {
+    writers.await_all(RECORDS_BETWEEN).await;
+    let client = cluster.client().await;
+    for (partition, sent) in (0..PARTITIONS).zip(writers.stop().await) {
+        assert!(
+            sent.iter().all(|it| it.outcome != Outcome::Unknown),
+            "writes have failed"
+        );
+        let read = cluster.read_partition(&client, TOPIC, partition).await;
+        check(&sent, &read, Copies::One).unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_node_grows_to_five_and_is_then_removed_with_all_its_state_kept() {
+    let files = tempfile::tempdir().unwrap();
+    let readable = (
+        "KLAMM__CONNECT__READ_DIRECTORIES",
+        files.path().to_str().unwrap(),
+    );
+    let mut cluster = Cluster::start_single(&[FEW_PARTITIONS, readable]);
+    let first = BrokerId(1);
+    create_topic(&cluster);
+    let (admin, file) = (cluster.client().await.admin(), files.path().join("lines"));
+    admin
+        .set_password("ana", "a password of her own")
+        .await
+        .unwrap();
+    register_schema(cluster.node(first).http, "orders-value", "\"long\"");
+    succeeds(&cluster, &["topic", "create", "payments"]);
+    let pay = |cluster: &Cluster, value| {
+        let mut producer =
+            RawProducer::init(&RawCluster::of(cluster), "cashier", PROTOCOLS[1], WAIT_MAX);
+        producer.write(&["payments"], value);
+        producer.end(Commit);
+        producer.identity.id
+    };
+    let producer_id = pay(&cluster, "early");
+    let consume = ["consume", "payments", "--group", "books", "--max", "1"];
+    assert!(succeeds(&cluster, &consume).contains("early"));
+    append(&file, "early\n");
+    block_in_place(|| {
+        let connect = Connect::of_cluster(&cluster);
+        let source = json!({ "connector.class": "FileStreamSource", "file": file, "topic": "lines", "klamm.node": "any", "value.converter": STRING_CONVERTER });
+        connect.start("lines", &source);
+        connect.await_texts("lines", 1);
+    });
+    let writers = MixedWriters::start(&cluster, &[ONE_REQUEST]).await;
+
+    cluster.join();
+    writers.await_all(RECORDS_BETWEEN).await;
+    await_voters(&cluster, &[1]);
+    let began = Instant::now();
+    cluster.join();
+    await_voters(&cluster, &[1, 2, 3]);
+    println!("three voters after {:?}", began.elapsed());
+    eventually("the five internal topics have three replicas", || {
+        let topics = json_of(&cluster, &["topic", "list"]);
+        topics
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|it| it["replication_factor"] == 3)
+            .count()
+            == 5
+    });
+    let state = succeeds(&cluster, &["topic", "describe", "__transaction_state"]);
+    assert!(
+        state
+            .lines()
+            .any(|it| it.contains("min.insync.replicas") && it.contains('2')),
+        "{state}"
+    );
+    succeeds(
+        &cluster,
+        &["topic", "alter", TOPIC, "--replication-factor", "3"],
+    );
+    writers.await_all(RECORDS_BETWEEN).await;
+    cluster.join();
+    cluster.join();
+    succeeds(&cluster, &["cluster", "voter", "add", "4", "5"]);
+    await_voters(&cluster, &[1, 2, 3, 4, 5]);
+    writers.await_all(RECORDS_BETWEEN).await;
+
+    assert!(succeeds(&cluster, &["cluster", "remove", "1"]).contains("stop node 1 now"));
+    cluster.node(first).stop();
+    cluster.node(first).wipe();
+    eventually("it is unregistered", || {
+        succeeds(&cluster, &["cluster", "remove", "1"]).contains("removed node 1")
+    });
+    // The others' configs name no node that is left.
+    cluster.node(BrokerId(4)).kill_and_restart();
+    await_voters(&cluster, &[2, 3, 4, 5]);
+    assert_nothing_failed_or_was_lost(&cluster, writers).await;
+
+    let users = cluster.client().await.admin().list_users().await.unwrap();
+    assert_eq!(users.len(), 1);
+    let http = cluster.node(BrokerId(5)).http;
+    assert_eq!(get(http, "/subjects"), (200, "[\"orders-value\"]".into()));
+    assert_eq!(pay(&cluster, "late"), producer_id);
+    let payments = succeeds(&cluster, &consume);
+    assert!(
+        payments.contains("late") && !payments.contains("early"),
+        "{payments}"
+    );
+    append(&file, "late\n");
+    let lines = block_in_place(|| Connect::of_cluster(&cluster).await_texts("lines", 2));
+    assert_eq!(lines, ["early", "late"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_dead_voter_is_replaced_and_the_cluster_tolerates_the_next_loss() {
+    let mut cluster = Cluster::start();
+    cluster
+        .create_partitions(&cluster.client().await, TOPIC, PARTITIONS)
+        .await;
+    let writers = MixedWriters::start(&cluster, &[ONE_REQUEST]).await;
+    cluster.node(BrokerId(2)).kill();
+    assert!(fails(&cluster, &["cluster", "remove", "2"]).contains("too few brokers"));
+    assert!(fails(&cluster, &["cluster", "replace", "2", "4"]).contains("node 4 isn't running"));
+    cluster.join();
+    let replaced = succeeds(&cluster, &["cluster", "replace", "2", "4"]);
+    assert!(replaced.contains("removed node 2"), "{replaced}");
+    await_voters(&cluster, &[1, 3, 4]);
+    cluster.node(BrokerId(1)).kill();
+    succeeds(&cluster, &["topic", "create", "later"]);
+    assert_nothing_failed_or_was_lost(&cluster, writers).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_voter_with_an_empty_disk_gets_its_vote_back_by_itself() {
+    let (mut cluster, writers) = grown().await;
+    let copy = |cluster: &Cluster| {
+        json_of(cluster, &["cluster", "status"])["quorum"]["voters"][2]["directory"].clone()
+    };
+    let lost = copy(&cluster);
+    cluster.node(BrokerId(3)).kill();
+    cluster.node(BrokerId(3)).wipe();
+    cluster.node(BrokerId(3)).restart();
+    eventually("its new copy votes", || {
+        ![&lost, &Value::Null].contains(&&copy(&cluster))
+    });
+    await_voters(&cluster, &[1, 2, 3]);
+    cluster.node(BrokerId(1)).kill();
+    succeeds(&cluster, &["topic", "create", "later"]);
+    assert_nothing_failed_or_was_lost(&cluster, writers).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_grown_cluster_restarts_with_its_first_configs_and_a_removed_voter_stays_removed() {
+    let (mut cluster, writers) = grown().await;
+    let all = [1, 2, 3].map(BrokerId);
+    succeeds(&cluster, &["cluster", "voter", "remove", "1"]);
+    assert!(fails(&cluster, &["cluster", "voter", "remove", "1"]).contains("isn't a voter"));
+    all.iter().for_each(|id| cluster.node(*id).kill());
+    cluster.restart(&all);
+    writers.await_all(RECORDS_BETWEEN).await;
+    cluster.join();
+    await_voters(&cluster, &[2, 3, 4]);
+    assert_nothing_failed_or_was_lost(&cluster, writers).await;
+}
+
+#[test]
+fn an_empty_node_founds_no_cluster_while_its_seeds_are_down() {
+    let mut cluster = Cluster::start_single(&[]);
+    let (first, second) = (BrokerId(1), cluster.join());
+    let cluster_id = json_of(&cluster, &["cluster", "status"])["cluster_id"].clone();
+    for id in [second, first] {
+        cluster.node(id).kill();
+    }
+    cluster.node(second).wipe();
+    cluster.node(second).launch();
+    cluster
+        .node(second)
+        .wait_for_log("can't get the metadata from any voter");
+    let identity = cluster.node(second).data_dir().join("meta.properties");
+    assert!(!identity.exists());
+    cluster.node(first).restart();
+    cluster.node(second).await_listening();
+    assert!(fs::read_to_string(identity)
+        .unwrap()
+        .contains(cluster_id.as_str().unwrap()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_voter_comes_back_at_another_address() {
+    let (mut cluster, writers) = grown().await;
+    let (node, address) = (cluster.node(BrokerId(3)), free_address());
+    node.stop();
+    node.configure(&[
+        ("KLAMM__LISTENERS__PEER__BIND", &address),
+        ("KLAMM__LISTENERS__PEER__ADVERTISED", &address),
+    ]);
+    node.restart();
+    await_voters(&cluster, &[1, 2, 3]);
+    assert_nothing_failed_or_was_lost(&cluster, writers).await;
+}
