@@ -63,7 +63,6 @@ def test_the_chart_passes_the_lints_and_has_the_version_of_the_broker():
     [
         ({"replica": 3}, "'replica' not allowed"),
         ({"voters": 2}, "/voters"),
-        ({"replicas": 1}, "install with voters=1"),
         ({"authentication": ["scram"]}, "needs tls.existingSecret"),
         ({"config": {"log.flush": "os"}}, "log.flush"),
         ({"external": NODE_PORTS | {"authentication": []}}, "/external/authentication"),
@@ -86,7 +85,7 @@ def test_a_single_node_gets_any_setting(cluster):
         "topics": {"auto_create_topics_enable": False},
         "listeners": {"peer": {"tls": "off"}},
     }
-    values = {"replicas": 1, "voters": 1, "clusterSecret": {"existingSecret": "mine"}, "config": config}
+    values = {"replicas": 1, "clusterSecret": {"existingSecret": "mine"}, "config": config}
     install(cluster, values | {"extraEnv": [{"name": "ZONE", "value": "north"}]})
     cluster.wait_for_rollout()
     exchange(inside(cluster, replicas=1))
@@ -124,18 +123,20 @@ def test_three_nodes_serve_clients_through_an_upgrade_and_a_new_installation(clu
     check_kept(outside(cluster), written)
 
 
-def test_a_cluster_grows_with_the_same_voters(cluster):
-    install(cluster, {})
+def test_one_node_grows_to_three_voters_and_a_fourth_node_restarts_no_other(cluster):
+    def voters():
+        status = cluster.containers["klamm-1"].execute("klamm", "cluster", "status", "--output=json").stdout
+        return [voter["id"] for voter in (json.loads(status)["quorum"] or {"voters": []})["voters"]]
+
+    install(cluster, {"replicas": 1})
     cluster.wait_for_rollout()
-    assert "voters can't be changed" in install(cluster, {"replicas": 5, "voters": 5}, check=False).stderr
-    assert "plannedReplicas=4" in install(cluster, {"replicas": 4}, check=False).stderr
-    with inside(cluster).writing("steady"):
-        install(cluster, {"plannedReplicas": 4})
-        assert "wait for the rolling update" in install(cluster, {"replicas": 4}, check=False).stderr
+    with inside(cluster, replicas=1).writing("steady"):
+        install(cluster, {"replicas": 3})
         cluster.wait_for_rollout()
+        wait_for("three voters", lambda: voters() == [0, 1, 2])
         install(cluster, {"replicas": 4})
         cluster.wait_for_rollout()
-    assert cluster.started[6:] == ["klamm-3"]
+    assert sorted(cluster.started) == ["klamm-0", "klamm-0", "klamm-1", "klamm-2", "klamm-3"]
     exchange(inside(cluster, replicas=4))
 
     def evict(pod):

@@ -7,12 +7,9 @@ image:
   # Such as [{name: registry}]
   pullSecrets: []
 
-# The number of nodes. A node's id is the number of its pod, from 0. Drain a node before you remove it.
+# The number of nodes. A node's id is the number of its pod, from 0. Run `klamm cluster remove` before you lower it.
 replicas: 3
-# Nodes accept only nodes that they know. To add some, first raise this, wait for the rolling update, and then raise
-# replicas. 0: as many as replicas.
-plannedReplicas: 0
-# How many of the first nodes vote on the metadata: 1, 3 or 5. It can't be changed after the installation.
+# How many nodes vote on the metadata, once there are that many: 3 or 5.
 voters: 3
 
 # The secret with which nodes authenticate each other.

@@ -23,7 +23,8 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "klamm.config" -}}
 {{- $domain := include "klamm.domain" . }}
 {{- $nodes := list }}
-{{- range until (max .Values.replicas .Values.plannedReplicas | int) }}
+{{- /* These found the cluster. Further pods join them, so adding some restarts no others. */}}
+{{- range until (ge (int .Values.replicas) 3 | ternary 3 1) }}
   {{- $nodes = append $nodes (printf "%d@%s-%d.%s:7170" . (include "klamm.name" $) . $domain) }}
 {{- end }}
 {{- $tls := empty .Values.tls.existingSecret | ternary "off" "required" | quote }}
@@ -33,7 +34,7 @@ node:
   data_dir: /var/lib/klamm/data
 cluster:
   nodes: {{ join "," $nodes | quote }}
-  voters: {{ until (int .Values.voters) | join "," | quote }}
+  voter_count: {{ .Values.voters }}
 {{- if ge (int .Values.replicas) 3 }}
 topics:
   default_replication_factor: 3
@@ -61,6 +62,7 @@ listeners:
     authentication: {{ join "," .Values.authentication | replace "scram" "plain" | splitList "," | uniq | join "," }}
   peer:
     bind: 0.0.0.0:7170
+    advertised: $(POD_NAME).{{ $domain }}:7170
     {{- /* It needs no certificate, and turning it on later would take two rolling updates. */}}
     tls: required
   {{- if $external.enabled }}
@@ -93,12 +95,9 @@ listeners:
 {{- end }}
 {{- end }}
 
-{{/* Refuses values that contradict each other or the installed release. */}}
+{{/* Refuses values that contradict each other. */}}
 {{- define "klamm.check" -}}
 {{- $external := .Values.external }}
-{{- if lt (int .Values.replicas) (int .Values.voters) }}
-  {{- fail "replicas must be at least voters. For a single node, install with voters=1" }}
-{{- end }}
 {{- if and (without (concat .Values.authentication $external.authentication) "none") (not .Values.tls.existingSecret) }}
   {{- fail "authentication other than none needs tls.existingSecret" }}
 {{- end }}
@@ -107,18 +106,5 @@ listeners:
 {{- end }}
 {{- if and $external.enabled (eq $external.type "LoadBalancer") (gt (int .Values.replicas) 1) (not (contains "$(POD_" $external.host)) }}
   {{- fail "external.host must contain $(POD_NAME) or $(POD_INDEX), since each pod has its own load balancer" }}
-{{- end }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "klamm.name" .) }}
-  {{- $voters := get .metadata.annotations "klamm/voters" | int }}
-  {{- if ne $voters (int $.Values.voters) }}
-    {{- fail (printf "voters can't be changed: this cluster has %d" $voters) }}
-  {{- end }}
-  {{- /* The rolling update that makes a new node known would wait for that node to be ready. */}}
-  {{- $replicas := int $.Values.replicas }}
-  {{- $known := ge (get .metadata.annotations "klamm/nodes" | int) $replicas }}
-  {{- $updated := and (eq (int .status.observedGeneration) (int .metadata.generation)) (eq (int .status.updatedReplicas) (int .spec.replicas)) }}
-  {{- if and (gt $replicas (int .spec.replicas)) (not (and $known $updated)) }}
-    {{- fail (printf "to add nodes, first upgrade with replicas=%d and plannedReplicas=%d, and wait for the rolling update" (int .spec.replicas) $replicas) }}
-  {{- end }}
 {{- end }}
 {{- end }}

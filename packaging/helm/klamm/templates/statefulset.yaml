@@ -9,10 +9,6 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "klamm.labels" . | nindent 4 }}
-  annotations:
-    # The next upgrade is checked against these.
-    klamm/voters: {{ .Values.voters | quote }}
-    klamm/nodes: {{ max .Values.replicas .Values.plannedReplicas | quote }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-headless
