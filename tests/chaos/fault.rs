@@ -2,17 +2,17 @@
 //! except that a clock stays wrong until its next step or its node's restart. The cluster recovers by itself.
 
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use klamm::client::Client;
-use klamm::model::BrokerId;
+use klamm::model::{BrokerId, ErrorCode};
 use klamm_harness::mixed_writers::{PARTITIONS, TOPIC};
 use klamm_harness::network::{others, Cut, Network};
 use klamm_harness::proxy::{Corruption, DIRECTIONS};
 use klamm_harness::raw_producer::STATE_TOPIC;
 use klamm_harness::requests::VITAL_SERVICE;
 use klamm_harness::rng::Rng;
-use klamm_harness::{Cluster, NODES};
+use klamm_harness::{Cluster, NODES, WAIT_MAX};
 use tokio::time::sleep;
 
 use crate::groups::{COORDINATORS, OFFSETS_TOPIC};
@@ -78,6 +78,8 @@ pub enum Fault {
     PowerLoss(u64),
     /// Sets the wall clock to so many milliseconds ahead of the machine's, or behind. Then the other fault follows.
     StepClock(Target, i64, Box<Fault>),
+    /// These nodes lose their votes one after the other, and get them back. The other fault begins after this time.
+    ChangeVoters(Vec<Target>, Duration, Box<Fault>),
 }
 
 /// An additional event while a disk is full.
@@ -120,9 +122,13 @@ impl fmt::Display for Fault {
 }
 
 impl Fault {
-    /// One fault in three begins with the step of a clock.
+    /// One fault in four happens while the voters change, and one in three begins with the step of a clock.
     pub fn random(rng: &mut Rng) -> Fault {
-        let fault = Fault::random_kind(rng);
+        let mut fault = Fault::random_kind(rng);
+        if rng.below(4) == 0 {
+            let targets = (0..=rng.below(2)).map(|_| Target::random(rng)).collect();
+            fault = Fault::ChangeVoters(targets, rng.duration_below(DURATION_MAX), Box::new(fault));
+        }
         if rng.below(3) > 0 {
             return fault;
         }
@@ -254,6 +260,16 @@ impl Fault {
                 let target = target.find(testbed).await;
                 step_clock(&testbed.client, target, *ahead_ms).await;
                 Box::pin(next.inject(testbed)).await;
+            }
+            Fault::ChangeVoters(targets, delay, next) => {
+                let mut nodes = Vec::new();
+                for target in targets {
+                    nodes.push(target.find(testbed).await);
+                }
+                let changes = tokio::spawn(change_voters(testbed.client.clone(), nodes));
+                sleep(*delay).await;
+                Box::pin(next.inject(testbed)).await;
+                changes.await.unwrap();
             }
         }
     }
@@ -415,6 +431,25 @@ async fn break_actor(client: &Client, node: BrokerId, fault: ActorFault, actor: 
         let asked = admin.inject_fault(Some(node), kind, &name, fault, stall);
         if asked.await.is_ok() {
             println!("          {fault}: {kind} {name} of node {node}");
+        }
+    }
+}
+
+/// A removal may fail during a fault. In the end all nodes vote again.
+async fn change_voters(client: Client, nodes: Vec<BrokerId>) {
+    let (admin, began) = (client.admin(), Instant::now());
+    for node in &nodes {
+        if admin.remove_voter(*node).await.is_ok() {
+            println!("          node {node} is no longer a voter");
+        }
+    }
+    for node in nodes {
+        while let Err(error) = admin.add_voter(node).await {
+            if error.code() == Some(ErrorCode::DuplicateVoter) {
+                break;
+            }
+            assert!(began.elapsed() < 2 * WAIT_MAX, "{error}");
+            sleep(Duration::from_millis(100)).await;
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Chaos: three real nodes under load from clients of both protocols, consumer groups and transactions. A seed chooses
 //! one fault after the other, of nodes, their disks and clocks, the network, group members and transactional producers.
+//! Some happen while the voters change.
 //!
 //! | File | What it has |
 //! |---|---|
