@@ -32,6 +32,7 @@ check_kafkas_cluster_tools() {
     java_check ReassignPartitionsCommand 'generates, executes, lists, verifies and cancels, with more replicas and under a throttle too' reassign_partitions
     java_check LeaderElectionCommand 'elects preferred leaders of one partition and of all, and reports partitions that need no election' leader_election
     java_check MetadataQuorumCommand 'describes the status and the replication of the quorum' metadata_quorum
+    java_check MetadataQuorumCommand 'removes a voter, and adds it again' change_voters
     check_steady_clients
     java_check ClusterTool 'unregisters a broker that has stopped, and reports an error for one that runs' unregister
     stop "${cluster_pids[@]}"
@@ -129,6 +130,17 @@ metadata_quorum() {
     at MetadataQuorumCommand describe --replication --human-readable >"$work/replication"
     equal "$(grep -cE '^[123][[:space:]].*(Leader|Follower)[[:space:]]*$' "$work/replication")" 3
     equal "$(grep -cE '^[123][[:space:]].*Leader[[:space:]]*$' "$work/replication")" 1
+}
+
+change_voters() {
+    local metadata=$work/node-3/data/metadata directory
+    directory=$(sed -n 's/^directory.id=//p' "$metadata/meta.properties")
+    at MetadataQuorumCommand remove-controller --controller-id 3 --controller-directory-id="$directory" |
+        says '^Removed +KRaft controller 3'
+    printf '%s\n' node.id=3 process.roles=controller "metadata.log.dir=$metadata" \
+        listeners=CONTROLLER://127.0.0.1:1 controller.listener.names=CONTROLLER >"$work/controller.properties"
+    at MetadataQuorumCommand --command-config "$work/controller.properties" add-controller | says '^Added controller 3'
+    at MetadataQuorumCommand describe --status | says '^CurrentVoters: .*"id": 1.*"id": 2.*"id": 3'
 }
 
 # The first node, which ends.

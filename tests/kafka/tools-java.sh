@@ -69,7 +69,7 @@ check_kafkas_tools() {
     java_check LogDirsCommand "shows the size of each partition" log_dirs
     java_check ReassignPartitionsCommand "accepts the broker's log directory in a plan, and reports an error for another one" replica_log_dirs
     java_check FeatureCommand 'describes the features, with transaction.version 2, accepts their present levels, and reports errors for others' features
-    java_check MetadataQuorumCommand "reports that a voter can't be removed, since the config names the voters" fixed_voters
+    java_check MetadataQuorumCommand "reports that a voter with another directory ID can't be removed" unknown_voter
     java_check AclCommand 'reports that there is no authorizer' acls
     java_check ConfigCommand 'sets, describes and deletes quotas of users, clients and addresses, and their defaults' quotas
     java_check ClusterTool 'shows the cluster id and the endpoints' cluster_tool
@@ -337,7 +337,7 @@ features() {
         'Local controller 1 only supports versions 1'
 }
 
-fixed_voters() {
+unknown_voter() {
     fails at MetadataQuorumCommand remove-controller --controller-id 1 --controller-directory-id AAAAAAAAAAAAAAAAAAAAAQ |
         says 'VoterNotFoundException: Voter 1 has another directory ID'
 }
