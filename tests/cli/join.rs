@@ -68,7 +68,13 @@ fn a_node_joins_with_the_clusters_settings_and_runs() {
         status.status.success() && String::from_utf8_lossy(&status.stdout).contains("north"),
         "{status:?}"
     );
+    assert!(!first.log().contains("TLS"), "{}", first.log());
     let file = dir.path().join("second/klamm.toml");
+    let by_config = join(dir.path(), &peer, &file)
+        .arg("--no-start")
+        .output()
+        .unwrap();
+    assert!(by_config.status.success(), "{by_config:?}");
     assert_eq!(Config::load(Some(&file)).unwrap().log.retention_ms, 77_000);
     for file in [file, secret] {
         assert_eq!(

@@ -85,3 +85,13 @@ async fn a_partition_with_one_replica_keeps_its_node_from_stopping_unless_it_is_
         &["cluster", "ok-to-stop", "2", "--ignore-unreplicated"],
     );
 }
+
+#[test]
+fn the_only_voter_can_never_stop() {
+    let cluster = Cluster::start_single(&[]);
+    let refusal = fails(
+        &cluster,
+        &["cluster", "ok-to-stop", "1", "--ignore-unreplicated"],
+    );
+    assert!(refusal.contains("lose their majority"), "{refusal}");
+}

@@ -87,6 +87,7 @@ async fn admit(
     let opened = tokio::time::timeout(timeout, handshake).await;
     let established = match opened.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?? {
         Opened::Link(established) => *established,
+        Opened::Nothing => return Ok(()),
         Opened::Client(socket) => {
             // Usual while this node starts or stops, and the other one tries again.
             if let Err(error) = hub.handlers.accept_client(socket) {

@@ -88,6 +88,8 @@ pub enum Opened {
     Link(Box<Established>),
     /// A connection on [`Lane::Client`].
     Client(ClientSocket),
+    /// Nothing yet: a visitor was told to use TLS.
+    Nothing,
 }
 
 /// What the side that connects knows after the handshake.
@@ -207,6 +209,10 @@ pub async fn accept(
         Ok(hello) => hello,
         Err(error) => return Err(wire.refuse(malformed(&error)).await),
     };
+    if hello.node.0 < 0 && me.tls != TlsMode::Off && !wire.socket.is_tls() {
+        wire.refuse(tls_mismatch(me.node, hello.node)).await;
+        return Ok(Opened::Nothing);
+    }
     if me.tls == TlsMode::Required && !wire.socket.is_tls() {
         return Err(wire.refuse(tls_mismatch(me.node, hello.node)).await);
     }

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::drive::{drive, Timing};
-use super::handshake::{dial, io_error, HandshakeError, LocalIdentity};
+use super::handshake::{dial, io_error, Established, HandshakeError, LocalIdentity};
 use super::session::{Session, SessionLimits};
 use super::state::DialError;
 use super::{Handlers, LinkTls};
@@ -44,17 +44,20 @@ pub async fn visit(address: &str, secret: PeerSecret, kind: Kind) -> Result<Visi
         cluster_id: None,
         address: None,
         secret,
-        tls: TlsMode::Optional,
+        tls: TlsMode::Required,
         versions: VERSIONS,
         frame_bytes_max: FRAME_BYTES_MAX,
     };
     let tls = LinkTls::new(me.tls).map_err(|error| error.to_string())?;
     let dialing = async {
-        let (stream, ends) = open(address.into(), &tls).await?;
-        Ok((
-            dial(stream, &me, BrokerId::NONE, Lane::Control, |_| Ok(())).await?,
-            ends,
-        ))
+        match open(address.into(), &me, None).await {
+            Err(DialError::Handshake(HandshakeError::RefusedByPeer(refusal)))
+                if refusal.code == RefusalCode::TlsMismatch =>
+            {
+                open(address.into(), &me, Some(&tls)).await
+            }
+            opened => opened,
+        }
     };
     let dialed = timeout(TIMEOUT, dialing)
         .await
@@ -85,25 +88,31 @@ pub async fn visit(address: &str, secret: PeerSecret, kind: Kind) -> Result<Visi
 }
 
 /// Returns the connection, and its local and its remote address.
-async fn open(address: Arc<str>, tls: &LinkTls) -> Result<(Stream, [SocketAddr; 2]), DialError> {
+async fn open(
+    address: Arc<str>,
+    me: &LocalIdentity,
+    tls: Option<&LinkTls>,
+) -> Result<(Established, [SocketAddr; 2]), DialError> {
     let resolved = Resolver::system().resolve(&address).await;
     let resolved = resolved.map_err(|error| DialError::Lookup(address.clone(), error))?;
-    let connect = async || {
-        let failed = |error| DialError::Connect(address.clone(), error);
-        let socket = resolved.connect(TIMEOUT).await.map_err(failed)?;
-        let ends = [
-            socket.local_addr().map_err(failed)?,
-            socket.peer_addr().map_err(failed)?,
-        ];
-        Ok::<_, DialError>((socket, ends))
-    };
-    let (socket, ends) = connect().await?;
-    match tls.connect(socket).await.map_err(io_error)? {
-        Some(stream) => Ok((stream, ends)),
-        None => connect()
+    let failed = |error| DialError::Connect(address.clone(), error);
+    let socket = resolved.connect(TIMEOUT).await.map_err(failed)?;
+    let ends = [
+        socket.local_addr().map_err(failed)?,
+        socket.peer_addr().map_err(failed)?,
+    ];
+    let stream = match tls {
+        Some(tls) => tls
+            .connect(socket)
             .await
-            .map(|(socket, ends)| (Stream::Plain(socket), ends)),
-    }
+            .map_err(io_error)?
+            .ok_or(HandshakeError::ByPeer)?,
+        None => Stream::Plain(socket),
+    };
+    Ok((
+        dial(stream, me, BrokerId::NONE, Lane::Control, |_| Ok(())).await?,
+        ends,
+    ))
 }
 
 fn explain(error: &DialError) -> String {
@@ -114,6 +123,9 @@ fn explain(error: &DialError) -> String {
             return "that node runs an earlier release: upgrade the cluster first".into();
         }
         DialError::Handshake(HandshakeError::Refused(_) | HandshakeError::RefusedByPeer(_)) => "",
+        DialError::Connect(_, error) => {
+            return format!("{error}. Does that node run, and is its listeners.peer.bind this address? By default it is 127.0.0.1:7170");
+        }
         _ => ". Is this the address of a running node's listeners.peer (port 7170 by default)?",
     };
     format!("{error}{hint}")

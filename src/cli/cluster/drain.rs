@@ -37,6 +37,9 @@ pub async fn drain(args: Drain) -> Result<(), CliError> {
         }
         return Ok(());
     }
+    if cordon(&admin, broker).await? {
+        print_cordoned(broker)?;
+    }
     start(&admin, broker, &others).await?;
     match args.no_wait {
         true => Ok(()),
@@ -57,18 +60,23 @@ pub async fn plan(
     Ok((others, planned))
 }
 
-/// Cordons the broker, and starts to move its replicas to the others.
-pub async fn start(admin: &Admin, broker: BrokerId, others: &Brokers) -> Result<(), CliError> {
+/// Returns whether the broker is cordoned now.
+pub async fn cordon(admin: &Admin, broker: BrokerId) -> Result<bool, CliError> {
     match brokers::cordon(admin, broker).await {
-        Ok(()) => print_cordoned(broker)?,
+        Ok(()) => Ok(true),
         // The controller may run an earlier version, or this user may only move partitions.
         Err(error @ ClientError::Refused { .. }) if !error.is_retriable() => {
             warn(&format!(
                 "broker {broker} can't be cordoned, so it may get new partitions: {error}"
             ));
+            Ok(false)
         }
-        Err(error) => return Err(error.into()),
+        Err(error) => Err(error.into()),
     }
+}
+
+/// Starts to move the broker's replicas to the others.
+pub async fn start(admin: &Admin, broker: BrokerId, others: &Brokers) -> Result<(), CliError> {
     // Partitions may have been added to the broker before it was cordoned.
     start_moves(admin, &drain::plan(admin, broker, others).await?).await
 }

@@ -5,7 +5,7 @@ mod settings;
 use std::env;
 use std::path::{absolute, Path, PathBuf};
 
-use klamm_config::{Config, Host, Secret, Settings, GENERATED_SECRET_FILE};
+use klamm_config::{Config, ConfigError, Host, Listener, Secret, Settings, GENERATED_SECRET_FILE};
 use klamm_node::request_invitation;
 
 use crate::connection::block_on;
@@ -22,7 +22,7 @@ const CONFIG_FILE: &str = "klamm.toml";
 pub struct Args {
     /// The address of any node's peer listener, as HOST or HOST:PORT [default port: 7170]
     address: Host,
-    /// The file with the cluster's secret. A node without a secret in its config has generated one in its data
+    /// The file with the cluster's secret, or a node's .toml config that has it. A node without a secret in its config has generated one in its data
     /// directory [default: the secret in KLAMM__CLUSTER__SECRET or …__SECRET_FILE, or else data/cluster.secret]
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
@@ -112,13 +112,21 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
         "# Node {id} of the cluster {cluster}. Keep this file private: it gives access to the cluster.\n\n{}",
         toml(&settings)
     );
-    Config::parse(Some(&text), [])?;
+    let config = Config::parse(Some(&text), [])?;
+    let is_local = |(_, listener): (_, &Listener)| listener.bind.is_loopback();
+    if !node.shares_machine && config.listeners.for_clients().all(is_local) {
+        return Err(CliError::failed(
+            "that node accepts clients only on loopback, so no client could use both machines: first set bind, advertised \
+             and authentication in its [listeners.native] and [listeners.kafka]",
+        ));
+    }
     secret_file::write(&file, &text)?;
     print(&format!("node {id} has its config in {}", file.display()))?;
     if settings.contains_key("tls.certificate_file") && !args.no_start {
         return Err(CliError::failed(format!(
-            "the cluster uses TLS: put the files that [tls] names into {} (`klamm security certificate` makes them), \
-             and run `klamm server --config {}`",
+            "the cluster uses TLS, so the node needs a certificate first: run `klamm security certificate --host {} \
+             --out {}` or put your own there, and then `klamm server --config {}`",
+            config.peer_address(0).0,
             dir.display(),
             file.display()
         )));
@@ -127,10 +135,19 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
 }
 
 fn secret(file: Option<&Path>) -> Result<Secret, CliError> {
-    if let Some(file) = file {
-        return Ok(Secret::read(file)?);
+    let is_config = |file: &Path| {
+        file.extension()
+            .is_some_and(|it| it.eq_ignore_ascii_case("toml"))
+    };
+    if let Some(file) = file.filter(|file| !is_config(file)) {
+        return Secret::read(file).map_err(|error| match error {
+            ConfigError::Value { reason, .. } => {
+                CliError::failed(format!("--secret-file {reason}"))
+            }
+            error => error.into(),
+        });
     }
-    let config = Config::load(None)?;
+    let config = Config::load(file)?;
     let generated = config.node.data_dir.join(GENERATED_SECRET_FILE);
     match config.cluster.secret {
         Some(secret) => Ok(secret),

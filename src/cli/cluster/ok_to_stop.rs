@@ -27,8 +27,8 @@ pub struct Args {
     /// Wait this long for the answer to become yes, such as 90s or 10m
     #[arg(long, value_name = "DURATION", value_parser = seconds_or_duration)]
     wait: Option<Duration>,
-    /// Ignore what has too few replicas to ever do without a node: a partition with no more replicas than its
-    /// min.insync.replicas, and the metadata of a cluster with one voter
+    /// Ignore partitions that could never do without a node, since they have no more replicas than their
+    /// min.insync.replicas. They become unavailable, or refuse writes
     #[arg(long)]
     ignore_unreplicated: bool,
     #[command(flatten)]
@@ -136,10 +136,9 @@ impl Stop {
 
     fn lost_majority(&self, voters: &[BrokerId]) -> Option<String> {
         let (remaining, all) = (self.remaining_of(voters), voters.len());
-        let is_ignored = self.ignores_unreplicated && all == 1;
         let text =
             format!("the voters would lose their majority ({remaining} of {all} would be left)");
-        (self.includes_any(voters) && remaining <= all / 2 && !is_ignored).then_some(text)
+        (self.includes_any(voters) && remaining <= all / 2).then_some(text)
     }
 
     fn includes_any(&self, nodes: &[BrokerId]) -> bool {

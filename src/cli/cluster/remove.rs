@@ -78,12 +78,18 @@ async fn await_available(admin: &Admin, node: BrokerId) -> Result<Brokers, CliEr
         sleep(POLL_INTERVAL).await;
     }
     Err(CliError::failed(format!(
-        "node {node} isn't running, or is cordoned"
+        "node {node} isn't running in this cluster, or is cordoned"
     )))
 }
 
 async fn remove_node(bootstrap: &Bootstrap, admin: &Admin, node: BrokerId) -> Result<(), CliError> {
-    let is_voter = voter::ids(admin).await?.contains(&node);
+    let voters = voter::ids(admin).await?;
+    if voters == [node] {
+        return Err(CliError::failed(format!(
+            "node {node} is the only voter: add another one first"
+        )));
+    }
+    let is_voter = voters.contains(&node);
     // Nothing changes unless the replicas have a place to go. A founder may never have registered.
     let others = match drain::plan(bootstrap, admin, node).await {
         Err(AdminError::UnknownBroker(..)) if is_voter => return voter::remove(admin, node).await,
@@ -94,6 +100,7 @@ async fn remove_node(bootstrap: &Bootstrap, admin: &Admin, node: BrokerId) -> Re
     }
     let registered = admin.describe_cluster().await?.brokers;
     let is_registered = registered.iter().any(|it| it.broker_id == node);
+    drain::cordon(admin, node).await?;
     drain::start(admin, node, &others).await?;
     drain::wait(admin, node).await?;
     if brokers::active(admin).await?.contains_key(&node) {

@@ -128,7 +128,7 @@ impl Admin {
         };
         let response = self.change::<add_raft_voter::Api>(&request).await?;
         check_code(
-            format!("node {node}"),
+            "the controller",
             "AddRaftVoter",
             response.error_code,
             response.error_message,
@@ -143,7 +143,7 @@ impl Admin {
         };
         let response = self.change::<remove_raft_voter::Api>(&request).await?;
         check_code(
-            format!("node {node}"),
+            "the controller",
             "RemoveRaftVoter",
             response.error_code,
             response.error_message,
