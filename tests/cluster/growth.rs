@@ -12,11 +12,12 @@ use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC}
 use klamm_harness::node::free_address;
 use klamm_harness::raw_cluster::RawCluster;
 use klamm_harness::raw_producer::{RawProducer, PROTOCOLS};
-use klamm_harness::{eventually, Cluster, Connect, WAIT_MAX};
+use klamm_harness::{binary, eventually, Cluster, Connect, NODES, WAIT_MAX};
 use serde_json::{json, Value};
 use tokio::task::block_in_place;
 
 use crate::command_line::{fails, succeeds};
+use crate::upgrade::upgrade;
 
 /// How many records of each writer are acknowledged from one event to the next.
 const RECORDS_BETWEEN: usize = 30;
@@ -262,5 +263,73 @@ async fn a_voter_comes_back_at_another_address() {
     ]);
     node.restart();
     await_voters(&cluster, &[1, 2, 3]);
+    assert_nothing_failed_or_was_lost(&cluster, writers).await;
+}
+
+/// One node of a release is upgraded, becomes three voters, and is killed.
+async fn grow_from_release(version: &str) {
+    let mut cluster = Cluster::start_single(&[(binary::OVERRIDE, &binary::release(version))]);
+    let (first, built) = (BrokerId(1), binary::built());
+    create_topic(&cluster);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    append(file.path(), "early\nlate\n");
+    let payments = file.path().to_str().unwrap();
+    succeeds(&cluster, &["topic", "create", "payments"]);
+    succeeds(&cluster, &["produce", "payments", payments]);
+    let consume = ["consume", "payments", "--group", "books", "--max", "1"];
+    assert!(succeeds(&cluster, &consume).contains("early"));
+
+    cluster.node(first).stop();
+    cluster.node(first).configure(&[
+        (binary::OVERRIDE, built.to_str().unwrap()),
+        ("KLAMM__CLUSTER__VOTER_COUNT", "3"),
+    ]);
+    cluster.node(first).restart();
+    cluster.join();
+    cluster.join();
+    let writers = MixedWriters::start(&cluster, &[ONE_REQUEST]).await;
+    await_voters(&cluster, &[1, 2, 3]);
+    for topic in [TOPIC, "payments"] {
+        let alter = ["topic", "alter", topic, "--replication-factor", "3"];
+        succeeds(&cluster, &alter);
+    }
+    eventually("all topics have three replicas", || {
+        let topics = json_of(&cluster, &["topic", "list"]);
+        let mut topics = topics.as_array().unwrap().iter();
+        topics.all(|it| it["replication_factor"] == 3)
+    });
+    await_voters(&cluster, &[1, 2, 3]);
+
+    cluster.node(first).kill();
+    assert!(succeeds(&cluster, &consume).contains("late"));
+    assert_nothing_failed_or_was_lost(&cluster, writers).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "builds releases 0.1.0 and 0.2.0 from the repository's history"]
+async fn a_cluster_of_release_0_1_or_0_2_grows_from_one_node_after_its_upgrade() {
+    grow_from_release("0.1.0").await;
+    grow_from_release("0.2.0").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "builds release 0.2.0 from the repository's history"]
+async fn a_cluster_of_release_0_2_can_replace_a_voter_after_its_upgrade() {
+    let release = binary::release("0.2.0");
+    let earlier = [(binary::OVERRIDE, release.as_str())];
+    let mut cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), &earlier);
+    cluster
+        .create_partitions(&cluster.client().await, TOPIC, PARTITIONS)
+        .await;
+    let writers = MixedWriters::start(&cluster, &[ONE_REQUEST]).await;
+    for id in NODES {
+        upgrade(&mut cluster, id).await;
+    }
+    cluster.node(BrokerId(2)).kill();
+    cluster.join();
+    succeeds(&cluster, &["cluster", "replace", "2", "4"]);
+    await_voters(&cluster, &[1, 3, 4]);
+    cluster.node(BrokerId(1)).kill();
+    succeeds(&cluster, &["topic", "create", "later"]);
     assert_nothing_failed_or_was_lost(&cluster, writers).await;
 }

@@ -180,7 +180,7 @@ async fn controller_last(cluster: &Cluster) -> Vec<BrokerId> {
 }
 
 /// Restarts a node with the binary of this build.
-async fn upgrade(cluster: &mut Cluster, id: BrokerId) {
+pub async fn upgrade(cluster: &mut Cluster, id: BrokerId) {
     let built = binary::built();
     renew(cluster, id, &[(binary::OVERRIDE, built.to_str().unwrap())]).await;
     cluster.assert_running();

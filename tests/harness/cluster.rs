@@ -10,8 +10,8 @@ use klamm_client::{Client, ClientConfig, ClientError};
 use klamm_model::{BrokerId, PartitionId};
 use rustix::process::Signal;
 
-use crate::log_files;
 use crate::node::{free_address, Node};
+use crate::{binary, log_files};
 
 /// The setting with which consumers read from the replica in their [`rack`].
 pub const RACK_AWARE: (&str, &str) = ("KLAMM__CLUSTER__REPLICA_SELECTOR", "rack-aware");
@@ -89,18 +89,14 @@ impl Cluster {
     pub fn start_single(settings: &[(&str, &str)]) -> Cluster {
         let (address, shared) = (free_address(), [&COMMON, settings].concat());
         let node = Node::start_with(&[&shared[..], &[(PEER_BIND, &address)]].concat());
-        let secret = std::fs::read_to_string(node.data_dir().join("cluster.secret")).unwrap();
-        Cluster::of(
-            vec![node],
-            &address,
-            &[&shared[..], &[(SECRET, secret.trim())]].concat(),
-        )
+        Cluster::of(vec![node], &address, &shared)
     }
 
     fn of(nodes: Vec<Node>, seed: &str, shared: &[(&str, &str)]) -> Cluster {
         let seed = ("KLAMM__CLUSTER__NODES".to_owned(), format!("1@{seed}"));
         let shared = shared
             .iter()
+            .filter(|(key, _)| *key != binary::OVERRIDE)
             .map(|(key, value)| (key.to_string(), value.to_string()));
         Cluster {
             nodes,
@@ -108,8 +104,14 @@ impl Cluster {
         }
     }
 
-    /// Starts a further node that knows only the first one, and returns when it listens.
+    /// Starts a further node of this build that knows only the first one, and returns when it listens.
     pub fn join(&mut self) -> BrokerId {
+        if !self.for_later_nodes.iter().any(|(key, _)| key == SECRET) {
+            let generated = self.nodes[0].data_dir().join("cluster.secret");
+            let secret = std::fs::read_to_string(generated).unwrap();
+            self.for_later_nodes
+                .push((SECRET.into(), secret.trim().into()));
+        }
         let id = BrokerId(self.nodes.len() as i32 + 1);
         let (number, address, rack) = (id.to_string(), free_address(), rack(id));
         let own = [
