@@ -1,7 +1,7 @@
 //! Clusters that gain and lose nodes and voters while clients write.
 
 use std::fs;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use klamm::model::BrokerId;
 use klamm::model::Outcome::Commit;
@@ -12,9 +12,11 @@ use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC}
 use klamm_harness::node::free_address;
 use klamm_harness::raw_cluster::RawCluster;
 use klamm_harness::raw_producer::{RawProducer, PROTOCOLS};
-use klamm_harness::{binary, eventually, Cluster, Connect, NODES, WAIT_MAX};
+use klamm_harness::rng::Rng;
+use klamm_harness::{binary, env_number, eventually, Cluster, Connect, NODES, WAIT_MAX};
 use serde_json::{json, Value};
 use tokio::task::block_in_place;
+use tokio::time::sleep;
 
 use crate::command_line::{fails, succeeds};
 use crate::upgrade::upgrade;
@@ -264,6 +266,51 @@ async fn a_voter_comes_back_at_another_address() {
     node.restart();
     await_voters(&cluster, &[1, 2, 3]);
     assert_nothing_failed_or_was_lost(&cluster, writers).await;
+}
+
+/// Kills or pauses one node after the other, at random times during the few seconds that growing takes.
+async fn disrupt(cluster: &mut Cluster, rng: &mut Rng) {
+    const INTERVAL_MAX: Duration = Duration::from_millis(900);
+    for _ in 0..10 {
+        sleep(rng.duration_below(INTERVAL_MAX)).await;
+        let id = rng.pick(&NODES).unwrap();
+        let (node, outage) = (cluster.node(id), rng.duration_below(INTERVAL_MAX));
+        assert!(node.is_running(), "node {id} has ended by itself");
+        if rng.one_in(3) {
+            println!("node {id} is paused for {outage:?}");
+            node.pause();
+            sleep(outage).await;
+            node.resume();
+        } else {
+            println!("node {id} is killed for {outage:?}");
+            node.kill();
+            sleep(outage).await;
+            node.launch();
+        }
+    }
+    for id in NODES {
+        cluster.node(id).await_listening();
+    }
+}
+
+/// `KLAMM_ROUNDS` sets the number of clusters, and `KLAMM_SEED` the faults.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn growth_completes_although_nodes_are_killed_and_paused_in_the_middle() {
+    let mut rng = Rng::from_environment();
+    for round in 1..=env_number("KLAMM_ROUNDS", 1) {
+        println!("round {round}");
+        let mut cluster = Cluster::start_single(&[]);
+        create_topic(&cluster);
+        let writers = MixedWriters::start(&cluster, &[ONE_REQUEST]).await;
+        writers.await_all(RECORDS_BETWEEN).await;
+        cluster.begin_join();
+        cluster.begin_join();
+        disrupt(&mut cluster, &mut rng).await;
+        await_voters(&cluster, &[1, 2, 3]);
+        let alter = ["topic", "alter", TOPIC, "--replication-factor", "3"];
+        succeeds(&cluster, &alter);
+        assert_nothing_failed_or_was_lost(&cluster, writers).await;
+    }
 }
 
 /// One node of a release is upgraded, becomes three voters, and is killed.

@@ -106,6 +106,13 @@ impl Cluster {
 
     /// Starts a further node of this build that knows only the first one, and returns when it listens.
     pub fn join(&mut self) -> BrokerId {
+        let id = self.begin_join();
+        self.node(id).await_listening();
+        id
+    }
+
+    /// The same, but returns at once.
+    pub fn begin_join(&mut self) -> BrokerId {
         if !self.for_later_nodes.iter().any(|(key, _)| key == SECRET) {
             let generated = self.nodes[0].data_dir().join("cluster.secret");
             let secret = std::fs::read_to_string(generated).unwrap();
@@ -125,7 +132,7 @@ impl Cluster {
             .iter()
             .map(|(key, value)| (&**key, &**value));
         self.nodes
-            .push(Node::start_with(&Vec::from_iter(shared.chain(own))));
+            .push(Node::launch_with(&Vec::from_iter(shared.chain(own))));
         id
     }
 
