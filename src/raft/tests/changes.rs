@@ -7,6 +7,7 @@ use tokio::time::{sleep, timeout};
 
 use super::cluster::{three_voters, voters, Cluster, TIMEOUT};
 use super::create;
+use super::voters::await_quorum;
 use crate::{Leadership, ProposeError, Quorum, QuorumReplica, RaftSettings};
 use klamm_engine::metadata::voters::{Voter, Voters};
 use klamm_engine::metadata::{MetadataCommand, MetadataImage};
@@ -74,7 +75,15 @@ fn has_topic(image: &MetadataImage, number: u128) -> bool {
 async fn started(settings: RaftSettings, observers: &[i32], seed: u64) -> Cluster {
     let cluster = Cluster::with_observers(settings, observers, seed);
     cluster.converge().await;
+    await_observers(&cluster, observers.len()).await;
     cluster
+}
+
+/// Waits until the leader knows so many observers. They may have all entries earlier, from another node.
+async fn await_observers(cluster: &Cluster, count: usize) -> Quorum {
+    let leader = cluster.node(cluster.leader().await);
+    let knows_all = |quorum: &Quorum| quorum.observers.len() == count;
+    await_quorum(&leader, "the leader knows the observers", knows_all).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -207,10 +216,7 @@ async fn empty_nodes_that_are_configured_as_founders_join_the_existing_cluster()
     cluster.settings = three_voters();
     let after = cluster.converge().await;
     assert!(has_topic(&after, 1) && after.voters() == before.voters());
-    assert_eq!(
-        cluster.node(BrokerId(1)).quorum().unwrap().observers.len(),
-        2
-    );
+    await_observers(&cluster, 2).await;
     cluster.stop().await;
 }
 
@@ -227,7 +233,6 @@ async fn nodes_that_disagree_on_the_founders_form_only_one_cluster() {
     };
     cluster.start(BrokerId(1)).await;
     cluster.converge().await;
-    let quorum = cluster.node(cluster.leader().await).quorum().unwrap();
-    assert_eq!((quorum.voters.len(), quorum.observers.len()), (1, 2));
+    assert_eq!(await_observers(&cluster, 2).await.voters.len(), 1);
     cluster.stop().await;
 }

@@ -298,7 +298,11 @@ async fn measure_the_time_from_the_loss_of_the_leader_to_the_next_write() {
 }
 
 /// Waits until the leader's status of the quorum fulfils a condition.
-async fn await_quorum(raft: &Raft, what: &str, is_so: impl Fn(&Quorum) -> bool) -> Quorum {
+pub(super) async fn await_quorum(
+    raft: &Raft,
+    what: &str,
+    is_so: impl Fn(&Quorum) -> bool,
+) -> Quorum {
     let waited = async {
         loop {
             match raft.quorum().filter(&is_so) {
