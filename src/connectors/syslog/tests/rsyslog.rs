@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::process::{Child, Command};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use klamm_transport::Authority;
 
@@ -19,6 +19,9 @@ const LINES: [&str; 4] = [
     r"C:\new  ",
     "12 <3>looks framed",
 ];
+
+/// Longer than a closed connection keeps its port.
+const PORT_WAIT_MAX: Duration = Duration::from_secs(90);
 
 const TLS: [(&str, &str); 3] = [
     ("protocol", "tcp"),
@@ -173,7 +176,15 @@ async fn rsyslog_loses_nothing_when_the_task_is_restarted() {
     records.extend(receiver.drain().await);
     drop(receiver);
     home.append("input", lines[2000..].join("\n") + "\n");
-    let mut receiver = Receiver::start_at(address, &home, &[]).await.unwrap();
+    // Retried, as by a worker: another socket of this machine may have the port for a moment.
+    let began = Instant::now();
+    let mut receiver = loop {
+        match Receiver::start_at(address, &home, &[]).await {
+            Ok(receiver) => break receiver,
+            Err(error) => assert!(began.elapsed() < PORT_WAIT_MAX, "{error}"),
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    };
     while !texts(&records).contains(&"line 2999") {
         records.extend(receiver.take(1).await);
     }
