@@ -50,10 +50,7 @@ async fn grown() -> (Cluster, MixedWriters) {
     cluster.join();
     let writers = MixedWriters::start(&cluster, &[ONE_REQUEST]).await;
     await_voters(&cluster, &[1, 2, 3]);
-    succeeds(
-        &cluster,
-        &["topic", "alter", TOPIC, "--replication-factor", "3"],
-    );
+    give_three_replicas(&cluster, TOPIC);
     (cluster, writers)
 }
 
@@ -68,6 +65,11 @@ fn create_topic(cluster: &Cluster) {
             &PARTITIONS.to_string(),
         ],
     );
+}
+
+fn give_three_replicas(cluster: &Cluster, topic: &str) {
+    let alter = ["topic", "alter", topic, "--replication-factor", "3"];
+    succeeds(cluster, &alter);
 }
 
 async fn assert_nothing_failed_or_was_lost(cluster: &Cluster, writers: MixedWriters) {
@@ -143,10 +145,7 @@ async fn one_node_grows_to_five_and_is_then_removed_with_all_its_state_kept() {
             .any(|it| it.contains("min.insync.replicas") && it.contains('2')),
         "{state}"
     );
-    succeeds(
-        &cluster,
-        &["topic", "alter", TOPIC, "--replication-factor", "3"],
-    );
+    give_three_replicas(&cluster, TOPIC);
     writers.await_all(RECORDS_BETWEEN).await;
     cluster.join();
     cluster.join();
@@ -190,6 +189,11 @@ async fn a_dead_voter_is_replaced_and_the_cluster_tolerates_the_next_loss() {
     cluster.node(BrokerId(2)).kill();
     assert!(fails(&cluster, &["cluster", "remove", "2"]).contains("too few brokers"));
     assert!(fails(&cluster, &["cluster", "replace", "2", "4"]).contains("node 4 isn't running"));
+    replace_node_2_and_lose_node_1(cluster, writers).await;
+}
+
+/// Node 2 must be dead.
+async fn replace_node_2_and_lose_node_1(mut cluster: Cluster, writers: MixedWriters) {
     cluster.join();
     let replaced = succeeds(&cluster, &["cluster", "replace", "2", "4"]);
     assert!(replaced.contains("removed node 2"), "{replaced}");
@@ -307,8 +311,7 @@ async fn growth_completes_although_nodes_are_killed_and_paused_in_the_middle() {
         cluster.begin_join();
         disrupt(&mut cluster, &mut rng).await;
         await_voters(&cluster, &[1, 2, 3]);
-        let alter = ["topic", "alter", TOPIC, "--replication-factor", "3"];
-        succeeds(&cluster, &alter);
+        give_three_replicas(&cluster, TOPIC);
         assert_nothing_failed_or_was_lost(&cluster, writers).await;
     }
 }
@@ -337,8 +340,7 @@ async fn grow_from_release(version: &str) {
     let writers = MixedWriters::start(&cluster, &[ONE_REQUEST]).await;
     await_voters(&cluster, &[1, 2, 3]);
     for topic in [TOPIC, "payments"] {
-        let alter = ["topic", "alter", topic, "--replication-factor", "3"];
-        succeeds(&cluster, &alter);
+        give_three_replicas(&cluster, topic);
     }
     eventually("all topics have three replicas", || {
         let topics = json_of(&cluster, &["topic", "list"]);
@@ -373,10 +375,5 @@ async fn a_cluster_of_release_0_2_can_replace_a_voter_after_its_upgrade() {
         upgrade(&mut cluster, id).await;
     }
     cluster.node(BrokerId(2)).kill();
-    cluster.join();
-    succeeds(&cluster, &["cluster", "replace", "2", "4"]);
-    await_voters(&cluster, &[1, 3, 4]);
-    cluster.node(BrokerId(1)).kill();
-    succeeds(&cluster, &["topic", "create", "later"]);
-    assert_nothing_failed_or_was_lost(&cluster, writers).await;
+    replace_node_2_and_lose_node_1(cluster, writers).await;
 }

@@ -79,7 +79,7 @@ async fn started(settings: RaftSettings, observers: &[i32], seed: u64) -> Cluste
     cluster
 }
 
-/// Waits until the leader knows so many observers. They may have all entries earlier, from another node.
+/// Waits until the leader has heard from `count` observers. An observer can catch up from another node before that.
 async fn await_observers(cluster: &Cluster, count: usize) -> Quorum {
     let leader = cluster.node(cluster.leader().await);
     let knows_all = |quorum: &Quorum| quorum.observers.len() == count;
