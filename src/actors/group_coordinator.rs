@@ -111,7 +111,8 @@ pub async fn forget_deleted_topics(groups: GroupCoordinators, stopping: Cancella
                     return;
                 }
                 let image = images.borrow_and_update().clone();
-                let gone = known.topics().filter(|topic| image.topic(topic.id).is_none());
+                let gone = image.topics_changed_since(&known).filter(|delta| delta.after.is_none());
+                let gone = gone.filter_map(|delta| delta.before);
                 let gone = gone.map(|topic| (topic.name.clone().into(), topic.id)).collect();
                 known = image;
                 groups.remove_offsets(gone).await;

@@ -307,8 +307,8 @@ impl Node {
     fn membership(&self, assignment: &Assignment) -> Membership {
         let partition = &assignment.partition;
         let mut membership = Membership {
-            replicas: partition.replicas.clone(),
-            in_sync: partition.isr.clone(),
+            replicas: partition.replicas.to_vec(),
+            in_sync: partition.isr.to_vec(),
             partition_epoch: partition.partition_epoch.0,
             min_in_sync: assignment.config.min_insync_replicas,
             has_eligible_leaders: !partition.eligible_leaders.is_empty(),

@@ -61,8 +61,8 @@ fn named(
 fn ongoing(number: i32, now: &Partition) -> OngoingPartitionReassignment {
     OngoingPartitionReassignment {
         partition_index: number,
-        replicas: now.replicas.clone(),
-        adding_replicas: now.adding_replicas.clone(),
-        removing_replicas: now.removing_replicas.clone(),
+        replicas: now.replicas.to_vec(),
+        adding_replicas: now.adding_replicas.to_vec(),
+        removing_replicas: now.removing_replicas.to_vec(),
     }
 }

@@ -121,7 +121,7 @@ fn partition(
         leader_epoch: described.leader_epoch,
         replica_nodes: described.replica_nodes,
         isr_nodes: described.isr_nodes,
-        eligible_leader_replicas: Some(known.eligible_leaders.clone()),
+        eligible_leader_replicas: Some(known.eligible_leaders.to_vec()),
         last_known_elr: Some(last_known_eligible(known)),
         offline_replicas: described.offline_replicas,
     }
@@ -144,15 +144,15 @@ mod tests {
         let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
         let described = |isr: &[i32], eligible: &[i32], last: i32| {
             let known = Partition {
-                replicas: ids(&[1, 2, 3]),
+                replicas: ids(&[1, 2, 3]).into(),
                 leader: BrokerId::NONE,
                 leader_epoch: LeaderEpoch(4),
-                isr: ids(isr),
-                eligible_leaders: ids(eligible),
+                isr: ids(isr).into(),
+                eligible_leaders: ids(eligible).into(),
                 partition_epoch: PartitionEpoch(7),
                 last_known_leader: BrokerId(last),
-                adding_replicas: Vec::new(),
-                removing_replicas: Vec::new(),
+                adding_replicas: Default::default(),
+                removing_replicas: Default::default(),
             };
             let described = partition(MetadataResponsePartition::default(), &known);
             let eligible = described.eligible_leader_replicas.unwrap();

@@ -187,8 +187,8 @@ pub fn describe(
             partition_index: index,
             leader_id: leader,
             leader_epoch: partition.leader_epoch,
-            replica_nodes: partition.replicas.clone(),
-            isr_nodes: partition.isr.clone(),
+            replica_nodes: partition.replicas.to_vec(),
+            isr_nodes: partition.isr.to_vec(),
             offline_replicas: partition
                 .replicas
                 .iter()
@@ -245,20 +245,20 @@ mod tests {
     #[test]
     fn a_leader_that_was_just_lost_is_described_as_none() {
         let partition = |leader: i32| Partition {
-            replicas: vec![BrokerId(1), BrokerId(2)],
+            replicas: [BrokerId(1), BrokerId(2)].into(),
             leader: BrokerId(leader),
             leader_epoch: LeaderEpoch(4),
-            isr: vec![BrokerId(1), BrokerId(2)],
-            eligible_leaders: Vec::new(),
+            isr: [BrokerId(1), BrokerId(2)].into(),
+            eligible_leaders: Default::default(),
             partition_epoch: PartitionEpoch(7),
             last_known_leader: BrokerId::NONE,
-            adding_replicas: Vec::new(),
-            removing_replicas: Vec::new(),
+            adding_replicas: Default::default(),
+            removing_replicas: Default::default(),
         };
         let topic = Topic {
             name: "orders".parse::<TopicName>().unwrap(),
             id: TopicId::NONE,
-            partitions: vec![Arc::new(partition(1)), Arc::new(partition(2))],
+            partitions: vec![partition(1), partition(2)].into(),
             configs: Default::default(),
         };
         let described = |lost: &[i32]| -> Vec<(i32, ErrorCode)> {

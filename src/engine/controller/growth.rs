@@ -110,8 +110,9 @@ fn replicate(
 ) -> Vec<Change> {
     let new = declared.new_topic(settings, topic.id);
     let factor = usize::try_from(new.replication_factor).unwrap_or(0);
-    let numbered = (0..).zip(&topic.partitions);
-    let mut lacking = numbered
+    let mut lacking = topic
+        .partitions
+        .numbered()
         .filter(|(_, it)| !it.is_reassigning() && it.replicas.len() < factor)
         .peekable();
     if lacking.peek().is_none() {
@@ -123,7 +124,7 @@ fn replicate(
             topic: topic.name.clone(),
             partition: number,
         },
-        replicas: Some(placement.extend(partition.replicas.clone(), factor)),
+        replicas: Some(placement.extend(partition.replicas.to_vec(), factor)),
     });
     let reassign = Change::ReassignPartitions {
         factor: ReplicationFactor::MayChange,

@@ -139,7 +139,7 @@ fn misled(partitions: usize) -> MetadataImage {
     });
     let join = |partition: i32| crate::metadata::PartitionChange {
         partition,
-        isr: Some(vec![BrokerId(1), BrokerId(2)]),
+        isr: Some([BrokerId(1), BrokerId(2)].into()),
         ..Default::default()
     };
     image.replay(&MetadataCommand::ChangePartitions {

@@ -40,7 +40,7 @@ use super::internal_topics::InternalTopic;
 use super::mirror_configs::is_mirror_config;
 use super::schema_configs::is_schema_config;
 use super::voters::Voters;
-use super::{BrokerEpoch, BrokerState, Endpoint};
+use super::{BrokerEpoch, BrokerList, BrokerState, Endpoint};
 use klamm_model::{
     Acl, BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
     QuotaEntity, QuotaKind, RoleChange, ScramCredential, ScramMechanism, TokenKey, TopicId,
@@ -326,20 +326,20 @@ pub struct PartitionChange {
     /// The new ISR. It may contain only replicas, and must contain the leader if there is one. Otherwise the whole
     /// change has no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub isr: Option<Vec<BrokerId>>,
+    pub isr: Option<BrokerList>,
     /// Replicas that can be elected although they aren't in sync (KIP-966).
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub eligible_leaders: Option<Vec<BrokerId>>,
+    pub eligible_leaders: Option<BrokerList>,
     /// [`BrokerId::NONE`] while the partition has a leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_known_leader: Option<BrokerId>,
     /// The new replicas, with the preferred leader first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub replicas: Option<Vec<BrokerId>>,
+    pub replicas: Option<BrokerList>,
     /// Empty once a reassignment is complete or cancelled (KIP-455).
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub adding_replicas: Option<Vec<BrokerId>>,
+    pub adding_replicas: Option<BrokerList>,
     /// Empty once a reassignment is complete or cancelled (KIP-455).
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub removing_replicas: Option<Vec<BrokerId>>,
+    pub removing_replicas: Option<BrokerList>,
 }

@@ -122,23 +122,13 @@ fn check_name(image: &MetadataImage, name: &str) -> Result<TopicName, Refusal> {
     Ok(legal)
 }
 
-/// Checks that no other topic's name differs only in '.' and '_', because their metrics would collide. This compares
-/// all topics, so it runs after the checks of the limits.
+/// Checks that no other topic's name differs only in '.' and '_', because their metrics would collide.
 fn check_collision(image: &MetadataImage, name: &str) -> Result<(), Refusal> {
-    if !name.contains(['.', '_']) {
-        return Ok(());
-    }
-    let mut others = image.topics().map(|t| t.name.as_str());
-    let Some(other) = others.find(|other| collide(name, other)) else {
+    let Some(other) = image.topics.colliding_with(name) else {
         return Ok(());
     };
     let message = format!("Topic '{name}' collides with existing topic: {other}");
     Err(Refusal::new(ErrorCode::InvalidTopicException, message))
-}
-
-fn collide(a: &str, b: &str) -> bool {
-    let same = |(a, b): (u8, u8)| a == b || (matches!(a, b'.' | b'_') && matches!(b, b'.' | b'_'));
-    a.len() == b.len() && a.bytes().zip(b.bytes()).all(same)
 }
 
 fn check_configs(

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::change::Decided;
 use super::election::{settle, Election};
-use super::sweep::{numbered, of_topic, Sweep};
+use super::sweep::{of_topic, Sweep};
 use super::{BrokerDefaults, MetadataImage, Partition, Refusal};
 use klamm_model::{BrokerId, ErrorCode, TopicPartition};
 
@@ -48,7 +48,10 @@ pub fn needing_election(
     election: ElectionType,
 ) -> impl Iterator<Item = TopicPartition> + '_ {
     image.topics().flat_map(move |topic| {
-        let needing = numbered(topic).filter(move |(_, now)| !election.is_satisfied(now));
+        let needing = topic
+            .partitions
+            .numbered()
+            .filter(move |(_, now)| !election.is_satisfied(now));
         needing.map(|(partition, _)| TopicPartition {
             topic: topic.name.clone(),
             partition,

@@ -16,7 +16,7 @@
 //! 6. None: the partition has no leader until a candidate is available.
 
 use super::fence_broker::HasKept;
-use super::{Partition, PartitionChange};
+use super::{BrokerList, Partition, PartitionChange};
 use klamm_model::BrokerId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,10 +91,10 @@ fn complete_reassignment(partition: &mut Partition, terms: &Terms<'_>) {
         return;
     }
     let mut complete = partition.clone();
-    complete.isr.retain(|id| replicas.contains(id));
+    complete.isr = complete.isr.filtered(|id| replicas.contains(id));
     complete.replicas = replicas;
-    complete.adding_replicas.clear();
-    complete.removing_replicas.clear();
+    complete.adding_replicas = BrokerList::default();
+    complete.removing_replicas = BrokerList::default();
     if complete.isr.len() >= complete.min_in_sync(terms.min_insync_replicas) {
         *partition = complete;
     }
@@ -102,16 +102,16 @@ fn complete_reassignment(partition: &mut Partition, terms: &Terms<'_>) {
 
 /// The replicas that have every committed record without being in sync. They were in sync when the ISR fell below the
 /// minimum, and nothing is committed while it is below.
-fn eligible_leaders(now: &Partition, next: &Partition, terms: &Terms<'_>) -> Vec<BrokerId> {
+fn eligible_leaders(now: &Partition, next: &Partition, terms: &Terms<'_>) -> BrokerList {
     if next.isr.len() >= next.min_in_sync(terms.min_insync_replicas) {
-        return Vec::new();
+        return BrokerList::default();
     }
     let is_eligible = |id: &BrokerId| {
         (now.isr.contains(id) || now.eligible_leaders.contains(id))
             && !next.isr.contains(id)
             && !terms.has_lost(*id)
     };
-    next.replicas.iter().copied().filter(is_eligible).collect()
+    next.replicas.filtered(is_eligible)
 }
 
 /// Sets the leader of `next`. If the leader comes from outside the ISR, also sets the ISR.
@@ -148,16 +148,17 @@ fn elect(now: &Partition, next: &mut Partition, terms: &Terms<'_>) {
     if let Some(leader) = clean.copied() {
         next.leader = leader;
         if next.isr.is_empty() {
-            next.isr = vec![leader];
-            match next.isr.len() >= next.min_in_sync(terms.min_insync_replicas) {
-                true => next.eligible_leaders.clear(),
-                false => next.eligible_leaders.retain(|id| *id != leader),
-            }
+            next.isr = [leader].into();
+            next.eligible_leaders =
+                match next.isr.len() >= next.min_in_sync(terms.min_insync_replicas) {
+                    true => BrokerList::default(),
+                    false => next.eligible_leaders.without(leader),
+                };
         }
     } else if let Some(leader) = last_known_leader().or_else(unclean).copied() {
         next.leader = leader;
-        next.isr = vec![leader];
-        next.eligible_leaders.clear();
+        next.isr = [leader].into();
+        next.eligible_leaders = BrokerList::default();
     } else {
         next.leader = BrokerId::NONE;
     }
@@ -169,7 +170,7 @@ fn difference(
     next: &Partition,
     new_epoch: bool,
 ) -> Option<PartitionChange> {
-    let list = |now: &Vec<BrokerId>, next: &Vec<BrokerId>| (now != next).then(|| next.clone());
+    let list = |now: &BrokerList, next: &BrokerList| (now != next).then(|| next.clone());
     let last = next.last_known_leader;
     let nothing = PartitionChange {
         partition: number,

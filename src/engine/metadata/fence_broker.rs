@@ -160,7 +160,7 @@ pub(super) fn take_away(
             || (kept == HasKept::Nothing && p.last_known_leader == broker)
     };
     let wish = |p: &mut Partition| {
-        p.isr.retain(|id| *id != broker);
+        p.isr = p.isr.without(broker);
         if kept == HasKept::Nothing && p.last_known_leader == broker {
             p.last_known_leader = BrokerId::NONE;
         }

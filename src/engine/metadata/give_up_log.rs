@@ -73,7 +73,7 @@ pub fn give_up_log(
         ..sweep.terms(topic, None)
     };
     let mut wanted = now.clone();
-    wanted.isr.retain(|id| *id != broker);
+    wanted.isr = now.isr.without(broker);
     let mut change = settle(id.partition, now, wanted, &terms).unwrap_or(PartitionChange {
         partition: id.partition,
         seen: now.partition_epoch,

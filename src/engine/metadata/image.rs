@@ -10,14 +10,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::command::VERSION_OF_FENCING;
+use super::topics::Topics;
 use super::voters::Voters;
-use super::{ProposalId, METADATA_VERSION};
+use super::{Partition, ProposalId, ReplicaCounts, Topic, TopicDelta, METADATA_VERSION};
 use crate::access::Access;
 use crate::quota::Quotas;
-use klamm_model::{
-    BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
-    TopicId, TopicName,
-};
+use klamm_model::{BrokerId, ClusterId, DirectoryId, Incarnation, PartitionId, TopicId};
 
 /// The listener on which nodes are clients of each other. Its endpoint is a node's address for the other nodes. Earlier
 /// builds don't register one, but its clients reach brokers by their ids, so any other endpoint can stand in for it in
@@ -121,96 +119,6 @@ impl Broker {
     }
 }
 
-/// One partition. Its leader is [`BrokerId::NONE`] or one of the in-sync replicas (ISR). The ISR and the eligible
-/// leader replicas (ELR, KIP-966) are disjoint subsets of the replicas.
-///
-/// An eligible leader has every committed record: it was in sync when the ISR fell below `min.insync.replicas`, and
-/// nothing has been committed since. So the leader must follow this rule: **while there are eligible leaders, the high
-/// watermark doesn't advance**, whatever value of `min.insync.replicas` the leader knows.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Partition {
-    /// During a reassignment: the target replicas, followed by the ones to be removed.
-    pub replicas: Vec<BrokerId>,
-    /// [`BrokerId::NONE`] while no replica can lead.
-    pub leader: BrokerId,
-    /// Increases at least with each new leader, and with each restart of the current one.
-    pub leader_epoch: LeaderEpoch,
-    /// The in-sync replicas. A record is committed when all of them have it.
-    pub isr: Vec<BrokerId>,
-    /// The eligible leader replicas (ELR, KIP-966), in the order of `replicas`.
-    pub eligible_leaders: Vec<BrokerId>,
-    /// Increases with each change of this entry (KIP-497).
-    #[serde(default)]
-    pub partition_epoch: PartitionEpoch,
-    /// The last leader, if the partition has none now. It is the fallback if no replica is in sync or eligible.
-    #[serde(default)]
-    pub last_known_leader: BrokerId,
-    /// The replicas that a reassignment adds (KIP-455).
-    #[serde(default)]
-    pub adding_replicas: Vec<BrokerId>,
-    /// The replicas that a reassignment removes once the added ones are in sync.
-    #[serde(default)]
-    pub removing_replicas: Vec<BrokerId>,
-}
-
-impl Partition {
-    /// Whether a reassignment of the partition is in progress (KIP-455).
-    pub fn is_reassigning(&self) -> bool {
-        !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
-    }
-
-    /// The replicas that remain if the current reassignment is cancelled.
-    pub fn original_replicas(&self) -> impl Iterator<Item = BrokerId> + '_ {
-        let is_new = |id: &BrokerId| self.adding_replicas.contains(id);
-        self.replicas.iter().copied().filter(move |id| !is_new(id))
-    }
-
-    /// The replicas that remain once the current reassignment is complete.
-    pub fn target_replicas(&self) -> Vec<BrokerId> {
-        let goes = |id: &BrokerId| self.removing_replicas.contains(id);
-        self.replicas
-            .iter()
-            .copied()
-            .filter(|id| !goes(id))
-            .collect()
-    }
-
-    /// How many replicas must be in sync for a record to be committed, given the topic's `min.insync.replicas`. It is
-    /// never more than the number of replicas, not counting those that a reassignment adds (KIP-966).
-    pub fn min_in_sync(&self, min_insync_replicas: usize) -> usize {
-        let settled = self.replicas.len() - self.adding_replicas.len().min(self.replicas.len());
-        min_insync_replicas.min(settled).max(1)
-    }
-}
-
-/// One topic. Its partitions are numbered from 0 without gaps.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Topic {
-    /// Distinguishes the topic from earlier and later ones of the same name (KIP-516).
-    pub id: TopicId,
-    /// Unique among the existing topics.
-    pub name: TopicName,
-    /// Indexed by partition number.
-    pub partitions: Vec<Arc<Partition>>,
-    /// Only the configs that are set for this topic. See [`super::TopicConfig`] for the effective ones.
-    pub configs: BTreeMap<String, String>,
-}
-
-impl Topic {
-    /// The partition with this number. `None` if there is none.
-    pub fn partition(&self, number: i32) -> Option<&Partition> {
-        let index = usize::try_from(number).ok()?;
-        self.partitions.get(index).map(Arc::as_ref)
-    }
-
-    /// The number of replicas of the first partition, once its reassignment is complete. New partitions get as many
-    /// replicas.
-    pub fn replication_factor(&self) -> usize {
-        let first = self.partitions.first();
-        first.map_or(0, |partition| partition.target_replicas().len())
-    }
-}
-
 /// How many deleted topics the image remembers. Replay depends on this number, so changing it requires a new metadata
 /// version.
 pub(super) const DELETED_TOPICS_KEPT_MAX: usize = 10_000;
@@ -224,11 +132,7 @@ pub struct MetadataImage {
     /// The number of replayed commands, including those without effect.
     pub(super) version: u64,
     pub(super) brokers: Arc<BTreeMap<BrokerId, Arc<Broker>>>,
-    pub(super) topics: Arc<BTreeMap<TopicId, Arc<Topic>>>,
-    /// Always matches the names in `topics`.
-    pub(super) ids_by_name: Arc<BTreeMap<TopicName, TopicId>>,
-    /// Always the sum over `topics`.
-    pub(super) partition_count: usize,
+    pub(super) topics: Topics,
     pub(super) next_producer_id: i64,
     /// The newest is last. At most [`DELETED_TOPICS_KEPT_MAX`].
     pub(super) deleted_topics: Arc<VecDeque<TopicId>>,
@@ -276,7 +180,16 @@ impl MetadataImage {
 
     /// Whether both images have the same topics; the partitions may differ. `false` may also mean that it is unknown.
     pub fn has_same_topics(&self, other: &MetadataImage) -> bool {
-        Arc::ptr_eq(&self.ids_by_name, &other.ids_by_name)
+        self.topics.has_same_names(&other.topics)
+    }
+
+    /// The topics that were created, changed or deleted since an earlier image, by ascending id. It takes a time in
+    /// proportion to the changes, unless a snapshot was installed in between.
+    pub fn topics_changed_since<'a>(
+        &'a self,
+        earlier: &'a MetadataImage,
+    ) -> impl Iterator<Item = TopicDelta<'a>> {
+        self.topics.changed_since(&earlier.topics)
     }
 
     /// The broker with this id, which may be fenced. `None` if it isn't registered.
@@ -312,28 +225,28 @@ impl MetadataImage {
 
     /// The topic with this name. Accepts any string; there is never a topic with an illegal name.
     pub fn topic_by_name(&self, name: &str) -> Option<&Arc<Topic>> {
-        self.ids_by_name.get(name).and_then(|id| self.topic(*id))
+        self.topics.named(name)
     }
 
     /// The topic with this id. `None` if it never existed or was deleted.
     pub fn topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
-        self.topics.get(&id)
+        self.topics.get(id)
     }
 
     /// All topics, by ascending name.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
-        self.ids_by_name.values().filter_map(|id| self.topic(*id))
+        self.topics.in_order_of_names()
     }
 
     /// All topics by id, which avoids the lookups by name.
     pub(super) fn topics_by_id(&self) -> impl Iterator<Item = &Arc<Topic>> {
-        self.topics.values()
+        self.topics.in_order_of_ids()
     }
 
     /// Whether the topic existed and was deleted. Its data may be removed only if this is true: an unknown topic proves
     /// nothing, and the image forgets the oldest deletions.
     pub fn was_deleted(&self, id: TopicId) -> bool {
-        self.topic(id).is_none() && self.deleted_topics.contains(&id)
+        self.topic(id).is_none() && self.deleted_topics.iter().rev().any(|it| *it == id)
     }
 
     /// The number of topics, including internal ones.
@@ -343,7 +256,13 @@ impl MetadataImage {
 
     /// The number of partitions of all topics.
     pub fn partition_count(&self) -> usize {
-        self.partition_count
+        self.topics.partition_count()
+    }
+
+    /// How many replicas are assigned to the broker.
+    pub fn replica_counts(&self, broker: BrokerId) -> ReplicaCounts {
+        let counts = self.topics.replica_counts().get(&broker);
+        counts.copied().unwrap_or_default()
     }
 
     /// The partition with this id. `None` if there is no such topic or partition.
@@ -355,17 +274,11 @@ impl MetadataImage {
     pub fn partitions_on(
         &self,
         broker: BrokerId,
-    ) -> impl Iterator<Item = (PartitionId, &Arc<Topic>, &Arc<Partition>)> {
-        self.topics.values().flat_map(move |topic| {
-            let numbered = (0..).zip(&topic.partitions);
-            let mine = numbered.filter(move |(_, p)| p.replicas.contains(&broker));
-            mine.map(move |(partition, p)| {
-                let id = PartitionId {
-                    topic_id: topic.id,
-                    partition,
-                };
-                (id, topic, p)
-            })
+    ) -> impl Iterator<Item = (PartitionId, &Arc<Topic>, &Partition)> {
+        self.topics_by_id().flat_map(move |topic| {
+            let all = topic.partitions.numbered();
+            all.filter(move |(_, partition)| partition.replicas.contains(&broker))
+                .map(move |(number, partition)| (topic.partition_id(number), topic, partition))
         })
     }
 
@@ -430,15 +343,12 @@ struct StoredImage {
 
 impl From<StoredImage> for MetadataImage {
     fn from(stored: StoredImage) -> MetadataImage {
-        let ids_by_name = stored.topics.iter().map(|t| (t.name.clone(), t.id));
         MetadataImage {
             cluster_id: stored.cluster_id,
             metadata_version: stored.metadata_version,
             version: stored.version,
-            ids_by_name: Arc::new(ids_by_name.collect()),
-            partition_count: stored.topics.iter().map(|t| t.partitions.len()).sum(),
             brokers: Arc::new(stored.brokers.into_iter().map(|b| (b.id, b)).collect()),
-            topics: Arc::new(stored.topics.into_iter().map(|t| (t.id, t)).collect()),
+            topics: stored.topics.into_iter().collect(),
             next_producer_id: stored.next_producer_id,
             last_proposals: stored.last_proposals,
             deleted_topics: stored.deleted_topics,
@@ -460,7 +370,7 @@ impl From<MetadataImage> for StoredImage {
             metadata_version: image.metadata_version,
             version: image.version,
             brokers: image.brokers.values().cloned().collect(),
-            topics: image.topics.values().cloned().collect(),
+            topics: image.topics.in_order_of_ids().cloned().collect(),
             next_producer_id: image.next_producer_id,
             last_proposals: image.last_proposals,
             deleted_topics: image.deleted_topics,

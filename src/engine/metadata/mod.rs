@@ -20,6 +20,7 @@ pub mod alter_partition;
 pub mod alter_quotas;
 pub mod alter_roles;
 pub mod broker_configs;
+mod broker_list;
 pub mod change;
 pub mod change_batch;
 pub mod change_leader;
@@ -39,6 +40,8 @@ pub mod metadata_version;
 mod mirror_configs;
 mod narration;
 pub mod node_ids;
+mod partition;
+mod partition_list;
 pub(crate) mod placement;
 pub mod producer_ids;
 mod proposal;
@@ -53,6 +56,7 @@ mod sweep;
 pub mod throttles;
 mod token_key;
 mod topic_config;
+mod topics;
 pub mod unregister_broker;
 mod valid_value;
 pub mod voters;
@@ -60,21 +64,23 @@ pub mod voters;
 #[cfg(test)]
 mod tests;
 
+pub use broker_list::BrokerList;
 pub use command::{
     MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_CONNECT,
     VERSION_OF_QUOTAS, VERSION_OF_TRANSACTIONS, VERSION_OF_VOTER_CHANGES,
 };
 pub use config_catalogue::{ConfigKey, BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS};
-pub use image::{
-    Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, Partition, Topic, NODE_LISTENER,
-};
+pub use image::{Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, NODE_LISTENER};
 pub use limits::MetadataLimits;
 pub use mirror_configs::mirror_source;
 pub use narration::narrate;
+pub use partition::Partition;
+pub use partition_list::PartitionList;
 pub use proposal::{Proposal, ProposalId, Replayed, SessionId};
 pub use sweep::CHANGES_PER_PROPOSAL_MAX;
 pub use topic_config::{
     BrokerDefaults, CleanupPolicy, Compression, ConfigEntry, ConfigOrigin, ConfigSynonym,
     TimestampType, TopicConfig,
 };
+pub use topics::{ReplicaCounts, Topic, TopicDelta};
 pub use valid_value::ConfigKind;

@@ -238,7 +238,7 @@ mod tests {
         let change = |partition| PartitionChange {
             partition,
             leader: Some(BrokerId(2)),
-            isr: Some(vec![BrokerId(2)]),
+            isr: Some([BrokerId(2)].into()),
             ..PartitionChange::default()
         };
         let command = MetadataCommand::ChangePartitions {

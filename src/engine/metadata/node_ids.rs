@@ -10,8 +10,7 @@ use klamm_model::{BrokerId, ErrorCode};
 pub fn reserve_node_id(image: &MetadataImage, quorum: &QuorumStatus, above: BrokerId) -> Decided {
     let brokers = image.brokers().map(|broker| broker.id);
     let voters = quorum.voters.iter().map(|voter| voter.id);
-    let partitions = image.topics_by_id().flat_map(|topic| &topic.partitions);
-    let replicas = partitions.flat_map(|partition| partition.replicas.iter().copied());
+    let replicas = image.topics.replica_counts().keys().copied();
     let used = brokers
         .chain(voters)
         .chain(replicas)

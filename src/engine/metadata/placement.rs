@@ -12,16 +12,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{MetadataImage, Refusal, Topic};
+use super::{MetadataImage, Refusal, ReplicaCounts, Topic};
 use klamm_model::{BrokerId, ErrorCode};
 
-/// The current number of leaders and replicas on a broker.
-#[derive(Clone, Copy, Default)]
+/// The replicas on a broker.
 struct Load {
-    topic_leaders: usize,
-    topic_replicas: usize,
-    leaders: usize,
-    replicas: usize,
+    in_topic: ReplicaCounts,
+    in_cluster: ReplicaCounts,
 }
 
 pub(crate) struct Placement<'a> {
@@ -52,7 +49,11 @@ impl<'a> Placement<'a> {
         let (cordoned, candidates): (Vec<_>, Vec<_>) =
             image.brokers().partition(|b| is_cordoned(b.id));
         let racks = candidates.iter().map(|b| (b.id, b.rack.as_deref()));
-        let loads = candidates.iter().map(|b| (b.id, Load::default()));
+        let load_of = |id| Load {
+            in_cluster: image.replica_counts(id),
+            in_topic: ReplicaCounts::default(),
+        };
+        let loads = candidates.iter().map(|b| (b.id, load_of(b.id)));
         let ids = candidates.iter().map(|b| b.id);
         let mut placement = Placement {
             racks: racks.collect(),
@@ -60,16 +61,9 @@ impl<'a> Placement<'a> {
             active: ids.filter(|id| image.is_active(*id)).collect(),
             cordoned: cordoned.iter().map(|b| b.id).collect(),
         };
-        for partition in image.topics().flat_map(|t| &t.partitions) {
-            placement.count(&partition.replicas, |load, leads| {
-                load.replicas += 1;
-                load.leaders += usize::from(leads);
-            });
-        }
         for partition in topic.iter().flat_map(|t| &t.partitions) {
             placement.count(&partition.replicas, |load, leads| {
-                load.topic_replicas += 1;
-                load.topic_leaders += usize::from(leads);
+                add(&mut load.in_topic, leads)
             });
         }
         placement
@@ -117,16 +111,16 @@ impl<'a> Placement<'a> {
             let best = candidates.min_by_key(|(id, load)| {
                 let is_away = !self.active.contains(*id);
                 let in_topic = match replicas.is_empty() {
-                    true => load.topic_leaders,
-                    false => load.topic_replicas - load.topic_leaders,
+                    true => load.in_topic.preferred,
+                    false => load.in_topic.replicas - load.in_topic.preferred,
                 };
                 let in_rack = self.in_same_rack(**id, &replicas);
-                let in_cluster = (load.replicas, load.leaders);
+                let in_cluster = (load.in_cluster.replicas, load.in_cluster.preferred);
                 (
                     in_rack,
                     is_away,
                     in_topic,
-                    load.topic_replicas,
+                    load.in_topic.replicas,
                     in_cluster,
                     **id,
                 )
@@ -138,10 +132,8 @@ impl<'a> Placement<'a> {
         }
         self.count(&replicas[existing..], |load, is_first| {
             let leads = is_first && existing == 0;
-            load.replicas += 1;
-            load.topic_replicas += 1;
-            load.leaders += usize::from(leads);
-            load.topic_leaders += usize::from(leads);
+            add(&mut load.in_topic, leads);
+            add(&mut load.in_cluster, leads);
         });
         replicas
     }
@@ -161,4 +153,9 @@ impl<'a> Placement<'a> {
             }
         }
     }
+}
+
+fn add(counts: &mut ReplicaCounts, leads: bool) {
+    counts.replicas += 1;
+    counts.preferred += usize::from(leads);
 }

@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use super::change::Decided;
 use super::create_topics::check_assignment;
 use super::election::settle;
-use super::sweep::{numbered, of_topic, Sweep};
-use super::{BrokerDefaults, MetadataImage, Partition, Refusal, Topic, TopicConfig};
+use super::sweep::{of_topic, Sweep};
+use super::{BrokerDefaults, BrokerList, MetadataImage, Partition, Refusal, Topic, TopicConfig};
 use klamm_model::{BrokerId, ErrorCode, TopicPartition};
 
 /// The requested replicas of one partition.
@@ -107,8 +107,7 @@ fn moved(
     }
     let before: BTreeSet<BrokerId> = now.original_replicas().collect();
     let is_kept = |id: &BrokerId| target.contains(id);
-    let going = now.replicas.iter().copied().filter(|id| !is_kept(id));
-    let going: Vec<BrokerId> = going.collect();
+    let going = now.replicas.filtered(|id| !is_kept(id));
     let new = target.iter().filter(|id| !before.contains(id));
     let superseded = going.iter().filter(|id| !before.contains(id));
     Ok(Partition {
@@ -125,13 +124,14 @@ fn cancelled(now: &Partition) -> Result<Partition, Refusal> {
         let message = "No partition reassignment is in progress.";
         return Err(Refusal::new(ErrorCode::NoReassignmentInProgress, message));
     }
-    let replicas: Vec<BrokerId> = now.original_replicas().collect();
-    let mut wanted = now.clone();
-    wanted.isr.retain(|id| replicas.contains(id));
-    wanted.replicas = replicas;
-    wanted.adding_replicas.clear();
-    wanted.removing_replicas.clear();
-    Ok(wanted)
+    let replicas: BrokerList = now.original_replicas().collect();
+    Ok(Partition {
+        isr: now.isr.filtered(|id| replicas.contains(id)),
+        replicas,
+        adding_replicas: BrokerList::default(),
+        removing_replicas: BrokerList::default(),
+        ..now.clone()
+    })
 }
 
 /// The partitions with a reassignment in progress.
@@ -139,9 +139,10 @@ pub fn reassigning(
     image: &MetadataImage,
 ) -> impl Iterator<Item = (&Topic, impl Iterator<Item = (i32, &Partition)>)> {
     image.topics().filter_map(|topic| {
-        let mut under_way = numbered(topic)
+        let mut under_way = topic
+            .partitions
+            .numbered()
             .filter(|(_, partition)| partition.is_reassigning())
-            .map(|(number, partition)| (number, &**partition))
             .peekable();
         under_way.peek()?;
         Some((&**topic, under_way))

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use super::image::DELETED_TOPICS_KEPT_MAX;
 use super::voters::Voters;
 use super::{
-    Broker, BrokerEpoch, BrokerState, MetadataCommand, MetadataImage, Partition, PartitionChange,
-    Topic,
+    Broker, BrokerEpoch, BrokerList, BrokerState, MetadataCommand, MetadataImage, Partition,
+    PartitionChange, Topic,
 };
 use klamm_model::{
     BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName,
@@ -149,21 +149,10 @@ impl MetadataImage {
     }
 
     fn raise_leader_epochs_of(&mut self, broker: BrokerId) {
-        let has_fencing = self.has_fencing();
-        let leads = |topic: &Arc<Topic>| topic.partitions.iter().any(|p| p.leader == broker);
-        if !self.topics.values().any(leads) {
-            return;
-        }
-        for topic in Arc::make_mut(&mut self.topics).values_mut() {
-            if !leads(topic) {
-                continue;
-            }
-            for partition in &mut Arc::make_mut(topic).partitions {
-                if partition.leader == broker {
-                    let partition = Arc::make_mut(partition);
-                    partition.leader_epoch = partition.leader_epoch.next();
-                    raise_partition_epoch(partition, has_fencing);
-                }
+        let before = self.clone();
+        for (id, _, partition) in before.partitions_on(broker) {
+            if partition.leader == broker {
+                self.change_leader(id, broker, partition.leader_epoch.next());
             }
         }
     }
@@ -175,27 +164,16 @@ impl MetadataImage {
         partitions: &[Vec<BrokerId>],
         configs: &BTreeMap<String, String>,
     ) {
-        if self.topics.contains_key(&id) || self.ids_by_name.contains_key(name) {
-            return;
-        }
-        let topic = Topic {
+        self.topics.insert(Arc::new(Topic {
             id,
             name: name.clone(),
-            partitions: partitions.iter().map(|r| self.new_partition(r)).collect(),
+            partitions: self.new_partitions(partitions).into(),
             configs: configs.clone(),
-        };
-        self.partition_count += topic.partitions.len();
-        Arc::make_mut(&mut self.topics).insert(id, Arc::new(topic));
-        Arc::make_mut(&mut self.ids_by_name).insert(name.clone(), id);
+        }));
     }
 
     fn delete_topic(&mut self, id: TopicId) {
-        if !self.topics.contains_key(&id) {
-            return;
-        }
-        if let Some(topic) = Arc::make_mut(&mut self.topics).remove(&id) {
-            self.partition_count -= topic.partitions.len();
-            Arc::make_mut(&mut self.ids_by_name).remove(&topic.name);
+        if self.topics.remove(id).is_some() {
             self.remember_deleted(id);
         }
     }
@@ -209,15 +187,11 @@ impl MetadataImage {
     }
 
     fn add_partitions(&mut self, id: TopicId, first: i32, partitions: &[Vec<BrokerId>]) {
-        let new: Vec<_> = partitions.iter().map(|r| self.new_partition(r)).collect();
-        let Some(topic) = self.topic_mut(id) else {
-            return;
-        };
-        if usize::try_from(first) != Ok(topic.partitions.len()) {
-            return;
+        let count = self.topic(id).map(|topic| topic.partitions.len());
+        if count == usize::try_from(first).ok() {
+            self.topics
+                .add_partitions(id, self.new_partitions(partitions));
         }
-        topic.partitions.extend(new);
-        self.partition_count += partitions.len();
     }
 
     fn set_topic_configs(
@@ -226,10 +200,9 @@ impl MetadataImage {
         set: &BTreeMap<String, String>,
         removed: &BTreeSet<String>,
     ) {
-        let Some(topic) = self.topic_mut(id) else {
-            return;
-        };
-        change_configs(&mut topic.configs, set, removed);
+        if let Some(configs) = self.topics.configs_mut(id) {
+            change_configs(configs, set, removed);
+        }
     }
 
     fn set_broker_configs(
@@ -247,45 +220,32 @@ impl MetadataImage {
     }
 
     fn change_leader(&mut self, id: PartitionId, leader: BrokerId, epoch: LeaderEpoch) {
-        let fits = self.partition(id).is_some_and(|p| {
-            p.leader_epoch < epoch && (leader == BrokerId::NONE || p.replicas.contains(&leader))
-        });
-        let (true, Ok(index)) = (fits, usize::try_from(id.partition)) else {
+        let fits = |now: &&Partition| {
+            now.leader_epoch < epoch && (leader == BrokerId::NONE || now.replicas.contains(&leader))
+        };
+        let Some(mut next) = self.partition(id).filter(fits).cloned() else {
             return;
         };
-        let has_fencing = self.has_fencing();
-        let topic = self.topic_mut(id.topic_id);
-        if let Some(partition) = topic.and_then(|t| t.partitions.get_mut(index)) {
-            let partition = Arc::make_mut(partition);
-            partition.leader = leader;
-            partition.leader_epoch = epoch;
-            raise_partition_epoch(partition, has_fencing);
+        next.leader = leader;
+        next.leader_epoch = epoch;
+        // A snapshot of an earlier version has no partition epochs, and must result in the same image as its log.
+        if self.has_fencing() {
+            next.partition_epoch = next.partition_epoch.next();
         }
+        self.topics.set_partition(id, next);
     }
 
     fn change_partitions(&mut self, topic: TopicId, changes: &[PartitionChange]) {
         let Some(known) = self.topic(topic) else {
             return;
         };
-        let fitting: Vec<(usize, Arc<Partition>)> = changes
-            .iter()
-            .filter_map(|change| {
-                let index = usize::try_from(change.partition).ok()?;
-                let changed = self.changed(known.partitions.get(index)?, change)?;
-                Some((index, Arc::new(changed)))
-            })
-            .collect();
-        if fitting.is_empty() {
-            return;
-        }
-        if let Some(topic) = self.topic_mut(topic) {
-            for (index, changed) in fitting {
-                // If there are two changes of one partition, only the first applies, because both are based on the same
-                // epoch.
-                if topic.partitions[index].partition_epoch < changed.partition_epoch {
-                    topic.partitions[index] = changed;
-                }
-            }
+        let fitting = Vec::from_iter(changes.iter().filter_map(|change| {
+            let next = self.changed(known.partition(change.partition)?, change)?;
+            Some((known.partition_id(change.partition), next))
+        }));
+        // Of two changes of one partition the first one counts, because both are based on the same epoch.
+        for (id, next) in fitting.into_iter().rev() {
+            self.topics.set_partition(id, next);
         }
     }
 
@@ -300,7 +260,7 @@ impl MetadataImage {
             next.leader = leader;
             next.leader_epoch = now.leader_epoch.next();
         }
-        let set = |list: &mut Vec<BrokerId>, to: &Option<Vec<BrokerId>>| {
+        let set = |list: &mut BrokerList, to: &Option<BrokerList>| {
             if let Some(to) = to {
                 list.clone_from(to);
             }
@@ -322,36 +282,26 @@ impl MetadataImage {
         (is_sound && are_replicas && !lets_in_held_back).then_some(next)
     }
 
-    /// All replicas of a new partition are empty, so all that are allowed to be in sync are. The first of them leads.
-    /// If there is none, all replicas are eligible leaders.
-    fn new_partition(&self, replicas: &[BrokerId]) -> Arc<Partition> {
-        let may_lead = |id: &BrokerId| !self.is_held_back(*id);
-        let isr: Vec<_> = replicas.iter().copied().filter(may_lead).collect();
-        let eligible_leaders = match isr.is_empty() {
-            true => replicas.to_vec(),
-            false => Vec::new(),
-        };
-        Arc::new(Partition {
-            replicas: replicas.to_vec(),
-            leader: isr.first().copied().unwrap_or(BrokerId::NONE),
-            leader_epoch: LeaderEpoch(0),
-            isr,
-            eligible_leaders,
-            partition_epoch: PartitionEpoch(0),
-            last_known_leader: BrokerId::NONE,
-            adding_replicas: Vec::new(),
-            removing_replicas: Vec::new(),
-        })
+    fn new_partitions(&self, replicas: &[Vec<BrokerId>]) -> Vec<Partition> {
+        let new = |replicas: &Vec<BrokerId>| self.new_partition(replicas[..].into());
+        replicas.iter().map(new).collect()
     }
 
-    /// The topic for modification. It is cloned first if an older image shares it.
-    fn topic_mut(&mut self, id: TopicId) -> Option<&mut Topic> {
-        if !self.topics.contains_key(&id) {
-            return None;
+    /// All replicas of a new partition are empty, so all that are allowed to be in sync are. The first of them leads.
+    /// If there is none, all replicas are eligible leaders.
+    fn new_partition(&self, replicas: BrokerList) -> Partition {
+        let isr = replicas.filtered(|id| !self.is_held_back(*id));
+        Partition {
+            leader: isr.first().copied().unwrap_or(BrokerId::NONE),
+            leader_epoch: LeaderEpoch(0),
+            eligible_leaders: replicas.filtered(|_| isr.is_empty()),
+            replicas,
+            isr,
+            partition_epoch: PartitionEpoch(0),
+            last_known_leader: BrokerId::NONE,
+            adding_replicas: BrokerList::default(),
+            removing_replicas: BrokerList::default(),
         }
-        Arc::make_mut(&mut self.topics)
-            .get_mut(&id)
-            .map(Arc::make_mut)
     }
 }
 
@@ -365,12 +315,4 @@ fn change_configs(
         .iter()
         .map(|(name, value)| (name.clone(), value.clone()));
     configs.extend(set);
-}
-
-/// Bumps the partition epoch, but only if the metadata version supports it. A snapshot of an earlier version has no
-/// partition epochs, and must result in the same image as its log.
-fn raise_partition_epoch(partition: &mut Partition, has_fencing: bool) {
-    if has_fencing {
-        partition.partition_epoch = partition.partition_epoch.next();
-    }
 }

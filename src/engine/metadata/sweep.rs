@@ -4,14 +4,12 @@
 //! controller then decides again on the resulting image, until there is nothing left to change
 //! ([`super::change::Change::is_unfinished`]).
 
-use std::sync::Arc;
-
 use super::election::{settle, Election, Terms};
 use super::fence_broker::Loss;
 use super::{
     BrokerDefaults, MetadataCommand, MetadataImage, Partition, PartitionChange, Topic, TopicConfig,
 };
-use klamm_model::{BrokerId, PartitionId};
+use klamm_model::BrokerId;
 
 /// The most partitions that one proposal changes. With three replicas each, that is about a megabyte.
 pub const CHANGES_PER_PROPOSAL_MAX: usize = 10_000;
@@ -65,18 +63,19 @@ impl<'a> Sweep<'a> {
         concerns: &impl Fn(&Partition) -> bool,
         wish: &impl Fn(&mut Partition),
     ) -> Vec<PartitionChange> {
-        let mut concerned = numbered(topic).filter(|(_, p)| concerns(p)).peekable();
+        let mut concerned = topic
+            .partitions
+            .numbered()
+            .filter(|(_, p)| concerns(p))
+            .peekable();
         if concerned.peek().is_none() {
             return Vec::new();
         }
         let terms = self.terms(topic, None);
-        let change = |(number, now): (i32, &Arc<Partition>)| {
+        let change = |(number, now): (i32, &Partition)| {
             let mut wanted = Partition::clone(now);
             wish(&mut wanted);
-            let id = PartitionId {
-                topic_id: topic.id,
-                partition: number,
-            };
+            let id = topic.partition_id(number);
             let terms = Terms {
                 has_lost: self.loss.map(|loss| (loss.broker, loss.of(id))),
                 ..terms
@@ -110,11 +109,6 @@ pub(super) fn is_full<'a>(commands: impl IntoIterator<Item = &'a MetadataCommand
         _ => 0,
     });
     changes.sum::<usize>() >= CHANGES_PER_PROPOSAL_MAX
-}
-
-/// The partitions of a topic with their numbers.
-pub(super) fn numbered(topic: &Topic) -> impl Iterator<Item = (i32, &Arc<Partition>)> {
-    (0..).zip(&topic.partitions)
 }
 
 /// The command for these changes of one topic. `None` if there are no changes.

@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::config_catalogue::{
     FOLLOWER_THROTTLED_RATE, FOLLOWER_THROTTLED_REPLICAS, LEADER_THROTTLED_RATE,
 };
-use super::sweep::numbered;
 use super::valid_value::list_items;
 use super::MetadataImage;
 use crate::replica::ThrottleRates;
@@ -89,7 +88,7 @@ fn givers(image: &MetadataImage) -> BTreeMap<BrokerId, BTreeSet<BrokerId>> {
         let Some(throttled) = list.and_then(|list| ThrottledReplicas::parse(list)) else {
             continue;
         };
-        for (number, partition) in numbered(topic) {
+        for (number, partition) in topic.partitions.numbered() {
             let lags = |id: &&BrokerId| !partition.isr.contains(id);
             for id in partition.replicas.iter().filter(lags) {
                 if throttled.contains(number, *id) && partition.leader != BrokerId::NONE {

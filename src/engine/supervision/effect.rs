@@ -63,7 +63,7 @@ pub enum Role {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assignment {
     /// The partition's entry in the metadata.
-    pub partition: Arc<Partition>,
+    pub partition: Partition,
     /// The topic's configs, with the broker's defaults where the topic has none.
     pub config: Arc<TopicConfig>,
 }

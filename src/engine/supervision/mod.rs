@@ -150,10 +150,7 @@ impl Supervision {
         found: ExistingReplica,
     ) -> Option<Effect> {
         let topic = image.topic(id.topic_id);
-        let partition = topic.and_then(|topic| {
-            let index = usize::try_from(id.partition).ok()?;
-            topic.partitions.get(index)
-        });
+        let partition = image.partition(id);
         let (Some(topic), Some(partition)) = (topic, partition) else {
             let cleanup = self.cleanup(id, image);
             return Some(Effect::Close { id, cleanup });

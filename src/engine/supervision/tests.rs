@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::*;
 use crate::golden::assert_plays;
-use crate::metadata::{BrokerState, MetadataCommand, PartitionChange};
+use crate::metadata::{BrokerList, BrokerState, MetadataCommand, PartitionChange};
 
 const NODE: BrokerId = BrokerId(1);
 const INCARNATION: Incarnation = Incarnation(Uuid::from_u128(7));
@@ -184,7 +184,7 @@ impl Script {
     /// The first replica leads.
     fn move_to(&mut self, id: PartitionId, replicas: &str) -> Vec<Effect> {
         let replicas = replicas.split(',').map(|id| BrokerId(id.parse().unwrap()));
-        let replicas: Vec<BrokerId> = replicas.collect();
+        let replicas: BrokerList = replicas.collect();
         let change = PartitionChange {
             partition: id.partition,
             seen: self.image.partition(id).unwrap().partition_epoch,

@@ -212,8 +212,8 @@ fn is_failure(code: ErrorCode) -> bool {
 fn membership(assignment: &Assignment) -> Membership {
     let partition = &assignment.partition;
     Membership {
-        replicas: partition.replicas.clone(),
-        in_sync: partition.isr.clone(),
+        replicas: partition.replicas.to_vec(),
+        in_sync: partition.isr.to_vec(),
         partition_epoch: partition.partition_epoch.0,
         min_in_sync: partition.min_in_sync(assignment.config.min_insync_replicas),
         has_eligible_leaders: !partition.eligible_leaders.is_empty(),

@@ -153,19 +153,19 @@ pub(super) fn lead_over(
 /// Only the leader is in sync.
 fn assignment(replicas: &[BrokerId], leader_epoch: LeaderEpoch) -> Assignment {
     let partition = Partition {
-        replicas: replicas.to_vec(),
+        replicas: replicas.into(),
         leader: NODE,
         leader_epoch,
-        isr: vec![NODE],
-        eligible_leaders: Vec::new(),
+        isr: [NODE].into(),
+        eligible_leaders: Default::default(),
         partition_epoch: Default::default(),
         last_known_leader: BrokerId::NONE,
-        adding_replicas: Vec::new(),
-        removing_replicas: Vec::new(),
+        adding_replicas: Default::default(),
+        removing_replicas: Default::default(),
     };
     let defaults = BrokerDefaults::new([] as [(&str, String); 0]).unwrap();
     Assignment {
-        partition: Arc::new(partition),
+        partition,
         config: Arc::new(TopicConfig::resolve(&BTreeMap::new(), &defaults)),
     }
 }

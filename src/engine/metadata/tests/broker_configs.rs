@@ -194,7 +194,7 @@ fn a_followers_rate_is_shared_by_the_leaders_that_copy_to_it() {
         let change = PartitionChange {
             partition,
             seen: now.partition_epoch,
-            isr: Some(brokers(&[1, 2])),
+            isr: Some(brokers(&[1, 2]).into()),
             ..PartitionChange::default()
         };
         image.replay(&MetadataCommand::ChangePartitions {

@@ -230,15 +230,15 @@ impl Script {
 
     fn partition(&self, name: &str) -> Partition {
         let unknown = Partition {
-            replicas: Vec::new(),
+            replicas: BrokerList::default(),
             leader: BrokerId::NONE,
             leader_epoch: LeaderEpoch(0),
-            isr: Vec::new(),
-            eligible_leaders: Vec::new(),
+            isr: BrokerList::default(),
+            eligible_leaders: BrokerList::default(),
             partition_epoch: PartitionEpoch(0),
             last_known_leader: BrokerId::NONE,
-            adding_replicas: Vec::new(),
-            removing_replicas: Vec::new(),
+            adding_replicas: BrokerList::default(),
+            removing_replicas: BrokerList::default(),
         };
         let found = self.image.partition(partition_id(name));
         found.cloned().unwrap_or(unknown)
@@ -263,7 +263,7 @@ fn summary(before: &MetadataImage, after: &MetadataImage) -> String {
                 topic_id: topic.id,
                 partition: number,
             };
-            if before.partition(id) != Some(&**now) {
+            if before.partition(id) != Some(now) {
                 summary += &format!("{}-{number}: {}\n", topic.name, describe(now));
             }
         }

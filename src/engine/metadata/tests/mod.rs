@@ -12,6 +12,7 @@ mod access;
 mod broker_configs;
 mod configs;
 mod decisions;
+mod deltas;
 mod encoding;
 mod give_up_log;
 mod histories;

@@ -25,7 +25,7 @@ fn degraded(configs: &[(&str, &str)], defaults: &BrokerDefaults) -> MetadataImag
 
 fn eligible(image: &MetadataImage) -> Vec<BrokerId> {
     let partition = &image.topic(topic_id(1)).unwrap().partitions[0];
-    partition.eligible_leaders.clone()
+    partition.eligible_leaders.to_vec()
 }
 
 #[test]

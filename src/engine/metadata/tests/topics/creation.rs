@@ -12,15 +12,15 @@ fn a_topic_gets_the_defaults_and_its_replicas_are_in_sync() {
     let topic = image.topic_by_name("orders").unwrap();
     assert_eq!(topic.partitions.len(), 2);
     let expected = Partition {
-        replicas: brokers(&[1]),
+        replicas: brokers(&[1]).into(),
         leader: BrokerId(1),
         leader_epoch: klamm_model::LeaderEpoch(0),
-        isr: brokers(&[1]),
-        eligible_leaders: vec![],
+        isr: brokers(&[1]).into(),
+        eligible_leaders: BrokerList::default(),
         partition_epoch: PartitionEpoch(0),
         last_known_leader: BrokerId::NONE,
-        adding_replicas: vec![],
-        removing_replicas: vec![],
+        adding_replicas: BrokerList::default(),
+        removing_replicas: BrokerList::default(),
     };
     assert_eq!(topic.partition(1), Some(&expected));
     assert_eq!(topic.partition(2), None);

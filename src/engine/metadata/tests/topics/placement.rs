@@ -37,7 +37,7 @@ fn a_broker_that_is_away_gets_replicas_but_neither_leads_nor_is_in_sync() {
         let topic = image.topic_by_name("t").unwrap();
         assert_eq!(topic.partitions.len(), 8);
         for partition in &topic.partitions {
-            let mut in_sync = partition.isr.clone();
+            let mut in_sync = partition.isr.to_vec();
             in_sync.sort_unstable();
             assert_eq!(in_sync, brokers(&[1, 3]), "{partition:?}");
             assert_eq!(partition.replicas.len(), 3);
