@@ -19,6 +19,7 @@
 //! The supervisor knows the actors that it restarts. They don't know the supervisor: an [`exit_guard::ExitGuard`]
 //! reports their end. Long-lived tasks that belong to no actor are [`service`]s.
 
+pub mod balance;
 pub mod controller;
 pub mod coordinator;
 pub mod exit_guard;

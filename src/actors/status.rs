@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicI64, AtomicU64, AtomicU8, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use klamm_model::Uptime;
 
@@ -76,6 +77,8 @@ pub enum State {
     Starting,
     /// It handles messages.
     Running,
+    /// A replica that is idle has no actor. The next message starts one.
+    Sleeping,
     /// It has failed, and another one is about to take its place.
     Restarting,
     /// It can't be started, for the reason in its detail.
@@ -90,6 +93,7 @@ impl State {
         match self {
             State::Starting => "starting",
             State::Running => "running",
+            State::Sleeping => "sleeping",
             State::Restarting => "restarting",
             State::Offline => "offline",
             State::Stopped => "stopped",
@@ -100,6 +104,7 @@ impl State {
         [
             State::Starting,
             State::Running,
+            State::Sleeping,
             State::Restarting,
             State::Offline,
         ]
@@ -209,6 +214,11 @@ impl ActorStatus {
         self.state.store(State::Restarting as u8, Relaxed);
     }
 
+    /// The replica has ended until it is needed again.
+    pub fn sleeping(&self) {
+        self.state.store(State::Sleeping as u8, Relaxed);
+    }
+
     /// The actor has stopped cleanly.
     pub fn stopped(&self) {
         self.state.store(State::Stopped as u8, Relaxed);
@@ -259,6 +269,11 @@ impl ActorStatus {
         now - Uptime(self.started_at_ms.load(Relaxed))
     }
 
+    /// Time since its last start, as of now.
+    pub fn age(&self) -> Duration {
+        Duration::from_millis(u64::try_from(self.age_ms(Uptime::now())).unwrap_or(0))
+    }
+
     /// The actor's own numbers, by name.
     pub fn gauges(&self) -> Vec<(&'static str, i64)> {
         self.gauges.values()
@@ -292,9 +307,14 @@ impl Registry {
         }
     }
 
+    /// In the order of their registration.
+    pub fn unsorted(&self) -> Vec<Arc<ActorStatus>> {
+        locked(&self.actors).values().cloned().collect()
+    }
+
     /// Sorted by kind and name.
     pub fn all(&self) -> Vec<Arc<ActorStatus>> {
-        let mut all: Vec<_> = locked(&self.actors).values().cloned().collect();
+        let mut all = self.unsorted();
         all.sort_by_cached_key(|status| (status.kind(), status.name.clone()));
         all
     }

@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::produce::SchemaValidator;
 use crate::{Checkers, FetchSessions, InternalTopics, ProducerIds};
+use klamm_actors::balance::Balancing;
 use klamm_actors::controller::ControllerHandle;
 use klamm_actors::group_coordinator::GroupCoordinators;
 use klamm_actors::log_dir::LogDir;
@@ -51,6 +52,8 @@ pub struct Cluster {
     pub images: watch::Receiver<Arc<MetadataImage>>,
     /// Forwards changes to the active controller, wherever it is.
     pub controller: ControllerHandle,
+    /// Explains what the active controller moves by itself.
+    pub balancing: Balancing,
     /// The links to the other nodes. `None` for a single node.
     pub peers: Option<Peers>,
 }

@@ -93,6 +93,7 @@ handlers! {
     DeleteTopics => topics::delete_topics(cluster),
     DescribeAcls => access::describe_acls(security),
     DescribeActors => cluster::describe_actors(registry),
+    DescribeBalance => cluster::describe_balance(cluster),
     DescribeClientQuotas => quotas::describe_client_quotas(cluster),
     DescribeCluster => cluster::describe_cluster(cluster),
     DescribeConfigs => configs::describe_configs(replicas),

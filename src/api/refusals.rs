@@ -10,7 +10,7 @@ use klamm_protocol::api::Needs;
 use klamm_protocol::{
     add_raft_voter, alter_client_quotas, alter_partition_reassignments, alter_replica_log_dirs,
     alter_roles, alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
-    describe_client_quotas, describe_log_dirs, describe_quorum, describe_roles,
+    describe_balance, describe_client_quotas, describe_log_dirs, describe_quorum, describe_roles,
     describe_user_scram_credentials, list_config_resources, list_denials,
     list_partition_reassignments, readmit_voter, remove_raft_voter, revoke_tokens,
     unregister_broker, update_features, ApiKey, Request, Response,
@@ -72,6 +72,7 @@ refusals! { |error|
     DescribeAcls(_) => with_error!(error.next(), describe_acls::Response),
     // It has no place for an error. A broker always has actors, so this can't be mistaken for an answer.
     DescribeActors(_) => Default::default(),
+    DescribeBalance(_) => with_error!(error.next(), describe_balance::Response),
     DescribeClientQuotas(_) => with_error!(error.next(), describe_client_quotas::Response, entries: None),
     DescribeLogDirs(_) => describe_log_dirs::Response {
         error_code: error.refusal.code,

@@ -1,5 +1,6 @@
 //! `klamm cluster`: shows the state of brokers, partitions and metadata voters, and manages brokers.
 
+mod balance;
 mod certificates;
 pub mod cordon;
 mod drain;
@@ -37,6 +38,8 @@ pub enum Command {
     /// Exit with 0 if these nodes can stop now without making a partition unwritable or costing the
     /// voters their majority. Only the partitions that this user may describe count
     OkToStop(ok_to_stop::Args),
+    /// Show how evenly the brokers are loaded and what the controller would move, or turn self-balancing on or off
+    Balance(balance::Args),
     /// Cordon a broker and move all its replicas to others; fails if some can't be moved
     Drain(Drain),
     /// Keep new partitions off a broker
@@ -67,6 +70,7 @@ pub fn run(command: Command) -> Result<(), CliError> {
         Command::Replace(args) => block_on(remove::replace(args)),
         Command::Voter(command) => block_on(voter::run(command)),
         Command::OkToStop(args) => block_on(ok_to_stop::ok_to_stop(args)),
+        Command::Balance(args) => block_on(balance::balance(args)),
         Command::Drain(args) => block_on(drain::drain(args)),
         Command::Cordon(args) => block_on(cordon::cordon(args)),
         Command::Uncordon(args) => block_on(cordon::uncordon(args)),

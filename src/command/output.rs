@@ -87,6 +87,15 @@ pub fn partitions(count: usize) -> String {
     plural(count, "partition")
 }
 
+/// `512 B`, `1.5 MiB`.
+pub fn size(bytes: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    match units.into_iter().find(|(bits, _)| bytes >> bits > 0) {
+        Some((bits, unit)) => format!("{:.1} {unit}", bytes as f64 / (1_u64 << bits) as f64),
+        None => format!("{bytes} B"),
+    }
+}
+
 /// The rate, rounded to an integer; 0 if no time has passed.
 pub fn per_second(count: u64, seconds: f64) -> u64 {
     match seconds > 0.0 {

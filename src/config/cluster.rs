@@ -51,6 +51,12 @@ section! {
         broker_session_timeout_ms: u64 = 1_000,
         /// Kafka's `replica.selector.class`.
         replica_selector: ReplicaSelector = ReplicaSelector::Leader,
+        /// How often the active controller collects the brokers' loads and plans moves.
+        balance_interval_ms: u64 = 10_000,
+        /// The replicas of a broker that is fenced for this long are rebuilt on others.
+        balance_dead_after_ms: u64 = 900_000,
+        /// Replicas leave a disk that is fuller than this, and none move to it.
+        balance_disk_percent_max: u64 = 80,
     }
 }
 
@@ -235,6 +241,9 @@ pub(super) fn validate(config: &Config) -> Result<(), ConfigError> {
     let cluster = &config.cluster;
     key!(cluster.broker_heartbeat_interval_ms).interval()?;
     key!(cluster.broker_session_timeout_ms).interval()?;
+    key!(cluster.balance_interval_ms).interval()?;
+    key!(cluster.balance_dead_after_ms).at_least(1)?;
+    key!(cluster.balance_disk_percent_max).between(1, 100)?;
     let heartbeat_ms = cluster.broker_heartbeat_interval_ms;
     let rule = format!(
         "must be at least {HEARTBEATS_PER_SESSION_MIN} times cluster.broker_heartbeat_interval_ms ({heartbeat_ms})"

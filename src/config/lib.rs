@@ -125,8 +125,8 @@ section! {
         min_insync_replicas: i32 = 1,
         /// Whether a metadata request for an unknown topic creates it.
         auto_create_topics_enable: bool = true,
-        /// The most partitions on this broker.
-        partitions_max: usize = 4_000,
+        /// The most partitions in the cluster. 0 derives it from the controller's memory.
+        partitions_max: usize = 0,
     }
 }
 

@@ -60,6 +60,10 @@ section! {
         cleaner_dedupe_buffer_bytes: usize = 128 * 1024 * 1024,
         /// Kafka's `log.cleaner.backoff.ms`: how often the broker looks for logs to compact.
         cleaner_backoff_ms: u64 = 15_000,
+        /// How long a log stays open without being written or read.
+        sleep_after_ms: u64 = 60_000,
+        /// The most logs that are open at a time. 0 is half of the limit of open files.
+        open_logs_max: usize = 0,
     }
 }
 
@@ -90,5 +94,6 @@ pub(super) fn validate(log: &Log) -> Result<(), ConfigError> {
     key!(log.journal_min_logs).between(0, JOURNAL_MIN_LOGS_MAX)?;
     key!(log.cleaner_threads).between(1, SYNC_THREADS_MAX)?;
     key!(log.cleaner_dedupe_buffer_bytes).at_least(DEDUPE_BUFFER_BYTES_MIN)?;
+    key!(log.sleep_after_ms).interval()?;
     key!(log.cleaner_backoff_ms).interval()
 }

@@ -54,9 +54,8 @@ fn validate_topics(topics: &Topics) -> Result<(), ConfigError> {
     key!(topics.num_partitions).at_least(1)?;
     key!(topics.default_replication_factor).at_least(1)?;
     key!(topics.min_insync_replicas).at_least(1)?;
-    key!(topics.partitions_max).at_least(1)?;
     key!(topics.num_partitions).require(
-        |it| i64::from(it) <= partitions_max as i64,
+        |it| partitions_max == 0 || i64::from(it) <= partitions_max as i64,
         format!("can't be above topics.partitions_max ({partitions_max})"),
     )
 }

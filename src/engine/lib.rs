@@ -4,6 +4,7 @@
 //! golden script and in a simulator.
 
 pub mod access;
+pub mod balance;
 pub mod controller;
 pub mod coordinator;
 pub mod fetch_session;

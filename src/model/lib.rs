@@ -19,6 +19,7 @@ mod resource;
 mod role;
 mod schema_rule;
 mod settings;
+mod summary;
 mod time;
 mod transaction;
 
@@ -49,5 +50,6 @@ pub use resource::{
 pub use role::{validate_role_name, RoleChange, ROLE_NAME_BYTES_MAX};
 pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};
 pub use settings::{Authorization, Evict, MigrationPolicy, ReplicaSelector, TimestampType};
+pub use summary::LogSummary;
 pub use time::{Now, SettledClock, Timestamp, Uptime};
 pub use transaction::{Isolation, Marker, Outcome, ProducerIdentity, TransactionVersion};

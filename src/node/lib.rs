@@ -5,6 +5,7 @@
 
 mod audit;
 mod broker_settings;
+mod capacity;
 mod certificate;
 mod coordinators;
 mod disk_watch;
@@ -146,12 +147,10 @@ impl Node {
         Ok(())
     }
 
-    /// Waits until each replica has an actor, or is known to be offline.
+    /// Waits until each replica has an actor, sleeps, or is known to be offline.
     async fn await_partitions(&self) {
         let image = self.resources.raft.image().borrow().clone();
-        for (id, topic, _) in image.partitions_on(self.resources.node) {
-            let (name, partitions) = (topic.name.as_str(), &self.resources.partitions);
-            partitions.settled(topic.id, name, id.partition).await;
-        }
+        let ids = image.partitions_on(self.resources.node).map(|(id, ..)| id);
+        self.resources.partitions.settled(ids).await;
     }
 }

@@ -230,19 +230,19 @@ async fn bootstrap(
 pub fn previous_run(
     data_dir: &DataDir,
     config: &Config,
-) -> Result<(PreviousRun, BTreeSet<PartitionId>), NodeError> {
-    let lost = data_dir.lost_logs()?;
+    lost: BTreeSet<PartitionId>,
+) -> (PreviousRun, BTreeSet<PartitionId>) {
     for id in &lost {
         let dir = data_dir.log_dir(id);
         log::warn!("the log {} is missing", dir.display());
     }
-    Ok(match (previous_run_of_all(data_dir, config), lost.len()) {
+    match (previous_run_of_all(data_dir, config), lost.len()) {
         (PreviousRun::Kept(epoch), LOST_LOGS_MAX..) => {
             (PreviousRun::Unclean(epoch), BTreeSet::new())
         }
         (PreviousRun::Kept(epoch), _) => (PreviousRun::Kept(epoch), lost),
         (previous_run, _) => (previous_run, BTreeSet::new()),
-    })
+    }
 }
 
 /// Ignores missing logs.
@@ -265,13 +265,13 @@ fn syncs(config: &Config) -> bool {
 }
 
 /// Waits until the active controller has unfenced this run of the broker, and saves its registration. After a timeout
-/// the start continues, since the controller may reach the broker later.
+/// the start continues, since the controller may reach the broker later. Returns the saved broker epoch.
 pub async fn await_unfenced(
     raft: &Raft,
     data_dir: &DataDir,
     config: &Config,
     incarnation: Incarnation,
-) -> Result<(), NodeError> {
+) -> Result<BrokerEpoch, NodeError> {
     let (node, mut images) = (config.node.id, raft.image());
     let is_unfenced = |image: &Arc<MetadataImage>| {
         image.has_registered(node, incarnation) && image.is_active(node)
@@ -283,11 +283,9 @@ pub async fn await_unfenced(
     {
         log::warn!("the active controller can't reach this broker yet: it is fenced");
     }
-    let image = raft.image().borrow().clone();
-    if let Some(broker) = image.broker(node) {
-        data_dir.save_registration(broker.epoch.0, syncs(config))?;
-    }
-    Ok(())
+    let epoch = current_epoch(raft, node).unwrap_or(BrokerEpoch(-1));
+    data_dir.save_registration(epoch.0, syncs(config))?;
+    Ok(epoch)
 }
 
 /// Moves the leaderships of this broker to others before it stops: Kafka's controlled shutdown. Partitions without

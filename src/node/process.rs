@@ -2,7 +2,6 @@
 
 use std::io;
 
-use rustix::process::{getrlimit, Resource};
 use tokio::signal::unix::{signal, Signal, SignalKind};
 
 use super::{systemd, Node, NodeError, Versions};
@@ -16,7 +15,7 @@ const BLOCKING_THREADS_MAX: usize = 8;
 
 /// Runs a broker until SIGTERM or SIGINT. Another SIGINT ends the process at once. SIGHUP never ends it.
 pub fn run(config: Config, versions: Versions) -> Result<(), NodeError> {
-    raise_descriptor_limit(&config);
+    raise_descriptor_limit();
     let system = actix::System::with_tokio_rt(runtime);
     system.block_on(async {
         let mut signals = Signals::new()?;
@@ -63,17 +62,9 @@ fn log_hangups(services: &Services, has_tls: bool) -> io::Result<()> {
 }
 
 /// Raises the limit of open files as far as allowed, since each log needs a file and each connection a socket.
-fn raise_descriptor_limit(config: &Config) {
+fn raise_descriptor_limit() {
     if let Err(error) = platform().raise_open_files_limit() {
         log::warn!("can't raise the limit of open files: {error}");
-    }
-    let partitions = config.topics.partitions_max;
-    match getrlimit(Resource::Nofile).current {
-        Some(files) if files < partitions as u64 => log::warn!(
-            "this process may open {files} files, but needs one for each partition (topics.partitions_max is \
-             {partitions}) and each connection: raise the limit (ulimit -n, LimitNOFILE)"
-        ),
-        _ => {}
     }
 }
 

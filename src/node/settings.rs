@@ -3,16 +3,19 @@
 use std::time::Duration;
 
 use super::broker_settings::{kafka_listeners, largest_batch, static_configs};
+use super::capacity::{open_logs_max, partitions_max};
 use klamm_actors::partition::LogKeeperSettings;
 use klamm_actors::supervisor::PartitionSettings;
 use klamm_api::ApiSettings;
 use klamm_config::{Config, FlushPolicy, AUDIT_BATCH_BYTES_MAX};
+use klamm_engine::balance::BalanceSettings;
 use klamm_engine::controller::Growth;
 use klamm_engine::metadata::change::ChangeSettings;
 use klamm_engine::metadata::create_topics::NewTopicDefaults;
 use klamm_engine::metadata::internal_topics::InternalTopicSettings;
 use klamm_engine::metadata::{BrokerDefaults, MetadataLimits};
 use klamm_engine::replica::CommitRule;
+use klamm_engine::supervision::SleepSettings;
 use klamm_model::BrokerId;
 
 /// The time after which a follower that is behind isn't in sync any more: Kafka's `replica.lag.time.max.ms`. Kafka's
@@ -31,6 +34,10 @@ pub fn partition_settings(config: &Config) -> PartitionSettings {
             checkpoint_interval: Duration::from_millis(config.log.checkpoint_interval_ms),
             retention_interval: Duration::from_millis(config.log.retention_check_interval_ms),
             compaction_interval: Duration::from_millis(config.log.cleaner_backoff_ms),
+        },
+        sleep: SleepSettings {
+            idle_ms: i64::try_from(config.log.sleep_after_ms).unwrap_or(i64::MAX),
+            awake_max: open_logs_max(config),
         },
         mailbox_capacity: config.actors.partition_mailbox_capacity,
         replica_lag_max: REPLICA_LAG_MAX,
@@ -65,7 +72,7 @@ pub fn change_settings(config: &Config, defaults: BrokerDefaults) -> ChangeSetti
         },
         defaults,
         limits: MetadataLimits {
-            partitions_per_cluster_max: config.topics.partitions_max,
+            partitions_per_cluster_max: partitions_max(config),
             message_bytes_max,
             message_bytes_max_key,
             ..MetadataLimits::default()
@@ -102,5 +109,14 @@ pub fn growth(config: &Config) -> Growth {
         voters: config.cluster.wanted_voters(),
         is_requested: config.cluster.voter_count != 0,
         internal_topics: internal_topic_settings(config),
+    }
+}
+
+pub fn balance_settings(config: &Config) -> BalanceSettings {
+    let millis = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
+    BalanceSettings {
+        interval_ms: millis(config.cluster.balance_interval_ms),
+        dead_after_ms: millis(config.cluster.balance_dead_after_ms),
+        disk_percent_max: config.cluster.balance_disk_percent_max,
     }
 }

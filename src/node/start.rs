@@ -22,10 +22,12 @@ use super::process::runtime;
 use super::registration::{registration, Registrar};
 use super::security::{authorizer, protect_metadata, Security};
 use super::settings::{
-    api_settings, change_settings, growth, internal_topic_settings, partition_settings,
+    api_settings, balance_settings, change_settings, growth, internal_topic_settings,
+    partition_settings,
 };
 use super::stray_logs::remove_stray_logs;
 use super::{audit, local_client, Node, NodeError, Versions};
+use klamm_actors::balance::{Balancing, LoadReporter};
 use klamm_actors::controller::{
     keep_growing, keep_sessions, ChangeService, ControllerHandle, QuorumService,
 };
@@ -53,6 +55,7 @@ use klamm_services::{Broker, NodeHandle, SchemaRegistry, Setup};
 use klamm_storage::cleaner::Cleaner;
 use klamm_storage::data_dir::DataDir;
 use klamm_storage::fs::{BlockDevice, RealFs};
+use klamm_storage::replica_table::ReplicaTable;
 use klamm_storage::syncer::{AbortProcess, JournalingSyncer, SyncPool};
 use klamm_web::{JoinedBroker, Routes, Web};
 
@@ -72,11 +75,13 @@ impl Node {
         let control = member.start_controller(&defaults);
         member.register(&control.controller, &listeners).await?;
         let node = member.config.node.id;
-        await_unfenced(&member.raft, &data_dir, &member.config, member.incarnation).await?;
+        let epoch =
+            await_unfenced(&member.raft, &data_dir, &member.config, member.incarnation).await?;
         // Before any log is opened.
         let image = member.raft.image().borrow().clone();
         remove_stray_logs(&image, &data_dir, node, member.incarnation)?;
-        let resources = member.start_replicas(data_dir, &control, defaults)?;
+        let logs = ReplicaTable::open(&data_dir, epoch.0, &member.lost_logs)?;
+        let resources = member.start_replicas(data_dir, logs, &control, defaults)?;
         let own_security = security.own_client(&member.config);
         let context = Arc::new(member.api_context(&resources, security.authentication)?);
         let node_listener = member.serve_nodes(&context);
@@ -126,6 +131,8 @@ struct Member {
     links: Option<Links>,
     /// The state that the previous run has left, and the missing logs.
     previous_run: (PreviousRun, BTreeSet<PartitionId>),
+    /// All missing logs, however many there are.
+    lost_logs: BTreeSet<PartitionId>,
     raft: Raft,
     cluster_id: ClusterId,
 }
@@ -177,7 +184,8 @@ impl Member {
             &services,
             &handles(&arbiters),
         );
-        let previous_run = previous_run(data_dir, &config)?;
+        let lost_logs = data_dir.lost_logs()?;
+        let previous_run = previous_run(data_dir, &config, lost_logs.clone());
         let (raft, links) = start_metadata(&config, &versions, data_dir, links, &services)?;
         await_leader(&raft).await?;
         let joined = join_cluster(&raft, &versions, data_dir, config.node.id);
@@ -195,6 +203,7 @@ impl Member {
             schemas,
             links,
             previous_run,
+            lost_logs,
             raft,
             cluster_id,
         })
@@ -220,6 +229,7 @@ impl Member {
             links.handlers.serve(Kind::CONTROLLER, service);
             let service = Arc::new(QuorumService(raft.clone()));
             links.handlers.serve(Kind::QUORUM, service);
+            supervisor.serve(&links.handlers);
             let service = InvitationService::new(
                 &self.config,
                 self.cluster_id.clone(),
@@ -276,6 +286,7 @@ impl Member {
     fn start_replicas(
         &self,
         data_dir: DataDir,
+        logs: ReplicaTable,
         control: &Control,
         defaults: BrokerDefaults,
     ) -> Result<Arc<NodeResources>, NodeError> {
@@ -289,6 +300,7 @@ impl Member {
             incarnation: self.incarnation,
             file_system: data_dir.file_system(),
             data_dir,
+            logs,
             workers: LogWorkers {
                 syncer: syncs.clone(),
                 cleaner: Arc::new(cleaner),
@@ -340,6 +352,21 @@ impl Member {
         };
         let watch = async move || watch.run().await;
         self.services.start("disk_watch", OnFailure::Restart, watch);
+    }
+
+    fn start_balancing(&self, resources: &NodeResources) -> Balancing {
+        let log_dir = LogDir::new(resources.file_system.clone(), &self.config.node.data_dir);
+        let reporter = LoadReporter::new(resources.partitions.clone(), log_dir);
+        let (settings, controller) = (balance_settings(&self.config), resources.controller.clone());
+        let balancing = Balancing::new(resources.node, settings, controller, reporter);
+        if let Some(links) = &self.links {
+            balancing.serve(&links.handlers);
+        }
+        let running = balancing.clone();
+        (self.services).start("balancer", OnFailure::Restart, async move || {
+            running.run().await
+        });
+        balancing
     }
 
     /// Starts to serve the nodes of the cluster as clients, including this one.
@@ -396,6 +423,7 @@ impl Member {
             started: Uptime::now(),
             images: self.raft.image(),
             controller: resources.controller.clone(),
+            balancing: self.start_balancing(resources),
             peers: self.peers(),
         });
         Ok(ApiContext {

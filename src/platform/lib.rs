@@ -71,6 +71,9 @@ pub trait Platform: Sync {
     /// The CPU time of all threads of a process.
     fn cpu_seconds(&self, process_id: u32) -> Option<f64>;
 
+    /// How much memory this process may use: the machine's, or less by the limit of its control group.
+    fn memory_bytes(&self) -> Option<u64>;
+
     /// The resident memory of a process.
     fn rss_kib(&self, process_id: u32) -> Option<u64>;
 }

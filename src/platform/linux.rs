@@ -137,9 +137,25 @@ impl Platform for Linux {
         cpu_seconds(&process_file(process_id, "stat")?)
     }
 
+    fn memory_bytes(&self) -> Option<u64> {
+        let machine = kib_of(&fs::read_to_string("/proc/meminfo").ok()?, "MemTotal:")? << 10;
+        let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+        Some(memory_limits(&groups, Path::new("/sys/fs/cgroup")).fold(machine, u64::min))
+    }
+
     fn rss_kib(&self, process_id: u32) -> Option<u64> {
         kib_of(&process_file(process_id, "status")?, "VmRSS:")
     }
+}
+
+/// The memory limits of a process's control group and of its ancestors. `groups` is its `/proc/<pid>/cgroup`. With version 1
+/// of control groups only the limit at the root is found, which is that of a container.
+fn memory_limits(groups: &str, root: &Path) -> impl Iterator<Item = u64> {
+    let group = groups.lines().find_map(|line| line.strip_prefix("0::/"));
+    let ancestors = Path::new(group.unwrap_or("")).ancestors();
+    let mut files = Vec::from_iter(ancestors.map(|it| root.join(it).join("memory.max")));
+    files.push(root.join("memory/memory.limit_in_bytes"));
+    (files.into_iter()).filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok())
 }
 
 fn process_file(process_id: u32, name: &str) -> Option<String> {
@@ -164,6 +180,17 @@ fn kib_of(status: &str, name: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_control_group_has_the_memory_limits_of_its_ancestors_too() {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir_all(root.path().join("pods/klamm")).unwrap();
+        for (group, limit) in [("pods", "1048576\n"), ("pods/klamm", "max\n")] {
+            fs::write(root.path().join(group).join("memory.max"), limit).unwrap();
+        }
+        let limits = memory_limits("0::/pods/klamm\n", root.path());
+        assert_eq!(Vec::from_iter(limits), [1 << 20]);
+    }
 
     #[test]
     fn cpu_time_is_parsed_after_any_process_name() {

@@ -105,6 +105,10 @@ impl Platform for Portable {
         None
     }
 
+    fn memory_bytes(&self) -> Option<u64> {
+        None
+    }
+
     fn rss_kib(&self, _: u32) -> Option<u64> {
         None
     }

@@ -386,4 +386,6 @@ apis! {
         needs Rules("Alter Cluster, unless callers ask for a token of their own without roles");
     RevokeTokens = 1008, revoke_tokens, message_pack 0..=0,
         needs Cluster(Alter);
+    DescribeBalance = 1009, describe_balance, message_pack 0..=0,
+        needs Cluster(Describe);
 }

@@ -28,7 +28,7 @@ pub struct ActorDescription {
     pub kind: String,
     /// Unique within its kind: for a partition `<topic>-<partition>`.
     pub name: String,
-    /// `starting`, `running`, `restarting`, `offline`.
+    /// `starting`, `running`, `sleeping`, `restarting`, `offline`.
     pub state: String,
     /// Number of messages in its mailbox.
     pub mailbox_depth: u64,

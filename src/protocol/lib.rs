@@ -43,6 +43,7 @@ pub mod delete_records;
 pub mod delete_topics;
 pub mod describe_acls;
 pub mod describe_actors;
+pub mod describe_balance;
 pub mod describe_client_quotas;
 pub mod describe_cluster;
 pub mod describe_configs;

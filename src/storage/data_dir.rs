@@ -5,6 +5,7 @@
 //! <data>/meta.properties   the node and the cluster that the data belongs to
 //! <data>/clean-shutdown    exists between a clean shutdown and the next start
 //! <data>/registration      the last run's broker epoch, see [`Registration`]
+//! <data>/replica-table     the summaries of closed logs, see [`super::replica_table`]
 //! <data>/journal/          copies of the latest appends, see [`super::journal`]
 //! <data>/logs/<topic id>-<partition>/
 //! <data>/witnesses/<topic id>-<partition>        marker files, see [`super::log_marker`]
@@ -255,11 +256,11 @@ impl DataDir {
             .remove(&*self.fs)
             .map_err(storage("remove the marker of", &dir))?;
         // An earlier attempt may have failed halfway.
-        let names = self.list(&logs)?;
-        if names.contains(&format!("{id}{DELETED_SUFFIX}")) {
+        let exists = |dir: &Path| self.fs.is_dir(dir).map_err(storage("look for", dir));
+        if exists(&deleted)? {
             self.remove_all(&deleted)?;
         }
-        if !self.logs()?.contains(id) {
+        if !exists(&dir)? {
             return Ok(());
         }
         self.fs

@@ -227,7 +227,7 @@ fn invalid_numbers_of_partitions_are_refused() {
         let broker = Setup::new().start();
         let mut bystander = Bystander::of(&broker);
         let mut wire = broker.connect_as(encoding);
-        for partitions in [1_000_000, i32::MAX, 5_000, 0, -2] {
+        for partitions in [1_000_000, i32::MAX, 10_001, 0, -2] {
             let code = wire.try_create_topic("orders", partitions, &[]).error_code;
             assert!(
                 [ErrorCode::PolicyViolation, ErrorCode::InvalidPartitions].contains(&code),

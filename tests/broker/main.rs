@@ -34,6 +34,7 @@ mod schema_validation;
 mod schemas;
 mod security;
 mod service;
+mod sleep;
 mod stop;
 mod transaction_offsets;
 

@@ -157,6 +157,8 @@ async fn start_testbed(files: &Path) -> Testbed {
             ("KLAMM__LOG__SEGMENT_BYTES", "1048576"),
             // Low, so that logs change between the journal and their own syncs.
             ("KLAMM__LOG__JOURNAL_MIN_LOGS", "6"),
+            // Short, so that replicas fall asleep whenever a fault holds up their writers.
+            ("KLAMM__LOG__SLEEP_AFTER_MS", "50"),
             ("KLAMM__LOG__MESSAGE_MAX_BYTES", "524288"),
             ("KLAMM__GROUPS__MIN_SESSION_TIMEOUT_MS", "1000"),
             (

@@ -3,6 +3,7 @@
 //! `KLAMM_ROUNDS` sets how many nodes are killed in a row, and `KLAMM_SEED` repeats which.
 #![cfg(feature = "cli")]
 
+mod balance;
 mod clocks;
 mod comes_back;
 mod command_line;
@@ -23,6 +24,7 @@ mod readers;
 mod rolling_updates;
 mod schemas;
 mod services;
+mod sleep;
 mod stops;
 mod throttles;
 mod transactions;

@@ -243,6 +243,25 @@ impl Wire {
         found.unwrap_or_else(|| panic!("no {name} in {actors:?}"))
     }
 
+    /// The number of this node's replicas of a topic that are in this state.
+    pub fn count_replicas(&mut self, topic: &str, state: &str) -> usize {
+        let is_counted = |it: &&ActorDescription| {
+            let is_of_topic = it
+                .name
+                .rsplit_once('-')
+                .is_some_and(|(name, _)| name == topic);
+            it.kind.starts_with("partition_") && is_of_topic && it.state == state
+        };
+        self.actors(None).iter().filter(is_counted).count()
+    }
+
+    /// Blocks until this many replicas of a topic sleep.
+    pub fn await_sleeping(&mut self, topic: &str, count: usize) {
+        crate::eventually("the replicas sleep", || {
+            self.count_replicas(topic, "sleeping") == count
+        });
+    }
+
     /// The running services that are restarted when they fail.
     pub fn restartable_services(&mut self) -> Vec<String> {
         let services = self.actors(Some("service")).into_iter();

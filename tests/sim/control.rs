@@ -1,10 +1,10 @@
 //! The metadata that each node has, and the nodes' requests to the controller.
 
-use klamm::engine::metadata::alter_partition::{IsrChange, IsrMember};
+use klamm::engine::metadata::alter_partition::{IsrChange, IsrMember, IsrOutcome};
 use klamm::engine::metadata::change::Change;
 use klamm::engine::metadata::MetadataImage;
 use klamm::engine::replica::{IsrProposal, Membership};
-use klamm::model::{BrokerId, ErrorCode, PartitionEpoch};
+use klamm::model::{BrokerId, PartitionEpoch};
 
 use crate::metadata::{id, incarnation, PARTITION};
 use crate::node::{Node, Ticket, Work};
@@ -136,15 +136,7 @@ impl World {
         if self.random.one_in(10) || leader.proposed() != Some(&request.proposal) {
             return Ok(());
         }
-        // As the leader's actor takes it.
-        let is_refused = match decided {
-            Ok(commands) => commands.is_empty(),
-            Err(refusal) => matches!(
-                refusal.code,
-                ErrorCode::IneligibleReplica | ErrorCode::InvalidRequest
-            ),
-        };
-        let answered = match is_refused {
+        let answered = match IsrOutcome::of(&decided) == IsrOutcome::Refused {
             true => self.isr_refused(n),
             false => Vec::new(),
         };

@@ -5,7 +5,7 @@
 //! Faults: messages are late, lost, repeated or reordered. Nodes are killed, and lose what isn't synced, the log or the
 //! whole disk. Actors fail, time leaps, disks are slow. The controller takes a running broker for dead. Metadata
 //! arrive late, and requests for an ISR or their answers are lost. Records are deleted, or in a third of all runs
-//! compacted, by each replica at its own times.
+//! compacted, by each replica at its own times. In two fifths of all runs writes are rare, and replicas sleep.
 //!
 //! Checked after each step:
 //!
@@ -40,6 +40,7 @@
 //! | 10 only synced records are acknowledged | `AckBeforeSync` |
 //! | 14 a missing log is not replaced by an empty one without a proof | `LostLogBeginsEmpty` |
 //! | 15 no replica misses a tombstone or a marker | `AnyLogContinues`, `DeletionsGoEarly` |
+//! | 16 a sleeping follower joins the ISR only with its leader's log, and the leader doesn't wake up meanwhile | `AnyLogIsSame`, `WakesWhileProposing` |
 //!
 //! `KLAMM_SEEDS` sets the number of seeds, and `KLAMM_SEED` the first one.
 //!
@@ -53,6 +54,7 @@ mod metadata;
 mod node;
 mod records;
 mod rules;
+mod sleep;
 mod transactions;
 mod truth;
 mod world;

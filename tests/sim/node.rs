@@ -9,13 +9,19 @@ use klamm::engine::replica::{
     CommitRule, FollowerReplica, IsrProposal, LeaderReplica, LeaderStart, Membership,
 };
 use klamm::engine::supervision::{
-    Assignment, Effect, ExistingReplica, IfLost, OpenError, Role, Supervision,
+    Assignment, Effect, ExistingReplica, IfLost, OpenError, Role, SleepSettings, Supervision,
 };
 use klamm::model::{BrokerId, LeaderEpoch, Offset, PartitionId, ReplicaSelector, Uptime};
 
 use crate::log::{Log, Sync};
 use crate::metadata::{id, incarnation, PARTITION};
 use crate::rules::Broken;
+use crate::sleep::Sleep;
+
+const SLEEP: SleepSettings = SleepSettings {
+    idle_ms: 0,
+    awake_max: 10,
+};
 
 /// A value and its offset.
 pub type Ticket = (u64, i64);
@@ -65,8 +71,9 @@ pub struct Node {
     pub life: u64,
     /// Which of the metadata it knows.
     pub known: usize,
-    supervisor: Supervision,
-    restarts: u64,
+    pub supervisor: Supervision,
+    pub sleep: Sleep,
+    pub restarts: u64,
     /// The epoch in which its leader has died.
     pub raise: Option<LeaderEpoch>,
     has_clean_mark: bool,
@@ -100,7 +107,8 @@ impl Node {
             work: Work::None,
             life,
             known: 0,
-            supervisor: Supervision::new(id(n), incarnation(life), defaults),
+            supervisor: Supervision::new(id(n), incarnation(life), defaults, SLEEP),
+            sleep: Sleep::default(),
             restarts: 0,
             raise: None,
             has_clean_mark: false,
@@ -122,6 +130,7 @@ impl Node {
         self.raise = None;
         self.sync = None;
         self.lives.clear();
+        self.sleep.end_life(matches!(end, End::Clean | End::Killed));
         match end {
             End::Clean => self.log.sync_all(),
             _ => {
@@ -153,7 +162,7 @@ impl Node {
         self.is_alive = true;
         self.life = life;
         self.restarts = 0;
-        self.supervisor = Supervision::new(id(self.n), incarnation(life), defaults);
+        self.supervisor = Supervision::new(id(self.n), incarnation(life), defaults, SLEEP);
         let is_kept = self.has_clean_mark
             || self.rule == CommitRule::Synced
             || self.broken == Broken::UncleanCountsAsClean;
@@ -177,9 +186,8 @@ impl Node {
 
     /// Passes the metadata to the supervisor. Returns the tickets of the producers to answer.
     pub fn reconcile(&mut self, image: &MetadataImage, now: Uptime) -> Vec<Ticket> {
-        let effects = self
-            .supervisor
-            .reconcile(image, |_, _| ExistingReplica::None);
+        let found = ExistingReplica::Stored(self.sleep.summary);
+        let effects = self.supervisor.reconcile(image, |_, _| found);
         self.carry_out(effects, now)
     }
 
@@ -195,7 +203,7 @@ impl Node {
         self.carry_out(effects, now)
     }
 
-    fn carry_out(&mut self, effects: Vec<Effect>, now: Uptime) -> Vec<Ticket> {
+    pub fn carry_out(&mut self, effects: Vec<Effect>, now: Uptime) -> Vec<Ticket> {
         let mut answered = Vec::new();
         let mut effects = std::collections::VecDeque::from(effects);
         while let Some(effect) = effects.pop_front() {
@@ -206,6 +214,7 @@ impl Node {
                     if_lost,
                     ..
                 } => {
+                    self.sleep.summary = None;
                     let opened = self.open(if_lost);
                     effects.extend(self.supervisor.opened(id, restarts, opened));
                 }
@@ -230,7 +239,7 @@ impl Node {
                 }
                 Effect::Update { assignment, .. } => answered.extend(self.update(&assignment, now)),
                 Effect::RaiseEpoch { seen, .. } => self.raise = Some(seen),
-                _ => {}
+                other => self.sleep.note(other),
             }
         }
         answered

@@ -1,6 +1,7 @@
 //! Records on their way from the producer to the followers' disks, and the followers' acknowledgements.
 
 use klamm::engine::replica::{Acks, Commit, CommitRule, Epochs, Push, PushOutcome};
+use klamm::engine::supervision::Role;
 use klamm::model::{LeaderEpoch, Offset, Uptime};
 
 use crate::links::Message;
@@ -13,6 +14,7 @@ use crate::world::World;
 
 impl World {
     pub(crate) fn produce(&mut self, n: usize) -> Checked {
+        self.wake(n, Role::Leader)?;
         let node = &mut self.nodes[n];
         let now = node.now(self.now);
         let Work::Leader(leader) = &mut node.work else {
@@ -125,6 +127,9 @@ impl World {
         let Some(message) = self.links.receive((from, to)) else {
             return Ok(());
         };
+        if let Message::Push(..) = message {
+            self.wake(to, Role::Follower)?;
+        }
         let life = self.nodes[from].life;
         let node = &mut self.nodes[to];
         let now = node.now(self.now);

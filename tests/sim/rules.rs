@@ -44,10 +44,14 @@ pub enum Broken {
     AnyLogContinues,
     /// 15: a leader removes tombstones and markers that a follower lacks.
     DeletionsGoEarly,
+    /// 16: a follower that has the leader's epoch says that it has the same log.
+    AnyLogIsSame,
+    /// 16: a sleeping leader takes a proposal for refused while it is on its way.
+    WakesWhileProposing,
 }
 
 impl Broken {
-    pub const ALL: [Broken; 20] = [
+    pub const ALL: [Broken; 22] = [
         Broken::TruncateByHighWatermark,
         Broken::OneLookUp,
         Broken::StalePushTaken,
@@ -68,5 +72,7 @@ impl Broken {
         Broken::LostLogBeginsEmpty,
         Broken::AnyLogContinues,
         Broken::DeletionsGoEarly,
+        Broken::AnyLogIsSame,
+        Broken::WakesWhileProposing,
     ];
 }

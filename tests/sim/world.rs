@@ -31,6 +31,8 @@ pub struct World {
     pub(crate) rule: CommitRule,
     /// Whether old records are removed by compaction, and not by retention.
     pub(crate) is_compacted: bool,
+    /// Whether writes are rare, and idle replicas sleep.
+    pub(crate) is_sleepy: bool,
     pub(crate) lag_max_ms: i64,
     /// Of so many faults one happens.
     pub(crate) weather: usize,
@@ -63,6 +65,7 @@ impl World {
             broken,
             rule,
             is_compacted: seed.is_multiple_of(3),
+            is_sleepy: seed % 5 > 2,
             weather: FAIR_WEATHER,
             now: 0,
             nodes: (0..NODES).map(node).collect(),
@@ -111,6 +114,9 @@ impl World {
             None => self.random.below(NODES),
         };
         let m = self.random.below(NODES);
+        if self.is_sleepy && self.random.one_in(5) {
+            return self.step_of_sleep(n);
+        }
         match self.random.below(80) {
             0 if self.random.one_in(4 * self.weather) => self.fail(n),
             1 | 2 => self.restart(n),
@@ -124,6 +130,7 @@ impl World {
             10..=14 => return self.propose_isr(n),
             15..=18 => return self.control(),
             19..=25 => return self.learn(n),
+            26..=32 if self.is_sleepy && !self.random.one_in(8) => {}
             26..=32 => return self.produce(n),
             33..=39 => return self.sync(n),
             40..=47 => self.push(n, m),
@@ -151,8 +158,16 @@ impl World {
         };
         let partition = self.metadata.partition();
         let counted = [&partition.isr[..], &partition.eligible_leaders[..]].concat();
-        let mut asked = self.requests.iter().map(|request| &request.proposal.isr);
-        is_covered(&counted) && asked.all(|isr| is_covered(isr))
+        let asked = self
+            .requests
+            .iter()
+            .map(|request| request.proposal.isr.clone());
+        let mut asked = asked.chain(
+            self.nodes
+                .iter()
+                .filter_map(|node| node.sleep.proposed_isr()),
+        );
+        is_covered(&counted) && asked.all(|isr| is_covered(&isr))
     }
 
     fn fail(&mut self, n: usize) {
@@ -319,6 +334,9 @@ impl World {
                 self.know(n)?;
                 self.propose_isr(n)?;
                 self.sync(n)?;
+                if self.is_sleepy {
+                    self.step_of_sleep(n)?;
+                }
                 for m in 0..NODES {
                     self.push(n, m);
                     self.deliver(n, m)?;

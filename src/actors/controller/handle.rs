@@ -155,7 +155,7 @@ impl ControllerHandle {
     }
 
     /// Asks this node's controller, which has to be the active one.
-    pub(super) async fn change_locally(
+    pub(crate) async fn change_locally(
         &self,
         change: Change,
         intent: Intent,
@@ -191,11 +191,11 @@ impl ControllerHandle {
         Ok(decided)
     }
 
-    pub(super) fn raft(&self) -> &Raft {
+    pub(crate) fn raft(&self) -> &Raft {
         &self.raft
     }
 
-    pub(super) fn peer(&self, broker: BrokerId) -> Option<PeerHandle> {
+    pub(crate) fn peer(&self, broker: BrokerId) -> Option<PeerHandle> {
         self.peers.as_ref()?.peer(broker)
     }
 

@@ -106,12 +106,14 @@ impl TestNode {
         let (images, seen) = watch::channel(Arc::new(image.clone()));
         let partitions = Partitions::default();
         let local = LocalTopic {
+            name: OFFSETS_TOPIC.parse().unwrap(),
             id,
             config: config(),
             partitions: HashMap::from([(0, leader.clone())]),
         };
-        let topics = [(OFFSETS_TOPIC.parse().unwrap(), local)];
-        partitions.publish(Directory::from_iter(topics));
+        let mut directory = Directory::default();
+        directory.insert(local);
+        partitions.publish(directory);
         let groups = GroupCoordinators::new(seen.clone());
         let settings = CoordinatorSettings {
             node: NODE,

@@ -14,8 +14,9 @@ use klamm_engine::metadata::{MetadataImage, TopicConfig};
 use klamm_model::{PartitionId, TopicId, TopicName};
 
 /// This node's replicas of one topic.
-#[derive(Clone)]
 pub struct LocalTopic {
+    /// As in the metadata.
+    pub name: TopicName,
     /// Differs from that of an earlier topic with the same name.
     pub id: TopicId,
     /// With the broker's defaults.
@@ -24,12 +25,12 @@ pub struct LocalTopic {
     pub partitions: HashMap<i32, PartitionHandle>,
 }
 
-/// All replicas of this node, as of one metadata image.
-#[derive(Default)]
+/// All replicas of this node, as of one metadata image. A clone shares what doesn't change afterwards.
+#[derive(Clone, Default)]
 pub struct Directory {
-    topics: HashMap<TopicName, LocalTopic>,
-    /// The same partitions.
-    by_id: HashMap<PartitionId, PartitionHandle>,
+    by_name: imbl::HashMap<TopicName, Arc<LocalTopic>>,
+    /// The same topics.
+    by_id: imbl::HashMap<TopicId, Arc<LocalTopic>>,
 }
 
 impl Directory {
@@ -39,7 +40,7 @@ impl Directory {
         if name.len() > TopicName::LEN_MAX {
             return None;
         }
-        self.topics.get(name)
+        self.by_name.get(name).map(Arc::as_ref)
     }
 
     /// This node's replicas of the topic that has this name in the metadata. When a topic was deleted and created again,
@@ -52,28 +53,38 @@ impl Directory {
 
     /// `None` if this node has no replica of it.
     pub fn by_id(&self, id: &PartitionId) -> Option<&PartitionHandle> {
-        self.by_id.get(id)
+        self.by_id.get(&id.topic_id)?.partitions.get(&id.partition)
     }
 
     /// Of all topics, in any order.
     pub fn partitions(&self) -> impl Iterator<Item = &PartitionHandle> {
-        self.by_id.values()
+        self.by_id
+            .values()
+            .flat_map(|topic| topic.partitions.values())
     }
 
     /// In any order.
     pub fn topics(&self) -> impl Iterator<Item = (&TopicName, &LocalTopic)> {
-        self.topics.iter()
+        self.by_id.values().map(|topic| (&topic.name, &**topic))
     }
-}
 
-impl FromIterator<(TopicName, LocalTopic)> for Directory {
-    fn from_iter<I: IntoIterator<Item = (TopicName, LocalTopic)>>(topics: I) -> Self {
-        let topics: HashMap<_, LocalTopic> = topics.into_iter().collect();
-        let partitions = topics.values().flat_map(|topic| topic.partitions.values());
-        let by_id = partitions.map(|partition| (partition.id(), partition.clone()));
-        Directory {
-            by_id: by_id.collect(),
-            topics,
+    /// Adds a topic, or replaces the one with its id.
+    pub(crate) fn insert(&mut self, topic: LocalTopic) {
+        let topic = Arc::new(topic);
+        self.by_name.insert(topic.name.clone(), topic.clone());
+        self.by_id.insert(topic.id, topic);
+    }
+
+    pub(crate) fn remove(&mut self, id: TopicId) {
+        let Some(topic) = self.by_id.remove(&id) else {
+            return;
+        };
+        // Another topic may have its name already.
+        if self
+            .topic(topic.name.as_str())
+            .is_some_and(|it| it.id == id)
+        {
+            self.by_name.remove(&topic.name);
         }
     }
 }
@@ -122,19 +133,14 @@ impl Partitions {
         self.changed.subscribe()
     }
 
-    /// Waits until this node's replica of a partition is running or offline.
-    pub async fn settled(&self, topic: TopicId, name: &str, partition: i32) {
+    /// Waits until each of these replicas is running, asleep or offline.
+    pub async fn settled(&self, ids: impl IntoIterator<Item = PartitionId>) {
         let mut changed = self.changed.subscribe();
-        loop {
-            changed.borrow_and_update();
-            let settled = match self.current().topic(name) {
-                Some(local) if local.id == topic => {
-                    local.partitions.get(&partition).is_some_and(is_settled)
+        for id in ids {
+            while !self.current().by_id(&id).is_some_and(is_settled) {
+                if changed.changed().await.is_err() {
+                    return;
                 }
-                _ => false,
-            };
-            if settled || changed.changed().await.is_err() {
-                return;
             }
         }
     }
@@ -144,7 +150,7 @@ impl Partitions {
 fn is_settled(handle: &PartitionHandle) -> bool {
     match handle.status().state() {
         State::Running => handle.role().is_some(),
-        state => state == State::Offline,
+        state => matches!(state, State::Sleeping | State::Offline),
     }
 }
 
@@ -160,6 +166,7 @@ mod tests {
     fn the_replicas_of_a_deleted_topic_do_not_serve_the_next_one_with_its_name() {
         let (deleted, next) = (TopicId::random(), TopicId::random());
         let topic = LocalTopic {
+            name: "t".parse().unwrap(),
             id: deleted,
             config: Arc::new(TopicConfig::resolve(
                 &BTreeMap::new(),
@@ -167,7 +174,8 @@ mod tests {
             )),
             partitions: HashMap::new(),
         };
-        let directory: Directory = [("t".parse().unwrap(), topic)].into_iter().collect();
+        let mut directory = Directory::default();
+        directory.insert(topic);
         for (id, is_served) in [(deleted, true), (next, false)] {
             let mut image = MetadataImage::default();
             image.replay(&MetadataCommand::CreateTopic {

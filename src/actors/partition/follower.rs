@@ -8,10 +8,11 @@ use std::sync::Arc;
 use actix::prelude::*;
 use bytes::Bytes;
 
+use super::closing::{close, sleep};
 use super::isolation::readable_to;
 use super::log_epochs::LogEpochs;
-use super::log_keeper::{close, refusal, Cleaning, LogActor, LogKeeper, Synced};
-use super::messages::{Close, ListProducers, Read, ReadFrom, ReadReply, Update};
+use super::log_keeper::{refusal, Cleaning, LogActor, LogKeeper, Synced};
+use super::messages::{Close, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep, Update};
 use super::planned_read::PlannedRead;
 use super::read_watch::ReadPublisher;
 use super::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
@@ -21,7 +22,7 @@ use crate::replication::{AckMessage, FollowerReply, PushMessage};
 use crate::status::ActorStatus;
 use klamm_engine::replica::{self, CommitRule, FollowerReplica, LogEnds, PushOutcome};
 use klamm_engine::supervision::Assignment;
-use klamm_model::{Offset, PartitionId, Refusal, Timestamp};
+use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Timestamp};
 use klamm_protocol::peer::{encode_body, Kind};
 use klamm_record::{Batch, BatchHeader, RecordError};
 use klamm_storage::log::LogError;
@@ -69,7 +70,7 @@ impl PartitionFollower {
             replica: FollowerReplica::new(assignment.epoch(), high_watermark),
             assignment: assignment.clone(),
             leader: None,
-            readers: ReadPublisher(replica.read_watch),
+            readers: ReadPublisher::new(replica.read_watch),
             gauges: replica.gauges,
             status: replica.status,
             exit_guard: replica.exit_guard,
@@ -313,6 +314,17 @@ impl LogActor for PartitionFollower {
     fn log_closed(&mut self) {
         self.publish();
     }
+
+    /// The leader waits for the acknowledgement of the last sync.
+    fn idle_in(&mut self, _: &mut Context<Self>) -> Option<LeaderEpoch> {
+        let LogEnds { end, synced, .. } = self.log_ends();
+        (synced == end).then(|| self.replica.epoch())
+    }
+
+    fn fell_asleep(&mut self) {
+        self.exit_guard.release();
+        self.readers.leave_published();
+    }
 }
 
 impl Handler<Pushed> for PartitionFollower {
@@ -393,6 +405,14 @@ impl Handler<Close> for PartitionFollower {
     fn handle(&mut self, Close(closing): Close, _: &mut Self::Context) -> Self::Result {
         self.exit_guard.release();
         close(self, closing)
+    }
+}
+
+impl Handler<Sleep> for PartitionFollower {
+    type Result = AtomicResponse<Self, Option<Rested>>;
+
+    fn handle(&mut self, _: Sleep, context: &mut Self::Context) -> Self::Result {
+        sleep(self, context)
     }
 }
 

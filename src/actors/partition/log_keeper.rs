@@ -15,11 +15,10 @@ use std::time::Duration;
 
 use actix::prelude::*;
 
-use super::messages::Closing;
 use crate::log_limiter::LogLimiter;
 use crate::status::ActorStatus;
 use klamm_engine::replica::CommitRule;
-use klamm_model::{ErrorCode, Now, Offset, Refusal, SettledClock};
+use klamm_model::{ErrorCode, LeaderEpoch, LogSummary, Now, Offset, Refusal, SettledClock};
 use klamm_storage::cleaner::{Cleaner, LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, Log, LogError, RemovalJob, Replacement, SyncPoint};
 use klamm_storage::syncer::{abort_if_failed_sync, abort_if_fatal, Syncer};
@@ -65,6 +64,7 @@ pub struct LogKeeper {
     sync_retry: SyncRetry,
     /// Whether the journal has taken the last sync.
     is_journaled: bool,
+    was_cleaned_up: bool,
     checkpoint: Checkpoint,
     compaction: CompactionState,
     status: Arc<ActorStatus>,
@@ -142,36 +142,12 @@ pub trait LogActor: Actor<Context = Context<Self>> + Handler<Synced> + Handler<C
 
     /// The log is closed and completely on disk.
     fn log_closed(&mut self);
-}
 
-/// Closes the log, then ends the actor, which handles nothing else meanwhile. The log is closed on another thread, so
-/// the logs of one arbiter are closed at the same time.
-pub fn close<A: LogActor>(
-    actor: &mut A,
-    closing: Closing,
-) -> AtomicResponse<A, Result<(), Refusal>> {
-    let job = match closing {
-        Closing::Keep => Some(actor.keeper().log.begin_close()),
-        Closing::Discard => None,
-    };
-    let closed = async move {
-        let Some(job) = job else {
-            return Ok(());
-        };
-        let job = job?;
-        let closed = actix_rt::task::spawn_blocking(move || job.run()).await;
-        closed.unwrap_or_else(|panic| Err(LogError::Failed(panic.to_string())))
-    };
-    let closed = closed.into_actor(actor).map(move |closed, actor, context| {
-        // Only now: a context that has stopped sends no answer.
-        context.stop();
-        closed.map_err(|error| refusal(actor.keeper().status.name(), "close the log", &error))?;
-        if closing == Closing::Keep {
-            actor.log_closed();
-        }
-        Ok(())
-    });
-    AtomicResponse::new(Box::pin(closed))
+    /// The leader epoch, if the replica has nothing left to do for other replicas or for clients.
+    fn idle_in(&mut self, context: &mut Context<Self>) -> Option<LeaderEpoch>;
+
+    /// The log is closed, and the actor ends until it is needed again.
+    fn fell_asleep(&mut self);
 }
 
 /// The answer to a request that has failed with this error. Logs the error if it is the broker's fault. `operation`
@@ -189,6 +165,7 @@ impl LogKeeper {
     pub fn new(
         log: Log,
         settings: LogKeeperSettings,
+        retention_clock: SettledClock,
         workers: LogWorkers,
         status: Arc<ActorStatus>,
     ) -> Self {
@@ -196,11 +173,12 @@ impl LogKeeper {
             log,
             settings,
             error_log: LogLimiter::default(),
-            retention_clock: SettledClock::new(Now::read()),
+            retention_clock,
             workers,
             sync: Sync::Idle,
             sync_retry: SyncRetry::Off,
             is_journaled: false,
+            was_cleaned_up: false,
             checkpoint: Checkpoint::UpToDate,
             compaction: CompactionState::Idle,
             status,
@@ -211,14 +189,46 @@ impl LogKeeper {
     pub fn started<A: LogActor>(&mut self, context: &mut Context<A>) {
         self.sync_if_awaited(context);
         context.run_interval(self.settings.retention_interval, |actor, _| {
-            if actor.keeper().apply_retention() {
-                actor.log_start_moved();
+            Self::check_retention(actor)
+        });
+        context.run_interval(self.settings.compaction_interval, Self::check_compaction);
+    }
+
+    pub fn check_retention(actor: &mut impl LogActor) {
+        if actor.keeper().apply_retention() {
+            actor.log_start_moved();
+        }
+    }
+
+    pub fn check_compaction<A: LogActor>(actor: &mut A, context: &mut Context<A>) {
+        let replicated_to = actor.replicated_to();
+        actor.keeper().compact(replicated_to, context);
+    }
+
+    /// `true` only for the first call.
+    pub fn is_first_cleanup(&mut self) -> bool {
+        !std::mem::replace(&mut self.was_cleaned_up, true)
+    }
+
+    /// `None` while a job is running, or if the log has uncommitted records or open transactions.
+    pub fn summary(&mut self) -> Option<LogSummary> {
+        if self.sync != Sync::Idle || !self.can_sync() || self.compaction != CompactionState::Idle {
+            return None;
+        }
+        self.log.summary().unwrap_or_else(|error| {
+            if self.error_log.allows() {
+                log::error!(
+                    "partition {}: can't summarize the log, so it stays open: {error}",
+                    self.name()
+                );
             }
-        });
-        context.run_interval(self.settings.compaction_interval, |actor, context| {
-            let replicated_to = actor.replicated_to();
-            actor.keeper().compact(replicated_to, context);
-        });
+            None
+        })
+    }
+
+    /// Of the partition.
+    pub fn name(&self) -> &str {
+        self.status.name()
     }
 
     /// Starts a compaction if enough of the log is dirty.

@@ -11,7 +11,7 @@ use super::planned_read::{FirstBatch, PlannedRead};
 use klamm_engine::replica::{Acks, Waiter};
 use klamm_engine::supervision::Assignment;
 use klamm_model::{
-    BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, Refusal, Timestamp, Uptime,
+    BrokerId, ErrorCode, Isolation, LeaderEpoch, LogSummary, Offset, Refusal, Timestamp, Uptime,
 };
 use klamm_record::{Batch, RefusedRecord};
 use klamm_storage::log::{AbortedTransactions, ActiveProducer, LogConfig, TimestampedOffset};
@@ -28,6 +28,19 @@ pub struct Update {
 #[derive(Message)]
 #[rtype(result = "Result<(), Refusal>")]
 pub struct Close(pub Closing);
+
+/// Ends the replica if it has nothing to do. Answered when its log is closed, or with `None` if it keeps running.
+#[derive(Message)]
+#[rtype(result = "Option<Rested>")]
+pub struct Sleep;
+
+/// What a replica leaves when it falls asleep.
+#[derive(Clone, Copy, Debug)]
+pub struct Rested {
+    pub summary: LogSummary,
+    /// The last leader epoch that it knew.
+    pub epoch: LeaderEpoch,
+}
 
 /// How to close the log when its replica ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

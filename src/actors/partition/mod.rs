@@ -2,21 +2,26 @@
 //!
 //! | File | Contents |
 //! |---|---|
-//! | `handle` | [`PartitionHandle`]: how the rest of the node reaches a replica, in whichever role |
+//! | `handle/` | [`PartitionHandle`]: how the rest of the node reaches a replica, in whichever role |
 //! | `directory` | [`Partitions`]: finds the handle of a partition without a lock |
+//! | `gate` | holds the messages of a sleeping replica, which has no actor |
+//! | `summary` | what a sleeping leader answers without waking up |
 //! | `messages` | what a replica is asked |
 //! | `leader/` | the actor that leads |
 //! | `follower` | the actor that follows |
 //! | `replica` | what both are started with |
 //! | `log_keeper` | what both do with their log: syncs, checkpoints, retention, compaction |
+//! | `closing` | how both end, for good or to sleep |
 //! | `isolation` | what both do for readers of committed records |
 //! | `log_leases` | one user of a log at a time |
 //! | `planned_read` | a read that the requester carries out |
 //! | `receiver` | hands messages from other nodes to replicas |
 //! | `traffic` | counts what clients write and read |
 
+mod closing;
 mod directory;
 mod follower;
+mod gate;
 mod handle;
 mod isolation;
 pub(crate) mod leader;
@@ -28,9 +33,11 @@ mod planned_read;
 mod read_watch;
 mod receiver;
 mod replica;
+mod summary;
 mod traffic;
 
 pub use directory::{Directory, LocalTopic, Partitions};
+pub(crate) use handle::HandleFactory;
 pub use handle::PartitionHandle;
 pub use klamm_storage::log::{ActiveProducer, TimestampedOffset};
 pub use leader::{AppendMarker, DeleteRecords, Deleted, MarkerRequest, TransactionVerifier};
@@ -48,5 +55,5 @@ pub use traffic::{NodeTraffic, TrafficCounts};
 pub(crate) use follower::PartitionFollower;
 pub(crate) use leader::{IsrProposer, PartitionLeader};
 pub(crate) use log_keeper::LogKeeper;
-pub(crate) use messages::{Closing, Update};
+pub(crate) use messages::{Closing, Rested, Update};
 pub(crate) use replica::CorruptionReporter;

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::messages::{Read, ReadFrom, ReadReply, Reader};
 use klamm_engine::replica::{check_epoch, Readers};
-use klamm_model::{Isolation, LeaderEpoch, Offset};
+use klamm_model::{Isolation, LeaderEpoch, LogSummary, Offset};
 use klamm_storage::log::Log;
 
 /// Shared by a partition's handle and its replica.
@@ -16,7 +16,7 @@ pub struct ReadWatch(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    /// `None` while no replica runs.
+    /// `None` while no replica runs or sleeps.
     view: Option<View>,
     uncommitted: Readers<Reader>,
     /// Appends behind an open transaction don't wake these.
@@ -74,6 +74,21 @@ impl ReadWatch {
         })
     }
 
+    /// Publishes the offsets of a sleeping replica.
+    pub(super) fn publish_summary(&self, epoch: LeaderEpoch, log: &LogSummary) {
+        self.set(Some(View {
+            epoch,
+            log_start: log.start,
+            high_watermark: log.end,
+            last_stable: log.end,
+        }));
+    }
+
+    /// No replica runs or sleeps any more.
+    pub(super) fn clear(&self) {
+        self.set(None);
+    }
+
     /// Wakes the readers that have more to read, or must learn of another leader.
     fn set(&self, view: Option<View>) {
         let mut state = self.state();
@@ -96,12 +111,28 @@ impl ReadWatch {
 }
 
 /// The replica's side of the watch. It must be dropped before the log, whose lease keeps the next replica from starting.
-pub(super) struct ReadPublisher(pub ReadWatch);
+pub(super) struct ReadPublisher {
+    watch: ReadWatch,
+    /// Whether the last offsets stay published when the replica ends.
+    leaves_published: bool,
+}
 
 impl ReadPublisher {
+    pub fn new(watch: ReadWatch) -> ReadPublisher {
+        ReadPublisher {
+            watch,
+            leaves_published: false,
+        }
+    }
+
+    /// The replica falls asleep. Its readers keep waiting, since they would wake it up again.
+    pub fn leave_published(&mut self) {
+        self.leaves_published = true;
+    }
+
     /// Publishes the epoch and the log's offsets. A leader must do this before it acknowledges the request that changed them.
     pub fn publish(&self, epoch: LeaderEpoch, log: &Log) {
-        self.0.set(Some(View {
+        self.watch.set(Some(View {
             epoch,
             log_start: log.start_offset(),
             high_watermark: log.high_watermark(),
@@ -111,13 +142,15 @@ impl ReadPublisher {
 
     /// Lets the reader wait, after the replica has planned its read.
     pub fn add_reader_of(&self, mut read: Read) {
-        self.0.state().add_reader_of(&mut read);
+        self.watch.state().add_reader_of(&mut read);
     }
 }
 
 impl Drop for ReadPublisher {
     fn drop(&mut self) {
-        self.0.set(None);
+        if !self.leaves_published {
+            self.watch.clear();
+        }
     }
 }
 
@@ -148,7 +181,7 @@ mod tests {
     fn start() -> (Log, ReadPublisher) {
         let fs = FaultyFs::new(2);
         create_dir_durably(&fs, "/logs".as_ref()).unwrap();
-        let (log, publisher) = (empty_log(&fs, 0), ReadPublisher(ReadWatch::default()));
+        let (log, publisher) = (empty_log(&fs, 0), ReadPublisher::new(ReadWatch::default()));
         publisher.publish(LeaderEpoch(0), &log);
         (log, publisher)
     }
@@ -156,7 +189,7 @@ mod tests {
     #[test]
     fn a_reader_at_the_end_waits_until_the_epoch_or_the_replica_ends() {
         let (log, publisher) = start();
-        let watch = publisher.0.clone();
+        let watch = publisher.watch.clone();
         let wait = |offset, epoch| {
             let more = Arc::default();
             watch
@@ -183,7 +216,7 @@ mod tests {
         create_dir_durably(&fs, "/logs".as_ref()).unwrap();
         // Each call adds a record.
         drop(dirty_log(&fs, 0));
-        let (mut log, publisher) = (dirty_log(&fs, 0), ReadPublisher(ReadWatch::default()));
+        let (mut log, publisher) = (dirty_log(&fs, 0), ReadPublisher::new(ReadWatch::default()));
         publisher.publish(LeaderEpoch(0), &log);
         let more = Arc::default();
         publisher.add_reader_of(Read {

@@ -8,7 +8,8 @@ use super::traffic::{Appended, NodeTraffic, Traffic, TrafficCounts};
 use crate::exit_guard::ExitGuard;
 use crate::log_limiter::LogLimiter;
 use crate::status::{gauge, ActorStatus, Gauges};
-use klamm_model::{BrokerId, LeaderEpoch, Offset, PartitionId, TopicId};
+use klamm_engine::supervision::Asleep;
+use klamm_model::{BrokerId, LeaderEpoch, LogSummary, Offset, PartitionId, TopicId};
 use klamm_storage::log::{Log, LogError};
 
 /// A replica's identity, and where it reports to.
@@ -50,6 +51,8 @@ pub struct PartitionGauges {
     high_watermark: AtomicI64,
     last_stable: AtomicI64,
     size_bytes: AtomicU64,
+    /// What clients have written and read since the last report to the controller.
+    unreported_bytes: AtomicU64,
     acknowledged_unsynced: AtomicBool,
     /// Of the topic, and of all replicas of the node.
     traffic: [Arc<Traffic>; 2],
@@ -87,6 +90,7 @@ impl PartitionGauges {
     }
 
     pub(crate) fn appended(&self, appended: Appended) {
+        self.unreported_bytes.fetch_add(appended.bytes, Relaxed);
         self.traffic
             .iter()
             .for_each(|traffic| traffic.appended(appended));
@@ -99,7 +103,13 @@ impl PartitionGauges {
     }
 
     pub(crate) fn sent(&self, bytes: usize) {
+        self.unreported_bytes.fetch_add(bytes as u64, Relaxed);
         self.traffic.iter().for_each(|traffic| traffic.sent(bytes));
+    }
+
+    /// What clients have written and read since the last call.
+    pub(crate) fn take_traffic(&self) -> u64 {
+        self.unreported_bytes.swap(0, Relaxed)
     }
 
     pub(crate) fn update(
@@ -119,6 +129,22 @@ impl PartitionGauges {
         self.size_bytes.store(log.size_bytes(), Relaxed);
     }
 
+    pub(super) fn update_asleep(&self, asleep: &Asleep, log: &LogSummary) {
+        self.leader.store(asleep.leader.0, Relaxed);
+        self.epoch.store(asleep.epoch.0.into(), Relaxed);
+        self.log_start.store(log.start.0, Relaxed);
+        for end in [
+            &self.log_end,
+            &self.synced,
+            &self.high_watermark,
+            &self.last_stable,
+        ] {
+            end.store(log.end.0, Relaxed);
+        }
+        self.size_bytes.store(log.size_bytes, Relaxed);
+        self.set_acknowledged_unsynced(false);
+    }
+
     pub(crate) fn set_acknowledged_unsynced(&self, is_so: bool) {
         self.acknowledged_unsynced.store(is_so, Relaxed);
     }
@@ -126,6 +152,10 @@ impl PartitionGauges {
     /// Whether only the leader's sync keeps acknowledged records from readers.
     pub fn has_acknowledged_unsynced(&self) -> bool {
         self.acknowledged_unsynced.load(Relaxed)
+    }
+
+    pub(super) fn leader(&self) -> BrokerId {
+        BrokerId(self.leader.load(Relaxed))
     }
 
     /// The first record that can be read.

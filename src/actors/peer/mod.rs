@@ -49,6 +49,7 @@ mod state;
 mod tests;
 mod tls;
 mod traffic;
+mod typed;
 mod visitor;
 
 use std::ops::RangeInclusive;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use actix::prelude::*;
 use tokio::sync::{oneshot, watch};
 
-use super::{age, Supervisor};
+use super::Supervisor;
 use crate::exit_guard::ExitGuard;
 use crate::handle::Handle;
 use crate::partition::CorruptionReporter;
@@ -200,7 +200,7 @@ impl Handler<ReplicaDied> for Supervisor {
 
     fn handle(&mut self, ReplicaDied { id, restarts }: ReplicaDied, context: &mut Self::Context) {
         self.status.message_handled();
-        let age = self.handles.get(&id).map(|handle| age(handle.status()));
+        let age = self.handles.get(&id).map(|handle| handle.status().age());
         let effects = self.core.died(id, restarts, age.unwrap_or_default());
         self.carry_out(effects, None, context);
     }

@@ -7,14 +7,15 @@ use actix::prelude::*;
 use tokio::sync::Semaphore;
 
 use super::events::{controller_exit_guard, Close};
-use super::{NodeResources, Supervisor, MAILBOX_CAPACITY, OPENS_MAX};
+use super::sleep::Wake;
+use super::{NodeResources, Supervisor, MAILBOX_CAPACITY, OPENS_MAX, REMOVALS_MAX};
 use crate::exit_guard::ExitGuard;
 use crate::handle::Handle;
-use crate::partition::Partitions;
+use crate::partition::{Directory, HandleFactory, Partitions};
 use crate::service::Services;
 use crate::status::{ActorStatus, Gauges, Kind, Registration, Registry, State};
 use klamm_engine::supervision::Supervision;
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{ErrorCode, Now, Refusal, SettledClock};
 
 /// The service that restarts the supervisor.
 const SERVICE: &str = "supervisor";
@@ -22,7 +23,7 @@ const SERVICE: &str = "supervisor";
 /// Stays valid when the supervisor is restarted.
 #[derive(Clone)]
 pub struct SupervisorHandle {
-    supervisor: Handle<Supervisor>,
+    pub(super) supervisor: Handle<Supervisor>,
     _registration: Arc<Registration>,
 }
 
@@ -44,7 +45,16 @@ impl SupervisorHandle {
         let start = move |alive| {
             let (node, defaults) = (resources.node, resources.defaults.clone());
             Actor::start(Supervisor {
-                core: Supervision::new(node, resources.incarnation, defaults),
+                core: Supervision::new(
+                    node,
+                    resources.incarnation,
+                    defaults,
+                    resources.settings.sleep,
+                ),
+                factory: handle_factory(&resources, me.clone()),
+                directory: Directory::default(),
+                retention_clock: SettledClock::new(Now::read()),
+                removals: Arc::new(Semaphore::new(REMOVALS_MAX)),
                 resources: resources.clone(),
                 me: me.clone(),
                 handles: BTreeMap::new(),
@@ -76,16 +86,31 @@ impl SupervisorHandle {
     }
 }
 
+fn handle_factory(resources: &NodeResources, supervisor: Handle<Supervisor>) -> HandleFactory {
+    HandleFactory {
+        mailbox_capacity: resources.settings.mailbox_capacity,
+        registry: resources.registry.clone(),
+        leases: resources.log_leases.clone(),
+        partitions: resources.partitions.clone(),
+        alarm: Arc::new(move |id| supervisor.notify(Wake(id))),
+    }
+}
+
 struct SupervisorGauges(Partitions);
 
 impl Gauges for SupervisorGauges {
     fn values(&self) -> Vec<(&'static str, i64)> {
         let directory = self.0.current();
-        let (mut all, mut running) = (0, 0);
+        let (mut all, mut running, mut sleeping) = (0, 0, 0);
         for handle in directory.partitions() {
             all += 1;
             running += i64::from(handle.status().state() == State::Running);
+            sleeping += i64::from(handle.status().state() == State::Sleeping);
         }
-        vec![("partitions", all), ("running", running)]
+        vec![
+            ("partitions", all),
+            ("running", running),
+            ("sleeping", sleeping),
+        ]
     }
 }

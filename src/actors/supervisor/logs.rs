@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Semaphore;
+
 use super::{NodeResources, Opening};
 use crate::partition::PartitionHandle;
 use klamm_engine::supervision::{Cleanup, IfLost, LastUser, OpenError};
@@ -11,6 +13,7 @@ use klamm_model::{PartitionId, Timestamp};
 use klamm_storage::data_dir::DataDirError;
 use klamm_storage::lease::Lease;
 use klamm_storage::log::{Log, LogConfig, LogError, Shutdown};
+use klamm_storage::replica_table::StoredLog;
 use klamm_storage::syncer::abort_if_fatal;
 
 /// How soon the removal of a log is tried again.
@@ -44,6 +47,7 @@ pub(super) fn open_log(
     };
     let broken = |error| OpenError::Unavailable(text(error));
     let not_put_aside = |error| OpenError::QuarantineFailed(text(error));
+    let summary = resources.logs.revoke(id).map_err(broken)?;
     if opening.last_user == LastUser::CorruptReplica {
         put_aside(resources, id, name).map_err(not_put_aside)?;
     }
@@ -63,11 +67,21 @@ pub(super) fn open_log(
         }
         (opened, _) => opened,
     };
-    opened.map_err(|error| match error {
+    let log = opened.map_err(|error| match error {
         LogError::DirMissing { .. } => OpenError::Missing(error.to_string()),
         LogError::Corrupt { .. } => OpenError::Corrupt(error.to_string()),
         error => OpenError::Unavailable(error.to_string()),
-    })
+    })?;
+    // Other replicas and clients have relied on the summary.
+    match summary.filter(|it| log.end_offset() < it.end) {
+        None => Ok(log),
+        Some(summary) => Err(OpenError::Corrupt(format!(
+            "{} ends at offset {}, but was closed at offset {}",
+            home.dir.display(),
+            log.end_offset(),
+            summary.end
+        ))),
+    }
 }
 
 /// Moves a corrupt log to the quarantine directory. Only if other replicas have all its records, and this one isn't
@@ -84,6 +98,7 @@ fn put_aside(resources: &NodeResources, id: PartitionId, name: &str) -> Result<(
 /// Removes the data of a closed log unless it is kept. Waits until nobody uses it, and retries until it succeeds.
 pub(super) async fn settle_data(
     resources: Arc<NodeResources>,
+    removals: &Semaphore,
     handle: PartitionHandle,
     cleanup: Cleanup,
 ) {
@@ -92,10 +107,10 @@ pub(super) async fn settle_data(
     }
     let (id, name) = (handle.id(), handle.status().name());
     let _lease = handle.lease_log().await;
-    loop {
-        let resources = resources.clone();
-        let removed =
-            actix_rt::task::spawn_blocking(move || resources.data_dir.remove_log(&id)).await;
+    while resources.logs.get(id) != StoredLog::Nothing {
+        let (resources, turn) = (resources.clone(), removals.acquire().await);
+        let removed = actix_rt::task::spawn_blocking(move || remove_log(&resources, id)).await;
+        drop(turn);
         match removed {
             Ok(Ok(())) => return,
             Ok(Err(error)) => {
@@ -108,4 +123,11 @@ pub(super) async fn settle_data(
         }
         actix_rt::time::sleep(REMOVAL_RETRY_DELAY).await;
     }
+}
+
+fn remove_log(resources: &NodeResources, id: PartitionId) -> Result<(), DataDirError> {
+    resources.logs.revoke(id)?;
+    resources.data_dir.remove_log(&id)?;
+    resources.logs.forget(id);
+    Ok(())
 }

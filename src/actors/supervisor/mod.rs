@@ -6,15 +6,19 @@
 //! behind the same handle. If it was the leader, the controller raises the leader epoch first. A log that can't be
 //! opened takes only its own replica offline; if that led, another in-sync replica takes over.
 //!
+//! Idle replicas sleep, without an actor. Their state then changes only here, so this mailbox serializes it.
+//!
 //! `engine::supervision` decides what to do about each event; this module carries it out.
 //!
 //! The supervisor may fail too. It has no state that the next one couldn't restore from the handles and the metadata.
 
+mod comparison;
 mod events;
 mod handle;
 mod logs;
 mod metadata_changes;
 mod resources;
+mod sleep;
 mod takeover;
 
 use std::collections::BTreeMap;
@@ -27,15 +31,15 @@ use tokio_util::sync::DropGuard;
 
 use crate::handle::Handle;
 use crate::partition::{
-    Closing, Directory, IsrProposer, LocalTopic, LogKeeper, PartitionFollower, PartitionHandle,
-    PartitionLeader, Update,
+    Closing, Directory, HandleFactory, IsrProposer, LocalTopic, LogKeeper, PartitionFollower,
+    PartitionHandle, PartitionLeader, Update,
 };
 use crate::status::{ActorStatus, State};
 use klamm_engine::metadata::{MetadataImage, TopicConfig};
 use klamm_engine::supervision::{
     Assignment, Cleanup, Effect, IfLost, LastUser, OpenError, Role, Supervision,
 };
-use klamm_model::{ErrorCode, PartitionId, Refusal, Uptime};
+use klamm_model::{ErrorCode, PartitionId, Refusal, SettledClock, TopicId};
 use klamm_storage::lease::Lease;
 use klamm_storage::log::{Log, Shutdown};
 
@@ -52,6 +56,8 @@ use takeover::find;
 
 /// Logs that are opened at the same time.
 const OPENS_MAX: usize = 4;
+/// Logs that are removed at the same time.
+const REMOVALS_MAX: usize = 4;
 
 /// Most messages are sent regardless of it. Each replica causes a few at most.
 const MAILBOX_CAPACITY: usize = 256;
@@ -74,7 +80,13 @@ pub struct Supervisor {
     core: Supervision,
     /// Of the partitions that the core knows.
     handles: BTreeMap<PartitionId, PartitionHandle>,
+    factory: HandleFactory,
+    /// As it was last published.
+    directory: Directory,
+    /// Replicas start with a copy, so that waking up doesn't make them trust a clock that has just jumped.
+    retention_clock: SettledClock,
     opens: Arc<Semaphore>,
+    removals: Arc<Semaphore>,
     next_arbiter: usize,
     /// Gets the result when all logs are closed.
     closing: Option<oneshot::Sender<Result<(), Refusal>>>,
@@ -91,21 +103,29 @@ impl Supervisor {
         if !self.core.accepts(image) {
             return;
         }
-        if !self.core.has_seen_metadata() {
-            self.take_over(image, context);
-        }
+        let obsolete = match self.core.has_seen_metadata() {
+            true => Vec::new(),
+            false => self.obsolete_replicas(image),
+        };
         let Supervisor {
             core,
             handles,
             resources,
+            factory,
             ..
         } = self;
         let effects = core.reconcile(image, |id, topic| {
-            let (handle, found) = find(resources, id, topic);
+            let (handle, found) = find(resources, factory, id, topic);
             handles.insert(id, handle);
             found
         });
         self.carry_out(effects, None, context);
+        for handle in obsolete {
+            let (id, found) = (handle.id(), handle.existing_replica(None));
+            self.handles.insert(id, handle);
+            let effect = self.core.take_over(id, found);
+            self.carry_out(effect, None, context);
+        }
     }
 
     /// `log` is for [`Effect::Start`].
@@ -155,7 +175,15 @@ impl Supervisor {
                 Effect::GiveUpLog { id, after } => self.give_up_log(id, after, context),
                 Effect::Close { id, cleanup } => self.close(id, cleanup),
                 Effect::CleanUp { id, cleanup } => self.settle(id, cleanup, context),
-                Effect::Publish => self.publish(),
+                Effect::Sleep { id, restarts } => self.sleep(id, restarts),
+                Effect::ShowAsleep { id, asleep } => self.show_asleep(id, asleep),
+                Effect::Compare(questions) => self.compare(questions, context),
+                Effect::ProposeIsrs {
+                    broker_epoch,
+                    proposals,
+                    after,
+                } => self.propose_isrs(broker_epoch, proposals, after, context),
+                Effect::Publish(topics) => self.publish(topics),
                 Effect::NotifyWaiters => self.resources.partitions.notify_state_change(),
                 Effect::AllClosed { well } => self.all_closed(well),
             }
@@ -219,6 +247,7 @@ impl Supervisor {
         let keeper = LogKeeper::new(
             log,
             resources.settings.keep,
+            self.retention_clock,
             resources.workers.clone(),
             handle.status().clone(),
         );
@@ -253,7 +282,7 @@ impl Supervisor {
         };
         let supervisor = context.address();
         actix_rt::spawn(async move {
-            let age = age(handle.status());
+            let age = handle.status().age();
             let closed = handle.clone().close(Closing::Keep).await;
             let closed = closed.map_err(|error| {
                 let name = handle.status().name();
@@ -301,6 +330,7 @@ impl Supervisor {
         if let Some(handle) = self.handles.get(&id) {
             log::error!("partition {} is offline: {reason}", handle.status().name());
             handle.status().offline(reason);
+            handle.disconnect();
         }
     }
 
@@ -317,7 +347,7 @@ impl Supervisor {
         let Some(handle) = self.handles.remove(&id) else {
             return;
         };
-        let resources = self.resources.clone();
+        let (resources, removals) = (self.resources.clone(), self.removals.clone());
         actix_rt::spawn(async move {
             let closing = match cleanup {
                 Cleanup::KeepData => Closing::Keep,
@@ -327,41 +357,43 @@ impl Supervisor {
                 let name = handle.status().name();
                 log::error!("partition {name} could not be closed cleanly: {error}");
             }
-            settle_data(resources, handle, cleanup).await;
+            settle_data(resources, &removals, handle, cleanup).await;
         });
     }
 
     /// Removes the data if it isn't kept. [`Settled`] follows.
     fn settle(&mut self, id: PartitionId, cleanup: Cleanup, context: &mut Context<Self>) {
+        let Some(handle) = self.handles.get(&id).cloned() else {
+            return;
+        };
+        handle.disconnect();
         if cleanup == Cleanup::KeepData {
             self.handles.remove(&id);
-        } else if let Some(handle) = self.handles.get(&id).cloned() {
-            let resources = self.resources.clone();
+        } else {
+            let (resources, removals) = (self.resources.clone(), self.removals.clone());
             let supervisor = context.address();
             actix_rt::spawn(async move {
-                settle_data(resources, handle, cleanup).await;
+                settle_data(resources, &removals, handle, cleanup).await;
                 supervisor.do_send(Settled { id });
             });
         }
     }
 
-    fn publish(&self) {
-        let mut topics = BTreeMap::new();
-        for (id, topic, config) in self.core.published() {
-            let local = topics
-                .entry(topic.name.clone())
-                .or_insert_with(|| LocalTopic {
-                    id: id.topic_id,
-                    config: config.clone(),
-                    partitions: Default::default(),
-                });
-            if let Some(handle) = self.handles.get(&id).filter(|_| local.id == id.topic_id) {
-                local.partitions.insert(id.partition, handle.clone());
-            }
+    fn publish(&mut self, topics: Vec<TopicId>) {
+        for id in topics {
+            let Some((topic, config, partitions)) = self.core.published(id) else {
+                self.directory.remove(id);
+                continue;
+            };
+            let entry = |id: PartitionId| Some((id.partition, self.handles.get(&id)?.clone()));
+            self.directory.insert(LocalTopic {
+                name: topic.name.clone(),
+                id,
+                config,
+                partitions: partitions.into_iter().filter_map(entry).collect(),
+            });
         }
-        self.resources
-            .partitions
-            .publish(Directory::from_iter(topics));
+        self.resources.partitions.publish(self.directory.clone());
     }
 
     fn start_controller(&self) {
@@ -373,12 +405,6 @@ impl Supervisor {
             .controller
             .start(resources.raft.clone(), settings, exit_guard);
     }
-}
-
-/// Time since the actor's last start.
-fn age(status: &ActorStatus) -> Duration {
-    let age_ms = status.age_ms(Uptime::now());
-    Duration::from_millis(u64::try_from(age_ms).unwrap_or(0))
 }
 
 impl Actor for Supervisor {
@@ -396,6 +422,7 @@ impl Actor for Supervisor {
             }
             self.start_controller();
         }
+        self.start_timers(context);
         actix_rt::spawn(follow(self.resources.raft.image(), context.address()));
     }
 }

@@ -12,18 +12,21 @@ use crate::status::Registry;
 use klamm_engine::metadata::change::ChangeSettings;
 use klamm_engine::metadata::{BrokerDefaults, CleanupPolicy, TopicConfig};
 use klamm_engine::replica::ReplicaSelector;
-use klamm_engine::supervision::Assignment;
+use klamm_engine::supervision::{Assignment, SleepSettings};
 use klamm_model::{BrokerId, Evict, Incarnation};
 use klamm_raft::Raft;
 use klamm_storage::data_dir::DataDir;
 use klamm_storage::fs::FileSystem;
 use klamm_storage::log::{Cleanup, CompactionConfig, LogConfig};
+use klamm_storage::replica_table::ReplicaTable;
 
 /// The settings of all replicas of a node.
 #[derive(Clone)]
 pub struct PartitionSettings {
     /// For their logs.
     pub keep: LogKeeperSettings,
+    /// When they sleep.
+    pub sleep: SleepSettings,
     /// In messages.
     pub mailbox_capacity: usize,
     /// `replica.lag.time.max.ms`.
@@ -46,6 +49,8 @@ pub struct NodeResources {
     pub file_system: Arc<dyn FileSystem>,
     /// Finds and removes the logs' directories.
     pub data_dir: DataDir,
+    /// Which logs exist, and the summaries of the closed ones.
+    pub logs: ReplicaTable,
     /// Sync and compact the logs.
     pub workers: LogWorkers,
     /// The metadata.

@@ -3,6 +3,7 @@
 pub mod add_raft_voter;
 pub mod api_versions;
 pub mod describe_actors;
+pub mod describe_balance;
 pub mod describe_cluster;
 pub mod describe_quorum;
 pub mod features;

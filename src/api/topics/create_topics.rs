@@ -1,7 +1,5 @@
 //! CreateTopics. The response is sent when the partitions accept records, or after the timeout.
 
-use futures_util::future::join_all;
-
 use crate::configs::described_config::describe_entry;
 use crate::{change_partitions, invalid, wait_time, with_error, ApiContext, Session};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
@@ -131,13 +129,14 @@ pub async fn await_leaders(context: &ApiContext, decided: &[Decided], timeout_ms
         let led_here = (first..)
             .zip(partitions)
             .filter(|(_, replicas)| replicas.first() == Some(&context.cluster.node));
-        ready.extend(led_here.map(|(partition, _)| {
-            let name = topic.name.as_str();
-            context.replicas.partitions.settled(*id, name, partition)
-        }));
+        ready.extend(led_here.map(|(partition, _)| topic.partition_id(partition)));
     }
     // After the timeout the request still succeeds, since the topics exist.
-    let _ = tokio::time::timeout(wait_time(timeout_ms), join_all(ready)).await;
+    let _ = tokio::time::timeout(
+        wait_time(timeout_ms),
+        context.replicas.partitions.settled(ready),
+    )
+    .await;
 }
 
 fn result(

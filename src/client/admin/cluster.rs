@@ -10,8 +10,8 @@ use crate::ClientError;
 use klamm_model::BrokerId;
 use klamm_protocol::describe_cluster::DescribeClusterBroker;
 use klamm_protocol::{
-    add_raft_voter, describe_actors, describe_cluster, describe_quorum, readmit_voter,
-    remove_raft_voter, unregister_broker,
+    add_raft_voter, describe_actors, describe_balance, describe_cluster, describe_quorum,
+    readmit_voter, remove_raft_voter, unregister_broker,
 };
 use klamm_transport::Resolver;
 
@@ -83,6 +83,21 @@ impl Admin {
         };
         let response = self.call_broker::<describe_actors::Api>(broker, &request);
         Ok(response.await?.actors)
+    }
+
+    /// The loads of the brokers, and the moves that the active controller would make now.
+    pub async fn describe_balance(&self) -> Result<describe_balance::Response, ClientError> {
+        let request = describe_balance::Request {};
+        let response = self
+            .call_broker::<describe_balance::Api>(None, &request)
+            .await?;
+        check_code(
+            "the controller",
+            "DescribeBalance",
+            response.error_code,
+            response.error_message.clone(),
+        )?;
+        Ok(response)
     }
 
     /// The voters of the metadata, as their leader sees them. Fails while they have no leader.

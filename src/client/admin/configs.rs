@@ -67,7 +67,26 @@ impl Admin {
         resource: &Resource,
         changes: &[ConfigChange],
     ) -> Result<(), ClientError> {
-        let (resource_type, resource_name) = resource.to_wire();
+        let (code, message) = self.alter(resource.to_wire(), changes).await?;
+        resource.check(code, message)
+    }
+
+    /// Changes these settings for all brokers that don't have a value of their own.
+    pub async fn alter_configs_of_all_brokers(
+        &self,
+        changes: &[ConfigChange],
+    ) -> Result<(), ClientError> {
+        let (code, message) = self
+            .alter((RESOURCE_BROKER, String::new()), changes)
+            .await?;
+        check_code("all brokers", "configs", code, message)
+    }
+
+    async fn alter(
+        &self,
+        (resource_type, resource_name): (i8, String),
+        changes: &[ConfigChange],
+    ) -> Result<(ErrorCode, Option<String>), ClientError> {
         let configs = changes.iter().map(|(name, operation, value)| {
             incremental_alter_configs::AlterableConfig {
                 name: name.clone(),
@@ -85,6 +104,6 @@ impl Admin {
         };
         let response = self.change::<incremental_alter_configs::Api>(&request);
         let result = only_result(response.await?.responses, "IncrementalAlterConfigs")?;
-        resource.check(result.error_code, result.error_message)
+        Ok((result.error_code, result.error_message))
     }
 }

@@ -9,8 +9,8 @@
 //! it may not have connected to it yet. If the link was up before and the broker is silent by now, the controller waits
 //! a quarter of a session: perhaps its own node hung, and the links are about to come up again.
 
-mod balance;
 mod growth;
+mod preferred_leaders;
 #[cfg(test)]
 mod tests;
 
@@ -20,8 +20,8 @@ use super::metadata::change::Change;
 use super::metadata::{Broker, BrokerState, MetadataImage};
 use klamm_model::{BrokerId, Incarnation, Uptime};
 
-pub use balance::LeaderBalancer;
 pub use growth::Growth;
+pub use preferred_leaders::LeaderBalancer;
 
 /// A new controller waits for a session divided by this number if a broker was silent for a whole session.
 const GRACE_OF_A_SESSION: i64 = 4;

@@ -40,6 +40,39 @@ pub struct IsrChange {
     pub isr: Vec<IsrMember>,
 }
 
+impl IsrChange {
+    /// Whether it is based on this state of its partition. If not, it can't take effect any more.
+    pub fn applies_to(&self, partition: &Partition) -> bool {
+        (self.leader_epoch, self.partition_epoch)
+            == (partition.leader_epoch, partition.partition_epoch)
+    }
+}
+
+/// What the answer to a proposal means for the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IsrOutcome {
+    /// The proposal was committed, or another change has overtaken it. Newer metadata are about to arrive.
+    Superseded,
+    /// It will never take effect.
+    Refused,
+    /// It may still take effect, so the leader has to repeat it unchanged.
+    Unknown,
+}
+
+impl IsrOutcome {
+    /// Interprets the controller's answer.
+    pub fn of(decided: &Decided) -> IsrOutcome {
+        match decided.as_ref().map_err(|refusal| refusal.code) {
+            Ok(commands) if commands.is_empty() => IsrOutcome::Refused,
+            Ok(_) | Err(ErrorCode::InvalidUpdateVersion | ErrorCode::FencedLeaderEpoch) => {
+                IsrOutcome::Superseded
+            }
+            Err(ErrorCode::IneligibleReplica | ErrorCode::InvalidRequest) => IsrOutcome::Refused,
+            Err(_) => IsrOutcome::Unknown,
+        }
+    }
+}
+
 /// Decides a leader's proposal.
 ///
 /// | refused with | because |

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::alter_configs::{altered, difference, replaced, ConfigChange, Configs};
-use super::config_catalogue::CORDONED_LOG_DIRS;
+use super::config_catalogue::{BALANCE_MODE, CORDONED_LOG_DIRS};
 use super::topic_config::check_one;
 use super::{
     ConfigEntry, ConfigKey, ConfigKind, ConfigOrigin, ConfigSynonym, MetadataCommand,
@@ -93,6 +93,10 @@ fn set_configs(
         let message = format!("{CORDONED_LOG_DIRS} can only be set for a single broker.");
         return Err(Refusal::new(ErrorCode::InvalidRequest, message));
     }
+    if broker.is_some() && set.contains_key(BALANCE_MODE) {
+        let message = format!("{BALANCE_MODE} can only be set for all brokers together.");
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    }
     for (name, value) in &set {
         check_one(name, value, ConfigKey::find_of_broker, limits)?;
     }
@@ -115,6 +119,16 @@ impl MetadataImage {
     pub fn is_cordoned(&self, broker: BrokerId) -> bool {
         let directories = self.broker_config(broker, CORDONED_LOG_DIRS);
         directories.is_some_and(|it| it.contains('*'))
+    }
+
+    /// Whether the controller moves replicas and leaders by itself.
+    pub fn balances_itself(&self) -> bool {
+        let mode = self.broker_configs_set(None, BALANCE_MODE).next();
+        match mode.map(|(mode, _)| mode.trim()) {
+            Some("on") => true,
+            Some("off") => false,
+            _ => self.balances_by_default,
+        }
     }
 
     /// The values of a config, the effective one first.

@@ -171,6 +171,15 @@ pub enum Change {
         /// The highest id in the config of the node that asks.
         above: BrokerId,
     },
+    /// [`Change::AlterPartition`] for many partitions. Releases before 0.3.0 can't decode it.
+    AlterPartitions {
+        /// The requesting broker, which must lead the partitions.
+        leader: BrokerId,
+        /// The leader's broker epoch.
+        broker_epoch: BrokerEpoch,
+        /// At most one for each partition. Each is decided separately.
+        proposals: Vec<IsrChange>,
+    },
 }
 
 /// Whether a change is applied or only validated.
@@ -221,6 +230,7 @@ impl Change {
             Change::AlterBrokerConfigs(brokers) => brokers.len(),
             Change::ElectLeaders { partitions, .. } => partitions.len(),
             Change::ReassignPartitions { partitions, .. } => partitions.len(),
+            Change::AlterPartitions { proposals, .. } => proposals.len(),
             Change::AlterCredentials(changes) => changes.len(),
             Change::CreateAcls(acls) => acls.len(),
             Change::DeleteAcls(filters) => filters.len(),
@@ -340,6 +350,14 @@ impl Change {
                 let reassign = |asked| reassign_partition(image, asked, *factor, defaults);
                 partitions.iter().map(reassign).collect()
             }
+            Change::AlterPartitions {
+                leader,
+                broker_epoch,
+                proposals,
+            } => {
+                let alter = |it| alter_partition(image, *leader, *broker_epoch, it, defaults);
+                proposals.iter().map(alter).collect()
+            }
             Change::AlterCredentials(changes) => alter_credentials(image, changes, limits),
             Change::CreateAcls(acls) => create_acls(image, acls, limits),
             Change::DeleteAcls(filters) => delete_acls(image, filters, limits),
@@ -396,6 +414,7 @@ impl Change {
             | Change::AlterBrokerConfigs(_)
             | Change::ElectLeaders { .. }
             | Change::ReassignPartitions { .. }
+            | Change::AlterPartitions { .. }
             | Change::AlterCredentials(_)
             | Change::CreateAcls(_)
             | Change::DeleteAcls(_)

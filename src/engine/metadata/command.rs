@@ -29,7 +29,7 @@
 //! | 9 | `SetCredential`, `DeleteCredential`, `CreateAcl`, `DeleteAcls` |
 //! | 10 | `SetQuotas`, `ChangeRole`, `SetTokenKey` |
 //! | 11 | the topics `_klamm_connect` and `_klamm_connect_offsets`; the topic configs of mirrors |
-//! | 12 | `SetVoters`, `ReserveNodeId` |
+//! | 12 | `SetVoters`, `ReserveNodeId`; `BootstrapCluster` turns balancing on |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,6 +68,8 @@ pub const VERSION_OF_CONNECT: u16 = 11;
 const VERSION_OF_MIRRORS: u16 = 11;
 /// The first version in which the voters can change.
 pub const VERSION_OF_VOTER_CHANGES: u16 = 12;
+/// Clusters that are founded with this version or a later one balance themselves by default.
+pub(super) const VERSION_OF_BALANCING: u16 = 12;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -31,6 +31,7 @@ pub(super) const FOLLOWER_THROTTLED_RATE: &str = "follower.replication.throttled
 pub(super) const LEADER_THROTTLED_RATE: &str = "leader.replication.throttled.rate";
 /// The broker config that keeps new partitions off a broker (KIP-1066).
 pub(super) const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
+pub(super) const BALANCE_MODE: &str = "balance.mode";
 
 /// The largest record batch that a topic accepts.
 pub(super) const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
@@ -357,6 +358,14 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
 
 /// All dynamic broker configs, by name.
 pub static BROKER_CONFIG_KEYS: &[ConfigKey] = &[
+    ConfigKey {
+        name: BALANCE_MODE,
+        kind: ConfigKind::String,
+        default: "auto",
+        broker_synonym: "",
+        doc: "Whether the controller moves replicas and leaders by itself. 'auto' is 'on' unless a release before 0.3.0 has founded the cluster. Only for all brokers together.",
+        valid: Valid::Words(&["auto", "on", "off"]),
+    },
     ConfigKey {
         name: CORDONED_LOG_DIRS,
         kind: ConfigKind::List,

@@ -44,6 +44,13 @@ fn add_partitions(
     };
     let additional = additional(topic, more.count)?;
     check_counts(image, additional, already_in_request, limits)?;
+    if topic.partitions.len() + additional > limits.partitions_per_topic_max {
+        let message = format!(
+            "A topic can have at most {} partitions.",
+            limits.partitions_per_topic_max
+        );
+        return Err(Refusal::new(ErrorCode::InvalidPartitions, message));
+    }
     let partitions = match &more.assignments {
         Some(assignments) => assigned(image, topic, assignments, additional)?,
         None => Placement::new(image, Some(topic)).place(additional, topic.replication_factor())?,

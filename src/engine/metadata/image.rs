@@ -148,6 +148,8 @@ pub struct MetadataImage {
     pub(super) retired_directories: Arc<BTreeSet<DirectoryId>>,
     /// The highest node id that was given out.
     pub(super) reserved_node_id: Option<BrokerId>,
+    /// Whether a build with the balancer has founded the cluster.
+    pub(super) balances_by_default: bool,
 }
 
 type BrokerConfigs = BTreeMap<Option<BrokerId>, BTreeMap<String, String>>;
@@ -213,6 +215,12 @@ impl MetadataImage {
         self.broker(id).is_some_and(|b| b.state.is_unfenced())
     }
 
+    /// Whether a broker is active that wasn't in an earlier image.
+    pub fn has_activated_since(&self, earlier: &MetadataImage) -> bool {
+        let is_new = |it: &Arc<Broker>| it.state.is_unfenced() && !earlier.is_active(it.id);
+        !Arc::ptr_eq(&self.brokers, &earlier.brokers) && self.brokers().any(is_new)
+    }
+
     /// Whether the broker is registered, but can neither be a leader nor be in sync.
     pub(super) fn is_held_back(&self, id: BrokerId) -> bool {
         self.broker(id).is_some_and(|b| !b.state.is_unfenced())
@@ -239,7 +247,7 @@ impl MetadataImage {
     }
 
     /// All topics by id, which avoids the lookups by name.
-    pub(super) fn topics_by_id(&self) -> impl Iterator<Item = &Arc<Topic>> {
+    pub(crate) fn topics_by_id(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.topics.in_order_of_ids()
     }
 
@@ -263,6 +271,11 @@ impl MetadataImage {
     pub fn replica_counts(&self, broker: BrokerId) -> ReplicaCounts {
         let counts = self.topics.replica_counts().get(&broker);
         counts.copied().unwrap_or_default()
+    }
+
+    /// The brokers that replicas are assigned to, including unregistered ones.
+    pub fn brokers_with_replicas(&self) -> impl Iterator<Item = BrokerId> + '_ {
+        self.topics.replica_counts().keys().copied()
     }
 
     /// The partition with this id. `None` if there is no such topic or partition.
@@ -329,6 +342,8 @@ struct StoredImage {
     readmitted: Arc<BTreeMap<BrokerId, DirectoryId>>,
     #[serde(default)]
     broker_configs: Arc<BrokerConfigs>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    balances_by_default: bool,
     #[serde(default, skip_serializing_if = "Access::is_empty")]
     access: Arc<Access>,
     #[serde(default, skip_serializing_if = "Quotas::is_empty")]
@@ -359,6 +374,7 @@ impl From<StoredImage> for MetadataImage {
             voters: stored.voters,
             retired_directories: stored.retired_directories,
             reserved_node_id: stored.reserved_node_id,
+            balances_by_default: stored.balances_by_default,
         }
     }
 }
@@ -381,6 +397,7 @@ impl From<MetadataImage> for StoredImage {
             voters: image.voters,
             retired_directories: image.retired_directories,
             reserved_node_id: image.reserved_node_id,
+            balances_by_default: image.balances_by_default,
         }
     }
 }

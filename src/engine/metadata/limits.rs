@@ -5,6 +5,8 @@
 pub struct MetadataLimits {
     /// New partitions in one request, over all its topics. Same as in Kafka's controller.
     pub partitions_per_request_max: usize,
+    /// Partitions of one topic. librdkafka can't use a topic that has more.
+    pub partitions_per_topic_max: usize,
     /// Partitions in the whole cluster.
     pub partitions_per_cluster_max: usize,
     /// Topics in the whole cluster.
@@ -36,6 +38,7 @@ impl Default for MetadataLimits {
     fn default() -> Self {
         MetadataLimits {
             partitions_per_request_max: 10_000,
+            partitions_per_topic_max: 100_000,
             partitions_per_cluster_max: 1_000_000,
             topics_max: 200_000,
             config_value_bytes_max: 32_767,

@@ -10,7 +10,7 @@ use klamm_model::{BrokerId, ErrorCode};
 pub fn reserve_node_id(image: &MetadataImage, quorum: &QuorumStatus, above: BrokerId) -> Decided {
     let brokers = image.brokers().map(|broker| broker.id);
     let voters = quorum.voters.iter().map(|voter| voter.id);
-    let replicas = image.topics.replica_counts().keys().copied();
+    let replicas = image.brokers_with_replicas();
     let used = brokers
         .chain(voters)
         .chain(replicas)

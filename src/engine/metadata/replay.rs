@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::command::VERSION_OF_BALANCING;
 use super::image::DELETED_TOPICS_KEPT_MAX;
 use super::voters::Voters;
 use super::{
@@ -102,6 +103,7 @@ impl MetadataImage {
         if self.cluster_id.is_none() {
             self.cluster_id = Some(cluster_id.clone());
             self.metadata_version = metadata_version;
+            self.balances_by_default = metadata_version >= VERSION_OF_BALANCING;
         }
     }
 

@@ -40,6 +40,11 @@ impl CleanupPolicy {
     pub fn compacts(self) -> bool {
         self != CleanupPolicy::Delete
     }
+
+    /// Whether retention deletes the topic's old segments.
+    pub fn deletes(self) -> bool {
+        self != CleanupPolicy::Compact
+    }
 }
 
 /// How batches are compressed in the log: `compression.type`, with the codec's level.

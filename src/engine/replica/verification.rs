@@ -56,6 +56,11 @@ impl<B> Default for Verifications<B> {
 }
 
 impl<B> Verifications<B> {
+    /// Whether no batch is held, and no confirmed transaction awaits its marker.
+    pub fn is_empty(&self) -> bool {
+        self.pending.is_empty() && self.confirmed.is_empty()
+    }
+
     /// Whether batches of this producer are held. Its next one must be held too.
     pub fn is_pending(&self, producer: ProducerIdentity) -> bool {
         self.pending.contains_key(&producer)

@@ -28,24 +28,26 @@ impl Supervision {
                 effects.push(replica.release(*id));
             }
         }
-        self.and_closed(effects)
+        self.and_next(effects)
     }
 
-    /// Adds [`Effect::AllClosed`] if these effects are the last ones. Logs that are being deleted don't need to be
-    /// closed.
-    pub(super) fn and_closed(&mut self, mut effects: Vec<Effect>) -> Vec<Effect> {
-        let is_on_its_way =
-            |replica: &LocalReplica| matches!(replica.phase, Phase::Opening | Phase::Releasing);
-        if self.end == End::Closing && !self.replicas.values().any(is_on_its_way) {
-            self.end = End::Closed;
-            let is_going = |replica: &&LocalReplica| {
-                replica.phase == Phase::CleaningUp && replica.unwanted.is_some()
-            };
-            let mut replicas = self.replicas.values().filter(|replica| !is_going(replica));
-            let well =
-                self.has_seen_metadata && replicas.all(|replica| replica.phase == Phase::Closed);
-            effects.push(Effect::AllClosed { well });
+    /// [`Effect::AllClosed`], once nothing is left to close. Closed replicas are forgotten, and logs that are being deleted
+    /// don't need to be closed.
+    pub(super) fn all_closed(&mut self) -> Option<Effect> {
+        let is_on_its_way = |replica: &LocalReplica| {
+            matches!(
+                replica.phase,
+                Phase::Opening | Phase::FallingAsleep(_) | Phase::Releasing
+            )
+        };
+        if self.replicas.values().any(is_on_its_way) {
+            return None;
         }
-        effects
+        self.end = End::Closed;
+        let is_deleted = |it: &LocalReplica| it.phase == Phase::CleaningUp && it.unwanted.is_some();
+        let well = self.has_seen_metadata
+            && self.replicas.values().all(is_deleted)
+            && self.sleepers.values().all(|it| it.summary.is_some());
+        Some(Effect::AllClosed { well })
     }
 }

@@ -1,10 +1,13 @@
 //! The inputs and outputs of the supervisor's core.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::metadata::{Partition, TopicConfig};
-use klamm_model::{BrokerId, LeaderEpoch, PartitionId};
+use super::{Asleep, Question};
+use crate::metadata::alter_partition::IsrChange;
+use crate::metadata::{BrokerEpoch, Partition, TopicConfig};
+use klamm_model::{BrokerId, LeaderEpoch, LogSummary, PartitionId, TopicId};
 
 /// What happens to the data of a partition that no longer has a replica here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +62,15 @@ pub enum Role {
     Follower,
 }
 
+impl Role {
+    pub(super) fn of(node: BrokerId, partition: &Partition) -> Role {
+        match partition.leader == node {
+            true => Role::Leader,
+            false => Role::Follower,
+        }
+    }
+}
+
 /// The metadata of a replica's partition.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assignment {
@@ -73,21 +85,32 @@ impl Assignment {
     pub fn epoch(&self) -> LeaderEpoch {
         self.partition.leader_epoch
     }
-
-    pub(super) fn role(&self, node: BrokerId) -> Role {
-        match self.partition.leader == node {
-            true => Role::Leader,
-            false => Role::Follower,
-        }
-    }
 }
 
 /// The local replica that a supervisor finds for a partition that is new to it. `restarts` is how often the partition's
 /// replica has been rebuilt here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExistingReplica {
-    /// There was no replica so far.
-    None,
+    /// There was no replica so far, and its log has no files.
+    New,
+    /// There was no replica in this run of the broker. An earlier one may have left a summary of the log.
+    Stored(Option<LogSummary>),
+    /// A replica that the previous supervisor has left asleep.
+    Asleep {
+        /// `None` if its log wasn't opened yet.
+        summary: Option<LogSummary>,
+        /// Whether it has to wake up.
+        is_needed: bool,
+        /// The count continues from here.
+        restarts: u64,
+    },
+    /// A replica that the previous supervisor has told to sleep. The outcome is reported to this one.
+    FallingAsleep {
+        /// Its current role.
+        role: Role,
+        /// The count continues from here.
+        restarts: u64,
+    },
     /// A replica that the previous supervisor has left running.
     Running {
         /// Its current role, which may differ from the one in the metadata.
@@ -100,7 +123,8 @@ pub enum ExistingReplica {
         /// The count continues from here.
         restarts: u64,
     },
-    /// There is a place for a replica, but none runs in it. The last one was started `age` ago.
+    /// There is a place for a replica, but none runs in it. The last one was started `age` ago. A sleeping leader with an
+    /// undecided proposal counts as dead too, since a new leader epoch is the only way to cancel that.
     Dead {
         /// The count continues from here.
         restarts: u64,
@@ -205,8 +229,36 @@ pub enum Effect {
         /// Whether its data is deleted.
         cleanup: Cleanup,
     },
-    /// Publish [`Supervision::published`](super::Supervision::published).
-    Publish,
+    /// Hold the replica's next messages, and let it close its log if it has nothing to do. Report
+    /// [`Supervision::fell_asleep`](super::Supervision::fell_asleep) with these `restarts`.
+    Sleep {
+        /// The partition whose replica is idle.
+        id: PartitionId,
+        /// To be reported with the outcome.
+        restarts: u64,
+    },
+    /// The replica has no actor until it is woken. Answer requests from this state, or hold them.
+    ShowAsleep {
+        /// The partition whose replica sleeps.
+        id: PartitionId,
+        /// As of the current metadata.
+        asleep: Asleep,
+    },
+    /// Send each broker its questions, and report [`Supervision::compared`](super::Supervision::compared).
+    Compare(BTreeMap<BrokerId, Vec<Question>>),
+    /// Send the controller these ISRs of sleeping leaders after a delay, and report
+    /// [`Supervision::proposed`](super::Supervision::proposed).
+    ProposeIsrs {
+        /// Of this broker.
+        broker_epoch: BrokerEpoch,
+        /// One for each partition.
+        proposals: Vec<IsrChange>,
+        /// Zero, unless they are repeated.
+        after: Duration,
+    },
+    /// Publish the current replicas and configs of these topics
+    /// ([`Supervision::published`](super::Supervision::published)), and notify the waiting requests.
+    Publish(Vec<TopicId>),
     /// Notify the requests that wait for a replica, so that they check again.
     NotifyWaiters,
     /// Report that all logs are closed, or that some could not be closed cleanly.

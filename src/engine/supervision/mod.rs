@@ -4,12 +4,14 @@
 //! |---|---|---|
 //! | Opening | the log is being opened, or will be opened again after a failed attempt | [`Supervision::opened`] |
 //! | Running | a leader or a follower uses the log | its death, or metadata that ask for the other role or remove the replica |
+//! | FallingAsleep | the idle replica was told to close its log, and may refuse | [`Supervision::fell_asleep`], or its death |
 //! | Releasing | the running replica stops cleanly, so that one in the other role can replace it | [`Supervision::released`], or its death |
 //! | LeaderDied | the leader died, and a new leader epoch has been requested | metadata with a higher epoch |
 //! | Lost | the log is missing although it should exist, or it is corrupt | metadata that remove the replica, or no longer count on it |
 //! | Offline | the log can't be opened, and another attempt wouldn't help | metadata that remove the replica |
 //! | CleaningUp | the data is being deleted | [`Supervision::cleaned_up`] |
-//! | Closed | the broker shuts down ([`Supervision::close`]), and the log is closed | |
+//!
+//! A sleeping replica is in none of these phases: see `sleep`, and `comparison` for how it stays in sync.
 //!
 //! A missing or corrupt log is replaced by an empty one only if that is proven to be safe (ADR 0006): the metadata know
 //! this run of the broker, another broker leads, this replica is neither in sync nor eligible to lead, and no replica
@@ -34,8 +36,11 @@
 //! returns [`Effect`]s, which the actor carries out in order.
 
 mod close;
+mod comparison;
 mod effect;
+mod reconcile;
 mod replica;
+mod sleep;
 #[cfg(test)]
 mod tests;
 
@@ -44,12 +49,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::metadata::give_up_log::CorruptLog;
-use super::metadata::{BrokerDefaults, MetadataImage, Partition, Topic, TopicConfig};
+use super::metadata::{BrokerDefaults, MetadataImage, TopicConfig};
 use klamm_model::{BrokerId, Incarnation, LeaderEpoch, PartitionId, TopicId};
 
 use close::End;
+use comparison::Comparisons;
+pub use comparison::{Answer, Answers, Question};
 pub use effect::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser, OpenError, Role};
+pub use reconcile::has_moved_away;
 use replica::{LocalReplica, Phase, GIVE_UP_DELAY, RESTART_DELAY_MAX, RESTART_DELAY_MIN};
+pub use sleep::{Asleep, SleepOutcome, SleepSettings};
+use sleep::{Schedule, Sleeper};
 
 /// The replicas that are on this node, or should be.
 pub struct Supervision {
@@ -57,19 +67,40 @@ pub struct Supervision {
     /// Identifies this run of the broker.
     incarnation: Incarnation,
     defaults: BrokerDefaults,
+    /// The last metadata that were accepted.
+    image: MetadataImage,
+    /// Of topics without configs of their own.
+    default_config: Arc<TopicConfig>,
+    /// Of other topics, as far as they were needed.
+    configs: BTreeMap<TopicId, Arc<TopicConfig>>,
+    /// A partition is in at most one of these two.
     replicas: BTreeMap<PartitionId, LocalReplica>,
+    sleepers: BTreeMap<PartitionId, Sleeper>,
+    schedule: Schedule,
+    comparisons: Comparisons,
     has_seen_metadata: bool,
     end: End,
 }
 
 impl Supervision {
     /// Has no replicas until [`Supervision::reconcile`] is called. `incarnation` identifies this run of the broker.
-    pub fn new(node: BrokerId, incarnation: Incarnation, defaults: BrokerDefaults) -> Supervision {
+    pub fn new(
+        node: BrokerId,
+        incarnation: Incarnation,
+        defaults: BrokerDefaults,
+        sleep: SleepSettings,
+    ) -> Supervision {
         Supervision {
             node,
             incarnation,
+            image: MetadataImage::default(),
+            default_config: Arc::new(TopicConfig::resolve(&BTreeMap::new(), &defaults)),
+            configs: BTreeMap::new(),
             defaults,
             replicas: BTreeMap::new(),
+            sleepers: BTreeMap::new(),
+            schedule: Schedule::new(sleep),
+            comparisons: Comparisons::default(),
             has_seen_metadata: false,
             end: End::NotYet,
         }
@@ -86,133 +117,18 @@ impl Supervision {
         self.has_seen_metadata || image.has_registered(self.node, self.incarnation)
     }
 
-    /// Handles a change of the metadata. `find` is called for each partition that is new here.
-    pub fn reconcile(
-        &mut self,
-        image: &MetadataImage,
-        mut find: impl FnMut(PartitionId, &Topic) -> ExistingReplica,
-    ) -> Vec<Effect> {
-        let mut effects = Vec::new();
-        if self.end != End::NotYet || !self.accepts(image) {
-            return effects;
-        }
-        self.has_seen_metadata = true;
-        let is_gone = |id: &PartitionId| {
-            let partition = image.partition(*id);
-            !partition.is_some_and(|partition| partition.replicas.contains(&self.node))
-        };
-        let gone: Vec<PartitionId> = self.replicas.keys().copied().filter(is_gone).collect();
-        for id in gone {
-            effects.extend(self.give_up(id, image));
-        }
-        let mut configs: BTreeMap<TopicId, Arc<TopicConfig>> = BTreeMap::new();
-        for (id, topic, partition) in image.partitions_on(self.node) {
-            let resolve = || Arc::new(TopicConfig::resolve(&topic.configs, &self.defaults));
-            let assignment = Assignment {
-                partition: partition.clone(),
-                config: configs.entry(id.topic_id).or_insert_with(resolve).clone(),
-            };
-            let role = assignment.role(self.node);
-            let if_lost = self.if_lost(image, partition);
-            match self.replicas.get_mut(&id) {
-                Some(replica) => {
-                    replica.if_lost = if_lost;
-                    effects.extend(replica.update(id, topic, assignment, role));
-                }
-                None => {
-                    let mut replica = LocalReplica::new(topic.clone(), assignment, role);
-                    replica.if_lost = if_lost;
-                    effects.extend(replica.adopt(id, find(id, topic)));
-                    self.replicas.insert(id, replica);
-                }
-            }
-        }
-        effects.push(Effect::Publish);
-        effects
-    }
-
-    fn if_lost(&self, image: &MetadataImage, partition: &Partition) -> IfLost {
-        let node = self.node;
-        let is_known = image.has_registered(node, self.incarnation);
-        let is_led = ![BrokerId::NONE, node].contains(&partition.leader);
-        let counts = partition.isr.contains(&node) || partition.eligible_leaders.contains(&node);
-        match is_known && is_led && !counts {
-            true => IfLost::BeginEmpty,
-            false => IfLost::Refuse,
-        }
-    }
-
-    /// Handles what the previous supervisor has left of a partition that no longer belongs to this node.
-    pub fn take_over(
-        &mut self,
-        id: PartitionId,
-        image: &MetadataImage,
-        found: ExistingReplica,
-    ) -> Option<Effect> {
-        let topic = image.topic(id.topic_id);
-        let partition = image.partition(id);
-        let (Some(topic), Some(partition)) = (topic, partition) else {
-            let cleanup = self.cleanup(id, image);
-            return Some(Effect::Close { id, cleanup });
-        };
-        let assignment = Assignment {
-            partition: partition.clone(),
-            config: Arc::new(TopicConfig::resolve(&topic.configs, &self.defaults)),
-        };
-        let mut replica = LocalReplica::new(topic.clone(), assignment, Role::Follower);
-        replica.phase = match found {
-            ExistingReplica::Running { role, restarts } => {
-                replica.restarts = restarts;
-                Phase::Running(role)
-            }
-            ExistingReplica::Offline { .. }
-            | ExistingReplica::Dead { .. }
-            | ExistingReplica::None => Phase::Offline,
-        };
-        self.replicas.insert(id, replica);
-        self.give_up(id, image)
-    }
-
-    fn cleanup(&self, id: PartitionId, image: &MetadataImage) -> Cleanup {
-        let has_moved = has_moved_away(image, self.node, self.incarnation, id);
-        match has_moved || image.was_deleted(id.topic_id) {
-            true => Cleanup::DeleteData,
-            false => Cleanup::KeepData,
-        }
-    }
-
-    /// The partition no longer has a replica here. Its data is deleted if its topic is deleted or if other brokers have
-    /// the data.
-    fn give_up(&mut self, id: PartitionId, image: &MetadataImage) -> Option<Effect> {
-        let has_moved = has_moved_away(image, self.node, self.incarnation, id);
-        let cleanup = self.cleanup(id, image);
-        let replica = self.replicas.get_mut(&id)?;
-        match replica.phase {
-            Phase::Opening | Phase::Releasing | Phase::CleaningUp => {
-                replica.unwanted = Some(cleanup);
-                None
-            }
-            // The partition may return to this node, and then the old replica must not be running any more.
-            Phase::Running(_) if has_moved => {
-                replica.unwanted = Some(cleanup);
-                Some(replica.release(id))
-            }
-            Phase::LeaderDied(_) | Phase::Lost | Phase::Offline if has_moved => {
-                Some(self.clean_up(id, cleanup))
-            }
-            Phase::Running(_)
-            | Phase::LeaderDied(_)
-            | Phase::Lost
-            | Phase::Offline
-            | Phase::Closed => {
-                self.replicas.remove(&id);
-                Some(Effect::Close { id, cleanup })
-            }
-        }
-    }
-
     /// The log was opened for the replica with this `restarts`, or could not be.
     pub fn opened(
+        &mut self,
+        id: PartitionId,
+        restarts: u64,
+        opened: Result<(), OpenError>,
+    ) -> Vec<Effect> {
+        let effects = self.use_log(id, restarts, opened);
+        self.and_next(effects)
+    }
+
+    fn use_log(
         &mut self,
         id: PartitionId,
         restarts: u64,
@@ -223,8 +139,7 @@ impl Supervision {
             return Vec::new();
         };
         if let Some(cleanup) = replica.unwanted {
-            let cleaned_up = self.clean_up(id, cleanup);
-            return self.and_closed(vec![cleaned_up]);
+            return vec![self.clean_up(id, cleanup)];
         }
         if is_ending && opened.is_ok() {
             return vec![replica.start(id), replica.release(id)];
@@ -243,12 +158,11 @@ impl Supervision {
                 replica.phase = Phase::Lost;
                 replica.is_corrupt = true;
                 let after = Duration::ZERO;
-                let effects = [
+                return vec![
                     Effect::TakeOffline { id, reason },
                     Effect::GiveUpLog { id, after },
                     Effect::NotifyWaiters,
                 ];
-                return self.and_closed(effects.into());
             }
             Err(OpenError::Unavailable(reason)) if !is_ending => {
                 let mut effects = vec![Effect::TakeOffline { id, reason }];
@@ -261,7 +175,7 @@ impl Supervision {
                 Effect::TakeOffline { id, reason }
             }
         };
-        self.and_closed(vec![effect, Effect::NotifyWaiters])
+        vec![effect, Effect::NotifyWaiters]
     }
 
     /// The replica with this `restarts` has closed its log, or could not: then it is lost, and the error says how long
@@ -278,11 +192,12 @@ impl Supervision {
         };
         let effects = match (replica.unwanted, closed) {
             (Some(cleanup), _) => vec![self.clean_up(id, cleanup)],
-            (None, closed) if is_ending => {
-                replica.phase = match closed {
-                    Ok(()) => Phase::Closed,
-                    Err(_) => Phase::Offline,
-                };
+            (None, Ok(())) if is_ending => {
+                self.replicas.remove(&id);
+                Vec::new()
+            }
+            (None, Err(_)) if is_ending => {
+                replica.phase = Phase::Offline;
                 Vec::new()
             }
             (None, Ok(())) => {
@@ -294,7 +209,17 @@ impl Supervision {
             }
             (None, Err(age)) => replica.lose(id, age),
         };
-        self.and_closed(effects)
+        self.and_next(effects)
+    }
+
+    /// Adds what has waited for the end of some work on a log.
+    fn and_next(&mut self, mut effects: Vec<Effect>) -> Vec<Effect> {
+        match self.end {
+            End::NotYet => effects.extend(self.take_turns()),
+            End::Closing => effects.extend(self.all_closed()),
+            End::Closed => {}
+        }
+        effects
     }
 
     /// The replica has died, `age` after it was started.
@@ -308,6 +233,9 @@ impl Supervision {
             .filter(|replica| replica.restarts == restarts);
         match replica.map(|replica| (replica.phase, replica)) {
             Some((Phase::Running(_), replica)) => replica.lose(id, age),
+            Some((Phase::FallingAsleep(_), _)) => {
+                self.fell_asleep(id, restarts, SleepOutcome::Failed(age))
+            }
             Some((Phase::Releasing, _)) => self.released(id, restarts, Err(age)),
             _ => Vec::new(),
         }
@@ -395,26 +323,4 @@ impl Supervision {
         let waits = replica.phase == Phase::LeaderDied(seen) && self.end == End::NotYet;
         waits.then_some(Effect::RaiseEpoch { id, seen, after })
     }
-
-    /// The partitions that are available to requests here.
-    pub fn published(&self) -> impl Iterator<Item = (PartitionId, &Arc<Topic>, &Arc<TopicConfig>)> {
-        let replicas = self
-            .replicas
-            .iter()
-            .filter(|(_, replica)| replica.unwanted.is_none());
-        replicas.map(|(id, replica)| (*id, &replica.topic, &replica.assignment.config))
-    }
-}
-
-/// Whether the partition exists, but no longer has a replica on this node. An image that knows this run of the broker
-/// is at least as new as the run, so it takes into account everything that was written here before.
-pub fn has_moved_away(
-    image: &MetadataImage,
-    node: BrokerId,
-    incarnation: Incarnation,
-    id: PartitionId,
-) -> bool {
-    let partition = image.partition(id);
-    image.has_registered(node, incarnation)
-        && partition.is_some_and(|partition| !partition.replicas.contains(&node))
 }

@@ -1,16 +1,15 @@
-//! One replica that is on this node, or should be.
+//! One replica that is on this node, or should be, and doesn't sleep.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser, Role};
-use crate::metadata::Topic;
-use klamm_model::{LeaderEpoch, PartitionId};
+use klamm_model::{LeaderEpoch, PartitionId, Uptime};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     Opening,
     Running(Role),
+    FallingAsleep(Role),
     Releasing,
     /// The leader died in this epoch.
     LeaderDied(LeaderEpoch),
@@ -18,11 +17,9 @@ pub(super) enum Phase {
     Lost,
     Offline,
     CleaningUp,
-    Closed,
 }
 
 pub(super) struct LocalReplica {
-    pub topic: Arc<Topic>,
     pub assignment: Assignment,
     pub role: Role,
     /// According to the metadata.
@@ -42,6 +39,8 @@ pub(super) struct LocalReplica {
     pub deaths: u32,
     /// How often its log could not be opened since a replica last used it.
     pub failures: u32,
+    /// `None` until the first tick after its start.
+    pub last_used: Option<Uptime>,
 }
 
 /// How long to wait before asking again whether a corrupt log may be given up.
@@ -56,9 +55,8 @@ pub(super) const RESTART_DELAY_MIN: Duration = Duration::from_millis(50);
 pub(super) const RESTART_DELAY_MAX: Duration = Duration::from_secs(5);
 
 impl LocalReplica {
-    pub fn new(topic: Arc<Topic>, assignment: Assignment, role: Role) -> LocalReplica {
+    pub fn new(assignment: Assignment, role: Role) -> LocalReplica {
         LocalReplica {
-            topic,
             assignment,
             role,
             if_lost: IfLost::Refuse,
@@ -70,45 +68,51 @@ impl LocalReplica {
             restarts: 0,
             deaths: 0,
             failures: 0,
+            last_used: None,
         }
     }
 
-    /// Takes over what the previous supervisor has left of a partition that is new to this one.
+    /// Takes over what the previous supervisor has left awake of a partition that is new to this one.
     pub fn adopt(&mut self, id: PartitionId, found: ExistingReplica) -> Vec<Effect> {
-        if found != ExistingReplica::None {
-            self.acknowledges_in = Some(self.assignment.epoch());
-        }
+        self.acknowledges_in = Some(self.assignment.epoch());
+        self.resume(found);
         match found {
-            ExistingReplica::None => vec![self.open(id, LastUser::LastRun, Duration::ZERO)],
             // The previous supervisor may have missed the latest metadata.
-            ExistingReplica::Running { role, restarts } => {
-                self.restarts = restarts;
-                self.phase = Phase::Running(role);
-                vec![self.direct(id, role)]
-            }
-            ExistingReplica::Offline { restarts } => {
-                self.restarts = restarts;
+            ExistingReplica::Running { role, .. } => vec![self.direct(id, role)],
+            ExistingReplica::Offline { .. } => {
                 self.last_user = LastUser::DeadReplica;
                 vec![self.open_again(id)]
             }
             // The replica may have led in the current epoch.
-            ExistingReplica::Dead { restarts, age } => {
-                self.restarts = restarts;
+            ExistingReplica::Dead { age, .. } => {
                 self.phase = Phase::Running(self.role);
                 self.lose(id, age)
             }
+            _ => Vec::new(),
         }
+    }
+
+    /// Continues with the phase and the count of restarts that the previous supervisor has left.
+    pub fn resume(&mut self, found: ExistingReplica) {
+        (self.phase, self.restarts) = match found {
+            ExistingReplica::Running { role, restarts } => (Phase::Running(role), restarts),
+            ExistingReplica::FallingAsleep { role, restarts } => {
+                (Phase::FallingAsleep(role), restarts)
+            }
+            ExistingReplica::Asleep { restarts, .. }
+            | ExistingReplica::Offline { restarts }
+            | ExistingReplica::Dead { restarts, .. } => (Phase::Offline, restarts),
+            ExistingReplica::New | ExistingReplica::Stored(_) => (Phase::Offline, 0),
+        };
     }
 
     /// Takes over the current metadata.
     pub fn update(
         &mut self,
         id: PartitionId,
-        topic: &Arc<Topic>,
         assignment: Assignment,
         role: Role,
     ) -> Option<Effect> {
-        self.topic = topic.clone();
         let changed = self.assignment != assignment;
         self.assignment = assignment;
         self.role = role;
@@ -129,13 +133,23 @@ impl LocalReplica {
     }
 
     /// Sends the current metadata to a running replica, or stops it if its role has changed.
-    fn direct(&mut self, id: PartitionId, present: Role) -> Effect {
+    pub fn direct(&mut self, id: PartitionId, present: Role) -> Effect {
         if present == self.role {
             self.acknowledges_in = Some(self.assignment.epoch());
             let assignment = self.assignment.clone();
             return Effect::Update { id, assignment };
         }
         self.release(id)
+    }
+
+    /// `None` unless it is running.
+    pub fn sleep(&mut self, id: PartitionId) -> Option<Effect> {
+        let Phase::Running(role) = self.phase else {
+            return None;
+        };
+        self.phase = Phase::FallingAsleep(role);
+        let restarts = self.restarts;
+        Some(Effect::Sleep { id, restarts })
     }
 
     pub fn release(&mut self, id: PartitionId) -> Effect {
@@ -193,6 +207,7 @@ impl LocalReplica {
         self.phase = Phase::Running(self.role);
         self.is_corrupt = false;
         self.failures = 0;
+        self.last_used = None;
         self.acknowledges_in = Some(self.assignment.epoch());
         Effect::Start {
             id,
@@ -208,7 +223,7 @@ impl LocalReplica {
         self.restarts += 1;
         let after = restart_delay(self.deaths);
         let next = match self.phase {
-            Phase::Running(Role::Leader) => {
+            Phase::Running(Role::Leader) | Phase::FallingAsleep(Role::Leader) => {
                 let seen = self.assignment.epoch();
                 self.phase = Phase::LeaderDied(seen);
                 Effect::RaiseEpoch { id, seen, after }

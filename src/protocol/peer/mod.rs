@@ -118,6 +118,12 @@ impl Kind {
     pub const WRITE_MARKERS: Kind = Kind(7);
     /// A new node asks for its id and its settings. It has no id yet, so it uses a negative one.
     pub const JOIN: Kind = Kind(8);
+    /// Asks whether sleeping followers have the same logs as their leaders. On the data lane.
+    pub const COMPARE_LOGS: Kind = Kind(9);
+    /// The active controller asks for the sizes and the traffic of a broker's replicas. On the data lane.
+    pub const REPORT_LOAD: Kind = Kind(10);
+    /// Asks the active controller for its balancer's plan. On the data lane.
+    pub const DESCRIBE_BALANCE: Kind = Kind(11);
     /// Records for a follower. One-way.
     pub const PUSH: Kind = Kind(16);
     /// A follower's acknowledgement of records. One-way.
@@ -137,6 +143,9 @@ impl fmt::Display for Kind {
             Kind::VERIFY_TRANSACTION => f.write_str("verify transaction"),
             Kind::WRITE_MARKERS => f.write_str("write markers"),
             Kind::JOIN => f.write_str("join"),
+            Kind::COMPARE_LOGS => f.write_str("compare logs"),
+            Kind::REPORT_LOAD => f.write_str("report load"),
+            Kind::DESCRIBE_BALANCE => f.write_str("describe balance"),
             Kind::PUSH => f.write_str("push"),
             Kind::ACK => f.write_str("ack"),
             Kind::CLIENT_BYTES => f.write_str("client bytes"),

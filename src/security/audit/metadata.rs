@@ -115,6 +115,7 @@ pub(super) fn describe(image: &MetadataImage, change: &Change, part: usize) -> O
         | Change::UnfenceBroker { .. }
         | Change::ControlledShutdown { .. }
         | Change::AlterPartition { .. }
+        | Change::AlterPartitions { .. }
         | Change::AllocateProducerIds { .. }
         | Change::ReserveNodeId { .. }
         | Change::GiveUpLog { .. }

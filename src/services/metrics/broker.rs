@@ -1,5 +1,6 @@
 //! The broker, under the names of Kafka's JMX metrics.
 
+use super::selection::Selection;
 use super::series::{Labels, Series};
 use klamm_actors::partition::TrafficCounts;
 use klamm_actors::status::State;
@@ -57,7 +58,7 @@ pub fn traffic(replicas: &Replicas) -> Vec<Series> {
     families.collect()
 }
 
-pub fn of_partitions(replicas: &Replicas) -> Vec<Series> {
+pub fn of_partitions(replicas: &Replicas, selection: &Selection) -> Vec<Series> {
     let image = replicas.cluster.image();
     let directory = replicas.partitions.current();
     let of_partition =
@@ -76,7 +77,11 @@ pub fn of_partitions(replicas: &Replicas) -> Vec<Series> {
         "Size in bytes of the log on this broker",
     );
     for (name, topic) in directory.topics() {
-        for (number, replica) in &topic.partitions {
+        for (number, replica) in topic
+            .partitions
+            .iter()
+            .filter(|(_, it)| selection.contains(it.id()))
+        {
             let labels = Labels::of_partition(name.as_str(), *number);
             size.add(&labels, replica.gauges().size_bytes());
             let partition = image

@@ -15,6 +15,7 @@ mod audit;
 mod broker;
 mod groups;
 mod node;
+mod selection;
 mod series;
 mod threads;
 mod topics;
@@ -37,6 +38,7 @@ use tokio::sync::Mutex;
 use crate::blocking::BlockingJobs;
 use crate::{NodeHandle, Setup};
 use groups::Groups;
+use selection::Selection;
 use threads::ThreadLoad;
 
 pub use series::{Labels, Series};
@@ -106,8 +108,9 @@ impl Metrics {
     fn text(&self, context: &ApiContext, groups: &Groups) -> prometheus::Result<String> {
         let mut all = topics::of_cluster(&context.cluster);
         if self.detail == Detail::Partitions {
-            all.extend(topics::of_partitions(&context.replicas));
-            all.extend(broker::of_partitions(&context.replicas));
+            let selection = Selection::of(&context.replicas.partitions.current());
+            all.extend(topics::of_partitions(&context.replicas, &selection));
+            all.extend(broker::of_partitions(&context.replicas, &selection));
         }
         all.extend(groups::series(groups, self.detail));
         all.extend(broker::traffic(&context.replicas));

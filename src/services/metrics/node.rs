@@ -48,7 +48,7 @@ pub fn services(registry: &Registry) -> [Series; 3] {
         "klamm_service_last_failure_timestamp_seconds",
         "When the service last failed",
     );
-    let actors = registry.all();
+    let actors = registry.unsorted();
     for service in actors.iter().filter(|it| it.kind() == Kind::Service) {
         let labels = Labels::new(&[("service", service.name())]);
         up.add_flag(&labels, service.state() == State::Running);
@@ -69,7 +69,7 @@ pub fn series(registry: &Registry) -> Vec<Series> {
         restarts: u64,
     }
     let mut kinds = BTreeMap::<&str, Sums>::new();
-    for actor in registry.all() {
+    for actor in registry.unsorted() {
         let sums = kinds.entry(actor.kind().name()).or_default();
         sums.actors += 1;
         sums.waiting += actor.mailbox_depth();

@@ -1,5 +1,6 @@
 //! Topics and partitions.
 
+use super::selection::Selection;
 use super::series::{Labels, Series};
 use klamm_api::{Cluster, Replicas};
 use klamm_model::BrokerId;
@@ -20,7 +21,7 @@ pub fn of_cluster(cluster: &Cluster) -> Vec<Series> {
     vec![brokers, partitions]
 }
 
-pub fn of_partitions(replicas: &Replicas) -> Vec<Series> {
+pub fn of_partitions(replicas: &Replicas, selection: &Selection) -> Vec<Series> {
     let image = replicas.cluster.image();
     let directory = replicas.partitions.current();
     let is_controller = replicas.cluster.controller.active_broker() == replicas.cluster.node;
@@ -45,12 +46,12 @@ pub fn of_partitions(replicas: &Replicas) -> Vec<Series> {
     for topic in image.topics() {
         let name = topic.name.as_str();
         let local = directory.topic(name);
-        for (number, partition) in (0..).zip(&topic.partitions) {
+        for (number, partition) in topic.partitions.numbered() {
             let is_mine = match partition.leader {
                 BrokerId::NONE => is_controller,
                 leader => leader == replicas.cluster.node,
             };
-            if !is_mine {
+            if !is_mine || !selection.contains(topic.partition_id(number)) {
                 continue;
             }
             let labels = Labels::of_partition(name, number);

@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use super::{read_text, storage, value_of, DataDirError};
-use crate::fs::{replace_file, FileSystem};
+use crate::fs::{remove_if_there, replace_file, FileSystem};
+use crate::replica_table::TABLE_FILE;
 
 const REGISTRATION_FILE: &str = "registration";
 
@@ -37,8 +38,11 @@ impl Registration {
         replace_file(fs, &file, text.as_bytes()).map_err(storage("write", &file))
     }
 
-    /// Records that acknowledged records may be lost, so that the broker doesn't claim to have all of them.
+    /// Records that acknowledged records may be lost, so that the broker doesn't claim to have all of them, nor trusts
+    /// the summaries of its logs.
     pub(crate) fn record_loss(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirError> {
+        let table = data_dir.join(TABLE_FILE);
+        remove_if_there(fs, &table).map_err(storage("remove", &table))?;
         match Self::read(fs, data_dir)? {
             Some(last) => Self::save(fs, data_dir, last.broker_epoch, false),
             None => Ok(()),

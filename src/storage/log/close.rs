@@ -30,9 +30,18 @@ pub struct CloseJob {
 impl CloseJob {
     /// Releases preallocated space, syncs everything, and writes the producers and the checkpoint.
     pub fn run(self) -> Result<(), LogError> {
-        self.active
-            .set_len(self.active_size)
-            .map_err(LogError::storage("truncate", &self.active_path))?;
+        // In this order, since a full disk may need that space.
+        self.release_space()?;
+        self.persist()
+    }
+
+    /// Does the same for [`Log::prepare_close`]. If it fails, the log can continue. Otherwise it must be dropped.
+    pub fn run_or_keep_open(self) -> Result<(), LogError> {
+        self.persist()?;
+        self.release_space()
+    }
+
+    fn persist(&self) -> Result<(), LogError> {
         if let Some(sync) = &self.sync {
             sync.run().map_err(LogError::storage("sync", &self.dir))?;
         }
@@ -51,12 +60,30 @@ impl CloseJob {
             .run()
             .map_err(LogError::storage("write", &path))
     }
+
+    /// The file keeps its time, which is the age of records without a timestamp.
+    fn release_space(&self) -> Result<(), LogError> {
+        let failed = |error| LogError::storage("truncate", &self.active_path)(error);
+        let modified = self.active.modified().map_err(failed)?;
+        self.active.set_len(self.active_size).map_err(failed)?;
+        // Only the file's owner may do this. For others, such records expire later.
+        let _ = self.active.set_modified(modified);
+        Ok(())
+    }
 }
 
 impl Log {
     /// Starts to close the log, which refuses appends from now on.
     pub fn begin_close(&mut self) -> Result<CloseJob, LogError> {
         self.check_not_failed()?;
+        self.failure = Some("it is closed".into());
+        self.compaction.0.set();
+        Ok(self.prepare_close())
+    }
+
+    /// The job for a close that may be given up. The log must have no compaction running, and must not change until the job
+    /// has ended.
+    pub fn prepare_close(&mut self) -> CloseJob {
         if let Err(e) = self.active.indexer.flush() {
             log::warn!(
                 "can't write the indexes of {}: {e}",
@@ -68,9 +95,7 @@ impl Log {
             let path = segment_path(&self.dir, end, SNAPSHOT_SUFFIX);
             (path, self.producers.encode(self.active.base))
         });
-        self.failure = Some("it is closed".into());
-        self.compaction.0.set();
-        Ok(CloseJob {
+        CloseJob {
             fs: self.fs.clone(),
             dir: self.dir.clone(),
             active: self.active.file.clone(),
@@ -80,6 +105,6 @@ impl Log {
             sync: self.begin_sync(),
             snapshot,
             checkpoint: self.checkpoint_with(end),
-        })
+        }
     }
 }

@@ -53,6 +53,7 @@ mod retention;
 mod roll;
 mod scan;
 mod segment;
+mod summary;
 mod sync;
 mod timestamps;
 mod transactions;

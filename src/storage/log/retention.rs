@@ -84,7 +84,7 @@ impl Log {
         let goes = size > 0
             && self.failure.is_none()
             && self.end_offset <= self.high_watermark
-            && (self.exceeds_size_limit(size, size) || self.active_is_expired(now)?);
+            && (self.exceeds_size_limit(size, size) || self.is_old(self.time_of_active()?, now));
         if goes {
             match self.roll(now) {
                 Ok(()) => start = self.end_offset,
@@ -107,43 +107,36 @@ impl Log {
         if self.config.retention_ms.is_none() {
             return false;
         }
-        let path = segment_path(&self.dir, sealed.base, LOG_SUFFIX);
-        let is_old = sealed.largest(&self.fs, &self.dir).and_then(|largest| {
-            self.is_old(largest, now, || {
-                let file = self.fs.open_read_only(&path);
-                file.and_then(|f| f.modified())
-                    .map_err(LogError::storage("access", &path))
-            })
-        });
-        is_old.unwrap_or_else(|error| {
-            log::error!("can't tell whether {} has expired: {error}", path.display());
-            false
+        match self.time_of_sealed(sealed) {
+            Ok(time) => self.is_old(time, now),
+            Err(error) => {
+                let path = segment_path(&self.dir, sealed.base, LOG_SUFFIX);
+                log::error!("can't tell whether {} has expired: {error}", path.display());
+                false
+            }
+        }
+    }
+
+    fn is_old(&self, time: Timestamp, now: Timestamp) -> bool {
+        self.config.retention_ms.is_some_and(|ms| now - time > ms)
+    }
+
+    /// The time from which the age of a segment counts.
+    pub(super) fn time_of_sealed(&self, sealed: &SealedSegment) -> Result<Timestamp, LogError> {
+        time_of(sealed.largest(&self.fs, &self.dir)?, || {
+            let path = segment_path(&self.dir, sealed.base, LOG_SUFFIX);
+            let file = self.fs.open_read_only(&path);
+            file.and_then(|f| f.modified())
+                .map_err(LogError::storage("access", &path))
         })
     }
 
-    fn active_is_expired(&self, now: Timestamp) -> Result<bool, LogError> {
+    pub(super) fn time_of_active(&self) -> Result<Timestamp, LogError> {
         let active = &self.active;
-        self.is_old(active.largest(), now, || {
+        time_of(active.largest(), || {
             let modified = active.file.modified();
             modified.map_err(LogError::storage("access", &active.path))
         })
-    }
-
-    /// Records without a timestamp, or with one before 1970, are as old as their file.
-    fn is_old(
-        &self,
-        largest: Option<LargestTimestamp>,
-        now: Timestamp,
-        modified: impl FnOnce() -> Result<Timestamp, LogError>,
-    ) -> Result<bool, LogError> {
-        let Some(retention_ms) = self.config.retention_ms else {
-            return Ok(false);
-        };
-        let newest = match largest.map(|l| l.timestamp).filter(|t| t.0 >= 0) {
-            Some(timestamp) => timestamp,
-            None => modified()?,
-        };
-        Ok(now - newest > retention_ms)
     }
 
     fn move_start(&mut self, start: Offset) -> RemovalJob {
@@ -179,6 +172,15 @@ impl Log {
         };
         segments.iter().flat_map(of).collect()
     }
+}
+
+/// Records without a timestamp, or with one before 1970, are as old as their file.
+fn time_of(
+    largest: Option<LargestTimestamp>,
+    modified: impl FnOnce() -> Result<Timestamp, LogError>,
+) -> Result<Timestamp, LogError> {
+    let newest = largest.map(|it| it.timestamp).filter(|it| it.0 >= 0);
+    newest.map_or_else(modified, Ok)
 }
 
 #[cfg(test)]

@@ -9,11 +9,11 @@ use async_trait::async_trait;
 
 use super::PartitionLeader;
 use crate::controller::ControllerHandle;
-use klamm_engine::metadata::alter_partition::{IsrChange, IsrMember};
+use klamm_engine::metadata::alter_partition::{IsrChange, IsrMember, IsrOutcome};
 use klamm_engine::metadata::change::{Change, Decided};
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::replica::IsrProposal;
-use klamm_model::{BrokerId, ErrorCode, Incarnation, PartitionEpoch, Uptime};
+use klamm_model::{BrokerId, Incarnation, PartitionEpoch, Uptime};
 
 /// How soon a proposal with an unknown outcome is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -137,20 +137,13 @@ impl PartitionLeader {
             // Newer metadata have made it obsolete.
             return;
         }
-        let refusal = match decided {
-            // The new ISR comes with the metadata.
-            Ok(commands) if !commands.is_empty() => return,
-            Ok(_) => None,
-            Err(refusal) => Some(refusal),
-        };
-        match refusal.as_ref().map(|refusal| refusal.code) {
-            // This leader has old metadata, and is about to get newer ones.
-            Some(ErrorCode::InvalidUpdateVersion | ErrorCode::FencedLeaderEpoch) => {}
-            None | Some(ErrorCode::IneligibleReplica | ErrorCode::InvalidRequest) => {
+        match IsrOutcome::of(&decided) {
+            IsrOutcome::Superseded => {}
+            IsrOutcome::Refused => {
                 let released = self.replica.isr_refused();
                 self.release(released);
             }
-            Some(_) => {
+            IsrOutcome::Unknown => {
                 context.run_later(RETRY_INTERVAL, move |leader, context| {
                     if leader.replica.proposed() == Some(&proposal) {
                         leader.propose(proposal, change, context);
@@ -158,7 +151,7 @@ impl PartitionLeader {
                 });
             }
         }
-        if let Some(refusal) = refusal {
+        if let Err(refusal) = decided {
             let name = self.status.name();
             log::info!("partition {name}: the ISR was not changed: {refusal}");
         }
@@ -177,7 +170,7 @@ mod tests {
     use crate::peer::PeerIdentity;
     use crate::replication::FollowerReply;
     use klamm_engine::replica::Ack;
-    use klamm_model::{LeaderEpoch, Offset};
+    use klamm_model::{ErrorCode, LeaderEpoch, Offset};
 
     const FOLLOWER: BrokerId = BrokerId(2);
 

@@ -13,6 +13,18 @@ use klamm_protocol::list_offsets::{
 };
 use klamm_storage::log::{TimeLookup, TimestampQuery, TimestampedOffset};
 
+/// The answer to a [`FindOffset`] if no record fits.
+pub const NOTHING_FOUND: TimestampedOffset = found_at(Offset::NONE, LeaderEpoch::NONE);
+
+/// The answer to a [`FindOffset`] for the start or the end of the log.
+pub const fn found_at(offset: Offset, leader_epoch: LeaderEpoch) -> TimestampedOffset {
+    TimestampedOffset {
+        offset,
+        timestamp: Timestamp::NONE,
+        leader_epoch,
+    }
+}
+
 /// The answer to a [`FindOffset`], or how to find it.
 enum Located {
     At(TimestampedOffset),
@@ -25,13 +37,7 @@ impl PartitionLeader {
     fn find_offset(&self, ask: &FindOffset) -> Result<Located, Refusal> {
         self.replica.check_epoch(ask.current_leader_epoch)?;
         let upper = readable_to(&self.keeper.log, ask.isolation);
-        let at = |offset, leader_epoch| {
-            Located::At(TimestampedOffset {
-                offset,
-                timestamp: Timestamp::NONE,
-                leader_epoch,
-            })
-        };
+        let at = |offset, leader_epoch| Located::At(found_at(offset, leader_epoch));
         let look_for = match ask.timestamp {
             LATEST_TIMESTAMP => {
                 self.check_end_is_known(ErrorCode::OffsetNotAvailable)?;
@@ -47,7 +53,7 @@ impl PartitionLeader {
                 return Ok(at(start, epoch));
             }
             LATEST_TIERED_TIMESTAMP | EARLIEST_PENDING_UPLOAD_TIMESTAMP => {
-                return Ok(at(Offset::NONE, LeaderEpoch::NONE))
+                return Ok(Located::At(NOTHING_FOUND))
             }
             MAX_TIMESTAMP => {
                 self.check_end_is_known(ErrorCode::OffsetNotAvailable)?;
@@ -61,15 +67,10 @@ impl PartitionLeader {
             }
             timestamp => TimestampQuery::AtOrAfter(timestamp),
         };
-        let none = TimestampedOffset {
-            offset: Offset::NONE,
-            timestamp: Timestamp::NONE,
-            leader_epoch: LeaderEpoch::NONE,
-        };
         let lookup = self.keeper.log.plan_lookup(look_for, upper);
         let otherwise = self
             .check_end_is_known(ErrorCode::OffsetNotAvailable)
-            .map(|()| none);
+            .map(|()| NOTHING_FOUND);
         Ok(Located::By(Box::new(lookup), otherwise))
     }
 

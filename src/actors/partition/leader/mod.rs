@@ -22,10 +22,12 @@ use std::sync::Arc;
 
 use actix::prelude::*;
 
+use super::closing::{close, sleep};
 use super::isolation::readable_to;
-use super::log_keeper::{close, refusal, Cleaning, LogActor, LogKeeper, Synced};
+use super::log_keeper::{refusal, Cleaning, LogActor, LogKeeper, Synced};
 use super::messages::{
-    AppendItem, AppendTicket, Close, ListProducers, Read, ReadFrom, ReadReply, Update,
+    AppendItem, AppendTicket, Close, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep,
+    Update,
 };
 use super::planned_read::PlannedRead;
 use super::read_watch::ReadPublisher;
@@ -38,7 +40,7 @@ use klamm_engine::replica::{
     ReplicaSelector, Verifications,
 };
 use klamm_engine::supervision::Assignment;
-use klamm_model::{BrokerId, ErrorCode, Offset, Refusal, Uptime};
+use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, Refusal, Uptime};
 use klamm_storage::log::LogError;
 
 use acknowledged::SyncWaiter;
@@ -49,6 +51,7 @@ use replicate::Pushing;
 pub use acknowledged::AwaitAcknowledged;
 pub use delete_records::{DeleteRecords, Deleted};
 pub use isr::IsrProposer;
+pub(super) use locate::{found_at, NOTHING_FOUND};
 pub use replicate::FollowerReplied;
 pub use transactions::{AppendMarker, MarkerRequest, TransactionVerifier};
 
@@ -101,7 +104,7 @@ impl PartitionLeader {
             selector,
             keeper,
             replica,
-            readers: ReadPublisher(context.read_watch),
+            readers: ReadPublisher::new(context.read_watch),
             beyond_end: ReadsBeyondEnd::default(),
             deletions: Vec::new(),
             sync_waiters: Vec::new(),
@@ -248,6 +251,21 @@ impl LogActor for PartitionLeader {
         let released = self.replica.synced(self.keeper.log.end_offset());
         self.release(released);
     }
+
+    fn idle_in(&mut self, context: &mut Context<Self>) -> Option<LeaderEpoch> {
+        // Retention may just have moved the log's start, which the followers need.
+        self.push_all(context);
+        let image = self.isr.image();
+        let is_idle = self.deletions.is_empty()
+            && self.verifications.is_empty()
+            && self.replica.may_sleep(|id| image.is_active(id));
+        is_idle.then(|| self.replica.epoch())
+    }
+
+    fn fell_asleep(&mut self) {
+        self.exit_guard.release();
+        self.readers.leave_published();
+    }
 }
 
 impl Handler<Synced> for PartitionLeader {
@@ -328,6 +346,14 @@ impl Handler<Close> for PartitionLeader {
     fn handle(&mut self, Close(closing): Close, _: &mut Self::Context) -> Self::Result {
         self.exit_guard.release();
         close(self, closing)
+    }
+}
+
+impl Handler<Sleep> for PartitionLeader {
+    type Result = AtomicResponse<Self, Option<Rested>>;
+
+    fn handle(&mut self, _: Sleep, context: &mut Self::Context) -> Self::Result {
+        sleep(self, context)
     }
 }
 

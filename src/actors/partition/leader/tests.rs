@@ -18,7 +18,8 @@ use super::*;
 use crate::exit_guard::ExitGuard;
 use crate::partition::{
     AppendItem, AppendKey, AppendReceipt, AppendReplies, AppendResult, Closing, CorruptionReporter,
-    EpochEnd, FindEpochEnd, FindOffset, LogKeeperSettings, LogLeases, LogWorkers, PartitionHandle,
+    EpochEnd, FindEpochEnd, FindOffset, HandleFactory, LogKeeperSettings, LogLeases, LogWorkers,
+    PartitionHandle,
 };
 use crate::status::Registry;
 use klamm_engine::metadata::change::{Change, Decided};
@@ -27,7 +28,8 @@ use klamm_engine::metadata::{
 };
 use klamm_engine::replica::{Acks, CommitRule};
 use klamm_model::{
-    Incarnation, Isolation, LeaderEpoch, Offset, PartitionId, Timestamp, TopicId, Uptime,
+    Incarnation, Isolation, LeaderEpoch, Now, Offset, PartitionId, SettledClock, Timestamp,
+    TopicId, Uptime,
 };
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, MAX_TIMESTAMP};
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp};
@@ -180,25 +182,30 @@ fn lead_among(
     log: Log,
     number: i32,
 ) -> PartitionHandle {
-    let registry = Registry::default();
     let id = PartitionId {
         topic_id: TopicId::random(),
         partition: number,
     };
-    let handle = PartitionHandle::new(
-        id,
-        &"orders".parse().unwrap(),
-        MAILBOX_CAPACITY,
-        &registry,
-        &LogLeases::default(),
-        &Arc::default(),
-    );
+    let factory = HandleFactory {
+        mailbox_capacity: MAILBOX_CAPACITY,
+        registry: Registry::default(),
+        leases: LogLeases::default(),
+        partitions: Default::default(),
+        alarm: Arc::new(|_| ()),
+    };
+    let handle = factory.handle(id, &"orders".parse().unwrap());
     let assignment = assignment(replicas, LeaderEpoch(0));
     let workers = LogWorkers {
         syncer,
         cleaner: Arc::new(Cleaner::start(1, 1 << 20).unwrap()),
     };
-    let keeper = LogKeeper::new(log, keep, workers, handle.status().clone());
+    let keeper = LogKeeper::new(
+        log,
+        keep,
+        SettledClock::new(Now::read()),
+        workers,
+        handle.status().clone(),
+    );
     let replica = handle.replica_context(ExitGuard::new(|| ()), CorruptionReporter::new(|_| ()));
     let leader = PartitionLeader::new(
         keeper,

@@ -114,4 +114,17 @@ impl<P> LeaderReplica<P> {
         replicas.iter().all(|id| in_sync.contains(id))
             && followers.all(|follower| follower.has_everything(self.log_end, self.bounds()))
     }
+
+    /// Whether the leader can end without leaving anything undone: everything is committed, the in-sync followers know
+    /// that, and the others are on brokers that aren't active.
+    pub fn may_sleep(&self, is_active: impl Fn(BrokerId) -> bool) -> bool {
+        let needs_nothing =
+            |follower: &Progress| match self.membership.in_sync.contains(&follower.id) {
+                true => follower.has_everything(self.log_end, self.bounds()),
+                false => !is_active(follower.id),
+            };
+        self.high_watermark == self.log_end
+            && self.proposed.is_none()
+            && self.followers.iter().all(needs_nothing)
+    }
 }

@@ -82,6 +82,7 @@ probes! {
     AddRaftVoter => cluster::add_raft_voter,
     RemoveRaftVoter => cluster::remove_raft_voter,
     DescribeActors => cluster::describe_actors,
+    DescribeBalance => cluster::describe_balance,
     InjectFault => cluster::inject_fault,
     ReadmitVoter => cluster::readmit_voter,
     ExplainAccess => cluster::explain_access,

@@ -157,6 +157,10 @@ pub fn describe_actors(asker: &mut Asker, _: &World) {
     asker.list::<api::describe_actors::Api>(Default::default());
 }
 
+pub fn describe_balance(asker: &mut Asker, _: &World) {
+    asker.ask::<api::describe_balance::Api>("", Default::default());
+}
+
 pub fn inject_fault(asker: &mut Asker, _: &World) {
     use api::inject_fault::*;
     asker.ask::<Api>(

@@ -1,6 +1,8 @@
 //! The supervisor's decisions as a script: each line with `>` is an event, and the lines below it are the resulting
 //! effects.
 
+mod sleep;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use uuid::Uuid;
@@ -11,10 +13,16 @@ use crate::metadata::{BrokerList, BrokerState, MetadataCommand, PartitionChange}
 
 const NODE: BrokerId = BrokerId(1);
 const INCARNATION: Incarnation = Incarnation(Uuid::from_u128(7));
+const SLEEP: SleepSettings = SleepSettings {
+    idle_ms: 60_000,
+    awake_max: 100,
+};
 
 struct Script {
     image: MetadataImage,
     supervisor: Supervision,
+    /// As the effects have left it.
+    published: BTreeMap<TopicId, Vec<PartitionId>>,
     /// The replicas that the next supervisor finds.
     found: BTreeMap<PartitionId, ExistingReplica>,
 }
@@ -25,7 +33,8 @@ impl Script {
         image.replay(&registration(INCARNATION));
         Script {
             image,
-            supervisor: Supervision::new(NODE, INCARNATION, BrokerDefaults::default()),
+            supervisor: Supervision::new(NODE, INCARNATION, BrokerDefaults::default(), SLEEP),
+            published: BTreeMap::new(),
             found: BTreeMap::new(),
         }
     }
@@ -66,7 +75,9 @@ impl Script {
             }
             ["takes", "over", partition, ref what @ ..] => {
                 let id = partition_id(partition);
-                Vec::from_iter(self.supervisor.take_over(id, &self.image, found(what)))
+                let mut effects = self.reconcile();
+                effects.extend(self.supervisor.take_over(id, found(what)));
+                effects
             }
             ["a", "supervisor", "that", "knows", "nothing"] => {
                 self.supervisor = Script::new().supervisor;
@@ -202,11 +213,14 @@ impl Script {
     fn reconcile(&mut self) -> Vec<Effect> {
         let found = &self.found;
         self.supervisor.reconcile(&self.image, |id, _| {
-            found.get(&id).copied().unwrap_or(ExistingReplica::None)
+            found
+                .get(&id)
+                .copied()
+                .unwrap_or(ExistingReplica::Stored(None))
         })
     }
 
-    fn tell(&self, effect: &Effect) -> String {
+    fn tell(&mut self, effect: &Effect) -> String {
         match effect {
             Effect::Open {
                 id,
@@ -249,9 +263,16 @@ impl Script {
             }
             Effect::Close { id, cleanup } => format!("close {} {cleanup:?}", name(id)),
             Effect::CleanUp { id, cleanup } => format!("clean up {} {cleanup:?}", name(id)),
-            Effect::Publish => {
-                let published = self.supervisor.published();
-                let names: Vec<String> = published.map(|(id, _, _)| name(&id)).collect();
+            Effect::Sleep { .. }
+            | Effect::ShowAsleep { .. }
+            | Effect::Compare(_)
+            | Effect::ProposeIsrs { .. } => self.tell_of_sleep(effect),
+            Effect::Publish(topics) => {
+                for id in topics {
+                    let here = self.supervisor.published(*id).map(|(_, _, here)| here);
+                    self.published.insert(*id, here.unwrap_or_default());
+                }
+                let names: Vec<String> = self.published.values().flatten().map(name).collect();
                 format!("publish [{}]", names.join(" "))
             }
             Effect::NotifyWaiters => "notify waiters".into(),
@@ -303,6 +324,17 @@ fn found(words: &[&str]) -> ExistingReplica {
             restarts: restarts.parse().unwrap(),
             age: time(age),
         },
+        ["new"] => ExistingReplica::New,
+        ["stored", end] => ExistingReplica::Stored(Some(sleep::log_to(end))),
+        ["needed", end] => ExistingReplica::Asleep {
+            summary: Some(sleep::log_to(end)),
+            is_needed: true,
+            restarts: 1,
+        },
+        ["falling", "asleep"] => ExistingReplica::FallingAsleep {
+            role: Role::Leader,
+            restarts: 0,
+        },
         _ => panic!("{words:?} can't be found"),
     }
 }
@@ -335,10 +367,17 @@ fn name(id: &PartitionId) -> String {
 
 #[test]
 fn every_transition_is_as_written() {
-    let golden = include_str!("supervision.golden");
-    assert_plays(golden, Script::new, |script, event| {
-        let effects = script.run(event);
-        let summary = effects.iter().map(|effect| script.tell(effect) + "\n");
-        summary.collect()
-    });
+    assert_plays(
+        include_str!("supervision.golden"),
+        Script::new,
+        |script, event| {
+            let mut effects = script.run(event);
+            // Each replica waits for a moment before its log is first opened.
+            effects.retain(|it| !matches!(it, Effect::ShowAsleep { .. }));
+            effects
+                .iter()
+                .map(|effect| script.tell(effect) + "\n")
+                .collect()
+        },
+    );
 }

@@ -1,0 +1,192 @@
+//! Carries out what the [`Balancer`] decides, while this node's controller is the active one.
+
+mod describe;
+mod reporter;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::sync::Mutex;
+use tokio::time::{sleep, timeout_at, Instant};
+
+use crate::controller::ControllerHandle;
+use crate::peer::Handlers;
+use klamm_engine::balance::{BalanceSettings, Balancer, LoadReport, Move};
+use klamm_engine::metadata::change::Intent;
+use klamm_engine::metadata::MetadataImage;
+use klamm_model::{plural, BrokerId, Uptime};
+use klamm_protocol::peer::Kind;
+use klamm_raft::Leadership;
+
+pub use reporter::LoadReporter;
+
+/// How long a broker has for its report.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How soon the brokers are asked when one has become active.
+const NEWCOMER_DELAY: Duration = Duration::from_secs(1);
+/// The least time between two looks at the metadata.
+const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+/// The most moves of one change that are logged one by one.
+const LOGGED_MOVES_MAX: usize = 20;
+
+/// The node's part in balancing. Clones share it.
+#[derive(Clone)]
+pub struct Balancing {
+    node: BrokerId,
+    settings: BalanceSettings,
+    controller: ControllerHandle,
+    reporter: Arc<LoadReporter>,
+    /// Starts afresh whenever the controller becomes the active one.
+    balancer: Arc<Mutex<Balancer>>,
+}
+
+impl Balancing {
+    /// Nothing moves unless [`Balancing::run`] runs.
+    pub fn new(
+        node: BrokerId,
+        settings: BalanceSettings,
+        controller: ControllerHandle,
+        reporter: LoadReporter,
+    ) -> Balancing {
+        Balancing {
+            node,
+            settings,
+            controller,
+            reporter: Arc::new(reporter),
+            balancer: Arc::new(Mutex::new(Balancer::new(settings))),
+        }
+    }
+
+    /// Answers the requests of other nodes from now on.
+    pub fn serve(&self, handlers: &Handlers) {
+        let reporter = self.reporter.clone();
+        handlers.answer(Kind::REPORT_LOAD, move |has_everything| {
+            let reporter = reporter.clone();
+            async move { reporter.report(has_everything).await }
+        });
+        let balancing = self.clone();
+        handlers.answer(Kind::DESCRIBE_BALANCE, move |()| {
+            let balancing = balancing.clone();
+            async move { balancing.describe_here().await }
+        });
+    }
+
+    /// Returns when Raft has stopped.
+    pub async fn run(&self) {
+        let mut leadership = self.controller.raft().leadership();
+        let leads = |now: &Leadership| matches!(now, Leadership::Leader { .. });
+        while let Ok(term) = leadership.wait_for(leads).await.map(|now| *now) {
+            *self.balancer.lock().await = Balancer::new(self.settings);
+            tokio::select! {
+                () = self.balance() => return,
+                _ = leadership.wait_for(|now| *now != term) => {}
+            }
+        }
+    }
+
+    async fn balance(&self) {
+        let mut images = self.controller.raft().image();
+        let interval = Duration::from_millis(self.settings.interval_ms.unsigned_abs());
+        let mut next_round = Instant::now() + interval;
+        let mut earlier = Arc::<MetadataImage>::default();
+        loop {
+            let image = images.borrow_and_update().clone();
+            self.balancer.lock().await.observe(&image, Uptime::now());
+            if image.has_activated_since(&earlier) {
+                next_round = next_round.min(Instant::now() + NEWCOMER_DELAY);
+            }
+            if Instant::now() >= next_round {
+                self.plan(&image).await;
+                next_round = Instant::now() + interval;
+            }
+            earlier = image;
+            self.start_moves().await;
+            sleep(LOOK_INTERVAL).await;
+            if let Ok(Err(_)) = timeout_at(next_round, images.changed()).await {
+                return;
+            }
+        }
+    }
+
+    /// Collects the reports, and makes a new plan on another thread.
+    async fn plan(&self, image: &MetadataImage) {
+        let reporters = self.balancer.lock().await.reporters(Uptime::now());
+        let reports = join_all(
+            reporters
+                .into_iter()
+                .map(|(id, everything)| self.report_of(id, everything)),
+        )
+        .await;
+        let reports: BTreeMap<_, _> = reports.into_iter().flatten().collect();
+        let mut balancer = self.balancer.clone().lock_owned().await;
+        let has_others = image.brokers().len() > 1;
+        let planned = actix_rt::task::spawn_blocking(move || {
+            balancer.reported(reports, Uptime::now());
+            if has_others {
+                balancer.replan(Uptime::now());
+            }
+        });
+        if let Err(panic) = planned.await {
+            log::error!("can't plan the balance of the cluster: {panic}");
+        }
+    }
+
+    async fn report_of(
+        &self,
+        broker: BrokerId,
+        has_everything: bool,
+    ) -> Option<(BrokerId, LoadReport)> {
+        let report = if broker == self.node {
+            self.reporter.clone().report(has_everything).await
+        } else {
+            let peer = self.controller.peer(broker)?;
+            let answer = peer
+                .ask(Kind::REPORT_LOAD, &has_everything, REPORT_TIMEOUT)
+                .await;
+            answer.map_err(|error| error.to_string())
+        };
+        let report = report
+            .inspect_err(|error| log::debug!("broker {broker} doesn't report its load: {error}"));
+        Some((broker, report.ok()?))
+    }
+
+    /// Moves that are refused are in the next plan again, if they are still wanted.
+    async fn start_moves(&self) {
+        let mut balancer = self.balancer.lock().await;
+        let image = self.controller.latest_image();
+        balancer.observe(&image, Uptime::now());
+        let moves = balancer.due();
+        if moves.is_empty() {
+            return;
+        }
+        let change = balancer.change_for(&moves);
+        drop(balancer);
+        let decided = self.controller.change_locally(change, Intent::Apply).await;
+        let started = moves
+            .iter()
+            .zip(decided.unwrap_or_default())
+            .filter(|(_, decided)| decided.is_ok());
+        log_moves(&Vec::from_iter(started.map(|(it, _)| it)), &image);
+    }
+}
+
+fn log_moves(moves: &[&Move], image: &MetadataImage) {
+    for it in moves.iter().take(LOGGED_MOVES_MAX) {
+        if let Some(topic) = image.topic(it.partition.topic_id) {
+            log::info!(
+                "moving partition {}-{}, because {}",
+                topic.name,
+                it.partition.partition,
+                it.reason
+            );
+        }
+    }
+    if let omitted @ 1.. = moves.len().saturating_sub(LOGGED_MOVES_MAX) {
+        log::info!(
+            "moving {} to balance the cluster",
+            plural(omitted, "more partition")
+        );
+    }
+}

@@ -1,0 +1,61 @@
+//! Reports the sizes and the traffic of this node's replicas to the active controller.
+
+use std::sync::{Arc, Mutex};
+
+use crate::log_dir::LogDir;
+use crate::partition::{PartitionHandle, Partitions};
+use crate::status::{locked, State};
+use klamm_engine::balance::{Disk, LoadReport, PartitionLoad};
+use klamm_engine::supervision::Role;
+use klamm_model::Uptime;
+
+/// The source of one node's reports.
+pub struct LoadReporter {
+    partitions: Partitions,
+    log_dir: LogDir,
+    reported_at: Mutex<Uptime>,
+}
+
+impl LoadReporter {
+    /// The first report covers the time from now on.
+    pub fn new(partitions: Partitions, log_dir: LogDir) -> LoadReporter {
+        LoadReporter {
+            partitions,
+            log_dir,
+            reported_at: Mutex::new(Uptime::now()),
+        }
+    }
+
+    /// Sleeping replicas don't change, so they are left out unless the controller asks for everything.
+    pub(super) async fn report(
+        self: Arc<Self>,
+        has_everything: bool,
+    ) -> Result<LoadReport, String> {
+        let report = actix_rt::task::spawn_blocking(move || self.collect(has_everything)).await;
+        report.map_err(|panic| panic.to_string())?
+    }
+
+    fn collect(&self, has_everything: bool) -> Result<LoadReport, String> {
+        let space = self.log_dir.space().map_err(|error| error.to_string())?;
+        let load = |replica: &PartitionHandle| {
+            let is_wanted = has_everything || replica.status().state() != State::Sleeping;
+            let leads = is_wanted && replica.role() == Some(Role::Leader);
+            let load = PartitionLoad {
+                partition: replica.id(),
+                size_bytes: leads.then(|| replica.gauges().size_bytes()),
+                traffic_bytes: replica.gauges().take_traffic(),
+            };
+            (leads || load.traffic_bytes > 0).then_some(load)
+        };
+        let (directory, now) = (Arc::clone(&self.partitions.current()), Uptime::now());
+        Ok(LoadReport {
+            disk: Disk {
+                total_bytes: space.total_bytes,
+                used_bytes: space.total_bytes.saturating_sub(space.usable_bytes),
+            },
+            elapsed_ms: now - std::mem::replace(&mut locked(&self.reported_at), now),
+            has_everything,
+            partitions: directory.partitions().filter_map(load).collect(),
+        })
+    }
+}

@@ -1,0 +1,123 @@
+//! Sends the questions and ISR proposals of sleeping leaders, and answers those of other nodes.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use actix::prelude::*;
+use futures_util::future::join_all;
+
+use super::{Supervisor, SupervisorHandle};
+use crate::peer::{Handlers, PeerError, PeerHandle};
+use klamm_engine::metadata::alter_partition::IsrChange;
+use klamm_engine::metadata::change::{Change, Intent};
+use klamm_engine::metadata::BrokerEpoch;
+use klamm_engine::supervision::{Answer, Answers, Question};
+use klamm_model::BrokerId;
+use klamm_protocol::peer::{CallErrorCode, Kind};
+
+/// A node that takes longer is asked again later.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl Supervisor {
+    pub(super) fn compare(
+        &self,
+        questions: BTreeMap<BrokerId, Vec<Question>>,
+        context: &mut Context<Self>,
+    ) {
+        let calls = questions.into_iter().map(|(broker, questions)| {
+            let peer = self.resources.controller.peer(broker);
+            async move { Some((broker, ask(peer?, &questions).await?)) }
+        });
+        context.spawn(
+            join_all(calls)
+                .into_actor(self)
+                .map(|replies, supervisor, context| {
+                    let effects = supervisor
+                        .core
+                        .compared(replies.into_iter().flatten().collect());
+                    supervisor.carry_out(effects, None, context);
+                }),
+        );
+    }
+
+    pub(super) fn propose_isrs(
+        &self,
+        broker_epoch: BrokerEpoch,
+        proposals: Vec<IsrChange>,
+        after: Duration,
+        context: &mut Context<Self>,
+    ) {
+        for proposal in &proposals {
+            if let Some(handle) = self.handles.get(&proposal.partition) {
+                handle.note_proposal(proposal.partition_epoch);
+            }
+        }
+        let (leader, controller) = (self.resources.node, self.resources.controller.clone());
+        let count = proposals.len();
+        let decided = async move {
+            tokio::time::sleep(after).await;
+            let change = Change::AlterPartitions {
+                leader,
+                broker_epoch,
+                proposals,
+            };
+            let decided = controller.change(change, Intent::Apply).await;
+            decided.unwrap_or_else(|refusal| vec![Err(refusal); count])
+        };
+        context.spawn(
+            decided
+                .into_actor(self)
+                .map(|decided, supervisor, context| {
+                    let effects = supervisor.core.proposed(decided);
+                    supervisor.carry_out(effects, None, context);
+                }),
+        );
+    }
+}
+
+/// `None` if the node didn't answer.
+async fn ask(peer: PeerHandle, questions: &[Question]) -> Option<Answers> {
+    match peer
+        .ask(Kind::COMPARE_LOGS, &questions, ANSWER_TIMEOUT)
+        .await
+    {
+        Ok(answers) => Some(answers),
+        Err(PeerError::Refused(error)) if error.code == CallErrorCode::NotServed => Some(Answers {
+            incarnation: None,
+            answers: vec![Answer::Different; questions.len()],
+        }),
+        Err(error) => {
+            log::debug!(
+                "can't compare sleeping replicas with broker {}: {error}",
+                peer.node()
+            );
+            None
+        }
+    }
+}
+
+impl SupervisorHandle {
+    /// Tells other nodes from now on whether this one's sleeping followers have the same logs as their leaders.
+    pub fn serve(&self, handlers: &Handlers) {
+        let supervisor = self.supervisor.clone();
+        handlers.answer(Kind::COMPARE_LOGS, move |questions| {
+            let supervisor = supervisor.clone();
+            async move {
+                let answers = supervisor.ask(Ask(questions)).await;
+                answers.map_err(|_| "the supervisor isn't available".into())
+            }
+        });
+    }
+}
+
+#[derive(Message)]
+#[rtype(result = "Answers")]
+struct Ask(Vec<Question>);
+
+impl Handler<Ask> for Supervisor {
+    type Result = MessageResult<Ask>;
+
+    fn handle(&mut self, Ask(questions): Ask, _: &mut Self::Context) -> Self::Result {
+        MessageResult(self.core.answer(&questions))
+    }
+}

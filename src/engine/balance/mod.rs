@@ -1,0 +1,252 @@
+//! The balancer: the active controller moves replicas and leaders by itself (ADR 0052).
+//!
+//! | File | Contents |
+//! |---|---|
+//! | `mod` | [`Balancer`]: what it remembers, and when it starts which move |
+//! | `loads` | what the brokers report |
+//! | `layout` | the cluster as the planner sees it, changed by each planned step |
+//! | `planner` | the goals, by priority |
+//! | `plan` | the moves with their reasons, and what prevents others |
+//!
+//! A move is an ordinary reassignment. The balancer keeps nothing in the metadata, so the next controller starts afresh.
+
+mod layout;
+mod loads;
+mod plan;
+mod planner;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::metadata::change::Change;
+use crate::metadata::reassign::{Reassignment, ReplicationFactor};
+use crate::metadata::{MetadataImage, Partition, TopicDelta};
+use klamm_model::{BrokerId, PartitionId, TopicPartition, Uptime};
+
+use loads::Loads;
+pub use loads::{Disk, LoadReport, PartitionLoad};
+pub use plan::{BrokerLoad, Measure, Move, Obstacle, Plan, Reason, Standing};
+
+/// The most large replicas that a broker sends or receives at a time.
+const COPIES_PER_BROKER_MAX: usize = 4;
+/// A smaller replica is copied in a moment, so those move in bulk.
+const LARGE_BYTES: u64 = 1 << 20;
+/// The most partitions that are being reassigned at a time, by anybody.
+const MOVING_MAX: usize = 1_000;
+/// After a reassignment a partition keeps its replicas for this long, unless a broker is dead.
+const REPLICAS_REST_MS: i64 = 60 * 60 * 1000;
+/// The same for its preferred leader.
+const LEADER_REST_MS: i64 = 5 * 60 * 1000;
+
+/// From the config of the active controller's node.
+#[derive(Clone, Copy, Debug)]
+pub struct BalanceSettings {
+    /// How often the brokers report their loads.
+    pub interval_ms: i64,
+    /// The replicas of a broker that has been fenced for this long are rebuilt elsewhere.
+    pub dead_after_ms: i64,
+    /// Replicas leave a disk that is fuller than this.
+    pub disk_percent_max: u64,
+}
+
+/// The balancer of one active controller.
+pub struct Balancer {
+    settings: BalanceSettings,
+    image: MetadataImage,
+    loads: Loads,
+    /// Of the brokers that aren't active.
+    down_since: BTreeMap<BrokerId, Uptime>,
+    /// The partitions that are being reassigned.
+    moving: BTreeSet<PartitionId>,
+    /// When the partitions that still rest were last given other replicas.
+    reassigned_at: BTreeMap<PartitionId, Uptime>,
+    /// What the last plan was still evening out.
+    uneven: BTreeSet<Measure>,
+    /// The moves of that plan that haven't begun.
+    queue: Vec<Move>,
+}
+
+impl Balancer {
+    /// It knows nothing until [`Balancer::observe`] is called.
+    pub fn new(settings: BalanceSettings) -> Balancer {
+        Balancer {
+            settings,
+            image: MetadataImage::default(),
+            loads: Loads::default(),
+            down_since: BTreeMap::new(),
+            moving: BTreeSet::new(),
+            reassigned_at: BTreeMap::new(),
+            uneven: BTreeSet::new(),
+            queue: Vec::new(),
+        }
+    }
+
+    /// Takes over the metadata, if they are newer.
+    pub fn observe(&mut self, image: &MetadataImage, now: Uptime) {
+        if image.version() <= self.image.version() {
+            return;
+        }
+        let earlier = std::mem::replace(&mut self.image, image.clone());
+        for delta in image.topics_changed_since(&earlier) {
+            self.observe_topic(delta, now);
+        }
+        let down = self
+            .brokers()
+            .into_iter()
+            .filter(|id| !image.is_active(*id));
+        let since = |id| (id, self.down_since.get(&id).copied().unwrap_or(now));
+        self.down_since = down.map(since).collect();
+    }
+
+    fn observe_topic(&mut self, delta: TopicDelta<'_>, now: Uptime) {
+        let Some(topic) = delta.after else {
+            self.moving.retain(|id| id.topic_id != delta.id);
+            return self.loads.forget(delta.id);
+        };
+        for (number, partition) in delta.changed_partitions() {
+            let id = topic.partition_id(number);
+            match partition.is_reassigning() {
+                true => self.moving.insert(id),
+                false => self.moving.remove(&id),
+            };
+            let before = delta.before.and_then(|it| it.partition(number));
+            if before.is_some_and(|it| it.replicas != partition.replicas) {
+                self.reassigned_at.insert(id, now);
+            }
+        }
+    }
+
+    /// All brokers that are registered or have replicas.
+    fn brokers(&self) -> BTreeSet<BrokerId> {
+        let registered = self.image.brokers().map(|broker| broker.id);
+        registered
+            .chain(self.image.brokers_with_replicas())
+            .collect()
+    }
+
+    /// The brokers to ask for a report, and whether it must include their sleeping replicas.
+    pub fn reporters(&self, now: Uptime) -> Vec<(BrokerId, bool)> {
+        let active = self
+            .image
+            .brokers()
+            .filter(|it| self.image.is_active(it.id));
+        active
+            .map(|it| (it.id, self.loads.needs_everything(it, now)))
+            .collect()
+    }
+
+    /// Takes over one round of reports.
+    pub fn reported(&mut self, reports: BTreeMap<BrokerId, LoadReport>, now: Uptime) {
+        self.loads.add(reports, &self.image, now);
+        self.reassigned_at
+            .retain(|_, at| now - *at < REPLICAS_REST_MS);
+    }
+
+    /// The moves that would meet all goals, as far as that is possible. Moves in progress count as complete.
+    pub fn plan(&self, now: Uptime) -> Plan {
+        planner::plan(
+            layout::Layout::of(self, now),
+            self.settings,
+            self.uneven.clone(),
+        )
+    }
+
+    /// Makes a new plan the one that [`Balancer::due`] carries out, if the cluster balances itself.
+    pub fn replan(&mut self, now: Uptime) {
+        let plan = match self.image.balances_itself() {
+            true => self.plan(now),
+            false => Plan::default(),
+        };
+        self.uneven = plan.uneven;
+        self.queue = plan.moves;
+    }
+
+    /// The number of partitions that are being reassigned, by anybody.
+    pub fn moving(&self) -> usize {
+        self.moving.len()
+    }
+
+    /// The moves to start now. Call [`Balancer::observe`] with their result before the next call.
+    pub fn due(&mut self) -> Vec<Move> {
+        let (image, mut queue) = (&self.image, std::mem::take(&mut self.queue));
+        queue.retain(|it| image.balances_itself() && is_still_possible(it, image));
+        let (mut moving, mut copies) = self.copies();
+        let has_turn = |next: &mut Move| {
+            let leader = image.partition(next.partition).map(|it| it.leader);
+            let added = next.to.iter().copied().filter(|id| !next.from.contains(id));
+            let involved = Vec::from_iter(
+                added
+                    .chain(leader)
+                    .filter(|_| next.copied_bytes >= LARGE_BYTES),
+            );
+            let is_busy = |id| {
+                copies
+                    .get(id)
+                    .is_some_and(|count| *count >= COPIES_PER_BROKER_MAX)
+            };
+            if moving >= MOVING_MAX || involved.iter().any(is_busy) {
+                return false;
+            }
+            moving += 1;
+            involved
+                .into_iter()
+                .for_each(|id| *copies.entry(id).or_default() += 1);
+            true
+        };
+        let due = queue.extract_if(.., has_turn).collect();
+        self.queue = queue;
+        due
+    }
+
+    /// The reassignments that make progress, and how many large ones each broker takes part in.
+    fn copies(&self) -> (usize, BTreeMap<BrokerId, usize>) {
+        let (mut moving, mut copies) = (0, BTreeMap::new());
+        let is_active = |id: &BrokerId| self.image.is_active(*id);
+        let makes_progress =
+            |it: &&Partition| is_active(&it.leader) && it.target_replicas().iter().all(is_active);
+        for id in &self.moving {
+            let Some(partition) = self.image.partition(*id).filter(makes_progress) else {
+                continue;
+            };
+            moving += 1;
+            if self.loads.size(*id) >= LARGE_BYTES {
+                for broker in partition.adding_replicas.iter().chain([&partition.leader]) {
+                    *copies.entry(*broker).or_default() += 1;
+                }
+            }
+        }
+        (moving, copies)
+    }
+
+    /// The change that starts these moves.
+    pub fn change_for(&self, moves: &[Move]) -> Change {
+        let reassignment = |it: &Move| {
+            let topic = self.image.topic(it.partition.topic_id)?.name.clone();
+            Some(Reassignment {
+                partition: TopicPartition {
+                    topic,
+                    partition: it.partition.partition,
+                },
+                replicas: Some(it.to.to_vec()),
+            })
+        };
+        Change::ReassignPartitions {
+            factor: ReplicationFactor::Stays,
+            partitions: moves.iter().filter_map(reassignment).collect(),
+        }
+    }
+}
+
+/// Whether the metadata that a move was planned on still hold.
+fn is_still_possible(planned: &Move, image: &MetadataImage) -> bool {
+    let mut added = planned.to.iter().filter(|id| !planned.from.contains(id));
+    let is_needed = match planned.reason {
+        Reason::Dead(broker) => !image.is_active(broker),
+        _ => true,
+    };
+    is_needed
+        && (image.partition(planned.partition))
+            .is_some_and(|it| it.target_replicas() == planned.from)
+        && added.all(|id| image.is_active(*id) && !image.is_cordoned(*id))
+}
