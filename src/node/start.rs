@@ -242,10 +242,19 @@ impl Member {
             self.services.start("growth", OnFailure::Restart, grow);
         }
         let session_timeout = Duration::from_millis(self.config.cluster.broker_session_timeout_ms);
+        let incarnation = self.incarnation;
         let (raft, fencer, peers) = (raft.clone(), controller.clone(), self.peers());
         self.services
             .start("fencing", OnFailure::Restart, async move || {
-                keep_sessions(node, session_timeout, &raft, &fencer, peers.as_ref()).await;
+                keep_sessions(
+                    node,
+                    incarnation,
+                    session_timeout,
+                    &raft,
+                    &fencer,
+                    peers.as_ref(),
+                )
+                .await;
             });
         Control {
             controller,

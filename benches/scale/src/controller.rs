@@ -60,7 +60,7 @@ impl Controller {
                 quorum: Default::default(),
             },
             // The voters have no partitions.
-            sessions: BrokerSessions::new(BrokerId::NONE, SESSION_MS, Uptime(0)),
+            sessions: BrokerSessions::new(BrokerId::NONE, incarnation(0), SESSION_MS, Uptime(0)),
             leaders: LeaderBalancer::new(Uptime(0)),
         };
         let commands = bootstrap_cluster(

@@ -164,10 +164,11 @@ impl Balancing {
         let change = balancer.change_for(&moves);
         drop(balancer);
         let decided = self.controller.change_locally(change, Intent::Apply).await;
-        let started = moves
-            .iter()
-            .zip(decided.unwrap_or_default())
-            .filter(|(_, decided)| decided.is_ok());
+        let decided = decided.unwrap_or_default();
+        if let Some(refusal) = decided.iter().find_map(|it| it.as_ref().err()) {
+            log::info!("a partition can't move now: {refusal}");
+        }
+        let started = moves.iter().zip(decided).filter(|(_, it)| it.is_ok());
         log_moves(&Vec::from_iter(started.map(|(it, _)| it)), &image);
     }
 }

@@ -13,7 +13,7 @@ use super::{ChangeError, ControllerHandle};
 use crate::peer::{Down, LinkState, Peers};
 use klamm_engine::controller::{BrokerSessions, LeaderBalancer, Liveness};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
-use klamm_model::{plural, BrokerId, Uptime};
+use klamm_model::{plural, BrokerId, Incarnation, Uptime};
 use klamm_raft::{Leadership, Raft};
 
 /// How soon a refused change is tried again.
@@ -23,6 +23,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// replicas. Returns when Raft has stopped.
 pub async fn keep_sessions(
     node: BrokerId,
+    incarnation: Incarnation,
     session: Duration,
     raft: &Raft,
     controller: &ControllerHandle,
@@ -37,7 +38,7 @@ pub async fn keep_sessions(
             return;
         };
         let mut balance = LeaderBalancer::new(Uptime::now());
-        let mut sessions = BrokerSessions::new(node, session_ms, Uptime::now());
+        let mut sessions = BrokerSessions::new(node, incarnation, session_ms, Uptime::now());
         while *leadership.borrow_and_update() == term {
             let now = Uptime::now();
             let (changes, mut links) = (peers.map(Peers::changes), Vec::new());

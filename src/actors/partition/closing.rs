@@ -42,7 +42,7 @@ pub fn sleep<A: LogActor>(
     context: &mut Context<A>,
 ) -> AtomicResponse<A, Option<Rested>> {
     // The timers for this may be longer than the replica has been awake.
-    if actor.keeper().is_first_cleanup() {
+    if actor.keeper().take_first_cleanup() {
         LogKeeper::check_retention(actor);
         LogKeeper::check_compaction(actor, context);
     }

@@ -206,7 +206,7 @@ impl LogKeeper {
     }
 
     /// `true` only for the first call.
-    pub fn is_first_cleanup(&mut self) -> bool {
+    pub fn take_first_cleanup(&mut self) -> bool {
         !std::mem::replace(&mut self.was_cleaned_up, true)
     }
 

@@ -7,12 +7,13 @@ use actix::prelude::*;
 use futures_util::future::join_all;
 
 use super::{Supervisor, SupervisorHandle};
+use crate::controller::ControllerHandle;
 use crate::peer::{Handlers, PeerError, PeerHandle};
 use klamm_engine::metadata::alter_partition::IsrChange;
-use klamm_engine::metadata::change::{Change, Intent};
+use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::BrokerEpoch;
 use klamm_engine::supervision::{Answer, Answers, Question};
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::peer::{CallErrorCode, Kind};
 
 /// A node that takes longer is asked again later.
@@ -53,16 +54,9 @@ impl Supervisor {
             }
         }
         let (leader, controller) = (self.resources.node, self.resources.controller.clone());
-        let count = proposals.len();
         let decided = async move {
             tokio::time::sleep(after).await;
-            let change = Change::AlterPartitions {
-                leader,
-                broker_epoch,
-                proposals,
-            };
-            let decided = controller.change(change, Intent::Apply).await;
-            decided.unwrap_or_else(|refusal| vec![Err(refusal); count])
+            propose(&controller, leader, broker_epoch, proposals).await
         };
         context.spawn(
             decided
@@ -73,6 +67,41 @@ impl Supervisor {
                 }),
         );
     }
+}
+
+/// Returns the outcome of each proposal.
+async fn propose(
+    controller: &ControllerHandle,
+    leader: BrokerId,
+    broker_epoch: BrokerEpoch,
+    proposals: Vec<IsrChange>,
+) -> Vec<Decided> {
+    let decide = async |change: Change| {
+        let parts = change.parts();
+        let decided = controller.change(change, Intent::Apply).await;
+        decided.unwrap_or_else(|refusal| vec![Err(refusal); parts])
+    };
+    let mut decided = decide(Change::AlterPartitions {
+        leader,
+        broker_epoch,
+        proposals: proposals.clone(),
+    })
+    .await;
+    // A controller of an earlier release takes them only one by one.
+    if matches!(decided.first(), Some(Err(it)) if it.code == ErrorCode::UnsupportedVersion) {
+        decided.clear();
+        for proposal in proposals {
+            decided.extend(
+                decide(Change::AlterPartition {
+                    leader,
+                    broker_epoch,
+                    proposal,
+                })
+                .await,
+            );
+        }
+    }
+    decided
 }
 
 /// `None` if the node didn't answer.

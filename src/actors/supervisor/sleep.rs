@@ -73,7 +73,7 @@ async fn fall_asleep(handle: &PartitionHandle, resources: Arc<NodeResources>) ->
         abort_if_fatal(&error);
         log::error!("partition {}: {error}", handle.status().name());
     }
-    // In case no supervisor is running. Otherwise that replaces it with the current metadata.
+    // The supervisor may be restarting. The next one learns from the handle that the replica sleeps.
     handle.stay_asleep(summary, epoch);
     SleepOutcome::Asleep { summary, epoch }
 }

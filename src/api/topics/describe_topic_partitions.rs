@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::metadata::{describe, unknown_name};
+use super::metadata::{describe_page, unknown_name};
 use crate::access::authorized_operations;
 use crate::{Cluster, Session};
 use klamm_engine::metadata::{MetadataImage, Partition};
@@ -86,16 +86,17 @@ fn topic(
     let Some(known) = image.topic_by_name(name) else {
         return refused(name, unknown_name(name));
     };
-    let described = describe(image, lost, known);
-    let partitions = described.partitions.into_iter().zip(&known.partitions);
+    let described = describe_page(image, lost, known, from..from + partitions_max);
+    let partitions = described
+        .partitions
+        .into_iter()
+        .zip(known.partitions.iter().skip(from));
     DescribeTopicPartitionsResponseTopic {
         error_code: described.error_code,
         name: described.name,
         topic_id: described.topic_id,
         is_internal: described.is_internal,
         partitions: partitions
-            .skip(from)
-            .take(partitions_max)
             .map(|(described, known)| partition(described, known))
             .collect(),
         ..Default::default()

@@ -5,6 +5,7 @@
 //! again only after a second.
 
 use std::collections::{BTreeSet, HashSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::audit_topic::is_audit_topic;
@@ -171,7 +172,22 @@ pub fn describe(
     lost: &BTreeSet<BrokerId>,
     topic: &Topic,
 ) -> MetadataResponseTopic {
-    let partitions = topic.partitions.iter().zip(0..).map(|(partition, index)| {
+    describe_page(image, lost, topic, 0..topic.partitions.len())
+}
+
+/// Like [`describe`], with only the partitions in `page`.
+pub(super) fn describe_page(
+    image: &MetadataImage,
+    lost: &BTreeSet<BrokerId>,
+    topic: &Topic,
+    page: Range<usize>,
+) -> MetadataResponseTopic {
+    let partitions = topic
+        .partitions
+        .numbered()
+        .skip(page.start)
+        .take(page.len());
+    let partitions = partitions.map(|(index, partition)| {
         let is_offline = |broker: &BrokerId| {
             lost.contains(broker) || image.broker(*broker).is_none_or(|b| b.is_fenced())
         };

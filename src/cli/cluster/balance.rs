@@ -98,7 +98,7 @@ fn summary(shown: &Shown, lists_moves: bool) -> Text {
     }));
     if shown.moving > 0 {
         text.push(format!(
-            "{} on the move, and counted where they are going",
+            "{} on the move; the loads are those after the moves",
             partitions(shown.moving as usize)
         ));
     }

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
-use super::{
-    Balancer, BrokerLoad, Disk, Measure, Move, Reason, Standing, LEADER_REST_MS, REPLICAS_REST_MS,
-};
+use super::{Balancer, BrokerLoad, Disk, Measure, Move, Reason, Rest, Standing};
 use crate::metadata::{BrokerList, Partition};
 use klamm_model::{BrokerId, PartitionId, Uptime};
 
@@ -18,8 +16,10 @@ pub(super) struct Node {
     /// A broker without a rack has one of its own.
     pub rack: usize,
     pub standing: Standing,
-    /// `None` without a recent report.
+    /// After the moves. `None` without a recent report.
     pub disk: Option<Disk>,
+    /// As reported. `disk` counts what has arrived of a moving replica twice.
+    pub reported_percent: u64,
     amounts: [u64; 4],
     /// The partitions that it has or had a replica of.
     pub parts: Vec<usize>,
@@ -45,6 +45,17 @@ impl Node {
             && self
                 .disk
                 .is_some_and(|it| it.percent_with(bytes) < percent_max)
+    }
+
+    /// No larger replica fits.
+    pub fn room(&self, percent_max: u64) -> u64 {
+        match self.disk.filter(|_| self.has_room(0, percent_max)) {
+            Some(Disk { total_bytes: 0, .. }) => u64::MAX,
+            Some(disk) => {
+                (disk.total_bytes.div_ceil(100) * percent_max).saturating_sub(disk.used_bytes)
+            }
+            None => 0,
+        }
     }
 
     fn change_disk(&mut self, change: impl Fn(u64) -> u64) {
@@ -114,7 +125,7 @@ impl Layout {
         let ids = Vec::from_iter(layout.nodes.iter().map(|node| node.id));
         let index_of = |id: &BrokerId| ids.binary_search(id).ok();
         let (mut size_of, mut traffic_of) = (in_order(&loads.sizes), in_order(&loads.traffic));
-        let mut reassigned_at = in_order(&balancer.reassigned_at);
+        let mut rest_of = in_order(&balancer.resting);
         for topic in image.topics_by_id() {
             for (number, partition) in topic.partitions.numbered() {
                 let id = topic.partition_id(number);
@@ -127,7 +138,7 @@ impl Layout {
                         .collect(),
                     size: size_of(id).unwrap_or(0),
                     traffic: traffic_of(id).unwrap_or(0),
-                    freedom: freedom(partition, reassigned_at(id).map(|at| now - at)),
+                    freedom: freedom(partition, rest_of(id), now),
                 };
                 for node in partition.adding_replicas.iter().filter_map(index_of) {
                     layout.nodes[node].change_disk(|used| used + part.size);
@@ -229,6 +240,7 @@ fn nodes(balancer: &Balancer, now: Uptime) -> Vec<Node> {
         let broker = image.broker(id);
         let rack = broker.and_then(|it| it.rack.as_deref());
         let reported_since = now + -REPORT_LIFETIME * settings.interval_ms;
+        let disk = broker.and_then(|it| balancer.loads.disk(it, reported_since));
         Node {
             id,
             rack: rack.map_or(index, |name| *racks.entry(name).or_insert(index)),
@@ -238,7 +250,8 @@ fn nodes(balancer: &Balancer, now: Uptime) -> Vec<Node> {
                 None if image.is_cordoned(id) => Standing::Cordoned,
                 None => Standing::Active,
             },
-            disk: broker.and_then(|it| balancer.loads.disk(it, reported_since)),
+            disk,
+            reported_percent: disk.map_or(0, |it| it.percent_with(0)),
             amounts: [0; 4],
             parts: Vec::new(),
         }
@@ -251,13 +264,14 @@ fn nodes(balancer: &Balancer, now: Uptime) -> Vec<Node> {
         .collect()
 }
 
-fn freedom(partition: &Partition, rested_ms: Option<i64>) -> Freedom {
+fn freedom(partition: &Partition, rest: Option<Rest>, now: Uptime) -> Freedom {
     let is_settled = !partition.is_reassigning() && partition.isr.len() == partition.replicas.len();
-    match rested_ms.unwrap_or(i64::MAX) {
+    match rest {
         _ if partition.leader == BrokerId::NONE => Freedom::Nothing,
-        REPLICAS_REST_MS.. if is_settled => Freedom::Replicas,
-        LEADER_REST_MS.. if is_settled => Freedom::Leader,
-        _ => Freedom::Repair,
+        _ if !is_settled => Freedom::Repair,
+        Some(rest) if now < rest.leader_until => Freedom::Repair,
+        Some(rest) if now < rest.replicas_until => Freedom::Leader,
+        _ => Freedom::Replicas,
     }
 }
 

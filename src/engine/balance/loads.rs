@@ -100,8 +100,12 @@ impl Loads {
         image: &MetadataImage,
         now: Uptime,
     ) {
-        self.traffic.retain(|_, rate| {
-            *rate -= rate.div_ceil(SMOOTHING);
+        // A broker that misses a round hasn't lost its traffic.
+        let is_missing = |id| image.is_active(id) && !reports.contains_key(&id);
+        self.traffic.retain(|id, rate| {
+            if !image.partition(*id).is_some_and(|it| is_missing(it.leader)) {
+                *rate -= rate.div_ceil(SMOOTHING);
+            }
             *rate > 0
         });
         for (id, report) in reports {

@@ -36,7 +36,7 @@ const LARGE_BYTES: u64 = 1 << 20;
 const MOVING_MAX: usize = 1_000;
 /// After a reassignment a partition keeps its replicas for this long, unless a broker is dead.
 const REPLICAS_REST_MS: i64 = 60 * 60 * 1000;
-/// The same for its preferred leader.
+/// The same for its preferred leader, also after a mere change of the order.
 const LEADER_REST_MS: i64 = 5 * 60 * 1000;
 
 /// From the config of the active controller's node.
@@ -50,6 +50,13 @@ pub struct BalanceSettings {
     pub disk_percent_max: u64,
 }
 
+/// Until when a partition keeps its preferred leader, and its replicas.
+#[derive(Clone, Copy)]
+struct Rest {
+    leader_until: Uptime,
+    replicas_until: Uptime,
+}
+
 /// The balancer of one active controller.
 pub struct Balancer {
     settings: BalanceSettings,
@@ -59,8 +66,8 @@ pub struct Balancer {
     down_since: BTreeMap<BrokerId, Uptime>,
     /// The partitions that are being reassigned.
     moving: BTreeSet<PartitionId>,
-    /// When the partitions that still rest were last given other replicas.
-    reassigned_at: BTreeMap<PartitionId, Uptime>,
+    /// The partitions that were reassigned lately.
+    resting: BTreeMap<PartitionId, Rest>,
     /// What the last plan was still evening out.
     uneven: BTreeSet<Measure>,
     /// The moves of that plan that haven't begun.
@@ -76,7 +83,7 @@ impl Balancer {
             loads: Loads::default(),
             down_since: BTreeMap::new(),
             moving: BTreeSet::new(),
-            reassigned_at: BTreeMap::new(),
+            resting: BTreeMap::new(),
             uneven: BTreeSet::new(),
             queue: Vec::new(),
         }
@@ -111,8 +118,25 @@ impl Balancer {
                 false => self.moving.remove(&id),
             };
             let before = delta.before.and_then(|it| it.partition(number));
-            if before.is_some_and(|it| it.replicas != partition.replicas) {
-                self.reassigned_at.insert(id, now);
+            if let Some(before) = before.filter(|it| it.replicas != partition.replicas) {
+                let leader_until = now + LEADER_REST_MS;
+                let is_reordered = before.replicas.len() == partition.replicas.len()
+                    && before
+                        .replicas
+                        .iter()
+                        .all(|it| partition.replicas.contains(it));
+                let replicas_until = match self.resting.get(&id) {
+                    _ if !is_reordered => now + REPLICAS_REST_MS,
+                    Some(rest) => rest.replicas_until.max(leader_until),
+                    None => leader_until,
+                };
+                self.resting.insert(
+                    id,
+                    Rest {
+                        leader_until,
+                        replicas_until,
+                    },
+                );
             }
         }
     }
@@ -139,8 +163,7 @@ impl Balancer {
     /// Takes over one round of reports.
     pub fn reported(&mut self, reports: BTreeMap<BrokerId, LoadReport>, now: Uptime) {
         self.loads.add(reports, &self.image, now);
-        self.reassigned_at
-            .retain(|_, at| now - *at < REPLICAS_REST_MS);
+        self.resting.retain(|_, rest| now < rest.replicas_until);
     }
 
     /// The moves that would meet all goals, as far as that is possible. Moves in progress count as complete.
@@ -180,12 +203,14 @@ impl Balancer {
                     .chain(leader)
                     .filter(|_| next.copied_bytes >= LARGE_BYTES),
             );
+            // Other moves may take hours, so repairs have one more turn.
+            let extra = usize::from(matches!(next.reason, Reason::Dead(_)));
             let is_busy = |id| {
                 copies
                     .get(id)
-                    .is_some_and(|count| *count >= COPIES_PER_BROKER_MAX)
+                    .is_some_and(|count| *count >= COPIES_PER_BROKER_MAX + extra)
             };
-            if moving >= MOVING_MAX || involved.iter().any(is_busy) {
+            if moving >= MOVING_MAX + extra || involved.iter().any(is_busy) {
                 return false;
             }
             moving += 1;

@@ -112,7 +112,7 @@ impl fmt::Display for Obstacle {
         match self {
             Obstacle::NoReport(broker) => write!(
                 f,
-                "broker {broker} hasn't reported its load lately, so only replicas of dead brokers move"
+                "broker {broker} hasn't reported its load lately (releases before 0.3.0 never do), so only replicas of dead brokers move"
             ),
             Obstacle::ManyDown(down, all) => write!(
                 f,

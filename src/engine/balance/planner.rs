@@ -94,17 +94,17 @@ impl Mean {
 
 impl Planner {
     fn pursue_goals(&mut self) {
-        let all = self.layout.nodes.len();
+        let is_down = |it: &Node| matches!(it.standing, Standing::Down | Standing::Dead);
+        // Brokers that have been replaced already don't count.
         let down = self
-            .nodes_that(|it| matches!(it.standing, Standing::Down | Standing::Dead))
+            .nodes_that(|it| is_down(it) && !it.parts.is_empty())
             .len();
+        let all = down + self.nodes_that(|it| !is_down(it)).len();
         if down > 1 && 4 * down > all {
             return self.obstacles.push(Obstacle::ManyDown(down, all));
         }
         self.leave_dead_brokers();
-        let is_silent = |it: &&Node| {
-            matches!(it.standing, Standing::Active | Standing::Cordoned) && it.disk.is_none()
-        };
+        let is_silent = |it: &&Node| !is_down(it) && it.disk.is_none();
         if let Some(silent) = self.layout.nodes.iter().find(is_silent) {
             return self.obstacles.push(Obstacle::NoReport(silent.id));
         }
@@ -117,9 +117,9 @@ impl Planner {
     fn even_out_all(&mut self) {
         let means = Measure::ALL.map(|measure| self.mean(measure));
         self.uneven.extend(self.uneven_among(&means));
-        let mut pursue = |measure: Measure, freedom, may_continue: bool| {
+        let mut pursue = |measure: Measure, freedom, to_the_end: bool| {
             let (higher, mean) = (&means[..measure as usize], means[measure as usize]);
-            if (may_continue && self.uneven.contains(&measure)) || self.is_uneven(mean) {
+            if (to_the_end && self.uneven.contains(&measure)) || self.is_uneven(mean) {
                 self.even_out(mean, higher, freedom);
             }
         };
@@ -167,14 +167,17 @@ impl Planner {
         let max = self.disk_percent_max;
         let excess = |node: &Node| {
             node.disk
-                .map(|it| it.percent_with(0))
+                .map(|it| it.percent_with(0).min(node.reported_percent))
                 .filter(|it| *it > max)
         };
-        for from in self.nodes_that(|it| it.standing == Standing::Active && excess(it).is_some()) {
+        let is_up = |it: &Node| matches!(it.standing, Standing::Active | Standing::Cordoned);
+        for from in self.nodes_that(|it| is_up(it) && excess(it).is_some()) {
             let id = self.layout.nodes[from].id;
             let mut parts = self.candidates(from, Measure::Bytes, Freedom::Replicas);
+            let room = self.layout.nodes.iter().map(|it| it.room(max)).max();
             // Moving a small replica frees nothing.
-            parts.retain(|part| self.layout.parts[*part].size >= LARGE_BYTES);
+            let sizes = LARGE_BYTES..=room.unwrap_or(0);
+            parts.retain(|part| sizes.contains(&self.layout.parts[*part].size));
             while let Some(percent) = excess(&self.layout.nodes[from]).filter(|_| !self.is_full()) {
                 let Some(part) = parts.pop() else {
                     self.obstacles.push(Obstacle::FullDisk(id));
@@ -241,7 +244,7 @@ impl Planner {
         Some(Step { part, from, to })
     }
 
-    /// Lets the broker that has the most give one partition after the other, each of which is considered once.
+    /// Takes partitions from whichever broker has the most. Each partition is considered once.
     fn even_out(&mut self, mean: Mean, higher: &[Mean], freedom: Freedom) {
         let measure = mean.measure;
         let ranked = |layout: &Layout, node: usize| (layout.nodes[node].of(measure), node);
@@ -249,6 +252,9 @@ impl Planner {
         let mut takers =
             BTreeSet::from_iter(active.into_iter().map(|node| ranked(&self.layout, node)));
         let mut givers = takers.clone();
+        if freedom == Freedom::Replicas {
+            takers.retain(|(_, node)| self.layout.nodes[*node].has_room(0, self.disk_percent_max));
+        }
         let mut candidates = BTreeMap::new();
         while let (Some(&(high, from)), Some(&(low, _))) = (givers.last(), takers.first()) {
             if self.is_full()

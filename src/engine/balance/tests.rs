@@ -264,6 +264,25 @@ fn the_replicas_of_a_dead_broker_are_rebuilt_after_fifteen_minutes_unless_it_ret
 }
 
 #[test]
+fn brokers_that_were_replaced_long_ago_prevent_no_repair() {
+    let mut cluster = Cluster::on_first_three(6, 30, 100 * MIB, 0);
+    [1, 5, 6].into_iter().for_each(|id| cluster.fence(id));
+    assert_eq!(cluster.plan_after(SETTINGS.dead_after_ms).moves.len(), 30);
+}
+
+#[test]
+fn a_broker_that_misses_a_report_keeps_its_traffic() {
+    let mut cluster = Cluster::on_first_three(3, 30, 0, 10 * MIB);
+    for _ in 0..50 {
+        cluster.plan_after(SETTINGS.interval_ms);
+    }
+    cluster.silent = Some(BrokerId(2));
+    for _ in 0..2 {
+        assert_eq!(cluster.plan_after(SETTINGS.interval_ms).moves, []);
+    }
+}
+
+#[test]
 fn a_plan_says_what_prevents_it() {
     let obstacles = |brokers, prepare: &dyn Fn(&mut Cluster)| {
         let mut cluster = Cluster::on_first_three(brokers, 30, 100 * MIB, 0);

@@ -44,6 +44,7 @@ pub enum Liveness {
 #[derive(Debug)]
 pub struct BrokerSessions {
     node: BrokerId,
+    incarnation: Incarnation,
     session_ms: i64,
     /// Each broker's liveness, and when it last changed.
     brokers: BTreeMap<BrokerId, Session>,
@@ -57,10 +58,16 @@ struct Session {
 }
 
 impl BrokerSessions {
-    /// `node` is the controller's own broker, which is always alive.
-    pub fn new(node: BrokerId, session_ms: i64, now: Uptime) -> BrokerSessions {
+    /// `node` is the controller's own broker, whose `incarnation` is always alive.
+    pub fn new(
+        node: BrokerId,
+        incarnation: Incarnation,
+        session_ms: i64,
+        now: Uptime,
+    ) -> BrokerSessions {
         BrokerSessions {
             node,
+            incarnation,
             session_ms,
             brokers: BTreeMap::new(),
             active_since: now,
@@ -119,7 +126,8 @@ impl BrokerSessions {
 
     fn verdict(&self, broker: &Broker, now: Uptime) -> Option<Verdict> {
         if broker.id == self.node {
-            return Some(Verdict::There);
+            // Its registration fences the previous run, perhaps in several steps.
+            return (broker.incarnation == self.incarnation).then_some(Verdict::There);
         }
         let gone_at = match self.brokers.get(&broker.id) {
             Some(session) => match session.presence {

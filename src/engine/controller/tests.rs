@@ -45,10 +45,17 @@ fn describe_all(changes: &[Change]) -> Vec<String> {
 }
 
 #[test]
+fn the_previous_run_of_the_controllers_own_broker_stays_fenced() {
+    let image = image([BrokerState::Fenced; 3]);
+    let sessions = BrokerSessions::new(BrokerId(1), life(2), SESSION_MS, Uptime(0));
+    assert!(sessions.due(&image, Uptime(0)).is_empty());
+}
+
+#[test]
 fn a_live_broker_is_unfenced_and_a_stopped_one_fenced_at_once() {
     use BrokerState::{Fenced, Unfenced};
     let image = image([Fenced, Fenced, Unfenced]);
-    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Uptime(0));
+    let mut sessions = BrokerSessions::new(BrokerId(1), life(1), SESSION_MS, Uptime(0));
     assert_eq!(
         describe_all(&sessions.due(&image, Uptime(0))),
         ["unfence 1"]
@@ -63,7 +70,7 @@ fn a_live_broker_is_unfenced_and_a_stopped_one_fenced_at_once() {
 fn a_new_controller_gives_each_broker_a_session_and_silent_ones_a_part_of_it() {
     use BrokerState::Unfenced;
     let image = image([Unfenced; 3]);
-    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Uptime(5_000));
+    let mut sessions = BrokerSessions::new(BrokerId(1), life(1), SESSION_MS, Uptime(5_000));
     sessions.observe(BrokerId(2), Liveness::Silent, Uptime(4_000));
     assert!(sessions.due(&image, Uptime(5_249)).is_empty());
     assert_eq!(sessions.next_deadline(&image), Some(Uptime(5_250)));
@@ -96,7 +103,7 @@ fn a_new_controller_gives_each_broker_a_session_and_silent_ones_a_part_of_it() {
 #[test]
 fn a_link_that_was_silent_for_a_session_is_the_end_of_it() {
     let image = image([BrokerState::Unfenced; 3]);
-    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Uptime(0));
+    let mut sessions = BrokerSessions::new(BrokerId(1), life(1), SESSION_MS, Uptime(0));
     for broker in [2, 3] {
         let here = Liveness::Alive(life(1));
         sessions.observe(BrokerId(broker), here, Uptime(10));
@@ -111,7 +118,7 @@ fn a_link_that_was_silent_for_a_session_is_the_end_of_it() {
 #[test]
 fn another_incarnation_does_not_count_as_the_registered_one() {
     use BrokerState::{Fenced, Unfenced};
-    let mut sessions = BrokerSessions::new(BrokerId(1), SESSION_MS, Uptime(0));
+    let mut sessions = BrokerSessions::new(BrokerId(1), life(1), SESSION_MS, Uptime(0));
     sessions.observe(BrokerId(2), Liveness::Alive(life(2)), Uptime(0));
     sessions.observe(BrokerId(3), Liveness::Alive(life(2)), Uptime(0));
     let due = sessions.due(&image([Unfenced, Unfenced, Fenced]), Uptime(0));

@@ -15,7 +15,7 @@ use super::{Effect, Supervision};
 use crate::metadata::alter_partition::{IsrChange, IsrMember, IsrOutcome};
 use crate::metadata::change::Decided;
 use crate::metadata::Partition;
-use klamm_model::{BrokerId, ErrorCode, Incarnation, LeaderEpoch, LogSummary, Offset, PartitionId};
+use klamm_model::{BrokerId, Incarnation, LeaderEpoch, LogSummary, Offset, PartitionId};
 
 /// The most partitions of one round.
 const ROUND_LEN_MAX: usize = 4_000;
@@ -125,7 +125,10 @@ impl Supervision {
 
     pub(super) fn begin_comparisons(&mut self) -> Option<Effect> {
         let comparisons = &mut self.comparisons;
-        comparisons.due.append(&mut comparisons.later);
+        // Otherwise those that keep getting no answer would be asked before all others, again and again.
+        if comparisons.due.is_empty() {
+            comparisons.due = std::mem::take(&mut comparisons.later);
+        }
         matches!(comparisons.round, Round::None).then(|| self.next_round())?
     }
 
@@ -160,7 +163,7 @@ impl Supervision {
             .filter(|it| *it != self.node);
         let followers = Vec::from_iter(others.filter(|it| self.image.is_active(*it)));
         let is_compared = sleeper.compared_in == Some(partition.leader_epoch);
-        let is_open = followers
+        let needs_asking = followers
             .iter()
             .any(|it| !is_compared || !partition.isr.contains(it));
         let log = sleeper.summary?;
@@ -171,7 +174,7 @@ impl Supervision {
             end: log.end,
             last_epoch: log.last_epoch,
         };
-        (partition.leader == self.node && is_open && !sleeper.is_proposing)
+        (partition.leader == self.node && needs_asking && !sleeper.is_proposing)
             .then_some((question, followers))
     }
 
@@ -212,7 +215,7 @@ impl Supervision {
         let id = question.partition;
         // The leader may have been awake meanwhile.
         let (current, followers) = self.question(id)?;
-        let has_answered = |broker: &BrokerId| answers.contains(&(*broker, Answer::Same));
+        let has_same_log = |broker: &BrokerId| answers.contains(&(*broker, Answer::Same));
         if current != question {
             self.comparisons.later.insert(id);
             return None;
@@ -224,12 +227,12 @@ impl Supervision {
             self.wake_for(id, Reason::Maintenance);
             return None;
         }
-        if !followers.iter().all(has_answered) {
+        if !followers.iter().all(has_same_log) {
             self.comparisons.later.insert(id);
         }
         let partition = self.image.partition(id)?;
         let isr = (partition.replicas)
-            .filtered(|it| *it == self.node || (has_answered(it) && followers.contains(it)));
+            .filtered(|it| *it == self.node || (has_same_log(it) && followers.contains(it)));
         if !partition.isr.iter().all(|it| isr.contains(it)) {
             return None;
         }
@@ -291,13 +294,6 @@ impl Supervision {
                 IsrOutcome::Refused => {
                     self.end_proposal(id);
                     self.comparisons.later.insert(id);
-                }
-                // A controller of an earlier release takes proposals only one by one, from leaders that are awake.
-                IsrOutcome::Unknown
-                    if decided.is_err_and(|it| it.code == ErrorCode::UnsupportedVersion) =>
-                {
-                    self.end_proposal(id);
-                    self.wake_for(id, Reason::Maintenance);
                 }
                 IsrOutcome::Unknown => unknown.push(proposal),
             }

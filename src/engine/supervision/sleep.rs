@@ -7,7 +7,7 @@
 //! It is woken by a message that the summary can't answer, when retention or compaction is due, or when a follower's log
 //! differs (`comparison`). Wake-ups take turns, and those that somebody waits for come first.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::close::End;
@@ -28,7 +28,7 @@ const MAINTAINED_MAX: usize = 1_000;
 pub struct SleepSettings {
     /// How long a replica stays awake without being used.
     pub idle_ms: i64,
-    /// How many replicas may be awake. It is exceeded only if none of them can sleep.
+    /// How many replicas may be awake. If none of them can sleep, a few more wake up with each tick.
     pub awake_max: usize,
 }
 
@@ -103,15 +103,25 @@ impl Sleeper {
     }
 }
 
+/// How much a running replica is needed, in ascending order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Activity {
+    Idle,
+    /// It was used lately, but not since the previous tick.
+    Quiet,
+    InUse,
+}
+
 /// The replicas that wake up or fall asleep, and those that wait for their turn. An entry may be out of date.
 pub(super) struct Schedule {
     settings: SleepSettings,
     /// By [`Reason`].
     to_wake: [VecDeque<PartitionId>; 3],
     waking: Vec<PartitionId>,
-    maintained: BTreeSet<PartitionId>,
-    /// The running replicas as of the last tick, with the least recently used first, and whether they are idle.
-    to_sleep: VecDeque<(PartitionId, bool)>,
+    /// With the time of their first tick. One that can't finish mustn't hold up the others for ever.
+    maintained: BTreeMap<PartitionId, Option<Uptime>>,
+    /// The running replicas as of the last tick, with the least recently used first.
+    to_sleep: VecDeque<(Activity, PartitionId)>,
     falling_asleep: Vec<PartitionId>,
     /// How many more replicas may wake up before the next tick although there is no room.
     overdraft: usize,
@@ -123,7 +133,7 @@ impl Schedule {
             settings,
             to_wake: Default::default(),
             waking: Vec::new(),
-            maintained: BTreeSet::new(),
+            maintained: BTreeMap::new(),
             to_sleep: VecDeque::new(),
             falling_asleep: Vec::new(),
             overdraft: 0,
@@ -137,6 +147,16 @@ impl Schedule {
     /// Above this many awake replicas, some sleep before they are idle. That keeps room for wake-ups.
     fn crowded_above(&self) -> usize {
         self.settings.awake_max - self.settings.awake_max.div_ceil(10)
+    }
+
+    /// Whether a replica should sleep, if `staying` are awake and not about to sleep.
+    fn should_sleep(&self, activity: Activity, staying: usize) -> bool {
+        let waiting = self.to_wake.iter().map(VecDeque::len).sum::<usize>();
+        match activity {
+            Activity::Idle => true,
+            Activity::Quiet => staying > self.crowded_above(),
+            Activity::InUse => staying + waiting.min(TURNS_MAX) > self.settings.awake_max,
+        }
     }
 
     /// Background work gets few turns, so that requests never wait long behind it.
@@ -164,23 +184,28 @@ impl Supervision {
         mut was_used: impl FnMut(PartitionId) -> bool,
     ) -> Vec<Effect> {
         let schedule = &mut self.schedule;
-        schedule
-            .maintained
-            .retain(|id| self.replicas.contains_key(id));
+        let idle_ms = schedule.settings.idle_ms;
         schedule.overdraft = TURNS_MAX;
         let mut running = Vec::new();
         for (id, replica) in self.replicas.iter_mut().filter(|(_, it)| may_sleep(it)) {
-            if was_used(*id) {
+            let activity = if was_used(*id) {
                 schedule.maintained.remove(id);
-                replica.last_used = None;
-            }
-            let last_used = *replica.last_used.get_or_insert(now);
-            let is_idle =
-                now - last_used >= schedule.settings.idle_ms || schedule.maintained.contains(id);
-            running.push((!is_idle, last_used, *id));
+                replica.last_used = Some(now);
+                Activity::InUse
+            } else if now - *replica.last_used.get_or_insert(now) >= idle_ms
+                || schedule.maintained.contains_key(id)
+            {
+                Activity::Idle
+            } else {
+                Activity::Quiet
+            };
+            running.push((activity, replica.last_used, *id));
         }
         running.sort_unstable();
-        schedule.to_sleep = (running.into_iter().map(|(is_used, _, id)| (id, !is_used))).collect();
+        schedule.to_sleep = (running.into_iter().map(|(activity, _, id)| (activity, id))).collect();
+        schedule.maintained.retain(|id, since| {
+            self.replicas.contains_key(id) && now - *since.get_or_insert(now) < idle_ms
+        });
         let comparison = self.begin_comparisons();
         self.and_next(Vec::from_iter(comparison))
     }
@@ -358,8 +383,8 @@ impl Supervision {
         let schedule = &mut self.schedule;
         while schedule.falling_asleep.len() < TURNS_MAX {
             let staying = self.replicas.len() - schedule.falling_asleep.len();
-            let (id, is_idle) = *schedule.to_sleep.front()?;
-            if !is_idle && staying <= schedule.crowded_above() {
+            let (activity, id) = *schedule.to_sleep.front()?;
+            if !schedule.should_sleep(activity, staying) {
                 return None;
             }
             schedule.to_sleep.pop_front();
@@ -385,7 +410,7 @@ impl Supervision {
                 self.schedule.overdraft -= usize::from(is_full);
                 self.schedule.waking.push(id);
                 if reason == Reason::Maintenance {
-                    self.schedule.maintained.insert(id);
+                    self.schedule.maintained.insert(id, None);
                 }
                 let replica = self.rouse(id)?;
                 return Some(replica.open(id, replica.last_user, Duration::ZERO));

@@ -134,6 +134,10 @@ impl ReplicaTable {
             format::encode(&mut state.pending, id, None);
         }
         drop(state);
+        // Without a file there is nothing to revoke, and the disk may have no room for a new one.
+        if matches!(*lock(&self.file), TableFile::Absent) {
+            return Ok(summary);
+        }
         self.commit().map(|()| summary)
     }
 

@@ -103,8 +103,8 @@ impl<P> LeaderReplica<P> {
         }
     }
 
-    /// Whether nothing is left to do: all replicas are in sync, and none lacks records, the high watermark or the log's
-    /// start. The ISR is checked too, since a follower that had everything before it could join sends no further ack
+    /// Whether nothing is left to do: all replicas are in sync, have all records, and were sent the high watermark and the
+    /// log's start. The ISR is checked too, since a follower that had everything before it could join sends no further ack
     /// once it can.
     pub fn is_at_rest(&self) -> bool {
         let Membership {

@@ -68,7 +68,6 @@ impl Script {
             }
             ["proposal", outcome] => core.proposed([Err(match outcome {
                 "refused" => ErrorCode::IneligibleReplica.into(),
-                "unsupported" => ErrorCode::UnsupportedVersion.into(),
                 _ => ErrorCode::RequestTimedOut.into(),
             })]),
             ["follower", "registers"] => self.change(MetadataCommand::RegisterBroker {
