@@ -51,6 +51,8 @@ section! {
         broker_session_timeout_ms: u64 = 1_000,
         /// Kafka's `replica.selector.class`.
         replica_selector: ReplicaSelector = ReplicaSelector::Leader,
+        /// Whether a new cluster balances itself, until the dynamic config `balance.mode` is set.
+        balance_by_default: bool = true,
         /// How often the active controller collects the brokers' loads and plans moves.
         balance_interval_ms: u64 = 10_000,
         /// The replicas of a broker that is fenced for this long are rebuilt on others.

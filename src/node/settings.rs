@@ -115,6 +115,7 @@ pub fn growth(config: &Config) -> Growth {
 pub fn balance_settings(config: &Config) -> BalanceSettings {
     let millis = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
     BalanceSettings {
+        is_on_by_default: config.cluster.balance_by_default,
         interval_ms: millis(config.cluster.balance_interval_ms),
         dead_after_ms: millis(config.cluster.balance_dead_after_ms),
         disk_percent_max: config.cluster.balance_disk_percent_max,

@@ -15,7 +15,8 @@ use crate::RECORDS_BETWEEN;
 
 const PARTITIONS: i32 = 24;
 /// The machine's disk may be full of other things.
-const EAGER: [(&str, &str); 4] = [
+const EAGER: [(&str, &str); 5] = [
+    ("KLAMM__CLUSTER__BALANCE_BY_DEFAULT", "true"),
     ("KLAMM__CLUSTER__BALANCE_INTERVAL_MS", "300"),
     ("KLAMM__CLUSTER__BALANCE_DEAD_AFTER_MS", "8000"),
     ("KLAMM__CLUSTER__BALANCE_DISK_PERCENT_MAX", "100"),

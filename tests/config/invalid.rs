@@ -239,7 +239,7 @@ fn invalid_values_of_logs_and_topics_are_refused() {
             "at least 1",
         ),
         (
-            "[topics]\nnum_partitions = 1000000",
+            "[topics]\nnum_partitions = 4001\npartitions_max = 4000",
             "topics.num_partitions",
             "partitions_max",
         ),

@@ -25,8 +25,17 @@ const COMMON: [(&str, &str); 2] = [
     ("KLAMM__GROUPS__OFFSETS_TOPIC_NUM_PARTITIONS", "1"),
     ("KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS", "0"),
 ];
+/// Off, unless a test turns it on: most of them place replicas themselves.
+const BALANCES: &str = "KLAMM__CLUSTER__BALANCE_BY_DEFAULT";
 const SECRET: &str = "KLAMM__CLUSTER__SECRET";
 const PEER_BIND: &str = "KLAMM__LISTENERS__PEER__BIND";
+
+fn with_common<'a>(settings: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+    // Earlier releases don't know the key, and the clusters that they found don't balance themselves.
+    let is_earlier = settings.iter().any(|(key, _)| *key == binary::OVERRIDE);
+    let unbalanced = Vec::from_iter((!is_earlier).then_some((BALANCES, "false")));
+    [&COMMON, &unbalanced[..], settings].concat()
+}
 
 /// Nodes 1, 2 and so on, of which the first three are voters. Each has its own rack.
 pub struct Cluster {
@@ -63,7 +72,7 @@ impl Cluster {
             ("KLAMM__TOPICS__DEFAULT_REPLICATION_FACTOR", "3"),
             ("KLAMM__TOPICS__MIN_INSYNC_REPLICAS", "2"),
         ];
-        let shared = [&COMMON, &replicated[..], settings].concat();
+        let shared = with_common(&[&replicated, settings].concat());
         let launch = |(id, address): (BrokerId, &String)| {
             let reach = |(to, address): (BrokerId, &String)| match to == id {
                 true => format!("{to}@{address}"),
@@ -87,7 +96,7 @@ impl Cluster {
 
     /// One node without any setting for a cluster, which others can [join](Cluster::join).
     pub fn start_single(settings: &[(&str, &str)]) -> Cluster {
-        let (address, shared) = (free_address(), [&COMMON, settings].concat());
+        let (address, shared) = (free_address(), with_common(settings));
         let node = Node::start_with(&[&shared[..], &[(PEER_BIND, &address)]].concat());
         Cluster::of(vec![node], &address, &shared)
     }

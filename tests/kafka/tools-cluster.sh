@@ -12,7 +12,7 @@ start_cluster() {
         KLAMM__NODE__ID=$n KLAMM__CLUSTER__NODES=$nodes KLAMM__CLUSTER__SECRET='a secret of the checks of tools.sh, and of no cluster' \
             KLAMM__LISTENERS__PEER__BIND=127.0.0.1:$((base + n)) KLAMM__LISTENERS__NATIVE__BIND=127.0.0.1:0 \
             KLAMM__LISTENERS__KAFKA__BIND=127.0.0.1:0 KLAMM__LISTENERS__HTTP__BIND=127.0.0.1:0 KLAMM__TOPICS__MIN_INSYNC_REPLICAS=1 \
-            KLAMM__NODE__DATA_DIR="$work/node-$n/data" "$klamm" server >"$work/node-$n/server.log" 2>&1 &
+            KLAMM__CLUSTER__BALANCE_BY_DEFAULT=false KLAMM__NODE__DATA_DIR="$work/node-$n/data" "$klamm" server >"$work/node-$n/server.log" 2>&1 &
         cluster_pids+=($!)
     done
     for n in 1 2 3; do

@@ -18,6 +18,7 @@ const STEP_MS: i64 = 500;
 /// A node copies 100 MiB a second.
 const COPIED_PER_STEP: u64 = 50 << 20;
 pub const BALANCE: BalanceSettings = BalanceSettings {
+    is_on_by_default: true,
     interval_ms: 10_000,
     dead_after_ms: 900_000,
     disk_percent_max: 80,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Balancing;
-use klamm_engine::balance::{self, Measure, Move, Plan};
+use klamm_engine::balance::{self, Balancer, Measure, Move};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Refusal, Uptime};
 use klamm_protocol::describe_balance::{BrokerLoad, PlannedMove, Response};
@@ -39,16 +39,17 @@ impl Balancing {
         let image = self.controller.latest_image();
         let described = actix_rt::task::spawn_blocking(move || {
             balancer.observe(&image, Uptime::now());
-            response(balancer.plan(Uptime::now()), balancer.moving(), &image)
+            response(&balancer, &image)
         });
         described.await.map_err(|panic| panic.to_string())
     }
 }
 
-fn response(plan: Plan, moving: usize, image: &MetadataImage) -> Response {
+fn response(balancer: &Balancer, image: &MetadataImage) -> Response {
+    let plan = balancer.plan(Uptime::now());
     Response {
-        is_on: image.balances_itself(),
-        moving: moving as u64,
+        is_on: balancer.is_on(),
+        moving: balancer.moving() as u64,
         brokers: plan.brokers.iter().map(broker_load).collect(),
         moves: plan
             .moves

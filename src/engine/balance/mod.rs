@@ -42,6 +42,8 @@ const LEADER_REST_MS: i64 = 5 * 60 * 1000;
 /// From the config of the active controller's node.
 #[derive(Clone, Copy, Debug)]
 pub struct BalanceSettings {
+    /// Unless the metadata say otherwise.
+    pub is_on_by_default: bool,
     /// How often the brokers report their loads.
     pub interval_ms: i64,
     /// The replicas of a broker that has been fenced for this long are rebuilt elsewhere.
@@ -175,9 +177,14 @@ impl Balancer {
         )
     }
 
+    /// Whether it makes the moves that it plans.
+    pub fn is_on(&self) -> bool {
+        self.image.balances_itself(self.settings.is_on_by_default)
+    }
+
     /// Makes a new plan the one that [`Balancer::due`] carries out, if the cluster balances itself.
     pub fn replan(&mut self, now: Uptime) {
-        let plan = match self.image.balances_itself() {
+        let plan = match self.is_on() {
             true => self.plan(now),
             false => Plan::default(),
         };
@@ -193,7 +200,7 @@ impl Balancer {
     /// The moves to start now. Call [`Balancer::observe`] with their result before the next call.
     pub fn due(&mut self) -> Vec<Move> {
         let (image, mut queue) = (&self.image, std::mem::take(&mut self.queue));
-        queue.retain(|it| image.balances_itself() && is_still_possible(it, image));
+        queue.retain(|it| self.is_on() && is_still_possible(it, image));
         let (mut moving, mut copies) = self.copies();
         let has_turn = |next: &mut Move| {
             let leader = image.partition(next.partition).map(|it| it.leader);

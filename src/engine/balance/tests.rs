@@ -11,6 +11,7 @@ use klamm_model::{ClusterId, Incarnation, TopicId};
 
 const MIB: u64 = 1 << 20;
 const SETTINGS: BalanceSettings = BalanceSettings {
+    is_on_by_default: true,
     interval_ms: 10_000,
     dead_after_ms: 900_000,
     disk_percent_max: 80,
@@ -233,6 +234,20 @@ fn leaders_follow_the_traffic_without_copying() {
 }
 
 #[test]
+fn the_config_file_turns_balancing_off_until_the_dynamic_config_turns_it_on() {
+    let mut cluster = Cluster::on_first_three(4, 30, 0, 0);
+    cluster.balancer = Balancer::new(BalanceSettings {
+        is_on_by_default: false,
+        ..SETTINGS
+    });
+    cluster.plan_after(SETTINGS.interval_ms);
+    assert_eq!(cluster.balancer.due(), []);
+    cluster.configure(None, "balance.mode", "on");
+    cluster.plan_after(SETTINGS.interval_ms);
+    assert_ne!(cluster.balancer.due(), []);
+}
+
+#[test]
 fn small_differences_move_nothing() {
     for partitions in [1, 2, 100] {
         let mut cluster = Cluster::on_first_three(3, partitions, MIB, 0);
@@ -395,7 +410,7 @@ fn nothing_is_started_while_balancing_is_off_which_it_is_in_an_upgraded_cluster(
     upgraded.replay(&MetadataCommand::SetMetadataVersion {
         version: METADATA_VERSION,
     });
-    assert!(!upgraded.balances_itself());
+    assert!(!upgraded.balances_itself(true));
 
     let mut cluster = Cluster::on_first_three(4, 30, 0, 0);
     for (mode, moves) in [("off", false), ("on", true), ("auto", true)] {

@@ -121,13 +121,13 @@ impl MetadataImage {
         directories.is_some_and(|it| it.contains('*'))
     }
 
-    /// Whether the controller moves replicas and leaders by itself.
-    pub fn balances_itself(&self) -> bool {
+    /// Whether the controller moves replicas and leaders by itself. `by_default` is from its config file.
+    pub fn balances_itself(&self, by_default: bool) -> bool {
         let mode = self.broker_configs_set(None, BALANCE_MODE).next();
         match mode.map(|(mode, _)| mode.trim()) {
             Some("on") => true,
             Some("off") => false,
-            _ => self.balances_by_default,
+            _ => by_default && self.balances_by_default,
         }
     }
 
