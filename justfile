@@ -40,6 +40,14 @@ compare-kafka-cluster:
 compare-transactions:
     benches/write-section.sh docs/PERFORMANCE.md transactions benches/compare-transactions.sh
 
+# 100,000 partitions beside as many as Kafka manages, and a fourth node that joins, as a table
+compare-partitions *STAGES:
+    benches/write-section.sh docs/PERFORMANCE.md partitions benches/compare-partitions.sh {{STAGES}}
+
+# An hour of a simulated cluster, as tables
+simulate-cluster NODES='1000' PARTITIONS='100000':
+    benches/write-section.sh docs/PERFORMANCE.md thousand-nodes cargo run --release --package klamm-scale -- {{NODES}} {{PARTITIONS}}
+
 # Connectors beside the same ones in Kafka Connect, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-connect:
     benches/write-section.sh docs/PERFORMANCE.md connectors benches/compare-connect.sh
