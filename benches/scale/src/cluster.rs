@@ -28,14 +28,14 @@ pub const BALANCE: BalanceSettings = BalanceSettings {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
     pub proposals: usize,
-    /// Of the metadata log, which every node receives.
+    /// The bytes appended to the metadata log, which every node receives.
     pub metadata_bytes: usize,
     /// Requests of one node to compare logs with another.
     pub comparisons: usize,
     pub opened_logs: usize,
     pub moves: usize,
     pub longest_plan: Duration,
-    /// Of the controller, including the balancer.
+    /// The time spent in the controller, including the balancer.
     pub controller_time: Duration,
 }
 

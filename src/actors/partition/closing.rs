@@ -1,4 +1,4 @@
-//! How leaders and followers end in good order. The log is closed on another thread, so the logs of one arbiter are
+//! How leaders and followers shut down cleanly. The log is closed on another thread, so the logs of one arbiter are
 //! closed at the same time. The actor handles nothing else meanwhile.
 
 use std::future::ready;

@@ -30,6 +30,10 @@ impl Node {
         self.amounts[measure as usize]
     }
 
+    pub fn is_up(&self) -> bool {
+        matches!(self.standing, Standing::Active | Standing::Cordoned)
+    }
+
     pub fn load(&self) -> BrokerLoad {
         BrokerLoad {
             id: self.id,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::metadata::{Broker, BrokerEpoch, MetadataImage};
+use crate::metadata::{partition_ids_of, Broker, BrokerEpoch, MetadataImage};
 use klamm_model::{BrokerId, PartitionId, TopicId, Uptime};
 
 /// How often a report includes the sleeping replicas. One may have woken up and fallen asleep between two reports.
@@ -140,11 +140,7 @@ impl Loads {
     }
 
     pub fn forget(&mut self, topic: TopicId) {
-        let id = |partition| PartitionId {
-            topic_id: topic,
-            partition,
-        };
-        for id in Vec::from_iter(self.sizes.range(id(0)..=id(i32::MAX)).map(|(id, _)| *id)) {
+        for id in Vec::from_iter(self.sizes.range(partition_ids_of(topic)).map(|(id, _)| *id)) {
             self.sizes.remove(&id);
         }
     }

@@ -94,17 +94,16 @@ impl Mean {
 
 impl Planner {
     fn pursue_goals(&mut self) {
-        let is_down = |it: &Node| matches!(it.standing, Standing::Down | Standing::Dead);
         // Brokers that have been replaced already don't count.
         let down = self
-            .nodes_that(|it| is_down(it) && !it.parts.is_empty())
+            .nodes_that(|it| !it.is_up() && !it.parts.is_empty())
             .len();
-        let all = down + self.nodes_that(|it| !is_down(it)).len();
+        let all = down + self.nodes_that(Node::is_up).len();
         if down > 1 && 4 * down > all {
             return self.obstacles.push(Obstacle::ManyDown(down, all));
         }
         self.leave_dead_brokers();
-        let is_silent = |it: &&Node| !is_down(it) && it.disk.is_none();
+        let is_silent = |it: &&Node| it.is_up() && it.disk.is_none();
         if let Some(silent) = self.layout.nodes.iter().find(is_silent) {
             return self.obstacles.push(Obstacle::NoReport(silent.id));
         }
@@ -170,8 +169,7 @@ impl Planner {
                 .map(|it| it.percent_with(0).min(node.reported_percent))
                 .filter(|it| *it > max)
         };
-        let is_up = |it: &Node| matches!(it.standing, Standing::Active | Standing::Cordoned);
-        for from in self.nodes_that(|it| is_up(it) && excess(it).is_some()) {
+        for from in self.nodes_that(|it| it.is_up() && excess(it).is_some()) {
             let id = self.layout.nodes[from].id;
             let mut parts = self.candidates(from, Measure::Bytes, Freedom::Replicas);
             let room = self.layout.nodes.iter().map(|it| it.room(max)).max();

@@ -82,5 +82,6 @@ pub use topic_config::{
     BrokerDefaults, CleanupPolicy, Compression, ConfigEntry, ConfigOrigin, ConfigSynonym,
     TimestampType, TopicConfig,
 };
+pub(crate) use topics::partition_ids_of;
 pub use topics::{ReplicaCounts, Topic, TopicDelta};
 pub use valid_value::ConfigKind;

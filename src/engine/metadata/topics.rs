@@ -4,6 +4,7 @@
 //! one. So two images can also be compared in a time that depends on their differences, and not on their size.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use imbl::ordmap::{DiffItem, OrdMap};
@@ -45,6 +46,15 @@ impl Topic {
         let first = self.partition(0);
         first.map_or(0, |partition| partition.target_replicas().len())
     }
+}
+
+/// The range that contains the ids of all partitions of a topic.
+pub(crate) fn partition_ids_of(topic_id: TopicId) -> RangeInclusive<PartitionId> {
+    let id = |partition| PartitionId {
+        topic_id,
+        partition,
+    };
+    id(0)..=id(i32::MAX)
 }
 
 /// How a topic differs between two images.

@@ -1,12 +1,11 @@
 //! Brings the replicas into agreement with the metadata. Only the partitions that have changed are examined.
 
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::close::End;
 use super::replica::{LocalReplica, Phase};
 use super::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, Role, Supervision};
-use crate::metadata::{MetadataImage, Partition, Topic, TopicConfig, TopicDelta};
+use crate::metadata::{partition_ids_of, MetadataImage, Partition, Topic, TopicConfig, TopicDelta};
 use klamm_model::{BrokerId, Incarnation, PartitionId, TopicId};
 
 impl Supervision {
@@ -49,8 +48,14 @@ impl Supervision {
     ) -> bool {
         let Some(topic) = delta.after else {
             self.configs.remove(&delta.id);
-            let awake = self.replicas.range(all_of(delta.id)).map(|(id, _)| *id);
-            let asleep = self.sleepers.range(all_of(delta.id)).map(|(id, _)| *id);
+            let awake = self
+                .replicas
+                .range(partition_ids_of(delta.id))
+                .map(|(id, _)| *id);
+            let asleep = self
+                .sleepers
+                .range(partition_ids_of(delta.id))
+                .map(|(id, _)| *id);
             for id in Vec::from_iter(awake.chain(asleep)) {
                 effects.extend(self.give_up(id));
             }
@@ -86,7 +91,11 @@ impl Supervision {
             }
         }
         if is_reconfigured {
-            let awake = Vec::from_iter(self.replicas.range(all_of(topic.id)).map(|(id, _)| *id));
+            let awake = Vec::from_iter(
+                self.replicas
+                    .range(partition_ids_of(topic.id))
+                    .map(|(id, _)| *id),
+            );
             effects.extend(awake.into_iter().filter_map(|id| self.update(id)));
         }
         has_moved || is_reconfigured
@@ -216,14 +225,6 @@ impl Supervision {
         let here = Vec::from_iter(here.map(|(number, _)| topic.partition_id(number)));
         (!here.is_empty()).then_some((topic, config, here))
     }
-}
-
-fn all_of(topic_id: TopicId) -> RangeInclusive<PartitionId> {
-    let id = |partition| PartitionId {
-        topic_id,
-        partition,
-    };
-    id(0)..=id(i32::MAX)
 }
 
 /// Whether the partition exists, but no longer has a replica on this node. An image that knows this run of the broker

@@ -116,29 +116,17 @@ impl Script {
                 self.supervisor
                     .opened(partition_id(partition), restarts, Ok(()))
             }
-            ["failed", partition, "restarts", restarts] => {
+            [failure @ ("failed" | "crowded" | "missing" | "unreadable"), partition, "restarts", restarts] =>
+            {
+                let reason = match failure {
+                    "failed" => OpenError::Unavailable("the disk is gone".into()),
+                    "crowded" => OpenError::QuarantineFailed("three are put aside".into()),
+                    "missing" => OpenError::Missing("no directory".into()),
+                    _ => OpenError::Corrupt("a bad checksum".into()),
+                };
                 let restarts = restarts.parse().unwrap();
-                let reason = OpenError::Unavailable("the disk is gone".into());
-                let id = partition_id(partition);
-                self.supervisor.opened(id, restarts, Err(reason))
-            }
-            ["crowded", partition, "restarts", restarts] => {
-                let restarts = restarts.parse().unwrap();
-                let reason = OpenError::QuarantineFailed("three are put aside".into());
-                let id = partition_id(partition);
-                self.supervisor.opened(id, restarts, Err(reason))
-            }
-            ["missing", partition, "restarts", restarts] => {
-                let restarts = restarts.parse().unwrap();
-                let reason = OpenError::Missing("no directory".into());
-                let id = partition_id(partition);
-                self.supervisor.opened(id, restarts, Err(reason))
-            }
-            ["unreadable", partition, "restarts", restarts] => {
-                let restarts = restarts.parse().unwrap();
-                let reason = OpenError::Corrupt("a bad checksum".into());
-                let id = partition_id(partition);
-                self.supervisor.opened(id, restarts, Err(reason))
+                self.supervisor
+                    .opened(partition_id(partition), restarts, Err(reason))
             }
             ["corrupt", partition, "restarts", restarts] => {
                 let restarts = restarts.parse().unwrap();
