@@ -72,18 +72,20 @@ impl Node {
         let member = Member::join(config, versions, services, &security, &mut data_dir).await?;
         let listeners = BoundListener::bind_all(&member.config.listeners, &security).await?;
         let defaults = broker_defaults(&member.config).map_err(NodeError::Defaults)?;
-        let control = member.start_controller(&defaults);
+        let control = member.start_controller(&defaults, &data_dir);
         member.register(&control.controller, &listeners).await?;
         let node = member.config.node.id;
         let epoch =
             await_unfenced(&member.raft, &data_dir, &member.config, member.incarnation).await?;
         // Before any log is opened.
         let image = member.raft.image().borrow().clone();
-        remove_stray_logs(&image, &data_dir, node, member.incarnation)?;
         let logs = ReplicaTable::open(&data_dir, epoch.0, &member.lost_logs)?;
+        remove_stray_logs(&image, &data_dir, &logs, node, member.incarnation);
         let resources = member.start_replicas(data_dir, logs, &control, defaults)?;
+        member.start_balancing(control.balancing.clone());
         let own_security = security.own_client(&member.config);
-        let context = Arc::new(member.api_context(&resources, security.authentication)?);
+        let context =
+            Arc::new(member.api_context(&resources, control.balancing, security.authentication)?);
         let node_listener = member.serve_nodes(&context);
         let dialer = local_client::dialer(&context.cluster, node_listener.clone(), own_security);
         member.web.joined(JoinedBroker {
@@ -141,6 +143,7 @@ struct Member {
 struct Control {
     controller: ControllerHandle,
     supervisor: SupervisorHandle,
+    balancing: Balancing,
     partitions: Partitions,
     changes: Arc<ChangeSettings>,
 }
@@ -214,7 +217,7 @@ impl Member {
     }
 
     /// Starts the controller, and registers the handlers for requests of other nodes.
-    fn start_controller(&self, defaults: &BrokerDefaults) -> Control {
+    fn start_controller(&self, defaults: &BrokerDefaults, data_dir: &DataDir) -> Control {
         let (node, raft) = (self.config.node.id, &self.raft);
         let partitions = Partitions::default();
         let controller = ControllerHandle::new(node, raft, self.peers(), self.services.registry());
@@ -241,27 +244,36 @@ impl Member {
             let grow = async move || keep_growing(growth, &controller).await;
             self.services.start("growth", OnFailure::Restart, grow);
         }
-        let session_timeout = Duration::from_millis(self.config.cluster.broker_session_timeout_ms);
-        let incarnation = self.incarnation;
-        let (raft, fencer, peers) = (raft.clone(), controller.clone(), self.peers());
-        self.services
-            .start("fencing", OnFailure::Restart, async move || {
-                keep_sessions(
-                    node,
-                    incarnation,
-                    session_timeout,
-                    &raft,
-                    &fencer,
-                    peers.as_ref(),
-                )
-                .await;
-            });
+        let log_dir = LogDir::new(data_dir.file_system(), &self.config.node.data_dir);
+        let reporter = LoadReporter::new(partitions.clone(), log_dir);
+        let settings = balance_settings(&self.config);
+        let balancing = Balancing::new(node, settings, controller.clone(), reporter);
+        self.start_fencing(controller.clone(), balancing.clone());
         Control {
             controller,
             supervisor,
+            balancing,
             partitions,
             changes,
         }
+    }
+
+    fn start_fencing(&self, controller: ControllerHandle, balancing: Balancing) {
+        let session = Duration::from_millis(self.config.cluster.broker_session_timeout_ms);
+        let (node, incarnation, peers) = (self.config.node.id, self.incarnation, self.peers());
+        let fence = async move || {
+            let busy = || balancing.busy_partitions();
+            keep_sessions(
+                node,
+                incarnation,
+                session,
+                &controller,
+                peers.as_ref(),
+                busy,
+            )
+            .await;
+        };
+        self.services.start("fencing", OnFailure::Restart, fence);
     }
 
     /// Registers this broker with the active controller, and later with each new one.
@@ -363,19 +375,12 @@ impl Member {
         self.services.start("disk_watch", OnFailure::Restart, watch);
     }
 
-    fn start_balancing(&self, resources: &NodeResources) -> Balancing {
-        let log_dir = LogDir::new(resources.file_system.clone(), &self.config.node.data_dir);
-        let reporter = LoadReporter::new(resources.partitions.clone(), log_dir);
-        let (settings, controller) = (balance_settings(&self.config), resources.controller.clone());
-        let balancing = Balancing::new(resources.node, settings, controller, reporter);
+    fn start_balancing(&self, balancing: Balancing) {
         if let Some(links) = &self.links {
             balancing.serve(&links.handlers);
         }
-        let running = balancing.clone();
-        (self.services).start("balancer", OnFailure::Restart, async move || {
-            running.run().await
-        });
-        balancing
+        let balance = async move || balancing.run().await;
+        self.services.start("balancer", OnFailure::Restart, balance);
     }
 
     /// Starts to serve the nodes of the cluster as clients, including this one.
@@ -417,6 +422,7 @@ impl Member {
     fn api_context(
         &self,
         resources: &NodeResources,
+        balancing: Balancing,
         authentication: AuthenticationSettings,
     ) -> Result<ApiContext, NodeError> {
         let config = &self.config;
@@ -432,7 +438,7 @@ impl Member {
             started: Uptime::now(),
             images: self.raft.image(),
             controller: resources.controller.clone(),
-            balancing: self.start_balancing(resources),
+            balancing,
             peers: self.peers(),
         });
         Ok(ApiContext {

@@ -3,7 +3,8 @@
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::supervision::has_moved_away;
 use klamm_model::{BrokerId, Incarnation, PartitionId};
-use klamm_storage::data_dir::{DataDir, DataDirError};
+use klamm_storage::data_dir::DataDir;
+use klamm_storage::replica_table::ReplicaTable;
 use klamm_storage::syncer::abort_if_fatal;
 
 /// Removes the logs of deleted topics, and of partitions that were moved to other brokers, if a crash has prevented it
@@ -13,14 +14,15 @@ use klamm_storage::syncer::abort_if_fatal;
 pub fn remove_stray_logs(
     image: &MetadataImage,
     data_dir: &DataDir,
+    logs: &ReplicaTable,
     node: BrokerId,
     incarnation: Incarnation,
-) -> Result<(), DataDirError> {
+) {
     let is_here = |id: &PartitionId| {
         let partition = image.partition(*id);
         partition.is_some_and(|partition| partition.replicas.contains(&node))
     };
-    for id in data_dir.known_logs()?.into_iter().filter(|id| !is_here(id)) {
+    for id in logs.logs().into_iter().filter(|id| !is_here(id)) {
         let dir = data_dir.log_dir(&id);
         let why = if image.was_deleted(id.topic_id) {
             "its topic was deleted"
@@ -35,10 +37,9 @@ pub fn remove_stray_logs(
             continue;
         };
         log::info!("removing {}: {why}", dir.display());
-        if let Err(error) = data_dir.remove_log(&id) {
+        if let Err(error) = logs.remove_log(data_dir, id) {
             abort_if_fatal(&error);
             log::error!("{error}; the next start tries again");
         }
     }
-    Ok(())
 }

@@ -22,6 +22,7 @@ mod layout;
 mod registration;
 
 use std::collections::BTreeSet;
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -46,6 +47,9 @@ const IDENTITY_FILE: &str = "meta.properties";
 const CLEAN_FILE: &str = "clean-shutdown";
 const LOGS_DIR: &str = "logs";
 const MARKERS_DIR: &str = "witnesses";
+/// Looking into each log's directory mostly waits for the disk, so threads share the logs if there are many.
+const SCAN_THREADS: usize = 16;
+const SCAN_SHARE_MIN: usize = 500;
 const QUARANTINE_DIR: &str = "quarantine";
 /// How many corrupt logs are kept for each partition. More of them mean that the disk is failing.
 const QUARANTINED_LOGS_MAX: usize = 3;
@@ -223,15 +227,29 @@ impl DataDir {
 
     /// The partitions whose marker exists but whose log is missing or empty, ascending.
     pub fn lost_logs(&self) -> Result<BTreeSet<PartitionId>, DataDirError> {
-        let mut lost = BTreeSet::new();
-        for id in self.partitions_in(MARKERS_DIR)? {
-            let location = self.log_location(&id);
-            let is_there = location.has_log(&*self.fs);
-            if !is_there.map_err(storage("look for", &location.dir))? {
-                lost.insert(id);
+        let lost_among = |ids: &[PartitionId]| {
+            let mut lost = Vec::new();
+            for id in ids {
+                let location = self.log_location(id);
+                let is_there = location.has_log(&*self.fs);
+                if !is_there.map_err(storage("look for", &location.dir))? {
+                    lost.push(*id);
+                }
             }
-        }
-        Ok(lost)
+            Ok(lost)
+        };
+        let marked = Vec::from_iter(self.partitions_in(MARKERS_DIR)?);
+        let share = marked.len().div_ceil(SCAN_THREADS).max(SCAN_SHARE_MIN);
+        let mut shares = marked.chunks(share);
+        let own = shares.next().unwrap_or_default();
+        std::thread::scope(|scope| {
+            let threads = Vec::from_iter(shares.map(|ids| scope.spawn(|| lost_among(ids))));
+            let mut lost = BTreeSet::from_iter(lost_among(own)?);
+            for thread in threads {
+                lost.extend(thread.join().unwrap_or_else(|panic| resume_unwind(panic))?);
+            }
+            Ok(lost)
+        })
     }
 
     fn partitions_in(&self, dir: &str) -> Result<BTreeSet<PartitionId>, DataDirError> {

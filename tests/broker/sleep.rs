@@ -14,7 +14,7 @@ use klamm_harness::http::{get, http_address};
 use klamm_harness::log_files::log_dirs;
 use klamm_harness::requests::{fetch_request, only_partition, produce_request, ACKS_ALL};
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Setup, WAIT_MAX};
+use klamm_harness::{eventually, Broker, Setup, WAIT_MAX};
 
 fn sleepy() -> Setup {
     Setup::new().with("log.sleep_after_ms", 10)
@@ -269,7 +269,7 @@ fn twenty_thousand_partitions_have_few_files_and_few_metrics() {
 }
 
 #[test]
-fn a_log_that_is_shorter_than_its_summary_goes_offline() {
+fn a_log_that_is_shorter_than_its_summary_is_offline_until_the_operator_accepts_the_loss() {
     let setup = sleepy();
     let broker = setup.start();
     let mut wire = broker.connect();
@@ -284,11 +284,15 @@ fn a_log_that_is_shorter_than_its_summary_goes_offline() {
     for (content, path) in backup {
         fs::write(path, content).unwrap();
     }
-    assert_eq!(
-        wire.fetch("orders", 0, 0).error_code,
-        ErrorCode::KafkaStorageError
-    );
-    broker.wait_for_log("ends at offset 1, but was closed at offset 2");
+    let refuses = |broker: Broker| {
+        let fetched = broker.connect().fetch("orders", 0, 0);
+        assert_eq!(fetched.error_code, ErrorCode::KafkaStorageError);
+        broker.wait_for_log("ends at offset 1, but was closed at offset 2");
+    };
+    refuses(broker);
+    refuses(setup.start());
+    fs::remove_file(setup.data_dir().join("replica-table")).unwrap();
+    assert_eq!(setup.start().connect().read_all("orders", 0).len(), 1);
 }
 
 #[test]

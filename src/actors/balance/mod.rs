@@ -3,7 +3,7 @@
 mod describe;
 mod reporter;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::peer::Handlers;
 use klamm_engine::balance::{BalanceSettings, Balancer, LoadReport, Move};
 use klamm_engine::metadata::change::Intent;
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{plural, BrokerId, Uptime};
+use klamm_model::{plural, BrokerId, PartitionId, Uptime};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Leadership;
 
@@ -71,6 +71,15 @@ impl Balancing {
             let balancing = balancing.clone();
             async move { balancing.describe_here().await }
         });
+    }
+
+    /// The partitions that are known to be in use. A controller that has just become active knows only its own node's.
+    pub fn busy_partitions(&self) -> BTreeSet<PartitionId> {
+        let mut busy = self.reporter.awake();
+        if let Ok(balancer) = self.balancer.try_lock() {
+            busy.extend(balancer.busy());
+        }
+        busy
     }
 
     /// Returns when Raft has stopped.

@@ -1,5 +1,6 @@
 //! Reports the sizes and the traffic of this node's replicas to the active controller.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use crate::log_dir::LogDir;
@@ -7,7 +8,7 @@ use crate::partition::{PartitionHandle, Partitions};
 use crate::status::{locked, State};
 use klamm_engine::balance::{Disk, LoadReport, PartitionLoad};
 use klamm_engine::supervision::Role;
-use klamm_model::Uptime;
+use klamm_model::{PartitionId, Uptime};
 
 /// The source of one node's reports.
 pub struct LoadReporter {
@@ -35,10 +36,16 @@ impl LoadReporter {
         report.map_err(|panic| panic.to_string())?
     }
 
+    pub(super) fn awake(&self) -> BTreeSet<PartitionId> {
+        let directory = self.partitions.current();
+        let awake = directory.partitions().filter(|it| is_awake(it));
+        awake.map(PartitionHandle::id).collect()
+    }
+
     fn collect(&self, has_everything: bool) -> Result<LoadReport, String> {
         let space = self.log_dir.space().map_err(|error| error.to_string())?;
         let load = |replica: &PartitionHandle| {
-            let is_wanted = has_everything || replica.status().state() != State::Sleeping;
+            let is_wanted = has_everything || is_awake(replica);
             let leads = is_wanted && replica.role() == Some(Role::Leader);
             let load = PartitionLoad {
                 partition: replica.id(),
@@ -58,4 +65,8 @@ impl LoadReporter {
             partitions: directory.partitions().filter_map(load).collect(),
         })
     }
+}
+
+fn is_awake(replica: &PartitionHandle) -> bool {
+    replica.status().state() != State::Sleeping
 }

@@ -2,6 +2,7 @@
 //!
 //! It goes by the state of this node's control links, on which each broker sends something many times in a session.
 
+use std::collections::BTreeSet;
 use std::future::pending;
 use std::time::Duration;
 
@@ -11,24 +12,25 @@ use tokio::time::sleep;
 
 use super::{ChangeError, ControllerHandle};
 use crate::peer::{Down, LinkState, Peers};
-use klamm_engine::controller::{BrokerSessions, LeaderBalancer, Liveness};
+use klamm_engine::controller::{urgent_part, BrokerSessions, LeaderBalancer, Liveness};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
-use klamm_model::{plural, BrokerId, Incarnation, Uptime};
-use klamm_raft::{Leadership, Raft};
+use klamm_model::{plural, BrokerId, Incarnation, PartitionId, Uptime};
+use klamm_raft::Leadership;
 
 /// How soon a refused change is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Keeps the brokers' sessions while this node's controller is the active one, and moves leadership back to preferred
-/// replicas. Returns when Raft has stopped.
+/// replicas. `busy` tells which partitions are in use. Returns when Raft has stopped.
 pub async fn keep_sessions(
     node: BrokerId,
     incarnation: Incarnation,
     session: Duration,
-    raft: &Raft,
     controller: &ControllerHandle,
     peers: Option<&Peers>,
+    busy: impl Fn() -> BTreeSet<PartitionId>,
 ) {
+    let raft = controller.raft();
     let all_peers = || peers.map(Peers::all).unwrap_or_default();
     let (mut leadership, mut images) = (raft.leadership(), raft.image());
     let session_ms = i64::try_from(session.as_millis()).unwrap_or(i64::MAX);
@@ -53,9 +55,13 @@ pub async fn keep_sessions(
                 true => balance.due(&image, now),
                 false => None,
             };
+            let urgent = Vec::from_iter(due.iter().filter_map(|it| urgent_part(it, &image, &busy)));
             let mut refused = false;
-            for change in due {
+            for change in urgent.into_iter().chain(due) {
                 refused |= decide(controller, change).await.is_none();
+            }
+            if refused {
+                sessions.failed();
             }
             if let Some(change) = elections {
                 log::info!(

@@ -73,15 +73,17 @@ pub(super) fn open_log(
         error => OpenError::Unavailable(error.to_string()),
     })?;
     // Other replicas and clients have relied on the summary.
-    match summary.filter(|it| log.end_offset() < it.end) {
-        None => Ok(log),
-        Some(summary) => Err(OpenError::Corrupt(format!(
-            "{} ends at offset {}, but was closed at offset {}",
-            home.dir.display(),
-            log.end_offset(),
-            summary.end
-        ))),
-    }
+    let (end, is_relied_on) = (log.end_offset(), opening.if_lost == IfLost::Refuse);
+    let Some(summary) = summary.filter(|it| end < it.end && is_relied_on) else {
+        return Ok(log);
+    };
+    // So that the next run refuses the log too.
+    resources.logs.summarize(id, summary).map_err(broken)?;
+    Err(OpenError::Corrupt(format!(
+        "{} ends at offset {end}, but was closed at offset {}",
+        home.dir.display(),
+        summary.end
+    )))
 }
 
 /// Moves a corrupt log to the quarantine directory. Only if other replicas have all its records, and this one isn't
@@ -109,7 +111,10 @@ pub(super) async fn settle_data(
     let _lease = handle.lease_log().await;
     while resources.logs.get(id) != StoredLog::Nothing {
         let (resources, turn) = (resources.clone(), removals.acquire().await);
-        let removed = actix_rt::task::spawn_blocking(move || remove_log(&resources, id)).await;
+        let removed = actix_rt::task::spawn_blocking(move || {
+            resources.logs.remove_log(&resources.data_dir, id)
+        })
+        .await;
         drop(turn);
         match removed {
             Ok(Ok(())) => return,
@@ -123,11 +128,4 @@ pub(super) async fn settle_data(
         }
         actix_rt::time::sleep(REMOVAL_RETRY_DELAY).await;
     }
-}
-
-fn remove_log(resources: &NodeResources, id: PartitionId) -> Result<(), DataDirError> {
-    resources.logs.revoke(id)?;
-    resources.data_dir.remove_log(&id)?;
-    resources.logs.forget(id);
-    Ok(())
 }

@@ -59,6 +59,29 @@ struct Rest {
     replicas_until: Uptime,
 }
 
+/// Moves in progress.
+#[derive(Default)]
+struct Workload {
+    moves: usize,
+    /// How many large replicas each broker sends or receives.
+    copies: BTreeMap<BrokerId, usize>,
+}
+
+impl Workload {
+    /// Whether another move may start, in which these brokers copy a large replica.
+    fn has_room(&self, copying: &[BrokerId]) -> bool {
+        let is_busy = |id| self.copies.get(id) >= Some(&COPIES_PER_BROKER_MAX);
+        self.moves < MOVING_MAX && !copying.iter().any(is_busy)
+    }
+
+    fn add(&mut self, copying: &[BrokerId]) {
+        self.moves += 1;
+        for broker in copying {
+            *self.copies.entry(*broker).or_default() += 1;
+        }
+    }
+}
+
 /// The balancer of one active controller.
 pub struct Balancer {
     settings: BalanceSettings,
@@ -192,6 +215,11 @@ impl Balancer {
         self.queue = plan.moves;
     }
 
+    /// The partitions that have had traffic lately.
+    pub fn busy(&self) -> impl Iterator<Item = PartitionId> + '_ {
+        self.loads.traffic.keys().copied()
+    }
+
     /// The number of partitions that are being reassigned, by anybody.
     pub fn moving(&self) -> usize {
         self.moving.len()
@@ -201,39 +229,35 @@ impl Balancer {
     pub fn due(&mut self) -> Vec<Move> {
         let (image, mut queue) = (&self.image, std::mem::take(&mut self.queue));
         queue.retain(|it| self.is_on() && is_still_possible(it, image));
-        let (mut moving, mut copies) = self.copies();
+        let (mut all, mut repairs) = self.under_way();
         let has_turn = |next: &mut Move| {
             let leader = image.partition(next.partition).map(|it| it.leader);
             let added = next.to.iter().copied().filter(|id| !next.from.contains(id));
-            let involved = Vec::from_iter(
-                added
-                    .chain(leader)
-                    .filter(|_| next.copied_bytes >= LARGE_BYTES),
-            );
-            // Other moves may take hours, so repairs have one more turn.
-            let extra = usize::from(matches!(next.reason, Reason::Dead(_)));
-            let is_busy = |id| {
-                copies
-                    .get(id)
-                    .is_some_and(|count| *count >= COPIES_PER_BROKER_MAX + extra)
+            let copying = added
+                .chain(leader)
+                .filter(|_| next.copied_bytes >= LARGE_BYTES);
+            let copying = Vec::from_iter(copying);
+            // Other moves may take hours, so repairs wait only for each other.
+            let has_turn = match next.reason {
+                Reason::Dead(_) => repairs.has_room(&copying),
+                _ => all.has_room(&copying),
             };
-            if moving >= MOVING_MAX + extra || involved.iter().any(is_busy) {
-                return false;
+            if has_turn {
+                all.add(&copying);
+                if let Reason::Dead(_) = next.reason {
+                    repairs.add(&copying);
+                }
             }
-            moving += 1;
-            involved
-                .into_iter()
-                .for_each(|id| *copies.entry(id).or_default() += 1);
-            true
+            has_turn
         };
         let due = queue.extract_if(.., has_turn).collect();
         self.queue = queue;
         due
     }
 
-    /// The reassignments that make progress, and how many large ones each broker takes part in.
-    fn copies(&self) -> (usize, BTreeMap<BrokerId, usize>) {
-        let (mut moving, mut copies) = (0, BTreeMap::new());
+    /// The reassignments that make progress: all, and those that replace a broker that is down.
+    fn under_way(&self) -> (Workload, Workload) {
+        let (mut all, mut repairs) = <(Workload, Workload)>::default();
         let is_active = |id: &BrokerId| self.image.is_active(*id);
         let makes_progress =
             |it: &&Partition| is_active(&it.leader) && it.target_replicas().iter().all(is_active);
@@ -241,14 +265,15 @@ impl Balancer {
             let Some(partition) = self.image.partition(*id).filter(makes_progress) else {
                 continue;
             };
-            moving += 1;
-            if self.loads.size(*id) >= LARGE_BYTES {
-                for broker in partition.adding_replicas.iter().chain([&partition.leader]) {
-                    *copies.entry(*broker).or_default() += 1;
-                }
+            let copying = partition.adding_replicas.iter().chain([&partition.leader]);
+            let copying = copying.filter(|_| self.loads.size(*id) >= LARGE_BYTES);
+            let copying = Vec::from_iter(copying.copied());
+            all.add(&copying);
+            if !partition.removing_replicas.iter().all(is_active) {
+                repairs.add(&copying);
             }
         }
-        (moving, copies)
+        (all, repairs)
     }
 
     /// The change that starts these moves.

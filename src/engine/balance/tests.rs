@@ -4,6 +4,7 @@ use proptest::prelude::*;
 use uuid::Uuid;
 
 use super::*;
+use crate::metadata::reassign::reassign_partition;
 use crate::metadata::{
     BrokerList, BrokerState, MetadataCommand, PartitionChange, METADATA_VERSION,
 };
@@ -276,6 +277,50 @@ fn the_replicas_of_a_dead_broker_are_rebuilt_after_fifteen_minutes_unless_it_ret
     });
     cluster.balancer.observe(&cluster.image, cluster.now);
     assert_eq!(cluster.balancer.due(), []);
+}
+
+#[test]
+fn repairs_wait_for_each_other_but_not_for_the_moves_of_an_operator() {
+    let on = |n| if n < 20 { vec![1, 2] } else { vec![1, 5] };
+    let mut cluster = Cluster::new(&[None; 5], (0..30).map(|n| (on(n), 100 * MIB, 0)));
+    let drain = |partition| Reassignment {
+        partition: TopicPartition {
+            topic: "orders".parse().unwrap(),
+            partition,
+        },
+        replicas: Some(vec![BrokerId(1), BrokerId(3)]),
+    };
+    let start = |cluster: &mut Cluster, asked: &Reassignment| {
+        let commands = reassign_partition(
+            &cluster.image,
+            asked,
+            ReplicationFactor::Stays,
+            &Default::default(),
+        );
+        commands
+            .unwrap()
+            .iter()
+            .for_each(|it| cluster.image.replay(it));
+    };
+    (0..20).for_each(|partition| start(&mut cluster, &drain(partition)));
+    cluster.fence(5);
+    cluster.plan_after(SETTINGS.dead_after_ms);
+    let due = cluster.balancer.due();
+    assert!(due.iter().all(|it| it.reason == Reason::Dead(BrokerId(5))));
+    assert_eq!(due.len(), COPIES_PER_BROKER_MAX);
+
+    for it in due {
+        let replicas = Some(it.to.to_vec());
+        start(
+            &mut cluster,
+            &Reassignment {
+                replicas,
+                ..drain(it.partition.partition)
+            },
+        );
+    }
+    cluster.balancer.observe(&cluster.image, cluster.now);
+    assert_eq!(cluster.balancer.due().len(), 0);
 }
 
 #[test]

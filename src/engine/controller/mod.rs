@@ -14,11 +14,12 @@ mod preferred_leaders;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::metadata::change::Change;
-use super::metadata::{Broker, BrokerState, MetadataImage};
-use klamm_model::{BrokerId, Incarnation, Uptime};
+use super::metadata::fence_broker::unfinished;
+use super::metadata::{Broker, BrokerState, MetadataImage, CHANGES_PER_PROPOSAL_MAX};
+use klamm_model::{BrokerId, Incarnation, PartitionId, Uptime};
 
 pub use growth::Growth;
 pub use preferred_leaders::LeaderBalancer;
@@ -49,6 +50,8 @@ pub struct BrokerSessions {
     /// Each broker's liveness, and when it last changed.
     brokers: BTreeMap<BrokerId, Session>,
     active_since: Uptime,
+    /// Whether an earlier controller or a failure may have interrupted a change of several steps.
+    may_be_unfinished: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -71,6 +74,7 @@ impl BrokerSessions {
             session_ms,
             brokers: BTreeMap::new(),
             active_since: now,
+            may_be_unfinished: true,
         }
     }
 
@@ -89,7 +93,7 @@ impl BrokerSessions {
     }
 
     /// The brokers to fence and to unfence, given the current metadata.
-    pub fn due(&self, image: &MetadataImage, now: Uptime) -> Vec<Change> {
+    pub fn due(&mut self, image: &MetadataImage, now: Uptime) -> Vec<Change> {
         let change = |broker: &Broker| {
             let (id, epoch) = (broker.id, broker.epoch);
             match (self.verdict(broker, now)?, broker.state) {
@@ -102,10 +106,16 @@ impl BrokerSessions {
                 _ => None,
             }
         };
-        image
-            .brokers()
-            .filter_map(|broker| change(broker))
-            .collect()
+        let changes = Vec::from_iter(image.brokers().filter_map(|broker| change(broker)));
+        match changes.is_empty() && std::mem::take(&mut self.may_be_unfinished) {
+            true => unfinished(image),
+            false => changes,
+        }
+    }
+
+    /// A change that was due has failed, perhaps after some of its steps.
+    pub fn failed(&mut self) {
+        self.may_be_unfinished = true;
     }
 
     /// When a broker will have been silent for long enough to be fenced, if nothing else happens.
@@ -158,6 +168,23 @@ impl BrokerSessions {
     fn unheard_until(&self, since: Uptime) -> Uptime {
         since.max(self.active_since) + self.session_ms
     }
+}
+
+/// The change to make before one that fences a broker in several steps, so that the partitions in use come first.
+pub fn urgent_part(
+    change: &Change,
+    image: &MetadataImage,
+    busy: impl FnOnce() -> BTreeSet<PartitionId>,
+) -> Option<Change> {
+    let Change::FenceBroker { broker, epoch } = *change else {
+        return None;
+    };
+    let is_large = image.replica_counts(broker).replicas > CHANGES_PER_PROPOSAL_MAX;
+    is_large.then(|| Change::BeginFencing {
+        broker,
+        epoch,
+        partitions: busy(),
+    })
 }
 
 enum Verdict {

@@ -47,7 +47,7 @@ fn describe_all(changes: &[Change]) -> Vec<String> {
 #[test]
 fn the_previous_run_of_the_controllers_own_broker_stays_fenced() {
     let image = image([BrokerState::Fenced; 3]);
-    let sessions = BrokerSessions::new(BrokerId(1), life(2), SESSION_MS, Uptime(0));
+    let mut sessions = BrokerSessions::new(BrokerId(1), life(2), SESSION_MS, Uptime(0));
     assert!(sessions.due(&image, Uptime(0)).is_empty());
 }
 

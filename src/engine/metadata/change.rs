@@ -3,6 +3,8 @@
 //! A change is plain data, because the broker that requests it is usually not the one that decides it. Each part of a
 //! change (such as one topic of many) is decided separately, based on the active controller's image and config.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::alter_acls::{create_acls, delete_acls};
@@ -21,7 +23,7 @@ use super::create_partitions::{create_partitions, NewPartitions};
 use super::create_topics::{create_topics, NewTopic, NewTopicDefaults};
 use super::delete_topics::{delete_topics, TopicRef};
 use super::elect_leaders::{elect_leader, ElectionType};
-use super::fence_broker::{begin_controlled_shutdown, fence_broker, unfence_broker};
+use super::fence_broker::{begin_controlled_shutdown, begin_fencing, fence_broker, unfence_broker};
 use super::give_up_log::{give_up_log, CorruptLog};
 use super::metadata_version::raised_for;
 use super::node_ids::reserve_node_id;
@@ -53,6 +55,15 @@ pub enum Change {
         broker: BrokerId,
         /// The broker epoch of the registration. The change is refused if the broker has a different one.
         epoch: BrokerEpoch,
+    },
+    /// Fences a broker, but changes only some partitions. [`Change::FenceBroker`] must follow. Never sent to another node.
+    BeginFencing {
+        /// The broker to fence.
+        broker: BrokerId,
+        /// The broker epoch of the registration. The change is refused if the broker has a different one.
+        epoch: BrokerEpoch,
+        /// Those whose clients would otherwise wait until all idle partitions are changed.
+        partitions: BTreeSet<PartitionId>,
     },
     /// The broker responds.
     UnfenceBroker {
@@ -238,6 +249,7 @@ impl Change {
             Change::AlterRoles(changes) => changes.len(),
             Change::RegisterBroker(_)
             | Change::FenceBroker { .. }
+            | Change::BeginFencing { .. }
             | Change::UnfenceBroker { .. }
             | Change::ControlledShutdown { .. }
             | Change::AlterPartition { .. }
@@ -281,6 +293,7 @@ impl Change {
             self,
             Change::RegisterBroker(_)
                 | Change::FenceBroker { .. }
+                | Change::BeginFencing { .. }
                 | Change::UnfenceBroker { .. }
                 | Change::ControlledShutdown { .. }
                 | Change::UnregisterBroker { .. }
@@ -373,6 +386,11 @@ impl Change {
         let decided = match self {
             Change::RegisterBroker(broker) => register_broker(image, broker, defaults),
             Change::FenceBroker { broker, epoch } => fence_broker(image, *broker, *epoch, defaults),
+            Change::BeginFencing {
+                broker,
+                epoch,
+                partitions,
+            } => begin_fencing(image, *broker, *epoch, partitions, defaults),
             Change::UnfenceBroker { broker, epoch } => {
                 unfence_broker(image, *broker, *epoch, defaults)
             }

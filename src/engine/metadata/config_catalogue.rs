@@ -363,7 +363,7 @@ pub static BROKER_CONFIG_KEYS: &[ConfigKey] = &[
         kind: ConfigKind::String,
         default: "auto",
         broker_synonym: "",
-        doc: "Whether the controller moves replicas and leaders by itself. 'auto' is 'on' unless a release before 0.3.0 has founded the cluster. Only for all brokers together.",
+        doc: "Whether the controller moves replicas and leaders by itself. 'auto' is 'on' unless a release before 0.3.0 has founded the cluster or cluster.balance_by_default is false. Only for all brokers together.",
         valid: Valid::Words(&["auto", "on", "off"]),
     },
     ConfigKey {

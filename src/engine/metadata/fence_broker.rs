@@ -3,13 +3,15 @@
 //! Each decision is one proposal of bounded size. If it affects more partitions than
 //! [`super::CHANGES_PER_PROPOSAL_MAX`], the controller decides again on the resulting image, until there is nothing
 //! left to do. The first proposal changes the state of the broker, so all decisions in between take the new state into
-//! account.
+//! account. If the controller fails before the last one, the next controller finds what is left ([`unfinished`]).
 
 use std::collections::BTreeSet;
 
+use super::change::Change;
 use super::sweep::Sweep;
 use super::{
-    BrokerDefaults, BrokerEpoch, BrokerState, MetadataCommand, MetadataImage, Partition, Refusal,
+    Broker, BrokerDefaults, BrokerEpoch, BrokerState, MetadataCommand, MetadataImage, Partition,
+    Refusal,
 };
 use klamm_model::{BrokerId, ErrorCode, PartitionId};
 
@@ -22,7 +24,27 @@ pub fn fence_broker(
     epoch: BrokerEpoch,
     defaults: &BrokerDefaults,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
-    hold_back(image, broker, epoch, BrokerState::Fenced, defaults)
+    hold_back(
+        broker,
+        epoch,
+        BrokerState::Fenced,
+        Sweep::new(image, defaults),
+    )
+}
+
+/// Like [`fence_broker`], but changes only these partitions.
+pub(super) fn begin_fencing(
+    image: &MetadataImage,
+    broker: BrokerId,
+    epoch: BrokerEpoch,
+    partitions: &BTreeSet<PartitionId>,
+    defaults: &BrokerDefaults,
+) -> Result<Vec<MetadataCommand>, Refusal> {
+    let sweep = Sweep {
+        only: Some(partitions),
+        ..Sweep::new(image, defaults)
+    };
+    hold_back(broker, epoch, BrokerState::Fenced, sweep)
 }
 
 /// Starts the controlled shutdown of a broker. Other replicas take over its leaderships and it can't join an ISR any
@@ -37,17 +59,21 @@ pub fn begin_controlled_shutdown(
     if check_broker(image, broker, epoch)? == BrokerState::Fenced {
         return Ok(Vec::new());
     }
-    hold_back(image, broker, epoch, BrokerState::ShuttingDown, defaults)
+    hold_back(
+        broker,
+        epoch,
+        BrokerState::ShuttingDown,
+        Sweep::new(image, defaults),
+    )
 }
 
 fn hold_back(
-    image: &MetadataImage,
     broker: BrokerId,
     epoch: BrokerEpoch,
     state: BrokerState,
-    defaults: &BrokerDefaults,
+    sweep: Sweep<'_>,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
-    let was = check_broker(image, broker, epoch)?;
+    let was = check_broker(sweep.image, broker, epoch)?;
     let mut commands = Vec::new();
     if was != state {
         commands.push(MetadataCommand::ChangeBrokerState {
@@ -57,7 +83,7 @@ fn hold_back(
         });
     }
     let nothing = Loss::of_broker(broker, HasKept::Everything);
-    commands.extend(take_away(image, &nothing, defaults));
+    commands.extend(take_away(sweep, &nothing));
     Ok(commands)
 }
 
@@ -89,6 +115,27 @@ pub fn unfence_broker(
     let concerns = |p: &Partition| is_orphan(p) || !p.eligible_leaders.is_empty();
     commands.extend(sweep.run(concerns, |_| ()));
     Ok(commands)
+}
+
+/// The changes that complete those which were interrupted after their first step. A broker that isn't active must be in
+/// no ISR, and one that is active may be able to lead a partition without a leader.
+pub fn unfinished(image: &MetadataImage) -> Vec<Change> {
+    let mut brokers = BTreeSet::new();
+    for partition in image.topics().flat_map(|topic| &topic.partitions) {
+        brokers.extend(partition.isr.iter().filter(|id| image.is_held_back(**id)));
+        if partition.leader == BrokerId::NONE {
+            brokers.extend(partition.replicas.iter().filter(|id| image.is_active(**id)));
+        }
+    }
+    let change = |broker: BrokerId| {
+        let Broker { epoch, state, .. } = **image.broker(broker)?;
+        Some(match state {
+            BrokerState::Fenced => Change::FenceBroker { broker, epoch },
+            BrokerState::ShuttingDown => Change::ControlledShutdown { broker, epoch },
+            BrokerState::Unfenced => Change::UnfenceBroker { broker, epoch },
+        })
+    };
+    brokers.into_iter().filter_map(change).collect()
 }
 
 /// How many of its acknowledged records a restarted broker still has.
@@ -141,17 +188,12 @@ impl Loss<'_> {
 
 /// The changes that remove the broker's leaderships and ISR memberships. If it may lack records, it also stops being an
 /// eligible leader.
-pub(super) fn take_away(
-    image: &MetadataImage,
-    loss: &Loss<'_>,
-    defaults: &BrokerDefaults,
-) -> Vec<MetadataCommand> {
-    let Loss { broker, kept, .. } = *loss;
+pub(super) fn take_away(sweep: Sweep<'_>, loss: &Loss<'_>) -> Vec<MetadataCommand> {
+    let (image, Loss { broker, kept, .. }) = (sweep.image, *loss);
     let sweep = Sweep {
-        image,
-        defaults,
         may_lead: Box::new(|id| id != broker && image.is_active(id)),
         loss: Some(*loss),
+        ..sweep
     };
     let concerns = |p: &Partition| {
         p.leader == broker

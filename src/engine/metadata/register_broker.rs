@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fence_broker::{take_away, HasKept, Loss};
 use super::metadata_version::check_knows;
-use super::sweep::is_full;
+use super::sweep::{is_full, Sweep};
 use super::{
     Broker, BrokerDefaults, BrokerEpoch, BrokerState, Endpoint, MetadataCommand, MetadataImage,
     Refusal,
@@ -79,6 +79,8 @@ impl PreviousRun {
 ///
 /// For a partition whose log is missing, the broker is treated as one that may lack records. It starts an empty log
 /// only once the metadata no longer relies on the broker for that partition (ADR 0006).
+///
+/// The only broker of a cluster would get all its partitions back at once. So it keeps them, in new leader epochs.
 pub fn register_broker(
     image: &MetadataImage,
     broker: &BrokerRegistration,
@@ -110,14 +112,15 @@ pub fn register_broker(
     }
     let known = image.broker(broker.id);
     let is_new_life = known.is_none_or(|known| known.incarnation != broker.incarnation);
+    let loss = Loss {
+        broker: broker.id,
+        kept: broker.past.kept(known.map(|known| known.epoch)),
+        logs: &broker.lost,
+    };
+    let starts_fenced = image.has_fencing() && !continues_alone(image, &loss);
     let mut commands = Vec::new();
-    if image.has_fencing() && is_new_life {
-        let loss = Loss {
-            broker: broker.id,
-            kept: broker.past.kept(known.map(|known| known.epoch)),
-            logs: &broker.lost,
-        };
-        let taken = take_away(image, &loss, defaults);
+    if starts_fenced && is_new_life {
+        let taken = take_away(Sweep::new(image, defaults), &loss);
         if is_full(&taken) {
             // Fence the previous incarnation, so that it isn't elected again for partitions just taken from it.
             commands.extend(known.and_then(fenced));
@@ -131,13 +134,20 @@ pub fn register_broker(
         incarnation: broker.incarnation,
         endpoints: broker.endpoints.clone(),
         rack: broker.rack.clone(),
-        state: match image.has_fencing() {
+        state: match starts_fenced {
             true => BrokerState::Fenced,
             false => BrokerState::Unfenced,
         },
         metadata_version_max: broker.metadata_version_max,
     });
     Ok(commands)
+}
+
+/// Whether the broker has its disk, wasn't fenced, and has no other broker to take over from it.
+fn continues_alone(image: &MetadataImage, loss: &Loss<'_>) -> bool {
+    let registered = image.brokers().map(|it| it.id);
+    let mut all = registered.chain(image.brokers_with_replicas());
+    loss.kept != HasKept::Nothing && image.is_active(loss.broker) && all.all(|id| id == loss.broker)
 }
 
 /// The command that fences a broker. `None` if it is already fenced.

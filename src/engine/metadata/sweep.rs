@@ -4,12 +4,14 @@
 //! controller then decides again on the resulting image, until there is nothing left to change
 //! ([`super::change::Change::is_unfinished`]).
 
+use std::collections::BTreeSet;
+
 use super::election::{settle, Election, Terms};
 use super::fence_broker::Loss;
 use super::{
     BrokerDefaults, MetadataCommand, MetadataImage, Partition, PartitionChange, Topic, TopicConfig,
 };
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, PartitionId};
 
 /// The most partitions that one proposal changes. With three replicas each, that is about a megabyte.
 pub const CHANGES_PER_PROPOSAL_MAX: usize = 10_000;
@@ -22,6 +24,8 @@ pub(super) struct Sweep<'a> {
     pub may_lead: Box<dyn Fn(BrokerId) -> bool + 'a>,
     /// Set for a broker that may have lost acknowledged records.
     pub loss: Option<Loss<'a>>,
+    /// Restricts the pass to these partitions.
+    pub only: Option<&'a BTreeSet<PartitionId>>,
 }
 
 impl<'a> Sweep<'a> {
@@ -32,6 +36,7 @@ impl<'a> Sweep<'a> {
             defaults,
             may_lead: Box::new(|id| image.is_active(id)),
             loss: None,
+            only: None,
         }
     }
 
@@ -63,10 +68,14 @@ impl<'a> Sweep<'a> {
         concerns: &impl Fn(&Partition) -> bool,
         wish: &impl Fn(&mut Partition),
     ) -> Vec<PartitionChange> {
+        let is_included = |number| {
+            self.only
+                .is_none_or(|it| it.contains(&topic.partition_id(number)))
+        };
         let mut concerned = topic
             .partitions
             .numbered()
-            .filter(|(_, p)| concerns(p))
+            .filter(|(number, p)| concerns(p) && is_included(*number))
             .peekable();
         if concerned.peek().is_none() {
             return Vec::new();

@@ -2,7 +2,7 @@
 
 use super::config_catalogue::CORDONED_LOG_DIRS;
 use super::fence_broker::{take_away, HasKept, Loss};
-use super::sweep::is_full;
+use super::sweep::{is_full, Sweep};
 use super::{BrokerDefaults, MetadataCommand, MetadataImage, Refusal};
 use klamm_model::{BrokerId, ErrorCode};
 
@@ -28,7 +28,7 @@ pub fn unregister_broker(
         return Err(Refusal::new(ErrorCode::InvalidRequest, message));
     }
     let loss = Loss::of_broker(broker, HasKept::Something);
-    let mut commands = take_away(image, &loss, defaults);
+    let mut commands = take_away(Sweep::new(image, defaults), &loss);
     if !is_full(&commands) {
         if image.is_cordoned(broker) {
             commands.push(MetadataCommand::SetBrokerConfigs {

@@ -112,6 +112,7 @@ pub(super) fn describe(image: &MetadataImage, change: &Change, part: usize) -> O
         }
         Change::RegisterBroker(_)
         | Change::FenceBroker { .. }
+        | Change::BeginFencing { .. }
         | Change::UnfenceBroker { .. }
         | Change::ControlledShutdown { .. }
         | Change::AlterPartition { .. }

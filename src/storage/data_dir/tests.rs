@@ -158,3 +158,24 @@ fn a_removed_log_is_there_as_a_whole_or_not_at_all_after_a_crash() {
         }
     }
 }
+
+#[test]
+fn lost_logs_are_found_among_many() {
+    let fs = FaultyFs::new(1);
+    let dir = open(&fs).unwrap();
+    let id = |partition| PartitionId {
+        topic_id: TopicId(uuid::Uuid::from_u128(1)),
+        partition,
+    };
+    let lost = BTreeSet::from([0, SCAN_SHARE_MIN as i32, 2 * SCAN_SHARE_MIN as i32].map(id));
+    for id in (0..=2 * SCAN_SHARE_MIN as i32).map(id) {
+        let location = dir.log_location(&id);
+        fs.create(&dir.path().join(MARKERS_DIR).join(id.to_string()))
+            .unwrap();
+        if !lost.contains(&id) {
+            fs.create_dir_all(&location.dir).unwrap();
+            fs.create(&location.dir.join("segment")).unwrap();
+        }
+    }
+    assert_eq!(dir.lost_logs().unwrap(), lost);
+}

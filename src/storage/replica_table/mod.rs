@@ -141,9 +141,12 @@ impl ReplicaTable {
         self.commit().map(|()| summary)
     }
 
-    /// The files of a log were removed, after [`Self::revoke`].
-    pub fn forget(&self, id: PartitionId) {
+    /// Removes the files of a log, and its entry.
+    pub fn remove_log(&self, data_dir: &DataDir, id: PartitionId) -> Result<(), DataDirError> {
+        self.revoke(id)?;
+        data_dir.remove_log(&id)?;
         lock(&self.state).logs.remove(&id);
+        Ok(())
     }
 
     /// Makes the changes so far durable. Those of concurrent callers share a sync.
