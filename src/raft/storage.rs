@@ -37,6 +37,10 @@ use klamm_storage::meta::{MetaBatch, MetaError, MetaStore};
 
 mod raft_storage;
 
+/// A large snapshot usually becomes due during a failover, which it would slow down. So it waits a little.
+const LARGE_SNAPSHOT_BYTES: u64 = 4 << 20;
+const LARGE_SNAPSHOT_DELAY: Duration = Duration::from_secs(3);
+
 /// The tree of the metadata store that holds everything, so that a single batch can change any of
 /// it.
 pub(super) const TREE: &str = "raft";
@@ -324,13 +328,17 @@ impl Storage {
     pub fn apply_up_to(&self, committed: u64) -> anyhow::Result<()> {
         self.check()?;
         self.faulty(self.parts.state.apply_up_to(committed, &self.parts.log))?;
-        let snapshot_bytes = self.snapshot_bytes.load(Ordering::Relaxed);
-        let covered_bytes = self.covered_bytes.load(Ordering::Relaxed);
-        let grown = self.parts.log.bytes().saturating_sub(covered_bytes);
-        if grown >= snapshot_bytes.max(self.snapshot_every_bytes) {
+        if self.is_snapshot_due() {
             self.snapshot_due.notify_one();
         }
         Ok(())
+    }
+
+    fn is_snapshot_due(&self) -> bool {
+        let snapshot_bytes = self.snapshot_bytes.load(Ordering::Relaxed);
+        let covered_bytes = self.covered_bytes.load(Ordering::Relaxed);
+        let grown = self.parts.log.bytes().saturating_sub(covered_bytes);
+        grown >= snapshot_bytes.max(self.snapshot_every_bytes)
     }
 
     /// Writes a snapshot and truncates the log whenever the log has grown enough. Returns only
@@ -338,8 +346,12 @@ impl Storage {
     pub async fn write_snapshots(&self) {
         loop {
             self.snapshot_due.notified().await;
+            if self.snapshot_bytes.load(Ordering::Relaxed) >= LARGE_SNAPSHOT_BYTES {
+                sleep(LARGE_SNAPSHOT_DELAY).await;
+            }
             let bytes = self.snapshot_bytes.load(Ordering::Relaxed) + self.parts.log.bytes();
-            if !self.has_room(bytes).await {
+            // The notification may date from before the previous snapshot was complete.
+            if !self.is_snapshot_due() || !self.has_room(bytes).await {
                 // The log keeps growing, and triggers the next attempt.
                 continue;
             }
