@@ -250,12 +250,14 @@ fn previous_run_of_all(data_dir: &DataDir, config: &Config) -> PreviousRun {
     let has_kept_all = |last: Registration| {
         data_dir.closed_by().is_some() || last.is_durable.unwrap_or(syncs(config))
     };
+    let has_logs = || data_dir.known_logs().is_ok_and(|logs| !logs.is_empty());
     match (data_dir.registration(), data_dir.identity()) {
         (Some(last), _) if has_kept_all(last) => PreviousRun::Kept(BrokerEpoch(last.broker_epoch)),
         (Some(last), _) => PreviousRun::Unclean(BrokerEpoch(last.broker_epoch)),
-        // The process ended before it could save its first registration, or was an earlier version.
-        (None, Some(_)) => PreviousRun::Unclean(BrokerEpoch(-1)),
-        (None, None) => PreviousRun::Unknown,
+        // An earlier version saved no registration.
+        (None, Some(_)) if has_logs() => PreviousRun::Unclean(BrokerEpoch(-1)),
+        // Perhaps the first start with this disk ended before the controller learned that the disk is new.
+        (None, _) => PreviousRun::Unknown,
     }
 }
 
@@ -337,6 +339,19 @@ fn current_epoch(raft: &Raft, node: BrokerId) -> Option<BrokerEpoch> {
 mod tests {
     use super::*;
     use klamm_storage::fs::RealFs;
+
+    #[test]
+    fn a_disk_is_new_until_a_start_has_registered_with_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let open = || DataDir::open(Arc::new(RealFs), dir.path()).unwrap();
+        let identity = Identity {
+            node_id: BrokerId(1),
+            cluster_id: ClusterId("c".into()),
+        };
+        open().claim(&identity).unwrap();
+        let previous = previous_run_of_all(&open(), &Config::default());
+        assert_eq!(previous, PreviousRun::Unknown);
+    }
 
     #[test]
     fn a_crashed_run_is_judged_by_its_own_flush_policy() {
