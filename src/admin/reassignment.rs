@@ -12,7 +12,7 @@ use klamm_model::BrokerId;
 use crate::placement::{balance, changed, Brokers, Placement};
 use crate::AdminError;
 pub use json::{from_json, to_json};
-pub use throttle::{remove_throttles, set_throttle};
+pub use throttle::{remove_throttles, set_throttle, Throttles};
 
 /// Largest number of partitions in one request.
 const REQUEST_PARTITIONS_MAX: usize = 10_000;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use klamm_admin::placement::{self, Placement};
-use klamm_admin::reassignment::{self, State};
+use klamm_admin::reassignment::{self, State, Throttles};
 use klamm_admin::{brokers, AdminError};
 use klamm_client::{Admin, PartitionOutcome};
 use klamm_config::text_file;
@@ -229,9 +229,13 @@ fn fail_if(failed: usize, message: &str) -> Result<(), CliError> {
 
 async fn remove_throttles(admin: &Admin, topics: BTreeSet<&str>) -> Result<(), CliError> {
     match reassignment::remove_throttles(admin, topics).await? {
-        true => print("removed the throttles"),
-        false => Ok(()),
+        Throttles::Removed => return print("removed the throttles"),
+        Throttles::InUse => warn(
+            "the throttles stay while throttled partitions move; `klamm topic reassign verify` removes them afterwards",
+        ),
+        Throttles::Absent => {}
     }
+    Ok(())
 }
 
 async fn verify(args: Verify) -> Result<(), CliError> {

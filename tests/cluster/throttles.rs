@@ -6,7 +6,8 @@ use klamm::client::{Client, ProducerConfig, ProducerRecord, Resource};
 use klamm::model::BrokerId;
 use klamm::protocol::describe_configs::ConfigSource;
 use klamm_harness::history::{check, Copies};
-use klamm_harness::{Cluster, WAIT_MAX};
+use klamm_harness::{eventually, Cluster, WAIT_MAX};
+use serde_json::json;
 
 use crate::command_line::succeeds;
 use crate::writers::Writers;
@@ -115,4 +116,32 @@ async fn a_throttled_copy_takes_its_time_while_writers_go_on_and_verify_ends_it(
         .into_iter()
         .filter(|(_, value)| value.len() < RECORD_BYTES);
     check(&sent, &written.collect::<Vec<_>>(), Copies::One).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn throttles_are_removed_while_a_partition_moves_that_they_dont_limit() {
+    let mut cluster = Cluster::start_nodes(4);
+    let client = cluster.client().await;
+    cluster.create_on(&client, "orders", &[1, 2]).await;
+    cluster.create_on(&client, "other", &[1]).await;
+    cluster.node(BrokerId(4)).kill();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let reassign = |topic: &str, replicas: &[i32], arguments: &[&str]| {
+        let partition = json!({ "topic": topic, "partition": 0, "replicas": replicas });
+        let plan = json!({ "version": 1, "partitions": [partition] });
+        std::fs::write(&file, plan.to_string()).unwrap();
+        let named = ["--file", file.path().to_str().unwrap()];
+        succeeds(
+            &cluster,
+            &[&["topic", "reassign"], arguments, &named].concat(),
+        )
+    };
+    reassign("orders", &[3, 2], &["execute", "--throttle", "1000000"]);
+    eventually("it has moved", || {
+        !succeeds(&cluster, &["topic", "reassign", "list"]).contains("orders")
+    });
+    reassign("other", &[1, 4], &["execute"]);
+    let printed = reassign("orders", &[3, 2], &["verify"]);
+    assert!(printed.contains("removed the throttles"), "{printed}");
+    await_throttles(&client, "orders", &[]).await;
 }

@@ -70,27 +70,43 @@ pub async fn set_throttle(
     Ok(Vec::from_iter(involved))
 }
 
-/// Removes the throttles of these topics and of all brokers, and returns whether it did. It does nothing while any
-/// partition is moving, or if none of the topics is throttled.
-pub async fn remove_throttles(admin: &Admin, topics: BTreeSet<&str>) -> Result<bool, ClientError> {
-    if !admin.list_reassignments().await?.is_empty() {
-        return Ok(false);
-    }
+/// The outcome of [`remove_throttles`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Throttles {
+    /// None of the topics had any.
+    Absent,
+    /// They stay, because a move that is throttled continues.
+    InUse,
+    /// Those of the topics and of all brokers are gone.
+    Removed,
+}
+
+/// Removes the throttles of these topics and of all brokers.
+pub async fn remove_throttles(
+    admin: &Admin,
+    topics: BTreeSet<&str>,
+) -> Result<Throttles, ClientError> {
     let mut throttled = Vec::new();
     for topic in topics {
-        let topic = Resource::Topic(topic.into());
-        let configs = match admin.describe_configs(&topic).await {
-            Ok(configs) => configs,
-            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => continue,
-            Err(error) => return Err(error),
-        };
-        let mut own = (configs.iter()).filter(|it| it.config_source == TOPIC_SOURCE);
-        if own.any(|it| [LEADERS, FOLLOWERS].contains(&&*it.name)) {
-            throttled.push(topic);
+        if !throttled_replicas(admin, topic).await?.is_empty() {
+            throttled.push(Resource::Topic(topic.into()));
         }
     }
     if throttled.is_empty() {
-        return Ok(false);
+        return Ok(Throttles::Absent);
+    }
+    // The balancer may have started other moves, which aren't throttled.
+    for moving in admin
+        .list_reassignments()
+        .await?
+        .chunk_by(|a, b| a.topic == b.topic)
+    {
+        let replicas = throttled_replicas(admin, &moving[0].topic).await?;
+        let partitions = BTreeSet::from_iter(replicas.iter().filter_map(|it| it.split(':').next()));
+        let is_throttled = |it: &Reassigning| partitions.contains(&*it.partition.to_string());
+        if partitions.contains("*") || moving.iter().any(is_throttled) {
+            return Ok(Throttles::InUse);
+        }
     }
     for topic in &throttled {
         let lists = [LEADERS, FOLLOWERS].map(reset_config);
@@ -102,7 +118,19 @@ pub async fn remove_throttles(admin: &Admin, topics: BTreeSet<&str>) -> Result<b
             .alter_configs(&Resource::Broker(broker.broker_id), &rates)
             .await?;
     }
-    Ok(true)
+    Ok(Throttles::Removed)
+}
+
+/// The entries of both lists that the topic has set: `PARTITION:BROKER` or `*`. An empty list counts as one entry.
+async fn throttled_replicas(admin: &Admin, topic: &str) -> Result<Vec<String>, ClientError> {
+    let configs = match admin.describe_configs(&Resource::Topic(topic.into())).await {
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Vec::new(),
+        configs => configs?,
+    };
+    let own = configs.iter().filter(|it| it.config_source == TOPIC_SOURCE);
+    let lists = own.filter(|it| [LEADERS, FOLLOWERS].contains(&&*it.name));
+    let entries = lists.flat_map(|it| it.value.as_deref().unwrap_or_default().split(','));
+    Ok(entries.map(|entry| entry.trim().to_owned()).collect())
 }
 
 fn set_config(name: &str, value: String) -> ConfigChange {

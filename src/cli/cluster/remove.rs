@@ -59,11 +59,10 @@ pub async fn replace(args: Replace) -> Result<(), CliError> {
     let mut placed = reassignment::current(&admin).await?;
     placed.retain(|it| it.replicas.contains(&old) && !it.replicas.contains(&new));
     if !placed.is_empty() {
-        start_moves(
-            &admin,
-            &changed(&placed, evacuate(&placed, old, &successor)?),
-        )
-        .await?;
+        let moves = changed(&placed, evacuate(&placed, old, &successor)?);
+        // Otherwise the balancer would fill the node again.
+        drain::cordon(&admin, old).await?;
+        start_moves(&admin, &moves).await?;
     }
     remove_node(&args.bootstrap, &admin, old).await
 }
@@ -103,6 +102,9 @@ async fn remove_node(bootstrap: &Bootstrap, admin: &Admin, node: BrokerId) -> Re
     drain::cordon(admin, node).await?;
     drain::start(admin, node, &others).await?;
     drain::wait(admin, node).await?;
+    if is_voter {
+        voter::warn_if_even(admin).await?;
+    }
     if brokers::active(admin).await?.contains_key(&node) {
         return print(&format!(
             "stop node {node} now, and then run `klamm cluster remove {node}` to unregister it"

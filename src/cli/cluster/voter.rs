@@ -41,7 +41,11 @@ pub async fn run(command: Command) -> Result<(), CliError> {
             Command::Remove(_) => remove(&admin, node).await?,
         }
     }
-    let count = ids(&admin).await?.len();
+    warn_if_even(&admin).await
+}
+
+pub async fn warn_if_even(admin: &Admin) -> Result<(), CliError> {
+    let count = ids(admin).await?.len();
     if count.is_multiple_of(2) {
         warn(&format!(
             "{count} voters tolerate no more failures than {}",
