@@ -85,12 +85,14 @@ def test_a_single_node_gets_any_setting(cluster):
         "topics": {"auto_create_topics_enable": False},
         "listeners": {"peer": {"tls": "off"}},
     }
-    values = {"replicas": 1, "clusterSecret": {"existingSecret": "mine"}, "config": config}
+    values = {"replicas": 1, "ipv6": True, "clusterSecret": {"existingSecret": "mine"}, "config": config}
     install(cluster, values | {"extraEnv": [{"name": "ZONE", "value": "north"}]})
     cluster.wait_for_rollout()
     exchange(inside(cluster, replicas=1))
     effective = tomllib.loads(cluster.containers["klamm-0"].execute("klamm", "config", "check").stdout)
     assert effective["node"]["rack"] == "north"
+    assert effective["listeners"]["kafka"]["bind"] == "[::]:9092"
+    assert cluster.probe("klamm-0", "startupProbe")
     assert config["log"].items() <= effective["log"].items()
     assert config["topics"].items() <= effective["topics"].items()
     assert effective["listeners"]["peer"]["tls"] == "off"

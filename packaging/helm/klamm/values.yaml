@@ -61,6 +61,8 @@ config: {}
 
 # The cluster's DNS domain.
 clusterDomain: cluster.local
+# Whether nodes listen on IPv6 too, as they must if that is the first address family of the pods.
+ipv6: false
 # Time to hand over partitions, for clients to get their answers and for logs to be closed.
 terminationGracePeriodSeconds: 90
 

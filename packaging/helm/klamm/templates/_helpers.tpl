@@ -29,6 +29,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- $tls := empty .Values.tls.existingSecret | ternary "off" "required" | quote }}
 {{- $external := .Values.external }}
+{{- $any := .Values.ipv6 | default false | ternary "[::]" "0.0.0.0" }}
 node:
   id: $(POD_INDEX)
   data_dir: /var/lib/klamm/data
@@ -51,24 +52,24 @@ tls:
 listeners:
   {{- range $name, $port := dict "kafka" 9092 "native" 7070 }}
   {{ $name }}:
-    bind: 0.0.0.0:{{ $port }}
+    bind: "{{ $any }}:{{ $port }}"
     advertised: $(POD_NAME).{{ $domain }}:{{ $port }}
     tls: {{ $tls }}
     authentication: {{ join "," $.Values.authentication }}
   {{- end }}
   http:
-    bind: 0.0.0.0:8081
+    bind: "{{ $any }}:8081"
     tls: {{ $tls }}
     authentication: {{ join "," .Values.authentication | replace "scram" "plain" | splitList "," | uniq | join "," }}
   peer:
-    bind: 0.0.0.0:7170
+    bind: "{{ $any }}:7170"
     advertised: $(POD_NAME).{{ $domain }}:7170
     {{- /* It needs no certificate, and turning it on later would take two rolling updates. */}}
     tls: required
   {{- if $external.enabled }}
   external:
     protocol: kafka
-    bind: 0.0.0.0:9094
+    bind: "{{ $any }}:9094"
     {{- if eq $external.type "NodePort" }}
     {{- /* A pod can't add numbers, so its index becomes the port's last digit. */}}
     advertised: "{{ $external.host }}:{{ div $external.firstNodePort 10 }}$(POD_INDEX)"

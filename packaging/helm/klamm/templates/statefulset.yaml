@@ -87,7 +87,12 @@ spec:
             httpGet: {path: /health/ready, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 5
-          # A node answers this while it recovers its logs too, so it needs no startup probe.
+          # After a crash, a node replays its journal before it listens. It answers while it recovers its logs.
+          startupProbe:
+            httpGet: {path: /health/live, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 900
           livenessProbe:
             httpGet: {path: /health/live, port: http, scheme: {{ $scheme }}}
             periodSeconds: 10
