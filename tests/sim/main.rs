@@ -41,13 +41,16 @@
 //! | 14 a missing log is not replaced by an empty one without a proof | `LostLogBeginsEmpty` |
 //! | 15 no replica misses a tombstone or a marker | `AnyLogContinues`, `DeletionsGoEarly` |
 //! | 16 a sleeping follower joins the ISR only with its leader's log, and the leader doesn't wake up meanwhile | `AnyLogIsSame`, `WakesWhileProposing` |
+//! | 17 a replica that moves away stays until the move is complete | `DeletedWhileMoving` |
 //!
 //! `KLAMM_SEEDS` sets the number of seeds, and `KLAMM_SEED` the first one.
 //!
+//! In [`growth`] two more nodes join, the balancer moves the replicas, and the voters change, during the same faults.
 //! [`transactions`] is a second simulator, with its own cores and invariants.
 #![cfg(feature = "broker")]
 
 mod control;
+mod growth;
 mod links;
 mod log;
 mod metadata;

@@ -34,7 +34,7 @@ pub fn incarnation(life: u64) -> Incarnation {
 
 pub struct Metadata {
     images: Vec<Arc<MetadataImage>>,
-    settings: ChangeSettings,
+    pub settings: ChangeSettings,
     broken: Broken,
 }
 
@@ -93,7 +93,7 @@ impl Metadata {
         self.latest().partition(PARTITION).unwrap()
     }
 
-    fn commit(&mut self, commands: &[MetadataCommand]) {
+    pub fn commit(&mut self, commands: &[MetadataCommand]) {
         if commands.is_empty() {
             return;
         }

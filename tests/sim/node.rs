@@ -9,7 +9,8 @@ use klamm::engine::replica::{
     CommitRule, FollowerReplica, IsrProposal, LeaderReplica, LeaderStart, Membership,
 };
 use klamm::engine::supervision::{
-    Assignment, Effect, ExistingReplica, IfLost, OpenError, Role, SleepSettings, Supervision,
+    Assignment, Cleanup, Effect, ExistingReplica, IfLost, OpenError, Role, SleepSettings,
+    Supervision,
 };
 use klamm::model::{BrokerId, LeaderEpoch, Offset, PartitionId, ReplicaSelector, Uptime};
 
@@ -69,6 +70,8 @@ pub struct Node {
     pub checked: i64,
     pub work: Work,
     pub life: u64,
+    /// How many disks it has lost.
+    pub disks_lost: u64,
     /// Which of the metadata it knows.
     pub known: usize,
     pub supervisor: Supervision,
@@ -106,6 +109,7 @@ impl Node {
             checked: 0,
             work: Work::None,
             life,
+            disks_lost: 0,
             known: 0,
             supervisor: Supervision::new(id(n), incarnation(life), defaults, SLEEP),
             sleep: Sleep::default(),
@@ -146,6 +150,7 @@ impl Node {
             self.is_whole = false;
         }
         if end == End::LosesDisk {
+            self.disks_lost += 1;
             self.registration = None;
             self.has_clean_mark = false;
         }
@@ -239,10 +244,24 @@ impl Node {
                 }
                 Effect::Update { assignment, .. } => answered.extend(self.update(&assignment, now)),
                 Effect::RaiseEpoch { seen, .. } => self.raise = Some(seen),
+                Effect::Close { cleanup, .. } => self.close(cleanup),
+                Effect::CleanUp { id, cleanup } => {
+                    self.close(cleanup);
+                    effects.extend(self.supervisor.cleaned_up(id));
+                }
                 other => self.sleep.note(other),
             }
         }
         answered
+    }
+
+    /// The partition has moved to other nodes.
+    pub fn close(&mut self, cleanup: Cleanup) {
+        self.work = Work::None;
+        if cleanup == Cleanup::DeleteData {
+            (self.log, self.has_log, self.sleep.summary) = (Log::default(), true, None);
+            (self.high_watermark, self.checked, self.last_commit) = (0, 0, None);
+        }
     }
 
     fn open(&mut self, if_lost: IfLost) -> Result<(), OpenError> {

@@ -48,6 +48,8 @@ pub enum Broken {
     AnyLogIsSame,
     /// 16: a sleeping leader takes a proposal for refused while it is on its way.
     WakesWhileProposing,
+    /// 17: a replica that is moving away is deleted before its successor is in sync. Only found while a cluster grows.
+    DeletedWhileMoving,
 }
 
 impl Broken {

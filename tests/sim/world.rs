@@ -1,4 +1,4 @@
-//! Three nodes, the links between them, the controller, and all faults.
+//! The nodes, the links between them, the controller, and all faults.
 
 use std::collections::VecDeque;
 
@@ -7,6 +7,7 @@ use klamm::engine::replica::CommitRule;
 use klamm::model::{BrokerId, Uptime};
 
 use crate::control::Request;
+use crate::growth::Growing;
 use crate::links::Links;
 use crate::log::Log;
 use crate::metadata::Metadata;
@@ -33,6 +34,8 @@ pub struct World {
     pub(crate) is_compacted: bool,
     /// Whether writes are rare, and idle replicas sleep.
     pub(crate) is_sleepy: bool,
+    /// Set if nodes join, and replicas and votes move.
+    pub(crate) growing: Option<Growing>,
     pub(crate) lag_max_ms: i64,
     /// Of so many faults one happens.
     pub(crate) weather: usize,
@@ -66,6 +69,7 @@ impl World {
             rule,
             is_compacted: seed.is_multiple_of(3),
             is_sleepy: seed % 5 > 2,
+            growing: None,
             weather: FAIR_WEATHER,
             now: 0,
             nodes: (0..NODES).map(node).collect(),
@@ -111,9 +115,12 @@ impl World {
         let leader = usize::try_from(self.metadata.partition().leader.0).ok();
         let n = match leader.filter(|_| self.random.one_in(2)) {
             Some(leader) => leader,
-            None => self.random.below(NODES),
+            None => self.random.below(self.nodes.len()),
         };
-        let m = self.random.below(NODES);
+        let m = self.random.below(self.nodes.len());
+        if self.growing.is_some() && self.random.one_in(12) {
+            return self.step_of_growth(n);
+        }
         if self.is_sleepy && self.random.one_in(5) {
             return self.step_of_sleep(n);
         }
@@ -187,12 +194,12 @@ impl World {
             End::Killed => self.rule == CommitRule::Written,
             End::LosesLog | End::LosesDisk => true,
         };
-        if !self.may_go(n, loses) {
+        if !self.may_go(n, loses) || (end == End::LosesDisk && !self.may_lose_vote(n)) {
             return;
         }
         let kept = self.random.below(self.nodes[n].log.unsynced() + 1);
         self.nodes[n].end(end, kept);
-        (0..NODES)
+        (0..self.nodes.len())
             .filter(|other| *other != n)
             .for_each(|other| self.cut_link(n, other));
         if self.random.one_in(3) {
@@ -239,7 +246,7 @@ impl World {
     }
 
     fn look_after_brokers(&mut self) -> Checked {
-        for n in 0..NODES {
+        for n in 0..self.nodes.len() {
             let node = &self.nodes[n];
             let is_there = node.is_alive && self.metadata.knows(n, node.life);
             self.metadata.set_there(n, is_there);
@@ -321,7 +328,7 @@ impl World {
     fn heal(&mut self) -> Checked {
         self.links.release_all();
         self.has_no_controller = false;
-        for n in 0..NODES {
+        for n in 0..self.nodes.len() {
             self.nodes[n].has_slow_disk = false;
             self.restart(n);
         }
@@ -329,7 +336,8 @@ impl World {
             self.now += 10;
             self.look_after_brokers()?;
             self.control()?;
-            for n in 0..NODES {
+            self.grow()?;
+            for n in 0..self.nodes.len() {
                 self.nodes[n].known = self.metadata.newest();
                 self.know(n)?;
                 self.propose_isr(n)?;
@@ -337,14 +345,15 @@ impl World {
                 if self.is_sleepy {
                     self.step_of_sleep(n)?;
                 }
-                for m in 0..NODES {
+                for m in 0..self.nodes.len() {
                     self.push(n, m);
                     self.deliver(n, m)?;
                 }
             }
-            if self.is_healed() {
-                let mut nodes = self.nodes.iter();
-                return nodes.try_for_each(|node| self.truth.is_kept_by(&node.log));
+            if self.is_healed() && self.has_grown() {
+                return self
+                    .replicas()
+                    .try_for_each(|node| self.truth.is_kept_by(&node.log));
             }
         }
         let logs = self
@@ -356,10 +365,16 @@ impl World {
         Err(format!("it doesn't heal: logs {logs:?}, {partition:?}"))
     }
 
+    /// The nodes that have a replica.
+    fn replicas(&self) -> impl Iterator<Item = &Node> {
+        let ids = self.metadata.partition().replicas.iter();
+        ids.map(|id| &self.nodes[id.0 as usize])
+    }
+
     /// All replicas are in sync, and agree on all that is there.
     fn is_healed(&self) -> bool {
-        let first = &self.nodes[0].log;
-        let start = self.nodes.iter().map(|node| node.log.start()).max();
+        let first = &self.replicas().next().unwrap().log;
+        let start = self.replicas().map(|node| node.log.start()).max();
         let is_equal = |node: &Node| {
             let from = |log: &Log| {
                 let records = log.records().map(|(at, record)| (at, record.value));
@@ -373,6 +388,6 @@ impl World {
         };
         self.metadata.partition().isr.len() == NODES
             && self.truth.committed() == first.end()
-            && self.nodes.iter().all(is_equal)
+            && self.replicas().all(is_equal)
     }
 }
