@@ -3,18 +3,20 @@
 //! A node without `cluster.nodes` accepts links too, so that others can join it while it runs. It needs them only once
 //! they have.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
+use std::time::Duration;
 
 use actix::{Arbiter, ArbiterHandle};
+use tokio::time::{sleep_until, Instant};
 
 use super::versions::Versions;
 use super::NodeError;
-use klamm_actors::peer::{Handlers, PeerSettings, Peers};
+use klamm_actors::peer::{Handlers, LinkState, PeerHandle, PeerSettings, Peers};
 use klamm_actors::service::{OnFailure, Services};
 use klamm_config::{Config, Secret, GENERATED_SECRET_FILE};
 use klamm_engine::metadata::voters::Voters;
@@ -23,6 +25,9 @@ use klamm_model::{BrokerId, Incarnation};
 use klamm_protocol::sasl::random_token;
 use klamm_raft::Raft;
 use klamm_storage::data_dir::DataDir;
+
+/// How long a seed is dialled at one address.
+const SEED_PATIENCE: Duration = Duration::from_secs(5);
 
 /// The links to the other nodes.
 pub struct Links {
@@ -80,7 +85,7 @@ impl Links {
             control.handle(),
             data,
         );
-        for (node, address) in configured(config) {
+        for (node, address) in Configured::of(config).addresses {
             peers.introduce(node, address);
         }
         Ok(Links {
@@ -94,15 +99,16 @@ impl Links {
 
     /// Starts the service that opens links to nodes when they connect or register, and closes them when they are gone.
     pub fn follow(&self, config: &Config, raft: &Raft, services: &Services) {
-        let (peers, configured) = (self.peers.clone(), configured(config));
+        let (peers, mut configured) = (self.peers.clone(), Configured::of(config));
         let (mut images, mut voters, mut announced) =
             (raft.image(), raft.voters(), peers.announced());
+        let mut next_check = Instant::now() + SEED_PATIENCE;
         services.start("link_addresses", OnFailure::Restart, async move || loop {
             // Each overrides those before it. A node can't register a new address until it is reached there.
             let mut addresses = of_voters(voters.borrow_and_update().as_deref());
             addresses.extend(registered(&images.borrow_and_update()));
             addresses.extend(announced.borrow_and_update().clone());
-            addresses.extend(configured.clone());
+            configured.apply(&mut addresses);
             for peer in peers
                 .all()
                 .iter()
@@ -117,6 +123,10 @@ impl Links {
                 Ok(()) = images.changed() => {}
                 Ok(()) = voters.changed() => {}
                 Ok(()) = announced.changed() => {}
+                () = sleep_until(next_check), if configured.are_seeds => {
+                    next_check = Instant::now() + SEED_PATIENCE;
+                    configured.switch_unreachable(&peers);
+                }
                 else => return,
             }
         });
@@ -125,9 +135,40 @@ impl Links {
 
 type Addresses = BTreeMap<BrokerId, String>;
 
-fn configured(config: &Config) -> Addresses {
-    let nodes = config.cluster.nodes.0.iter();
-    nodes.map(|node| (node.id, node.address())).collect()
+/// The addresses in `cluster.nodes`. They override those that the nodes advertise, which may not work from here.
+struct Configured {
+    addresses: Addresses,
+    /// A list without this node only says where the others were when it joined.
+    are_seeds: bool,
+    /// The seeds that are dialled at the address that they advertise.
+    bypassed: BTreeSet<BrokerId>,
+}
+
+impl Configured {
+    fn of(config: &Config) -> Configured {
+        let nodes = config.cluster.nodes.0.iter();
+        let addresses = Addresses::from_iter(nodes.map(|node| (node.id, node.address())));
+        Configured {
+            are_seeds: !addresses.is_empty() && !addresses.contains_key(&config.node.id),
+            addresses,
+            bypassed: BTreeSet::new(),
+        }
+    }
+
+    fn apply(&self, addresses: &mut Addresses) {
+        for (node, address) in &self.addresses {
+            if !self.bypassed.contains(node) || !addresses.contains_key(node) {
+                addresses.insert(*node, address.clone());
+            }
+        }
+    }
+
+    /// A seed that is unreachable at one of its two addresses is tried at the other.
+    fn switch_unreachable(&mut self, peers: &Peers) {
+        let is_down = |peer: &PeerHandle| !matches!(*peer.control().borrow(), LinkState::Up { .. });
+        let down = BTreeSet::from_iter(peers.all().into_iter().filter(is_down).map(|it| it.node()));
+        self.bypassed = &self.bypassed ^ &down;
+    }
 }
 
 fn of_voters(voters: Option<&Voters>) -> Addresses {

@@ -16,10 +16,11 @@ use klamm_harness::{Cluster, NODES, WAIT_MAX};
 use tokio::time::sleep;
 
 use crate::groups::{COORDINATORS, OFFSETS_TOPIC};
+use crate::guest::{Visit, GUEST};
 use crate::transactions::SOURCE;
 
 /// Longer than a broker's session, so that others sometimes take over.
-const DURATION_MAX: Duration = Duration::from_secs(3);
+pub const DURATION_MAX: Duration = Duration::from_secs(3);
 const DELAY_MAX: Duration = Duration::from_millis(300);
 /// The most space left on a full disk. Sometimes all writes during the fault fit, sometimes only part of the next one.
 const SPACE_MAX_BYTES: usize = 256 << 10;
@@ -32,12 +33,16 @@ pub struct Testbed {
     pub cluster: Cluster,
     pub network: Network,
     pub client: Client,
+    /// How many replicas the balancer has given to nodes that joined.
+    pub balanced: u64,
 }
 
 /// Chooses a node.
 #[derive(Clone, Copy, Debug)]
 pub enum Target {
     Node(BrokerId),
+    /// The fourth node, while there is one.
+    Guest,
     /// The active controller.
     Controller,
     /// The leader of this partition.
@@ -80,6 +85,8 @@ pub enum Fault {
     StepClock(Target, i64, Box<Fault>),
     /// These nodes lose their votes one after the other, and get them back. The other fault begins after this time.
     ChangeVoters(Vec<Target>, Duration, Box<Fault>),
+    /// A fourth node joins, gets replicas, and leaves again.
+    Visit(Box<Visit>),
 }
 
 /// An additional event while a disk is full.
@@ -122,8 +129,16 @@ impl fmt::Display for Fault {
 }
 
 impl Fault {
-    /// One fault in four happens while the voters change, and one in three begins with the step of a clock.
+    /// One in eight is the visit of a fourth node, with faults of its own.
     pub fn random(rng: &mut Rng) -> Fault {
+        match rng.one_in(8) {
+            true => Fault::Visit(Box::new(Visit::random(rng))),
+            false => Fault::random_brief(rng),
+        }
+    }
+
+    /// One fault in four happens while the voters change, and one in three begins with the step of a clock.
+    pub fn random_brief(rng: &mut Rng) -> Fault {
         let mut fault = Fault::random_kind(rng);
         if rng.below(4) == 0 {
             let targets = (0..=rng.below(2)).map(|_| Target::random(rng)).collect();
@@ -141,7 +156,7 @@ impl Fault {
     fn random_kind(rng: &mut Rng) -> Fault {
         let target = Target::random(rng);
         let duration = rng.duration_below(DURATION_MAX);
-        let cut = [Cut::Outgoing, Cut::Incoming, Cut::Both][rng.below(3)];
+        let cut = Cut::ALL[rng.below(3)];
         let corruption = [
             Corruption::FlipBit,
             Corruption::DropBytes,
@@ -206,8 +221,9 @@ impl Fault {
                 testbed.cluster.restart(&targets);
             }
             Fault::KillAll => {
-                kill(&mut testbed.cluster, &NODES);
-                testbed.cluster.restart(&NODES);
+                let all = testbed.cluster.ids();
+                kill(&mut testbed.cluster, &all);
+                testbed.cluster.restart(&all);
             }
             Fault::Pause(target, duration) => {
                 let target = target.find(testbed).await;
@@ -218,13 +234,11 @@ impl Fault {
             Fault::RollingRestart => rolling_restart(&mut testbed.cluster).await,
             Fault::StopAll => {
                 testbed.cluster.stop();
-                testbed.cluster.restart(&NODES);
+                testbed.cluster.restart(&testbed.cluster.ids());
             }
             Fault::Isolate(target, cut, duration) => {
                 let target = target.find(testbed).await;
-                for other in others(target) {
-                    testbed.network.cut(target, other, *cut);
-                }
+                testbed.network.isolate(target, *cut);
                 sleep(*duration).await;
                 testbed.network.heal();
             }
@@ -271,13 +285,15 @@ impl Fault {
                 Box::pin(next.inject(testbed)).await;
                 changes.await.unwrap();
             }
+            Fault::Visit(visit) => Box::pin(visit.happen(testbed)).await,
         }
     }
 }
 
 impl Target {
     fn random(rng: &mut Rng) -> Target {
-        match rng.below(6) {
+        match rng.below(7) {
+            6 => Target::Guest,
             0 => Target::Node(node(rng)),
             1 => Target::Leader(TOPIC, partition(rng)),
             2 => Target::Leader(SOURCE, partition(rng)),
@@ -289,14 +305,14 @@ impl Target {
 
     /// Returns any node if the leader is unknown.
     async fn find(&self, testbed: &Testbed) -> BrokerId {
+        let is_there = |id: &BrokerId| testbed.cluster.ids().contains(id);
         let (topic, partition) = match self {
             Target::Node(id) => return *id,
+            Target::Guest => return Some(GUEST).filter(is_there).unwrap_or(NODES[2]),
             Target::Controller => {
                 let described = testbed.client.admin().describe_cluster().await;
                 let controller = described.ok().map(|cluster| cluster.controller_id);
-                return controller
-                    .filter(|id| NODES.contains(id))
-                    .unwrap_or(NODES[0]);
+                return controller.filter(is_there).unwrap_or(NODES[0]);
             }
             Target::Leader(topic, partition) => (*topic, *partition),
             Target::TransactionCoordinator(partition) => (STATE_TOPIC, *partition),
@@ -304,7 +320,7 @@ impl Target {
         };
         let leader = testbed.cluster.leader_of(&testbed.client, topic, partition);
         let any = NODES[partition as usize % NODES.len()];
-        leader.await.unwrap_or(any)
+        leader.await.filter(is_there).unwrap_or(any)
     }
 }
 
@@ -363,23 +379,23 @@ fn kill(cluster: &mut Cluster, nodes: &[BrokerId]) {
 }
 
 async fn rolling_restart(cluster: &mut Cluster) {
-    for id in NODES {
+    for id in cluster.ids() {
         cluster.node(id).stop();
         cluster.restart(&[id]);
         // Otherwise two nodes may be down at the same time.
         for topic in [TOPIC, SOURCE, OFFSETS_TOPIC, STATE_TOPIC] {
-            cluster.await_in_sync(topic).await;
+            cluster.await_three_in_sync(topic).await;
         }
     }
 }
 
 fn lose_power(cluster: &mut Cluster, seed: u64) {
-    kill(cluster, &NODES);
-    let mut rng = Rng::new(seed);
-    for id in NODES {
-        crate::power_loss::apply(cluster.node(id).data_dir(), &mut rng);
+    let (all, mut rng) = (cluster.ids(), Rng::new(seed));
+    kill(cluster, &all);
+    for id in &all {
+        crate::power_loss::apply(cluster.node(*id).data_dir(), &mut rng);
     }
-    cluster.restart(&NODES);
+    cluster.restart(&all);
 }
 
 fn delay_links(network: &Network, node: BrokerId, delay: Duration) {

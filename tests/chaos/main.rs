@@ -1,10 +1,11 @@
 //! Chaos: three real nodes under load from clients of both protocols, consumer groups and transactions. A seed chooses
 //! one fault after the other, of nodes, their disks and clocks, the network, group members and transactional producers.
-//! Some happen while the voters change.
+//! Some happen while the voters change, while a fourth node joins or leaves, and while the balancer moves replicas.
 //!
 //! | File | What it has |
 //! |---|---|
 //! | `fault` | the faults, and how they are injected |
+//! | `guest` | a fourth node that joins and leaves |
 //! | `power_loss` | removes what was never synced |
 //! | `readers` | clients that read all the time, and remember what they read |
 //! | `groups` | consumer groups, and observations of their committed offsets |
@@ -30,6 +31,7 @@ mod connectors;
 mod fault;
 mod group_history;
 mod groups;
+mod guest;
 mod journal;
 mod member;
 mod member_fault;
@@ -50,13 +52,14 @@ use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC}
 use klamm_harness::network::Network;
 use klamm_harness::raw_producer::STATE_PARTITIONS;
 use klamm_harness::rng::Rng;
-use klamm_harness::{env_number, Cluster, Connect, NODES, WAIT_MAX};
+use klamm_harness::{env_number, Cluster, Connect, EAGER_BALANCER, NODES, WAIT_MAX};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
 use connectors::Connectors;
 use fault::{Fault, Testbed};
 use groups::Groups;
+use guest::Visit;
 use member_fault::MemberFault;
 use readers::{Readers, Seen};
 use transactions::Transactions;
@@ -81,6 +84,10 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     transactions.await_progress();
     let connect = Connect::of_cluster(&testbed.cluster);
     let mut connectors = block_in_place(|| Connectors::start(connect, files));
+
+    let visit = Visit::random(&mut rng);
+    println!("first: {visit:?}");
+    visit.happen(&mut testbed).await;
 
     let begun = Instant::now();
     let length = Duration::from_secs(env_number("KLAMM_CHAOS_SECONDS", SECONDS));
@@ -118,8 +125,9 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     let seen = readers.stop().await;
     let (slowest, after) = recoveries.iter().max_by_key(|(time, _)| *time).unwrap();
     println!(
-        "{} faults, {} records; {RECORDS_BETWEEN} more of each writer took at most {slowest:?} after: {after}",
+        "{} faults, {} replicas moved to nodes that joined, {} records; {RECORDS_BETWEEN} more of each writer took at most {slowest:?} after: {after}",
         recoveries.len(),
+        testbed.balanced,
         sent.iter().map(Vec::len).sum::<usize>(),
     );
     let read = read_and_check(&testbed, &sent, &seen).await;
@@ -152,30 +160,34 @@ async fn start_testbed(files: &Path) -> Testbed {
         NODES.len(),
         |from, to, address| network.add_link(from, to, address),
         &[
-            ("RUST_LOG", "error"),
-            // Small, so that some faults happen while a segment is rolled.
-            ("KLAMM__LOG__SEGMENT_BYTES", "1048576"),
-            // Low, so that logs change between the journal and their own syncs.
-            ("KLAMM__LOG__JOURNAL_MIN_LOGS", "6"),
-            // Short, so that replicas fall asleep whenever a fault holds up their writers.
-            ("KLAMM__LOG__SLEEP_AFTER_MS", "50"),
-            ("KLAMM__LOG__MESSAGE_MAX_BYTES", "524288"),
-            ("KLAMM__GROUPS__MIN_SESSION_TIMEOUT_MS", "1000"),
-            (
-                "KLAMM__GROUPS__CONSUMER_SESSION_TIMEOUT_MS",
-                &member::SESSION.as_millis().to_string(),
-            ),
-            (
-                "KLAMM__GROUPS__CONSUMER_HEARTBEAT_INTERVAL_MS",
-                &member::HEARTBEAT_INTERVAL.as_millis().to_string(),
-            ),
-            (
-                "KLAMM__GROUPS__OFFSETS_TOPIC_NUM_PARTITIONS",
-                &groups::COORDINATORS.to_string(),
-            ),
-            ("KLAMM__CONNECT__WRITE_DIRECTORIES", files.to_str().unwrap()),
-            (STATE_PARTITIONS, &groups::COORDINATORS.to_string()),
-        ],
+            &EAGER_BALANCER[..],
+            &[
+                ("RUST_LOG", "error"),
+                // Small, so that some faults happen while a segment is rolled.
+                ("KLAMM__LOG__SEGMENT_BYTES", "1048576"),
+                // Low, so that logs change between the journal and their own syncs.
+                ("KLAMM__LOG__JOURNAL_MIN_LOGS", "6"),
+                // Short, so that replicas fall asleep whenever a fault holds up their writers.
+                ("KLAMM__LOG__SLEEP_AFTER_MS", "50"),
+                ("KLAMM__LOG__MESSAGE_MAX_BYTES", "524288"),
+                ("KLAMM__GROUPS__MIN_SESSION_TIMEOUT_MS", "1000"),
+                (
+                    "KLAMM__GROUPS__CONSUMER_SESSION_TIMEOUT_MS",
+                    &member::SESSION.as_millis().to_string(),
+                ),
+                (
+                    "KLAMM__GROUPS__CONSUMER_HEARTBEAT_INTERVAL_MS",
+                    &member::HEARTBEAT_INTERVAL.as_millis().to_string(),
+                ),
+                (
+                    "KLAMM__GROUPS__OFFSETS_TOPIC_NUM_PARTITIONS",
+                    &groups::COORDINATORS.to_string(),
+                ),
+                ("KLAMM__CONNECT__WRITE_DIRECTORIES", files.to_str().unwrap()),
+                (STATE_PARTITIONS, &groups::COORDINATORS.to_string()),
+            ],
+        ]
+        .concat(),
     );
     let client = cluster.client().await;
     cluster.create_partitions(&client, TOPIC, PARTITIONS).await;
@@ -183,6 +195,7 @@ async fn start_testbed(files: &Path) -> Testbed {
         cluster,
         network,
         client,
+        balanced: 0,
     }
 }
 

@@ -6,7 +6,7 @@ use klamm::client::Client;
 use klamm::model::BrokerId;
 use klamm::protocol::describe_balance::Response;
 use klamm_harness::history::Outcome;
-use klamm_harness::{Cluster, NODES, WAIT_MAX};
+use klamm_harness::{Cluster, EAGER_BALANCER, NODES, WAIT_MAX};
 use tokio::time::{sleep, timeout, Duration};
 
 use crate::command_line::succeeds;
@@ -14,14 +14,6 @@ use crate::writers::Writers;
 use crate::RECORDS_BETWEEN;
 
 const PARTITIONS: i32 = 24;
-/// The machine's disk may be full of other things.
-const EAGER: [(&str, &str); 5] = [
-    ("KLAMM__CLUSTER__BALANCE_BY_DEFAULT", "true"),
-    ("KLAMM__CLUSTER__BALANCE_INTERVAL_MS", "300"),
-    ("KLAMM__CLUSTER__BALANCE_DEAD_AFTER_MS", "8000"),
-    ("KLAMM__CLUSTER__BALANCE_DISK_PERCENT_MAX", "100"),
-    ("KLAMM__LOG__SLEEP_AFTER_MS", "200"),
-];
 
 /// Waits until nothing moves or is planned, and the brokers have these numbers of replicas.
 async fn await_rest(client: &Client, is_expected: impl Fn(&[u64]) -> bool) -> Response {
@@ -45,7 +37,12 @@ async fn await_rest(client: &Client, is_expected: impl Fn(&[u64]) -> bool) -> Re
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_node_gets_its_share_and_when_it_dies_its_replicas_are_rebuilt_while_clients_write() {
-    let mut cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), &EAGER);
+    let settings = [
+        &EAGER_BALANCER[..],
+        &[("KLAMM__LOG__SLEEP_AFTER_MS", "200")],
+    ]
+    .concat();
+    let mut cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), &settings);
     let client = cluster.client().await;
     cluster
         .create_partitions(&client, "orders", PARTITIONS)

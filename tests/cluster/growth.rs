@@ -9,6 +9,7 @@ use klamm_harness::connect::{append, FEW_PARTITIONS, STRING_CONVERTER};
 use klamm_harness::history::{check, Copies, Outcome};
 use klamm_harness::http::{get, register_schema};
 use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC};
+use klamm_harness::network::{Cut, Network};
 use klamm_harness::node::free_address;
 use klamm_harness::raw_cluster::RawCluster;
 use klamm_harness::raw_producer::{RawProducer, PROTOCOLS};
@@ -259,28 +260,35 @@ fn an_empty_node_founds_no_cluster_while_its_seeds_are_down() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_voter_comes_back_at_another_address() {
+async fn voters_come_back_at_other_addresses_even_if_configs_name_them_as_seeds() {
     let (mut cluster, writers) = grown().await;
-    let (node, address) = (cluster.node(BrokerId(3)), free_address());
-    node.stop();
-    node.configure(&[
-        ("KLAMM__LISTENERS__PEER__BIND", &address),
-        ("KLAMM__LISTENERS__PEER__ADVERTISED", &address),
-    ]);
-    node.restart();
-    await_voters(&cluster, &[1, 2, 3]);
+    for id in [BrokerId(3), BrokerId(1)] {
+        let (node, address) = (cluster.node(id), free_address());
+        node.stop();
+        node.configure(&[
+            ("KLAMM__LISTENERS__PEER__BIND", &address),
+            ("KLAMM__LISTENERS__PEER__ADVERTISED", &address),
+        ]);
+        node.restart();
+        await_voters(&cluster, &[1, 2, 3]);
+    }
     assert_nothing_failed_or_was_lost(&cluster, writers).await;
 }
 
-/// Kills or pauses one node after the other, at random times during the few seconds that growing takes.
-async fn disrupt(cluster: &mut Cluster, rng: &mut Rng) {
+/// Kills, pauses or cuts off one node after the other, at random times during the few seconds that growing takes.
+async fn disrupt(cluster: &mut Cluster, network: &Network, rng: &mut Rng) {
     const INTERVAL_MAX: Duration = Duration::from_millis(900);
     for _ in 0..10 {
         sleep(rng.duration_below(INTERVAL_MAX)).await;
         let id = rng.pick(&NODES).unwrap();
         let (node, outage) = (cluster.node(id), rng.duration_below(INTERVAL_MAX));
         assert!(node.is_running(), "node {id} has ended by itself");
-        if rng.one_in(3) {
+        if let Some(cut) = rng.pick(&Cut::ALL).filter(|_| rng.one_in(3)) {
+            println!("node {id} is cut off for {:?}: {cut:?}", 2 * outage);
+            network.isolate(id, cut);
+            sleep(2 * outage).await;
+            network.heal();
+        } else if rng.one_in(3) {
             println!("node {id} is paused for {outage:?}");
             node.pause();
             sleep(outage).await;
@@ -299,7 +307,7 @@ async fn disrupt(cluster: &mut Cluster, rng: &mut Rng) {
 
 /// `KLAMM_ROUNDS` sets the number of clusters, and `KLAMM_SEED` the faults.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn growth_completes_although_nodes_are_killed_and_paused_in_the_middle() {
+async fn growth_completes_although_nodes_are_killed_paused_and_cut_off_in_the_middle() {
     let mut rng = Rng::from_environment();
     for round in 1..=env_number("KLAMM_ROUNDS", 1) {
         println!("round {round}");
@@ -307,9 +315,10 @@ async fn growth_completes_although_nodes_are_killed_and_paused_in_the_middle() {
         create_topic(&cluster);
         let writers = MixedWriters::start(&cluster, &[ONE_REQUEST]).await;
         writers.await_all(RECORDS_BETWEEN).await;
-        cluster.begin_join();
-        cluster.begin_join();
-        disrupt(&mut cluster, &mut rng).await;
+        let mut network = Network::default();
+        cluster.begin_join_through(&mut network);
+        cluster.begin_join_through(&mut network);
+        disrupt(&mut cluster, &network, &mut rng).await;
         await_voters(&cluster, &[1, 2, 3]);
         give_three_replicas(&cluster, TOPIC);
         assert_nothing_failed_or_was_lost(&cluster, writers).await;

@@ -10,6 +10,7 @@ use klamm_client::{Client, ClientConfig, ClientError};
 use klamm_model::{BrokerId, PartitionId};
 use rustix::process::Signal;
 
+use crate::network::Network;
 use crate::node::{free_address, Node};
 use crate::{binary, log_files};
 
@@ -27,6 +28,13 @@ const COMMON: [(&str, &str); 2] = [
 ];
 /// Off, unless a test turns it on: most of them place replicas themselves.
 const BALANCES: &str = "KLAMM__CLUSTER__BALANCE_BY_DEFAULT";
+/// Turns it on, and makes it quick. The machine's disk may be full of other things.
+pub const EAGER_BALANCER: [(&str, &str); 4] = [
+    (BALANCES, "true"),
+    ("KLAMM__CLUSTER__BALANCE_INTERVAL_MS", "300"),
+    ("KLAMM__CLUSTER__BALANCE_DEAD_AFTER_MS", "8000"),
+    ("KLAMM__CLUSTER__BALANCE_DISK_PERCENT_MAX", "100"),
+];
 const SECRET: &str = "KLAMM__CLUSTER__SECRET";
 const PEER_BIND: &str = "KLAMM__LISTENERS__PEER__BIND";
 
@@ -40,7 +48,9 @@ fn with_common<'a>(settings: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
 /// Nodes 1, 2 and so on, of which the first three are voters. Each has its own rack.
 pub struct Cluster {
     nodes: Vec<Node>,
-    /// The environment of nodes that join, with the first node as their seed.
+    /// Where each of them listens for the others.
+    peer_addresses: Vec<String>,
+    /// The environment of nodes that join.
     for_later_nodes: Vec<(String, String)>,
 }
 
@@ -91,25 +101,25 @@ impl Cluster {
         };
         let mut nodes: Vec<Node> = ids.clone().zip(&addresses).map(launch).collect();
         nodes.iter_mut().for_each(Node::await_listening);
-        Cluster::of(nodes, &addresses[0], &shared)
+        Cluster::of(nodes, addresses, &shared)
     }
 
     /// One node without any setting for a cluster, which others can [join](Cluster::join).
     pub fn start_single(settings: &[(&str, &str)]) -> Cluster {
         let (address, shared) = (free_address(), with_common(settings));
         let node = Node::start_with(&[&shared[..], &[(PEER_BIND, &address)]].concat());
-        Cluster::of(vec![node], &address, &shared)
+        Cluster::of(vec![node], vec![address], &shared)
     }
 
-    fn of(nodes: Vec<Node>, seed: &str, shared: &[(&str, &str)]) -> Cluster {
-        let seed = ("KLAMM__CLUSTER__NODES".to_owned(), format!("1@{seed}"));
+    fn of(nodes: Vec<Node>, peer_addresses: Vec<String>, shared: &[(&str, &str)]) -> Cluster {
         let shared = shared
             .iter()
             .filter(|(key, _)| *key != binary::OVERRIDE)
             .map(|(key, value)| (key.to_string(), value.to_string()));
         Cluster {
             nodes,
-            for_later_nodes: shared.chain([seed]).collect(),
+            peer_addresses,
+            for_later_nodes: shared.collect(),
         }
     }
 
@@ -122,19 +132,35 @@ impl Cluster {
 
     /// The same, but returns at once.
     pub fn begin_join(&mut self) -> BrokerId {
+        let (address, seed) = (free_address(), format!("1@{}", self.peer_addresses[0]));
+        self.launch_next(&seed, &address, &address)
+    }
+
+    /// The same with proxies on all its links.
+    pub fn begin_join_through(&mut self, network: &mut Network) -> BrokerId {
+        let (id, address, earlier) = (self.next_id(), free_address(), self.ids());
+        let seeds = earlier.iter().zip(&self.peer_addresses);
+        let seeds = seeds.map(|(to, at)| format!("{to}@{}", network.add_link(id, *to, at)));
+        let seeds = Vec::from_iter(seeds).join(",");
+        let advertised = network.add_shared_link(&earlier, id, &address);
+        self.launch_next(&seeds, &address, &advertised)
+    }
+
+    fn launch_next(&mut self, seeds: &str, address: &str, advertised: &str) -> BrokerId {
         if !self.for_later_nodes.iter().any(|(key, _)| key == SECRET) {
             let generated = self.nodes[0].data_dir().join("cluster.secret");
             let secret = std::fs::read_to_string(generated).unwrap();
             self.for_later_nodes
                 .push((SECRET.into(), secret.trim().into()));
         }
-        let id = BrokerId(self.nodes.len() as i32 + 1);
-        let (number, address, rack) = (id.to_string(), free_address(), rack(id));
+        let id = self.next_id();
+        let (number, rack) = (id.to_string(), rack(id));
         let own = [
             ("KLAMM__NODE__ID", &*number),
             ("KLAMM__NODE__RACK", &rack),
-            (PEER_BIND, &address),
-            ("KLAMM__LISTENERS__PEER__ADVERTISED", &address),
+            ("KLAMM__CLUSTER__NODES", seeds),
+            (PEER_BIND, address),
+            ("KLAMM__LISTENERS__PEER__ADVERTISED", advertised),
         ];
         let shared = self
             .for_later_nodes
@@ -142,7 +168,22 @@ impl Cluster {
             .map(|(key, value)| (&**key, &**value));
         self.nodes
             .push(Node::launch_with(&Vec::from_iter(shared.chain(own))));
+        self.peer_addresses.push(address.into());
         id
+    }
+
+    /// Ends the node that has joined last, and removes its data. The next one to join gets its id.
+    pub fn discard_last(&mut self) {
+        self.nodes.pop();
+        self.peer_addresses.pop();
+    }
+
+    pub fn ids(&self) -> Vec<BrokerId> {
+        (1..self.next_id().0).map(BrokerId).collect()
+    }
+
+    fn next_id(&self) -> BrokerId {
+        BrokerId(self.nodes.len() as i32 + 1)
     }
 
     /// Restarts the nodes with HTTP listeners on fixed ports, and returns their addresses.

@@ -53,7 +53,7 @@ pub mod wait;
 pub mod wire;
 
 pub use broker::{Broker, Setup, ENCODINGS};
-pub use cluster::{Cluster, NODES};
+pub use cluster::{Cluster, EAGER_BALANCER, NODES};
 pub use connect::Connect;
 pub use node::Node;
 pub use wait::{eventually, eventually_async, WAIT_MAX};

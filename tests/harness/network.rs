@@ -1,6 +1,7 @@
 //! The network between the nodes: a proxy for each node that connects to another.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use klamm_model::BrokerId;
 
@@ -9,7 +10,7 @@ use crate::NODES;
 
 /// By the node that connects, and the one that it connects to.
 #[derive(Default)]
-pub struct Network(HashMap<(BrokerId, BrokerId), Proxy>);
+pub struct Network(HashMap<(BrokerId, BrokerId), Arc<Proxy>>);
 
 /// The directions that are cut, as one of two nodes sees them.
 #[derive(Clone, Copy, Debug)]
@@ -19,13 +20,34 @@ pub enum Cut {
     Both,
 }
 
+impl Cut {
+    pub const ALL: [Cut; 3] = [Cut::Outgoing, Cut::Incoming, Cut::Both];
+}
+
 impl Network {
     /// Adds a proxy from one node to another, which listens at this address. Returns the proxy's address.
     pub fn add_link(&mut self, from: BrokerId, to: BrokerId, address: &str) -> String {
-        let proxy = Proxy::start(address.parse().expect("it is an address"));
-        let proxy_address = proxy.address().to_string();
-        self.0.insert((from, to), proxy);
-        proxy_address
+        self.add_shared_link(&[from], to, address)
+    }
+
+    /// The same for several nodes, which learn one address from a node that joins. A fault of one of their links hits all.
+    pub fn add_shared_link(&mut self, from: &[BrokerId], to: BrokerId, address: &str) -> String {
+        let proxy = Arc::new(Proxy::start(address.parse().expect("it is an address")));
+        let links = from.iter().map(|from| ((*from, to), proxy.clone()));
+        self.0.extend(links);
+        proxy.address().to_string()
+    }
+
+    /// Removes the links of a node that has left.
+    pub fn remove(&mut self, node: BrokerId) {
+        self.0.retain(|(from, to), _| ![*from, *to].contains(&node));
+    }
+
+    /// Cuts the connections between a node and all others.
+    pub fn isolate(&self, node: BrokerId, cut: Cut) {
+        for (_, other) in self.0.keys().filter(|(from, _)| *from == node) {
+            self.cut(node, *other, cut);
+        }
     }
 
     /// Cuts the connections between two nodes, whichever has opened them.
@@ -42,14 +64,13 @@ impl Network {
     }
 
     pub fn heal(&self) {
-        self.0.values().for_each(Proxy::heal);
+        self.0.values().for_each(|proxy| proxy.heal());
     }
 
     pub fn on_each_link(&self, node: BrokerId, apply: impl Fn(&Proxy)) {
-        for other in others(node) {
-            apply(&self.0[&(node, other)]);
-            apply(&self.0[&(other, node)]);
-        }
+        let links = self.0.iter();
+        let of_node = links.filter(|((from, to), _)| [*from, *to].contains(&node));
+        of_node.for_each(|(_, proxy)| apply(proxy));
     }
 }
 

@@ -106,6 +106,12 @@ impl Cluster {
         self.await_partitions(topic, all).await;
     }
 
+    /// The same for a topic that has only three replicas, wherever they are.
+    pub async fn await_three_in_sync(&self, topic: &str) {
+        let three = |it: &PartitionMetadata| it.in_sync.len() == 3 && it.replicas.len() == 3;
+        self.await_partitions(topic, three).await;
+    }
+
     /// Waits until the only partition has these replicas in this order, all in sync, and all nodes know that.
     pub async fn await_replicas(&self, topic: &str, replicas: &[i32]) {
         let wanted = broker_ids(replicas);
