@@ -20,7 +20,7 @@ pub enum AdminError {
     #[error("there is no broker {0}, only {known}", known = joined(.1))]
     UnknownBroker(BrokerId, Vec<BrokerId>),
     /// This partition has more replicas than there are brokers to take them.
-    #[error("partition {0} has a replication factor of {factor}, and there are too few brokers for that", factor = .0.replicas.len())]
+    #[error("partition {0} has a replication factor of {factor}, and there are too few brokers for that: add one, or lower the factor", factor = .0.replicas.len())]
     TooFewBrokers(Placement),
     /// This replication factor is higher than this number of brokers, which can take replicas.
     #[error("a replication factor of {0} needs as many brokers, but only {1} can take replicas")]

@@ -122,15 +122,13 @@ async fn consume(args: &Args, out: &mut Stdout) -> Result<(), CliError> {
     let mut ends = ends::find(args, topic, &client.admin()).await?;
     let mut consumer =
         client.consumer_with_isolation(ConsumerConfig::default(), args.isolation.into());
-    for (partition, end) in &ends {
-        let start = match args.from {
-            // With --follow a partition may not have reached the offset yet. Records below it are
-            // skipped when they arrive.
-            StartAt::Offset(from) => StartAt::Offset(from.min(*end)),
-            start => start,
-        };
-        consumer.assign(topic, *partition, start).await?;
-    }
+    let starts = ends.iter().map(|(partition, end)| match args.from {
+        // With --follow a partition may not have reached the offset yet. Records below it are
+        // skipped when they arrive.
+        StartAt::Offset(from) => (*partition, StartAt::Offset(from.min(*end))),
+        start => (*partition, start),
+    });
+    consumer.assign_partitions(topic, starts).await?;
     let mut printer = Printer::new(args)?;
     let mut left = args.max.unwrap_or(u64::MAX);
     let mut partitions_checked = Instant::now();

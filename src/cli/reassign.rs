@@ -178,6 +178,13 @@ pub async fn resize(
     let brokers = without_cordoned(bootstrap, admin, brokers::active(admin).await?).await;
     let planned = placement::resize(&placed, factor, &brokers)?;
     start_moves(admin, &placement::changed(&placed, planned.clone())).await?;
+    let described = admin.describe_topic(topic).await?.partitions;
+    if let count @ 1.. = described.iter().filter(|it| it.leader.is_none()).count() {
+        warn(&format!(
+            "there is no leader to copy {} from; start the brokers that have the replicas",
+            partitions(count)
+        ));
+    }
     // Also those that an earlier command has started.
     await_moves(admin, &planned).await
 }

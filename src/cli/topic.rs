@@ -6,7 +6,7 @@ use klamm_admin::transactions::{find_unstable, Unstable};
 use klamm_client::{
     Admin, ClientError, ConfigChange, NewTopic, PartitionMetadata, Resource, TopicMetadata,
 };
-use klamm_model::{BrokerId, ErrorCode, Offset};
+use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::describe_configs::ConfigSource;
 use klamm_protocol::describe_configs::DescribeConfigsResourceResult;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
@@ -250,16 +250,22 @@ struct DescribedConfig {
 async fn describe(args: Describe) -> Result<(), CliError> {
     let admin = args.bootstrap.admin().await?;
     let topic = admin.describe_topic(&args.name).await?;
+    let keys = topic
+        .partitions
+        .iter()
+        .map(|it| (topic.name.clone(), it.index));
+    let offsets_at = |time| admin.find_offsets(keys.clone().map(|key| (key, time)).collect());
+    let (starts, ends) = tokio::join!(offsets_at(EARLIEST_TIMESTAMP), offsets_at(LATEST_TIMESTAMP));
     let mut partitions = Vec::with_capacity(topic.partitions.len());
-    for partition in &topic.partitions {
+    for (partition, key) in topic.partitions.iter().zip(keys) {
         let mut described = DescribedPartition::from(partition);
         // An offline partition reports its error in its row, and doesn't hide the others.
-        match offsets(&admin, &args.name, partition.index).await {
-            Ok((start, end)) => {
+        match (&starts[&key], &ends[&key]) {
+            (Ok(start), Ok(end)) => {
                 described.start_offset = Some(start.0);
                 described.end_offset = Some(end.0);
             }
-            Err(error) => {
+            (Err(error), _) | (_, Err(error)) => {
                 let reason = error.code().map_or(error.to_string(), |c| c.to_string());
                 described.error.get_or_insert(reason);
             }
@@ -302,18 +308,6 @@ async fn visible_configs(
         }
         configs => configs,
     }
-}
-
-/// The start and end offsets of a partition.
-async fn offsets(
-    admin: &Admin,
-    topic: &str,
-    partition: i32,
-) -> Result<(Offset, Offset), ClientError> {
-    let start = admin.list_offset(topic, partition, EARLIEST_TIMESTAMP);
-    let start = start.await?;
-    let end = admin.list_offset(topic, partition, LATEST_TIMESTAMP);
-    Ok((start, end.await?))
 }
 
 impl From<&PartitionMetadata> for DescribedPartition {

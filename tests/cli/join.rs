@@ -132,3 +132,21 @@ fn a_wrong_secret_or_port_is_refused_with_the_reason() {
         "it has written nothing"
     );
 }
+
+#[test]
+fn a_directory_with_the_data_of_another_node_is_refused_before_anything_is_written() {
+    let (first, peer) = first_node(&[]);
+    let (data, secret) = (first.data_dir(), first.data_dir().join("cluster.secret"));
+    let other = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink(data, other.path().join("data")).unwrap();
+    for dir in [data, other.path()] {
+        let mut command = join(dir, &peer, &secret);
+        let output = command.args(["--no-start", "--dir", "."]).output().unwrap();
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            printed.contains("has the data of another node"),
+            "{printed}"
+        );
+        assert!(!output.status.success() && !dir.join("klamm.toml").exists());
+    }
+}

@@ -57,8 +57,8 @@ impl LoadReporter {
         let (directory, now) = (Arc::clone(&self.partitions.current()), Uptime::now());
         Ok(LoadReport {
             disk: Disk {
-                total_bytes: space.total_bytes,
-                used_bytes: space.total_bytes.saturating_sub(space.usable_bytes),
+                total_bytes: space.used_bytes.saturating_add(space.usable_bytes),
+                used_bytes: space.used_bytes,
             },
             elapsed_ms: now - std::mem::replace(&mut locked(&self.reported_at), now),
             has_everything,

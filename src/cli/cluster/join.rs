@@ -66,6 +66,7 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
             "--host can't have a port: the node has several".into(),
         ));
     }
+    args.dir.as_deref().map_or(Ok(()), check_unused)?;
     let secret = secret(args.secret_file.as_deref())?;
     let address = Host {
         port: args.address.port.or(Some(PEER_PORT)),
@@ -89,6 +90,7 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
             "{file} belongs to another node: choose a directory with --dir"
         )));
     }
+    check_unused(&dir)?;
     let data_dir = absolute(dir.join("data"))
         .map_err(|error| CliError::io(dir.display().to_string(), error))?;
     let node = NewNode {
@@ -131,7 +133,25 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
             file.display()
         )));
     }
+    inform(&format!(
+        "from now on, `klamm server --config {}` starts it",
+        file.display()
+    ));
     Ok(file)
+}
+
+fn check_unused(dir: &Path) -> Result<(), CliError> {
+    let candidates = [dir.join("data"), dir.to_owned()];
+    match candidates
+        .iter()
+        .find(|it| it.join("meta.properties").exists())
+    {
+        Some(used) => Err(CliError::failed(format!(
+            "{} has the data of another node: choose a new directory with --dir",
+            used.display()
+        ))),
+        None => Ok(()),
+    }
 }
 
 fn secret(file: Option<&Path>) -> Result<Secret, CliError> {

@@ -82,15 +82,20 @@ async fn obstacles(args: &Args, admin: &Admin) -> Result<Vec<String>, CliError> 
         ignores_unreplicated: args.ignore_unreplicated,
     };
     let topics = admin.newest_topics().await?;
-    let mut unwritable = Vec::new();
+    let (mut unwritable, mut has_unreplicated) = (Vec::new(), false);
     for topic in topics.iter().filter(|topic| stop.affects(topic)) {
         let min_in_sync = min_in_sync(admin, topic).await?;
         let partitions = topic.partitions.iter();
         let partitions = partitions.filter(|it| stop.blocks_writes(it, min_in_sync));
+        has_unreplicated |= partitions
+            .clone()
+            .any(|it| it.replicas.len() <= min_in_sync);
         unwritable.extend(partitions.map(|it| format!("{}-{}", topic.name, it.index)));
     }
     let voters = Vec::from_iter(quorum.voters().map(BrokerId));
-    let obstacles = [stop.lost_majority(&voters), describe(&unwritable)];
+    let advice = "some can never do without a node: raise their replication factor, or use --ignore-unreplicated";
+    let advice = has_unreplicated.then(|| advice.to_owned());
+    let obstacles = [stop.lost_majority(&voters), describe(&unwritable), advice];
     Ok(obstacles.into_iter().flatten().collect())
 }
 

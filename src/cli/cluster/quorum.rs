@@ -10,6 +10,8 @@ use klamm_client::{Admin, ClientError};
 use klamm_model::Timestamp;
 use klamm_protocol::describe_quorum::{DescribedPartition, ReplicaState};
 
+/// An observer that runs asks for metadata more often.
+const OBSERVER_SILENCE_MS: i64 = 5_000;
 /// How long a leader has to hear from a majority: many heartbeats.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
@@ -106,6 +108,14 @@ impl ShownQuorum {
 
     pub fn voters(&self) -> impl Iterator<Item = i32> + '_ {
         self.voters.iter().map(|voter| voter.id)
+    }
+
+    /// Leaves out the observers that have been removed. The leader remembers them for some minutes.
+    pub fn forget_removed(&mut self, is_registered: impl Fn(i32) -> bool) {
+        let is_running =
+            |it: &ShownReplica| it.heard_ms_ago.is_some_and(|ms| ms < OBSERVER_SILENCE_MS);
+        self.observers
+            .retain(|it| is_registered(it.id) || is_running(it));
     }
 
     fn has_heard_majority_within(&self, time: Duration) -> bool {

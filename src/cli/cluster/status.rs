@@ -111,8 +111,11 @@ pub async fn status(args: Status) -> Result<(), CliError> {
 
 async fn gather(bootstrap: &Bootstrap) -> Result<Shown, CliError> {
     let admin = bootstrap.admin().await?;
-    let quorum = quorum::confirmed(&admin).await;
+    let mut quorum = quorum::confirmed(&admin).await;
     let cluster = admin.describe_brokers(BROKER_TIMEOUT).await?;
+    if let Ok(quorum) = &mut quorum {
+        quorum.forget_removed(|id| cluster.brokers.iter().any(|it| it.broker_id.0 == id));
+    }
     let mut topics = match quorum {
         Ok(_) => admin.newest_topics().await?,
         Err(_) => admin.list_topics().await?,

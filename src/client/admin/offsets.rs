@@ -49,21 +49,9 @@ impl Admin {
         partition: i32,
         timestamp: Timestamp,
     ) -> Result<Offset, ClientError> {
-        self.list_offset_within(topic, partition, timestamp, LEADER_TIMEOUT)
-            .await
-    }
-
-    /// Like [`Admin::list_offset`], with a limit for how long the partition may lack a leader.
-    pub(crate) async fn list_offset_within(
-        &self,
-        topic: &str,
-        partition: i32,
-        timestamp: Timestamp,
-        leader_timeout: Duration,
-    ) -> Result<Offset, ClientError> {
         let key: TopicPartition = (topic.into(), partition);
         let wanted = [(key.clone(), timestamp)].into();
-        let mut found = self.find_offsets_within(wanted, leader_timeout).await;
+        let mut found = self.find_offsets(wanted).await;
         found.remove(&key).unwrap_or_else(|| Err(missing(&key)))
     }
 
@@ -73,7 +61,8 @@ impl Admin {
         self.find_offsets_within(wanted, LEADER_TIMEOUT).await
     }
 
-    fn find_offsets_within(
+    /// Like [`Admin::find_offsets`], with a limit for how long a partition may lack a leader.
+    pub(crate) fn find_offsets_within(
         &self,
         mut wanted: BTreeMap<TopicPartition, Timestamp>,
         leader_timeout: Duration,

@@ -22,6 +22,8 @@ mod subscribe;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -226,9 +228,23 @@ impl Consumer {
         partition: i32,
         from: StartAt,
     ) -> Result<(), ClientError> {
+        self.assign_partitions(topic, [(partition, from)]).await
+    }
+
+    /// Like [`Consumer::assign`] for several partitions of a topic, with one request to each of their leaders. After an
+    /// error, none of them is assigned.
+    pub async fn assign_partitions(
+        &mut self,
+        topic: &str,
+        partitions: impl IntoIterator<Item = (i32, StartAt)>,
+    ) -> Result<(), ClientError> {
         self.check_no_group()?;
-        let from = self.resolve(topic, partition, from).await?;
-        self.start_reading(vec![((topic.into(), partition), from)]);
+        let topic: Arc<str> = topic.into();
+        let starts = partitions
+            .into_iter()
+            .map(|(partition, from)| ((topic.clone(), partition), from));
+        let places = self.resolve(starts.collect()).await?;
+        self.start_reading(places);
         Ok(())
     }
 
@@ -251,12 +267,8 @@ impl Consumer {
         let client = &self.shared.client;
         let metadata = client.topic_since(topic, Instant::now()).await?;
         let partitions: Vec<_> = metadata.partitions.iter().map(|p| p.index).collect();
-        let mut placed = Vec::with_capacity(partitions.len());
-        for partition in &partitions {
-            let from = self.resolve(topic, *partition, from).await?;
-            placed.push(((topic.into(), *partition), from));
-        }
-        self.start_reading(placed);
+        let starts = Vec::from_iter(partitions.iter().map(|partition| (*partition, from)));
+        self.assign_partitions(topic, starts).await?;
         Ok(partitions)
     }
 
@@ -295,9 +307,11 @@ impl Consumer {
             let message = format!("partition {topic}-{partition} is not assigned to this consumer");
             return Err(ClientError::Invalid(message));
         }
-        let from = self.resolve(topic, partition, to).await?;
+        let places = self.resolve(vec![(key, to)]).await?;
         // If a group has revoked the partition meanwhile, the next poll removes it.
-        self.shared.state().seek(key, from);
+        for (key, from) in places {
+            self.shared.state().seek(key, from);
+        }
         self.drive();
         Ok(())
     }
@@ -403,42 +417,43 @@ impl Consumer {
         }
     }
 
-    /// The offset that this start position means now.
+    /// The offsets that these start positions mean now.
     async fn resolve(
         &self,
-        topic: &str,
-        partition: i32,
-        from: StartAt,
-    ) -> Result<Offset, ClientError> {
-        let timestamp = match from {
-            StartAt::Offset(offset) if offset >= Offset::ZERO => return Ok(offset),
-            StartAt::Offset(offset) => {
-                let message =
-                    format!("offset {offset} of partition {topic}-{partition} is invalid");
-                return Err(ClientError::Invalid(message));
-            }
-            StartAt::Beginning => EARLIEST_TIMESTAMP,
-            StartAt::End => LATEST_TIMESTAMP,
-            StartAt::Time(timestamp) => timestamp,
-        };
-        let offset = self.list_offset(topic, partition, timestamp).await?;
-        match offset {
-            Offset::NONE => self.list_offset(topic, partition, LATEST_TIMESTAMP).await,
-            offset => Ok(offset),
+        starts: Vec<(Key, StartAt)>,
+    ) -> Result<Vec<(Key, Offset)>, ClientError> {
+        let (mut places, mut wanted) = (Vec::new(), BTreeMap::new());
+        for (key, from) in starts {
+            let timestamp = match from {
+                StartAt::Offset(offset) if offset >= Offset::ZERO => {
+                    places.push((key, offset));
+                    continue;
+                }
+                StartAt::Offset(offset) => {
+                    let (topic, partition) = key;
+                    let message =
+                        format!("offset {offset} of partition {topic}-{partition} is invalid");
+                    return Err(ClientError::Invalid(message));
+                }
+                StartAt::Beginning => EARLIEST_TIMESTAMP,
+                StartAt::End => LATEST_TIMESTAMP,
+                StartAt::Time(timestamp) => timestamp,
+            };
+            wanted.insert(key, timestamp);
         }
-    }
-
-    /// Asks the partition's leader, and retries while there is none.
-    async fn list_offset(
-        &self,
-        topic: &str,
-        partition: i32,
-        timestamp: Timestamp,
-    ) -> Result<Offset, ClientError> {
         let client = &self.shared.client;
         let admin = client.admin().with_isolation(self.shared.isolation);
-        let leader_timeout = client.config().request_timeout;
-        let asked = admin.list_offset_within(topic, partition, timestamp, leader_timeout);
-        asked.await
+        while !wanted.is_empty() {
+            let found =
+                admin.find_offsets_within(take(&mut wanted), client.config().request_timeout);
+            for (key, offset) in found.await {
+                match offset? {
+                    // No record is that late.
+                    Offset::NONE => drop(wanted.insert(key, LATEST_TIMESTAMP)),
+                    offset => places.push((key, offset)),
+                }
+            }
+        }
+        Ok(places)
     }
 }

@@ -15,9 +15,9 @@ const SMOOTHING: u64 = 4;
 /// The file system of a broker's logs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disk {
-    /// Its size.
+    /// Its size without what is reserved for others, so that it is as full as `df` says.
     pub total_bytes: u64,
-    /// What the broker can't use any more, for whatever reason.
+    /// What all files on it take.
     pub used_bytes: u64,
 }
 

@@ -26,7 +26,7 @@ use klamm_model::{BrokerId, PartitionId, TopicPartition, Uptime};
 
 use loads::Loads;
 pub use loads::{Disk, LoadReport, PartitionLoad};
-pub use plan::{BrokerLoad, Measure, Move, Obstacle, Plan, Reason, Standing};
+pub use plan::{BrokerLoad, Hindrance, Measure, Move, Obstacle, Plan, Reason, Standing};
 
 /// The most large replicas that a broker sends or receives at a time.
 const COPIES_PER_BROKER_MAX: usize = 4;

@@ -104,7 +104,34 @@ pub enum Obstacle {
     /// The disk of this broker stays too full.
     FullDisk(BrokerId),
     /// No possible move makes the brokers more even.
-    Uneven(Measure),
+    Uneven(Measure, Hindrance),
+}
+
+/// Why the broker that has the most can't give anything to the one that has the least.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hindrance {
+    /// The disk of this broker, which has the least, is too full.
+    NoRoom(BrokerId),
+    /// This many partitions of this broker, which has the most, may not move now.
+    Unsettled(BrokerId, usize),
+    /// Any move would do more harm than good.
+    NoUsefulMove,
+}
+
+impl fmt::Display for Hindrance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Hindrance::NoRoom(broker) => write!(f, "the disk of broker {broker} is too full (cluster.balance_disk_percent_max)"),
+            Hindrance::Unsettled(broker, count) => write!(
+                f,
+                "broker {broker} has {} that moved within the last hour, or can't move while out of sync",
+                plural(*count, "partition")
+            ),
+            Hindrance::NoUsefulMove => f.write_str(
+                "any move would be too large, put two replicas into one rack, or make something else uneven",
+            ),
+        }
+    }
 }
 
 impl fmt::Display for Obstacle {
@@ -125,12 +152,9 @@ impl fmt::Display for Obstacle {
             ),
             Obstacle::FullDisk(broker) => write!(
                 f,
-                "the disk of broker {broker} stays too full: no other broker has room, or its partitions can't move now"
+                "the disk of broker {broker} stays fuller than cluster.balance_disk_percent_max: no other broker has room, or its partitions can't move now"
             ),
-            Obstacle::Uneven(measure) => write!(
-                f,
-                "the {measure} stays uneven: the partitions that could help are too large, out of sync or recently moved, or the disks are too full"
-            ),
+            Obstacle::Uneven(measure, why) => write!(f, "the {measure} stays uneven: {why}"),
         }
     }
 }

@@ -11,8 +11,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::layout::{Freedom, Layout, Node, Step};
-use super::{BalanceSettings, Measure, Obstacle, Plan, Reason, Standing, LARGE_BYTES};
+use super::layout::{Freedom, Layout, Node, Part, Step};
+use super::{BalanceSettings, Hindrance, Measure, Obstacle, Plan, Reason, Standing, LARGE_BYTES};
 
 /// The most moves of one plan. The next plan continues.
 const MOVES_MAX: usize = 10_000;
@@ -130,9 +130,29 @@ impl Planner {
         pursue(Measure::Traffic, Freedom::Replicas, false);
         pursue(Measure::Leaders, Freedom::Leader, true);
         if !self.is_full() {
-            let remaining = self.uneven_among(&means).into_iter();
-            self.obstacles.extend(remaining.map(Obstacle::Uneven));
+            for measure in self.uneven_among(&means) {
+                let obstacle = self
+                    .hindrance(measure)
+                    .map(|it| Obstacle::Uneven(measure, it));
+                self.obstacles.extend(obstacle);
+            }
         }
+    }
+
+    fn hindrance(&self, measure: Measure) -> Option<Hindrance> {
+        let Layout { nodes, parts, .. } = &self.layout;
+        let active = self
+            .nodes_that(|it| it.standing == Standing::Active)
+            .into_iter();
+        let most = active.clone().max_by_key(|it| nodes[*it].of(measure))?;
+        let least = &nodes[active.min_by_key(|it| nodes[*it].of(measure))?];
+        let is_unsettled =
+            |it: &&Part| it.freedom < Freedom::Replicas && it.replicas.contains(&most);
+        Some(match parts.iter().filter(is_unsettled).count() {
+            _ if !least.has_room(0, self.disk_percent_max) => Hindrance::NoRoom(least.id),
+            0 => Hindrance::NoUsefulMove,
+            count => Hindrance::Unsettled(nodes[most].id, count),
+        })
     }
 
     fn uneven_among(&self, means: &[Mean]) -> Vec<Measure> {

@@ -371,6 +371,41 @@ fn a_plan_says_what_prevents_it() {
 }
 
 #[test]
+fn a_plan_says_why_the_brokers_stay_uneven() {
+    let hindrance = |cluster: &mut Cluster| {
+        let obstacles = cluster.plan_after(0).obstacles;
+        obstacles.into_iter().find_map(|it| match it {
+            Obstacle::Uneven(Measure::Replicas, why) => Some(why),
+            _ => None,
+        })
+    };
+    let mut cluster = Cluster::on_first_three(4, 30, 100 * MIB, 0);
+    cluster.disk_bytes = [(4, MIB)].into();
+    assert_eq!(hindrance(&mut cluster), Some(Hindrance::NoUsefulMove));
+    cluster.balancer.settings.disk_percent_max = 0;
+    assert_eq!(
+        hindrance(&mut cluster),
+        Some(Hindrance::NoRoom(BrokerId(4)))
+    );
+
+    let mut cluster = Cluster::on_first_three(4, 30, 100 * MIB, 0);
+    let until = Uptime(REPLICAS_REST_MS);
+    let rest = Rest {
+        leader_until: until,
+        replicas_until: until,
+    };
+    let resting = cluster
+        .image
+        .partitions_on(BrokerId(1))
+        .map(|(id, ..)| (id, rest));
+    cluster.balancer.resting = resting.collect();
+    assert_eq!(
+        hindrance(&mut cluster),
+        Some(Hindrance::Unsettled(BrokerId(3), 30))
+    );
+}
+
+#[test]
 fn a_small_disk_is_relieved_and_not_filled_again() {
     let mut cluster = Cluster::on_first_three(5, 60, 100 * MIB, 0);
     cluster.disk_bytes = [(1, 2_000 * MIB)].into();

@@ -174,7 +174,7 @@ pub(super) fn check_counts(
     let too_many = |message| Err(Refusal::new(ErrorCode::PolicyViolation, message));
     let max = limits.partitions_per_request_max;
     if wanted.saturating_add(already_in_request) > max {
-        let message = format!("Excessively large number of partitions per request: {max} at most.");
+        let message = format!("Excessively large number of partitions per request: {max} at most. Add the others with further requests, such as `klamm topic alter --partitions`.");
         return too_many(message);
     }
     let max = limits.partitions_per_cluster_max;

@@ -301,3 +301,36 @@ impl Supervision {
         self.propose(unknown, REPEAT_DELAY)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use klamm_model::TopicId;
+
+    #[test]
+    fn a_log_is_the_same_only_with_the_same_end_and_epoch_and_no_earlier_start() {
+        let question = Question {
+            partition: PartitionId {
+                topic_id: TopicId(uuid::Uuid::nil()),
+                partition: 0,
+            },
+            leader_epoch: LeaderEpoch(4),
+            start: Offset(5),
+            end: Offset(9),
+            last_epoch: Some(LeaderEpoch(3)),
+        };
+        let matches = |(start, end, epoch)| {
+            question.matches(&LogSummary {
+                start: Offset(start),
+                end: Offset(end),
+                last_epoch: Some(LeaderEpoch(epoch)),
+                size_bytes: 100,
+                ..LogSummary::EMPTY
+            })
+        };
+        assert!([(5, 9, 3), (7, 9, 3)].into_iter().all(matches));
+        assert!(![(5, 8, 3), (5, 10, 3), (5, 9, 2), (4, 9, 3)]
+            .into_iter()
+            .any(matches));
+    }
+}

@@ -90,6 +90,8 @@ pub struct Space {
     pub total_bytes: u64,
     /// How much of it this process can still use.
     pub usable_bytes: u64,
+    /// How much of it files take. The rest may be reserved for others.
+    pub used_bytes: u64,
 }
 
 /// Holds a lock until it is dropped or the process ends.

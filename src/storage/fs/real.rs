@@ -290,6 +290,8 @@ impl FileSystem for RealFs {
         Ok(Space {
             total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
             usable_bytes: found.f_bavail.saturating_mul(found.f_frsize),
+            used_bytes: (found.f_blocks.saturating_sub(found.f_bfree))
+                .saturating_mul(found.f_frsize),
         })
     }
 

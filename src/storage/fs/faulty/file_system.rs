@@ -138,6 +138,7 @@ impl FileSystem for FaultyFs {
         Ok(Space {
             total_bytes,
             usable_bytes: total_bytes.saturating_sub(state.used_bytes()),
+            used_bytes: state.used_bytes(),
         })
     }
 
