@@ -6,13 +6,15 @@ use klamm::model::BrokerId;
 use klamm::protocol::describe_balance::{BrokerLoad, Response};
 use klamm_harness::binary::klamm;
 use klamm_harness::rng::Rng;
-use klamm_harness::{eventually, WAIT_MAX};
 use tokio::task::{block_in_place, spawn_blocking};
 use tokio::time::sleep;
 
 use crate::fault::{Fault, Testbed, DURATION_MAX};
 
 pub const GUEST: BrokerId = BrokerId(4);
+/// Late in a long run, hundreds of megabytes move through the proxies.
+const MOVES_WAIT_MAX: Duration = Duration::from_secs(600);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Each fault begins so long after what it disturbs.
 #[derive(Clone, Debug)]
@@ -87,21 +89,23 @@ async fn await_rest(testbed: &Testbed, holds: impl Fn(&str, u64) -> bool) -> u64
             return guest.replicas;
         }
         assert!(
-            began.elapsed() < WAIT_MAX,
+            began.elapsed() < MOVES_WAIT_MAX,
             "the balancer doesn't rest: {plan:#?}"
         );
-        sleep(Duration::from_millis(100)).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// The command may fail during a fault, and is then repeated.
 fn remove_until(bootstrap: &str, expected: &str) {
-    eventually(&format!("klamm cluster remove says: {expected}"), || {
+    let began = Instant::now();
+    loop {
         let arguments = ["cluster", "remove", "4", "--bootstrap", bootstrap];
         let output = klamm().args(arguments).output().unwrap();
-        if !output.status.success() {
-            print!("          {}", String::from_utf8_lossy(&output.stderr));
+        if String::from_utf8_lossy(&output.stdout).contains(expected) {
+            return;
         }
-        String::from_utf8_lossy(&output.stdout).contains(expected)
-    });
+        assert!(began.elapsed() < MOVES_WAIT_MAX, "{output:?}");
+        std::thread::sleep(POLL_INTERVAL);
+    }
 }

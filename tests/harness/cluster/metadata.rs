@@ -106,9 +106,9 @@ impl Cluster {
         self.await_partitions(topic, all).await;
     }
 
-    /// The same for a topic that has only three replicas, wherever they are.
+    /// Like [`Self::await_in_sync`] for a topic with three replicas, which may be moving among more nodes.
     pub async fn await_three_in_sync(&self, topic: &str) {
-        let three = |it: &PartitionMetadata| it.in_sync.len() == 3 && it.replicas.len() == 3;
+        let three = |partition: &PartitionMetadata| partition.in_sync.len() >= 3;
         self.await_partitions(topic, three).await;
     }
 

@@ -115,7 +115,7 @@ fn begin(image: &mut MetadataImage, change: &Change) {
 
 /// A new controller, which finds these brokers alive or gone, does all that is due.
 fn take_over(image: &mut MetadataImage, alive: &[i32]) {
-    let mut sessions = BrokerSessions::new(BrokerId(9), Incarnation::random(), 1_000, Uptime(0));
+    let mut sessions = BrokerSessions::new(BrokerId(9), Incarnation(Uuid::nil()), 1_000, Uptime(0));
     for broker in image.brokers() {
         let liveness = match alive.contains(&broker.id.0) {
             true => Liveness::Alive(broker.incarnation),
