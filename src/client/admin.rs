@@ -85,6 +85,7 @@ impl Admin {
     ) -> Result<A::Response, ClientError> {
         match broker {
             Some(id) => {
+                self.client.learn_of(id).await?;
                 let connection = self.client.broker(id, Purpose::Control).await?;
                 connection.call::<A>(request, Duration::ZERO).await
             }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
+use klamm::client::Resource;
 use klamm::model::BrokerId;
 use klamm::model::Outcome::Commit;
 use klamm_harness::connect::{append, FEW_PARTITIONS, STRING_CONVERTER};
@@ -235,6 +236,21 @@ async fn a_grown_cluster_restarts_with_its_first_configs_and_a_removed_voter_sta
     cluster.join();
     await_voters(&cluster, &[2, 3, 4]);
     assert_nothing_failed_or_was_lost(&cluster, writers).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_reaches_a_node_that_has_joined_after_it_connected() {
+    let mut cluster = Cluster::start_single(&[]);
+    let admin = cluster.client().await.admin();
+    let newcomer = cluster.join();
+    cluster
+        .await_brokers(&cluster.client_of(BrokerId(1)).await, &[1, 2])
+        .await;
+    cluster
+        .await_all_active(&cluster.client_of(BrokerId(1)).await)
+        .await;
+    let configs = admin.describe_configs(&Resource::Broker(newcomer)).await;
+    assert!(!configs.unwrap().is_empty());
 }
 
 #[test]
