@@ -393,7 +393,11 @@ fn lose_power(cluster: &mut Cluster, seed: u64) {
     let (all, mut rng) = (cluster.ids(), Rng::new(seed));
     kill(cluster, &all);
     for id in &all {
-        crate::power_loss::apply(cluster.node(*id).data_dir(), &mut rng);
+        let marked = crate::power_loss::apply(cluster.node(*id).data_dir(), &mut rng);
+        assert!(
+            marked > 0 || *id == GUEST,
+            "no log file has the attribute for synced bytes"
+        );
     }
     cluster.restart(&all);
 }

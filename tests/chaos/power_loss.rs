@@ -15,8 +15,8 @@ const ATTRIBUTE: &str = "user.klamm.synced";
 /// The most that is replaced by zeros.
 const TORN_BYTES_MAX: u64 = 4096;
 
-/// Removes unsynced bytes from the logs and the journal in a data directory.
-pub fn apply(data: &Path, rng: &mut Rng) {
+/// Removes unsynced bytes from the logs and the journal in a data directory. Returns how many segments were ever synced.
+pub fn apply(data: &Path, rng: &mut Rng) -> usize {
     let mut marked = 0;
     for dir in entries(&data.join("logs")) {
         for file in entries(&dir) {
@@ -26,17 +26,17 @@ pub fn apply(data: &Path, rng: &mut Rng) {
             }
         }
     }
-    let journal = data.join("journal");
-    if journal.exists() {
-        for file in entries(&journal) {
-            apply_to(&file, rng);
-        }
+    for file in entries(&data.join("journal")) {
+        apply_to(&file, rng);
     }
-    assert!(marked > 0, "no log file has the attribute for synced bytes");
+    marked
 }
 
-/// Sorted by name, so that a seed repeats the loss.
+/// Sorted by name, so that a seed repeats the loss. A node that is still joining may lack the directory.
 fn entries(dir: &Path) -> Vec<std::path::PathBuf> {
+    if !dir.exists() {
+        return Vec::new();
+    }
     let entries = fs::read_dir(dir).unwrap();
     let mut paths: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
     paths.retain(|path| path.is_dir() || path.is_file());
