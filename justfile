@@ -109,7 +109,7 @@ chaos-actors:
     cargo test --test broker chaos
     cargo test --package klamm-actors --features chaos
 
-# Three real nodes under all kinds of faults, for MINUTES, then faults while clusters grow; a seed repeats them
+# Three real nodes, and at times a fourth, under all kinds of faults for MINUTES, then faults while clusters grow; a seed repeats them
 chaos MINUTES='60' SEED='1':
     KLAMM_CHAOS_POSTGRESQL=1 KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos -- --nocapture
     KLAMM_ROUNDS={{MINUTES}} KLAMM_SEED={{SEED}} cargo test --test cluster growth_completes -- --nocapture
