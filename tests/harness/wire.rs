@@ -108,6 +108,7 @@ impl Wire {
                 Err(error) if error.kind() == io::ErrorKind::ConnectionReset => {
                     return Ok(Event::Closed)
                 }
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }
         }
