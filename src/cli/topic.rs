@@ -254,18 +254,23 @@ async fn describe(args: Describe) -> Result<(), CliError> {
         .partitions
         .iter()
         .map(|it| (topic.name.clone(), it.index));
-    let offsets_at = |time| admin.find_offsets(keys.clone().map(|key| (key, time)).collect());
-    let (starts, ends) = tokio::join!(offsets_at(EARLIEST_TIMESTAMP), offsets_at(LATEST_TIMESTAMP));
+    let wanted = keys.clone().map(|key| (key, EARLIEST_TIMESTAMP));
+    let starts = admin.find_offsets(wanted.collect()).await;
+    // After the starts, so that no end lies before its start. An offline partition isn't waited for twice.
+    let online = keys.clone().filter(|key| starts[key].is_ok());
+    let wanted = online.map(|key| (key, LATEST_TIMESTAMP));
+    let ends = admin.find_offsets(wanted.collect()).await;
     let mut partitions = Vec::with_capacity(topic.partitions.len());
     for (partition, key) in topic.partitions.iter().zip(keys) {
         let mut described = DescribedPartition::from(partition);
         // An offline partition reports its error in its row, and doesn't hide the others.
-        match (&starts[&key], &ends[&key]) {
-            (Ok(start), Ok(end)) => {
+        let start = starts[&key].as_ref();
+        match start.and_then(|start| Ok((start, ends[&key].as_ref()?))) {
+            Ok((start, end)) => {
                 described.start_offset = Some(start.0);
                 described.end_offset = Some(end.0);
             }
-            (Err(error), _) | (_, Err(error)) => {
+            Err(error) => {
                 let reason = error.code().map_or(error.to_string(), |c| c.to_string());
                 described.error.get_or_insert(reason);
             }
