@@ -1,6 +1,7 @@
 //! The log stays bounded while a voter is away, and the voter can return.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use tempfile::TempDir;
@@ -73,6 +74,7 @@ async fn the_log_stays_bounded_while_a_voter_is_away_and_the_voter_returns_with_
     }
     cluster.start(away).await;
     cluster.converge().await;
+    assert!(cluster.net.state_requests.load(Ordering::Relaxed) > 0);
     let beginning = cluster.node(away).storage().log().cut_position().index;
     assert!(
         beginning > end,
@@ -145,16 +147,13 @@ async fn a_voter_that_was_away_briefly_gets_entries() {
     cluster.converge().await;
     let leader = cluster.leader().await;
     let away = *cluster.voters().iter().find(|id| **id != leader).unwrap();
-    let beginning = cluster.node(away).storage().log().cut_position();
+    let state_requests = || cluster.net.state_requests.load(Ordering::Relaxed);
+    let before = state_requests();
     cluster.kill(away).await;
     cluster.fill(3).await;
     cluster.start(away).await;
     cluster.converge().await;
-    assert_eq!(
-        cluster.node(away).storage().log().cut_position(),
-        beginning,
-        "it was copied"
-    );
+    assert_eq!(state_requests(), before, "it was copied");
     cluster.stop().await;
 }
 

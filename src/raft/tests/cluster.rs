@@ -76,6 +76,8 @@ pub(super) struct Net {
     random: SharedRandom,
     runtime: runtime::Handle,
     pub messages: AtomicU64,
+    /// How often a node has asked for a part of another's state.
+    pub state_requests: AtomicU64,
     /// The second node has yet to learn that the first has ended.
     exits: watch::Sender<BTreeSet<(BrokerId, BrokerId)>>,
 }
@@ -160,12 +162,14 @@ impl RaftTransport for NodeTransport {
         if !self.is_alive.load(Ordering::SeqCst) {
             return Err(failed("the sender is dead"));
         }
-        if let Ok(Envelope {
-            message: Request::Append { request, .. },
-            ..
-        }) = decode("a request", &rpc.0)
-        {
-            self.oracle.observe_leader(self.id, request.term);
+        match decode::<Envelope>("a request", &rpc.0).map(|it| it.message) {
+            Ok(Request::Append { request, .. }) => {
+                self.oracle.observe_leader(self.id, request.term);
+            }
+            Ok(Request::State(_)) => {
+                self.net.state_requests.fetch_add(1, Ordering::Relaxed);
+            }
+            _ => {}
         }
         let (answer, answered) = oneshot::channel();
         let (net, from) = (self.net.clone(), self.id);
@@ -222,6 +226,7 @@ impl Cluster {
                 random: SharedRandom::new(seed),
                 runtime: runtime::Handle::current(),
                 messages: AtomicU64::new(0),
+                state_requests: AtomicU64::new(0),
                 exits: watch::Sender::default(),
             }),
             settings,

@@ -50,7 +50,7 @@ fn in_sync(image: &MetadataImage, broker: i32) -> usize {
         .count()
 }
 
-/// Of broker 1.
+/// Broker 1 registers again.
 fn restart(incarnation: u128, past: PreviousRun) -> Change {
     Change::RegisterBroker(BrokerRegistration {
         cluster_id: None,
