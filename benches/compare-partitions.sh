@@ -21,6 +21,8 @@ systems=${KLAMM_COMPARE_SYSTEMS:-klamm kafka}
 stages=${*:-idle written failover join}
 # Kafka needs a file descriptor for each partition, so this is about its limit with 20,000.
 declare -A partitions_of=([klamm]=$(scaled 100000) [kafka]=$(scaled 18000))
+# Three Kafka nodes with that many fail writes on two cores, even before one is killed.
+declare -A replicated_partitions_of=([klamm]=$(scaled 100000) [kafka]=$(scaled 4000))
 # Klamm's replicas sleep after a minute.
 settle_seconds=70
 idle_seconds=20
@@ -94,13 +96,14 @@ stage_written() {
 }
 
 stage_failover() {
-    local victim
+    local victim resumed_ms partitions=${replicated_partitions_of[$system]}
     start_afresh 3
+    row 'three nodes: partitions' "$partitions"
     timed 'three nodes: created' load create "$partitions"
     for victim in 1 2 3; do
         load in-sync
-        row 'three nodes, kill -9 of each in turn: until 1,000 partitions have taken a record, ms' \
-            "$(load failover "${brokers[victim - 1]}")"
+        resumed_ms=$(load failover "${brokers[victim - 1]}")
+        row 'three nodes, kill -9 of each in turn: until 1,000 partitions have taken a record, ms' "$resumed_ms"
         restart $victim
         timed 'three nodes: from the restart until all are in sync' load in-sync
     done

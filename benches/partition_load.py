@@ -95,7 +95,9 @@ def in_sync() -> None:
 
 def check(error: KafkaError | None, _: Message) -> None:
     if error:
-        sys.exit(f"a write failed: {error}")
+        # The client garbles an exception that leaves its callback.
+        print(f"a write failed: {error}", file=sys.stderr, flush=True)
+        os._exit(1)
 
 
 def new_producer() -> Producer:
