@@ -148,6 +148,7 @@ impl Services {
             if actor.status().state() == State::Stopped {
                 return Ok(());
             }
+            actor.status().failed("it crashed".into());
             actor.status().restarting();
             Err("its actor crashed")
         });

@@ -5,11 +5,31 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::atomic::{AtomicI64, AtomicU64, AtomicU8, Ordering::Relaxed};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicI64, AtomicU64, AtomicU8};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use klamm_model::Uptime;
+use klamm_model::{Timestamp, Uptime};
+
+/// The failures of all actors of this process, so that nobody has to look at each actor to learn that there were none.
+static FAILURES: AtomicU64 = AtomicU64::new(0);
+
+/// Grows with each failure of any actor.
+pub fn failures() -> u64 {
+    FAILURES.load(Acquire)
+}
+
+/// Why an actor has ended or gone offline.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// The value of [`failures`] that includes it.
+    pub number: u64,
+    /// When it happened.
+    pub time: Timestamp,
+    /// The message of the panic or the error.
+    pub reason: String,
+}
 
 /// The kinds of actors, in the order in which they are listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -156,7 +176,8 @@ pub struct ActorStatus {
     handled: AtomicU64,
     restarts: AtomicU64,
     started_at_ms: AtomicI64,
-    offline_reason: Mutex<Option<String>>,
+    /// Boxed, since most of the many replicas have none. While it is offline, this is the reason.
+    failure: Mutex<Option<Box<Failure>>>,
     gauges: Arc<dyn Gauges>,
     /// Injects faults into the actor.
     #[cfg(feature = "chaos")]
@@ -174,7 +195,7 @@ impl ActorStatus {
             handled: AtomicU64::new(0),
             restarts: AtomicU64::new(0),
             started_at_ms: AtomicI64::new(Uptime::now().0),
-            offline_reason: Mutex::new(None),
+            failure: Mutex::new(None),
             gauges,
             #[cfg(feature = "chaos")]
             faults: Default::default(),
@@ -208,6 +229,21 @@ impl ActorStatus {
         self.state.store(State::Running as u8, Relaxed);
     }
 
+    /// Records why the actor has ended.
+    pub fn failed(&self, reason: String) {
+        let mut failure = locked(&self.failure);
+        *failure = Some(Box::new(Failure {
+            number: FAILURES.fetch_add(1, Release) + 1,
+            time: Timestamp::now(),
+            reason,
+        }));
+    }
+
+    /// `None` if it has never failed.
+    pub fn last_failure(&self) -> Option<Failure> {
+        locked(&self.failure).as_deref().cloned()
+    }
+
     /// The actor has failed, and another one is about to take its place.
     pub fn restarting(&self) {
         self.restarts.fetch_add(1, Relaxed);
@@ -226,14 +262,14 @@ impl ActorStatus {
 
     /// The actor can't be started, for this reason.
     pub fn offline(&self, reason: String) {
-        *locked(&self.offline_reason) = Some(reason);
+        self.failed(reason);
         self.state.store(State::Offline as u8, Relaxed);
     }
 
     /// `None` unless it is offline.
     pub fn offline_reason(&self) -> Option<String> {
         match self.state() {
-            State::Offline => locked(&self.offline_reason).clone(),
+            State::Offline => self.last_failure().map(|it| it.reason),
             _ => None,
         }
     }
@@ -310,6 +346,15 @@ impl Registry {
     /// In the order of their registration.
     pub fn unsorted(&self) -> Vec<Arc<ActorStatus>> {
         locked(&self.actors).values().cloned().collect()
+    }
+
+    /// Likewise, each with a number that no other actor ever has.
+    pub fn numbered(&self) -> Vec<(u64, Arc<ActorStatus>)> {
+        let actors = locked(&self.actors);
+        actors
+            .iter()
+            .map(|(number, it)| (*number, it.clone()))
+            .collect()
     }
 
     /// Sorted by kind and name.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::activity::Activity;
 use crate::produce::SchemaValidator;
 use crate::{Checkers, FetchSessions, InternalTopics, ProducerIds};
 use klamm_actors::balance::Balancing;
@@ -36,6 +37,8 @@ pub struct ApiContext {
     pub internal_topics: InternalTopics,
     /// The broker's actors, for DescribeActors.
     pub registry: Registry,
+    /// What the broker remembers of its last hour.
+    pub activity: Arc<Activity>,
     /// Cancelled when the broker stops. Then requests stop waiting, and no new ones are accepted.
     pub stopping: CancellationToken,
 }

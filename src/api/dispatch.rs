@@ -64,7 +64,9 @@ macro_rules! handlers {
                     $subject::$handler::answer(&context$(.$part)?, request, session).await.into()
                 })*
                 Request::Fetch(_) | Request::Produce(_) => unreachable!("they have handlers of their own"),
-                Request::SaslHandshake(_) | Request::SaslAuthenticate(_) => unreachable!("the login answers them"),
+                Request::SaslHandshake(_) | Request::SaslAuthenticate(_) | Request::ActAs(_) => {
+                    unreachable!("the connection answers what changes its caller")
+                }
             }
         }
     };
@@ -97,13 +99,17 @@ handlers! {
     DescribeClientQuotas => quotas::describe_client_quotas(cluster),
     DescribeCluster => cluster::describe_cluster(cluster),
     DescribeConfigs => configs::describe_configs(replicas),
+    DescribeGroupHistory => activity::describe_group_history(activity),
     DescribeGroups => groups::describe_groups(coordinators),
+    DescribeHistory => activity::describe_history,
     DescribeLogDirs => replicas::describe_log_dirs(replicas),
     DescribeProducers => records::describe_producers(replicas),
     DescribeQuorum => cluster::describe_quorum(cluster),
     DescribeRoles => access::describe_roles(security),
     DescribeTopicPartitions => topics::describe_topic_partitions(cluster),
+    DescribeTraces => activity::describe_traces(activity),
     DescribeTransactions => transactions::describe_transactions(coordinators),
+    DescribeUsage => activity::describe_usage,
     DescribeUserScramCredentials => access::describe_user_scram_credentials(security),
     ElectLeaders => replicas::elect_leaders(cluster),
     EndTxn => transactions::end_txn(coordinators),
@@ -112,6 +118,7 @@ handlers! {
     Heartbeat => groups::heartbeat(coordinators),
     IncrementalAlterConfigs => configs::incremental_alter_configs(cluster),
     InitProducerId => transactions::init_producer_id(coordinators),
+    InspectActors => activity::inspect_actors,
     JoinGroup => groups::join_group(coordinators),
     LeaveGroup => groups::leave_group(coordinators),
     ListConfigResources => configs::list_config_resources(cluster),

@@ -7,6 +7,7 @@
 //! batches of several requests in one message. All other requests are handled by [`answer`], in a task.
 
 mod access;
+pub mod activity;
 mod changes;
 mod cluster;
 mod configs;
@@ -25,6 +26,7 @@ mod session;
 mod topics;
 mod transactions;
 
+pub use access::act_as::answer as act_as;
 pub use context::{ApiContext, ApiSettings, Cluster, Coordinators, Replicas};
 pub use dispatch::{answer, Answer};
 pub use internal_topics::InternalTopics;

@@ -11,8 +11,8 @@ use klamm_protocol::{
     add_raft_voter, alter_client_quotas, alter_partition_reassignments, alter_replica_log_dirs,
     alter_roles, alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
     describe_balance, describe_client_quotas, describe_log_dirs, describe_quorum, describe_roles,
-    describe_user_scram_credentials, list_config_resources, list_denials,
-    list_partition_reassignments, readmit_voter, remove_raft_voter, revoke_tokens,
+    describe_traces, describe_user_scram_credentials, inspect_actors, list_config_resources,
+    list_denials, list_partition_reassignments, readmit_voter, remove_raft_voter, revoke_tokens,
     unregister_broker, update_features, ApiKey, Request, Response,
 };
 
@@ -80,10 +80,12 @@ refusals! { |error|
     },
     DescribeQuorum(_) => with_error!(error.next(), describe_quorum::Response),
     DescribeRoles(_) => with_error!(error.next(), describe_roles::Response),
+    DescribeTraces(_) => with_error!(error.next(), describe_traces::Response),
     DescribeUserScramCredentials(request) => described_users(request, error),
     ElectLeaders(request) => elect_leaders::refuse_all(request, error.next()),
     #[cfg(feature = "chaos")]
     InjectFault(_) => with_error!(error.next(), klamm_protocol::inject_fault::Response),
+    InspectActors(_) => with_error!(error.next(), inspect_actors::Response),
     ListConfigResources(_) => list_config_resources::Response {
         error_code: error.refusal.code,
         ..Default::default()

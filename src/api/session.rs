@@ -114,7 +114,11 @@ impl Session {
 
     /// The client has authenticated. Requests that have started keep their caller.
     pub fn set_principal(&mut self, identity: Identity) {
-        let (security, address) = (self.guard.security().clone(), self.caller().address);
+        self.set_caller(identity, self.caller().address);
+    }
+
+    pub(crate) fn set_caller(&mut self, identity: Identity, address: IpAddr) {
+        let security = self.guard.security().clone();
         self.guard = Guard::new(security, identity, address, self.guard.action);
     }
 

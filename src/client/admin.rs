@@ -1,10 +1,12 @@
 //! Administration: topics, configs, partitions, consumer groups, transactions, brokers, users and ACLs.
 
 mod acls;
+mod activity;
 #[cfg(feature = "chaos")]
 mod chaos;
 mod cluster;
 mod configs;
+mod excerpt;
 mod lag;
 mod members;
 mod offsets;
@@ -25,6 +27,7 @@ use klamm_protocol::Api;
 
 pub use acls::{Denial, Denials, Explanation};
 pub use configs::{ConfigChange, Resource};
+pub use excerpt::Excerpt;
 pub use lag::PartitionLag;
 pub use members::{GroupMember, GroupMembers};
 pub use placement::{Election, PartitionOutcome, PartitionTarget, Reassigning};

@@ -16,6 +16,7 @@ use tokio::time::{sleep_until, timeout, Instant};
 pub use config::ClientConfig;
 pub(super) use topics::{is_stale_metadata, leader_in, TOPIC_PROPAGATION};
 
+use super::admin::check_code;
 use super::connection::{Connection, Purpose};
 use super::metadata::{BrokerAddress, Cache};
 use super::node::{self, NodeDialer};
@@ -23,8 +24,8 @@ use super::{
     Admin, Appender, ClientError, Consumer, ConsumerConfig, Producer, ProducerConfig, Security,
     TransactionConfig,
 };
-use klamm_model::{BrokerId, Isolation};
-use klamm_protocol::{metadata, Api, Encoding};
+use klamm_model::{BrokerId, Caller, Isolation};
+use klamm_protocol::{act_as, metadata, Api, Encoding};
 
 /// The code of an `async fn` is compiled again in each crate that awaits it, and that of a boxed future only here. So large
 /// functions that are off the paths of records return this.
@@ -79,6 +80,8 @@ enum Access {
     Kafka(Security),
     /// By their ids, as one of them.
     Nodes(Arc<dyn NodeDialer>),
+    /// Likewise, but with the rights of one of its users.
+    NodesFor(Arc<dyn NodeDialer>, Caller),
 }
 
 /// The place of one connection, which is opened again when it is lost.
@@ -154,6 +157,18 @@ impl Client {
         };
         let bootstrap = vec![config.bootstrap.clone()];
         Client::new(config, bootstrap, Access::Nodes(dialer))
+    }
+
+    /// Like [`Client::of_node`], for a user whom the node has authenticated. Brokers apply that user's ACLs and quotas.
+    #[doc(hidden)]
+    pub fn of_node_for(
+        caller: Caller,
+        node: BrokerId,
+        dialer: Arc<dyn NodeDialer>,
+        config: ClientConfig,
+    ) -> Client {
+        let bootstrap = vec![node::address_of(node)];
+        Client::new(config, bootstrap, Access::NodesFor(dialer, caller))
     }
 
     /// Another client of the same cluster, which connects at its first use. A connection lives on the runtime that opens
@@ -273,6 +288,19 @@ impl Client {
                 Access::Nodes(dialer) => {
                     Connection::open_from_node(address, config, &**dialer).await?
                 }
+                Access::NodesFor(dialer, caller) => {
+                    let connection = Connection::open_from_node(address, config, &**dialer).await?;
+                    let request = node::act_as(caller);
+                    let response = connection.call::<act_as::Api>(&request, Duration::ZERO);
+                    let response = response.await?;
+                    check_code(
+                        address,
+                        "ActAs",
+                        response.error_code,
+                        response.error_message,
+                    )?;
+                    connection
+                }
             };
             self.check_cluster(address, connection)
         })
@@ -282,7 +310,7 @@ impl Client {
     fn address(&self, broker: &BrokerAddress) -> String {
         match self.inner.access {
             Access::Listeners(_) | Access::Kafka(_) => broker.to_string(),
-            Access::Nodes(_) => node::address_of(broker.id),
+            Access::Nodes(_) | Access::NodesFor(..) => node::address_of(broker.id),
         }
     }
 

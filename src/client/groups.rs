@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::admin::only_result;
 use super::coordinator::{has_moved, refused, Coordinator};
 use super::{Admin, ClientError};
-use klamm_model::{ErrorCode, LeaderEpoch, Offset};
+use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 use klamm_protocol::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use klamm_protocol::{
     consumer_group_describe, delete_groups, describe_groups, list_groups, offset_commit,
@@ -106,21 +106,54 @@ pub(super) fn first_error(response: &offset_commit::Response) -> Option<ErrorCod
 impl Admin {
     /// All groups, sorted by name.
     pub async fn list_groups(&self) -> Result<Vec<list_groups::ListedGroup>, ClientError> {
-        let request = list_groups::Request::default();
         let mut all = Vec::new();
         for broker in self.describe_cluster().await?.brokers {
-            if broker.is_fenced {
-                continue;
+            if !broker.is_fenced {
+                all.extend(self.groups_of(broker.broker_id).await?);
             }
-            let response = self.call_broker::<list_groups::Api>(Some(broker.broker_id), &request);
-            let response = response.await?;
-            if !response.error_code.is_ok() {
-                return Err(refused("(any)", "ListGroups", response.error_code));
-            }
-            all.extend(response.groups);
         }
         all.sort_by(|a, b| a.group_id.cmp(&b.group_id));
         Ok(all)
+    }
+
+    /// The groups that this broker coordinates.
+    #[doc(hidden)]
+    pub async fn groups_of(
+        &self,
+        broker: BrokerId,
+    ) -> Result<Vec<list_groups::ListedGroup>, ClientError> {
+        let request = list_groups::Request::default();
+        let response = self.call_broker::<list_groups::Api>(Some(broker), &request);
+        let response = response.await?;
+        match response.error_code {
+            ErrorCode::None => Ok(response.groups),
+            code => Err(refused("(any)", "ListGroups", code)),
+        }
+    }
+
+    /// The committed offsets of groups that this broker coordinates, in one request. A group with an error is left out.
+    #[doc(hidden)]
+    pub async fn offsets_of_groups(
+        &self,
+        broker: BrokerId,
+        groups: &[&str],
+    ) -> Result<BTreeMap<String, GroupOffsets>, ClientError> {
+        let all_topics = |group: &&str| offset_fetch_request(group, None).groups;
+        let request = offset_fetch::Request {
+            groups: groups.iter().flat_map(all_topics).collect(),
+            ..Default::default()
+        };
+        let response = self.call_broker::<offset_fetch::Api>(Some(broker), &request);
+        let answered = response.await?.groups.into_iter().filter_map(|group| {
+            let id = group.group_id.clone();
+            let alone = offset_fetch::Response {
+                groups: vec![group],
+                ..Default::default()
+            };
+            let offsets = committed_offsets(&id, alone).ok()?;
+            Some((id, offsets))
+        });
+        Ok(answered.collect())
     }
 
     /// A group's state and members. A missing group is `Dead`, with the error code GROUP_ID_NOT_FOUND.

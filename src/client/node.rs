@@ -8,7 +8,8 @@ use std::pin::Pin;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::Security;
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Caller};
+use klamm_protocol::act_as;
 
 /// Opens the connections of [`Client::of_node`](crate::Client::of_node).
 pub trait NodeDialer: Debug + Send + Sync {
@@ -37,6 +38,15 @@ pub enum NodeRoute {
 pub trait NodeSocket: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> NodeSocket for S {}
+
+/// The request with which a connection continues as this caller.
+pub(super) fn act_as(caller: &Caller) -> act_as::Request {
+    act_as::Request {
+        principal: caller.principal.to_string(),
+        roles: caller.roles.iter().map(ToString::to_string).collect(),
+        address: caller.address.to_string(),
+    }
+}
 
 const ADDRESS_PREFIX: &str = "node ";
 

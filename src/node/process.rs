@@ -5,6 +5,7 @@ use std::io;
 use tokio::signal::unix::{signal, Signal, SignalKind};
 
 use super::{systemd, Node, NodeError, Versions};
+use klamm_actors::exit_guard::remember_panics;
 use klamm_actors::service::{OnFailure, Services};
 use klamm_actors::status::Registry;
 use klamm_config::Config;
@@ -16,6 +17,7 @@ const BLOCKING_THREADS_MAX: usize = 8;
 /// Runs a broker until SIGTERM or SIGINT. Another SIGINT ends the process at once. SIGHUP never ends it.
 pub fn run(config: Config, versions: Versions) -> Result<(), NodeError> {
     raise_descriptor_limit();
+    remember_panics();
     let system = actix::System::with_tokio_rt(runtime);
     system.block_on(async {
         let mut signals = Signals::new()?;

@@ -463,6 +463,7 @@ impl Member {
             security: self.start_security(authentication)?,
             internal_topics: InternalTopics::new(internal_topic_settings(config)),
             registry: self.services.registry().clone(),
+            activity: Arc::default(),
             stopping,
         })
     }

@@ -388,4 +388,16 @@ apis! {
         needs Cluster(Alter);
     DescribeBalance = 1009, describe_balance, message_pack 0..=0,
         needs Cluster(Describe);
+    DescribeUsage = 1010, describe_usage, message_pack 0..=0,
+        needs Rules("Describe Topic for each that it lists, and Describe Cluster for the disk and the clients");
+    DescribeHistory = 1011, describe_history, message_pack 0..=0,
+        needs Rules("Describe Topic for a topic, otherwise Describe Cluster");
+    DescribeGroupHistory = 1012, describe_group_history, message_pack 0..=0,
+        needs Rules("Describe Group; it is empty without Describe on all its topics");
+    InspectActors = 1013, inspect_actors, message_pack 0..=0,
+        needs Cluster(Describe);
+    DescribeTraces = 1014, describe_traces, message_pack 0..=0,
+        needs Cluster(Describe);
+    ActAs = 1015, act_as, message_pack 0..=0,
+        needs Rules("only for the nodes of the cluster");
 }

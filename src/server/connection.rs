@@ -140,6 +140,11 @@ impl Connection {
                 let ticket = ticket(self.order.start_now());
                 self.sasl_authenticate(ticket, request, actor);
             }
+            Request::ActAs(request) => {
+                let ticket = ticket(self.order.start_now());
+                let response = api::act_as(&request, &mut self.session);
+                self.respond(ticket, response.into(), None, actor);
+            }
             request => {
                 let action = self.order.add(|number| WaitingRequest {
                     ticket: ticket(number),
@@ -207,6 +212,7 @@ impl Connection {
     ) {
         let appends = RequestAppends {
             request: ticket.number,
+            arrived: ticket.arrived,
             replies: &self.replies,
             appends,
         };

@@ -6,6 +6,8 @@
 
 mod audit;
 mod blocking;
+mod groups;
+mod history;
 mod metrics;
 mod node;
 mod registry;
@@ -48,6 +50,7 @@ pub struct Setup<'a> {
 /// Installs all services. Returns the schema registry, against which Produce checks records.
 pub fn install(setup: &mut Setup<'_>) -> Arc<SchemaRegistry> {
     audit::install(setup);
+    history::install(setup);
     metrics::install(setup);
     registry::install(setup)
 }

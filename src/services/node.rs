@@ -10,7 +10,7 @@ use tokio::sync::SetOnce;
 use crate::{registry, SchemaRegistry};
 use klamm_api::ApiContext;
 use klamm_client::node::NodeDialer;
-use klamm_client::Client;
+use klamm_client::{Client, ClientConfig};
 use klamm_model::{Caller, Operation, Resource};
 use klamm_web::HttpError;
 
@@ -21,6 +21,7 @@ pub struct Broker {
     pub context: Arc<ApiContext>,
     /// The node's client of its own cluster. It has all rights, so a route has to check those of its caller.
     pub client: Client,
+    dialer: Arc<dyn NodeDialer>,
     registry: Arc<SchemaRegistry>,
     /// The runtime of the services, which lives as long as the node.
     runtime: Handle,
@@ -34,11 +35,22 @@ impl Broker {
         registry: Arc<SchemaRegistry>,
     ) -> Broker {
         Broker {
-            client: Client::of_node(context.cluster.node, dialer),
+            client: Client::of_node(context.cluster.node, dialer.clone()),
             context,
+            dialer,
             registry,
             runtime: Handle::current(),
         }
+    }
+
+    /// A client that has the caller's rights and quotas, and whose requests the audit records under the caller's name.
+    pub fn client_for(&self, caller: Caller, config: ClientConfig) -> Client {
+        Client::of_node_for(
+            caller,
+            self.context.cluster.node,
+            self.dialer.clone(),
+            config,
+        )
     }
 
     /// Sends a connector's request to this node's schema registry, with the rights of `caller`. The roles of its token can

@@ -71,7 +71,7 @@ impl ControllerHandle {
             work: Work::Idle,
             #[cfg(feature = "chaos")]
             status: self.controller.status().clone(),
-            exit_guard,
+            exit_guard: exit_guard.of(self.status()),
         };
         self.controller.connect(controller.start());
     }

@@ -203,7 +203,8 @@ impl<C: HostedCore> CoordinatorHost<C> {
             let exit_guard = ExitGuard::new(move || {
                 // An error means that the node stops.
                 let _ = exits.send(exit);
-            });
+            })
+            .of(slot.handle.status());
             let partition = CoordinatedPartition {
                 handle,
                 epoch: slot.epoch,

@@ -8,6 +8,7 @@ use tokio::sync::Notify;
 
 use super::leader::TransactionVerifier;
 use super::planned_read::{FirstBatch, PlannedRead};
+use super::trace::BatchTrace;
 use klamm_engine::replica::{Acks, Waiter};
 use klamm_engine::supervision::Assignment;
 use klamm_model::{
@@ -131,12 +132,24 @@ pub trait AppendReplies: Send + Sync {
 pub struct AppendTicket {
     to: Option<Arc<dyn AppendReplies>>,
     key: AppendKey,
+    pub(super) trace: Option<Arc<BatchTrace>>,
 }
 
 impl AppendTicket {
     /// `to` gets the result, with this key.
     pub fn new(to: Arc<dyn AppendReplies>, key: AppendKey) -> Self {
-        AppendTicket { to: Some(to), key }
+        AppendTicket {
+            to: Some(to),
+            key,
+            trace: None,
+        }
+    }
+
+    /// With a trace, the partition records the batch's way in it.
+    #[must_use]
+    pub fn traced(mut self, trace: Option<Arc<BatchTrace>>) -> Self {
+        self.trace = trace;
+        self
     }
 
     /// Answers many tickets. Consecutive ones of the same receiver are delivered together.
@@ -144,6 +157,9 @@ impl AppendTicket {
         let mut run: Vec<(AppendKey, AppendResult)> = Vec::new();
         let mut receiver: Option<Arc<dyn AppendReplies>> = None;
         for (mut ticket, result) in answers {
+            if let Some(trace) = &ticket.trace {
+                trace.milestones().answered = Some(Instant::now());
+            }
             let to = ticket.to.take();
             let same = match (&receiver, &to) {
                 (Some(a), Some(b)) => Arc::ptr_eq(a, b),

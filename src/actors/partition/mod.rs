@@ -16,6 +16,7 @@
 //! | `log_leases` | one user of a log at a time |
 //! | `planned_read` | a read that the requester carries out |
 //! | `receiver` | hands messages from other nodes to replicas |
+//! | `trace` | when a sampled batch has passed each stage |
 //! | `traffic` | counts what clients write and read |
 
 mod closing;
@@ -34,6 +35,7 @@ mod read_watch;
 mod receiver;
 mod replica;
 mod summary;
+mod trace;
 mod traffic;
 
 pub use directory::{Directory, LocalTopic, Partitions};
@@ -50,6 +52,7 @@ pub use messages::{
 pub use planned_read::{FirstBatch, PlannedRead, ReadableBytes};
 pub use receiver::{follow_links, ReplicationReceiver};
 pub use replica::PartitionGauges;
+pub use trace::{BatchTrace, Milestones};
 pub use traffic::{NodeTraffic, TrafficCounts};
 
 pub(crate) use follower::PartitionFollower;

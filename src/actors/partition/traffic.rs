@@ -96,6 +96,15 @@ impl NodeTraffic {
         self.total.counts()
     }
 
+    /// Of each topic that has a replica here. Its counters start again if it has had none in between.
+    pub fn counts_by_topic(&self) -> Vec<(TopicId, TrafficCounts)> {
+        let topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner);
+        let counts = topics
+            .iter()
+            .filter_map(|(id, it)| Some((*id, it.upgrade()?.counts())));
+        counts.collect()
+    }
+
     /// The counters that a replica adds to: its topic's and the node's.
     pub(crate) fn counters_of(&self, topic: TopicId) -> [Arc<Traffic>; 2] {
         let mut topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,6 +1,5 @@
 //! Runs one service: catches its panics, records its failures, and applies its policy.
 
-use std::any::Any;
 use std::future::{poll_fn, Future};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::pin::pin;
@@ -14,6 +13,7 @@ use tokio::time::{sleep, Instant};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{OnFailure, Outcome, FAILED_AT_GAUGE};
+use crate::exit_guard::panic_message;
 use crate::status::{locked, ActorStatus, Gauges};
 use klamm_model::Timestamp;
 
@@ -62,6 +62,7 @@ impl Runner {
                 break;
             };
             *locked(&self.last_failure.0) = Some((Timestamp::now(), reason.clone()));
+            self.status.failed(reason.clone());
             if self.on_failure == OnFailure::Exit {
                 let failure = format!("service {name} failed: {reason}");
                 log::error!("{failure}. The broker can't run without it");
@@ -96,15 +97,9 @@ async fn catch_panic(work: impl Future<Output = Result<(), String>>) -> Result<(
     let mut work = pin!(work);
     poll_fn(|context| {
         catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(context)))
-            .unwrap_or_else(|panic| Poll::Ready(Err(format!("panic: {}", message(&*panic)))))
+            .unwrap_or_else(|panic| Poll::Ready(Err(format!("panic: {}", panic_message(&*panic)))))
     })
     .await
-}
-
-fn message(panic: &dyn Any) -> &str {
-    let formatted = panic.downcast_ref::<String>().map(String::as_str);
-    let literal = panic.downcast_ref::<&str>().copied();
-    formatted.or(literal).unwrap_or("no message")
 }
 
 /// When a service last failed, and why.

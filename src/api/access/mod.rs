@@ -1,5 +1,6 @@
 //! Administration of users, tokens, ACLs and roles.
 
+pub mod act_as;
 pub mod alter_roles;
 pub mod alter_user_scram_credentials;
 pub mod authorized_operations;

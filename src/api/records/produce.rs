@@ -14,8 +14,10 @@ mod unconfirmed;
 
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::current_leaders::CurrentLeaders;
+use crate::activity::RequestTrace;
 use crate::{wait_time, ApiContext, Session};
 use klamm_actors::partition::{
     AppendKey, AppendRefusal, AppendReplies, AppendResult, AppendTicket, Directory, LocalTopic,
@@ -23,7 +25,8 @@ use klamm_actors::partition::{
 };
 use klamm_engine::metadata::internal_topics::is_coordinator_topic;
 use klamm_engine::replica::Acks;
-use klamm_model::{ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName, Uptime};
+use klamm_model::{cut_message, ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName, Uptime};
+use klamm_protocol::describe_traces::Trace;
 use klamm_protocol::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, Request, Response,
     TopicProduceData, TopicProduceResponse,
@@ -60,6 +63,8 @@ pub struct PendingProduce {
     batches: Vec<PendingBatch>,
     waiting_for: usize,
     unconfirmed: Rc<UnconfirmedBatches>,
+    /// Only a sampled request has one.
+    trace: Option<Box<RequestTrace>>,
 }
 
 /// A batch of such a request.
@@ -84,6 +89,8 @@ pub enum Answer {
 pub struct RequestAppends<'a> {
     /// The number of the request on its connection.
     pub request: u64,
+    /// When the request was read.
+    pub arrived: Instant,
     /// Receives the results, each with the numbers of the request and of the batch in it.
     pub replies: &'a Arc<dyn AppendReplies>,
     /// Collects the batches of all requests of a read.
@@ -99,6 +106,7 @@ pub fn begin(
 ) -> PendingProduce {
     let RequestAppends {
         request: id,
+        arrived,
         replies,
         appends,
     } = to;
@@ -114,6 +122,13 @@ pub fn begin(
         batches: Vec::new(),
         waiting_for: 0,
         unconfirmed: session.unconfirmed.clone(),
+        trace: RequestTrace::sample(arrived, || {
+            request
+                .topic_data
+                .iter()
+                .map(|it| it.partition_data.len())
+                .sum()
+        }),
     };
     let of_transaction = rights::check_transaction(session, &request);
     let version = session.transaction_version(ADDS_PARTITIONS_VERSION);
@@ -146,7 +161,8 @@ pub fn begin(
                         verifier: verifier.clone(),
                         acks: prepared.acks,
                         deadline,
-                        ticket: AppendTicket::new(replies.clone(), key),
+                        ticket: AppendTicket::new(replies.clone(), key)
+                            .traced(pending.trace.as_mut().map(|it| it.add_batch(key.batch))),
                     },
                 ),
                 Err(refusal) => pending.set_result(key.batch, Err(refusal)),
@@ -334,8 +350,34 @@ impl PendingProduce {
         self.waiting_for == 0
     }
 
+    /// What the trace of a batch says besides its times.
+    fn describe(&self, batch: usize, context: &ApiContext, session: &Session) -> Trace {
+        let (topic, partition) = self.batches[batch].place;
+        let topic = &self.response.responses[topic];
+        let (image, result) = (
+            context.cluster.image(),
+            &topic.partition_responses[partition],
+        );
+        let name = image
+            .topic(topic.topic_id)
+            .map_or(&*topic.name, |it| it.name.as_str());
+        Trace {
+            time: Timestamp::now(),
+            client_id: cut_message(&session.client_id()).to_string(),
+            partition: format!("{name}-{}", result.index),
+            batches: self.batches.len() as u64,
+            error_code: result.error_code,
+            ..Trace::default()
+        }
+    }
+
     /// Returns the response. All results must be known.
     pub fn finish(mut self, context: &ApiContext, session: &Session) -> Answer {
+        if let Some(trace) = self.trace.take() {
+            trace.finish(&context.activity, |batch| {
+                self.describe(batch, context, session)
+            });
+        }
         if self.acks != Ok(Acks::None) {
             self.add_leaders(context, session);
             return Answer::Response(self.response);

@@ -7,25 +7,19 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-use super::{check_partition, only_result, Admin, GroupMembers};
-use crate::aborted::AbortedTransactions;
-use crate::connection::Purpose;
+use super::{Admin, Excerpt, GroupMembers};
 use crate::{ClientError, TopicPartition};
-use klamm_model::{Isolation, LeaderEpoch, Offset, Timestamp};
-use klamm_protocol::fetch;
+use klamm_model::{Isolation, Offset, Timestamp};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
-use klamm_record::{Batch, BatchHeader, RecordError};
 
 /// How many partitions are read at the same time, since each response has a whole batch.
 const RECORDS_AT_ONCE_MAX: usize = 16;
 /// How many fetches search for a record, among markers, aborted batches and the empty ones that compaction leaves.
 const FETCHES_MAX: usize = 16;
 /// The size of each of them but the first, which asks for one batch.
-const FETCH_BYTES: i32 = 1024 * 1024;
+const FETCH_BYTES: usize = 1024 * 1024;
 /// The age of a record from this millisecond or from the future. Zero means that there is none.
 const AGE_MIN: Duration = Duration::from_nanos(1);
-/// The largest batch that is decompressed, in bytes.
-const RECORDS_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// A group's lag in one partition that it has committed or that a member is assigned.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -151,87 +145,35 @@ impl Admin {
         key: &TopicPartition,
         mut from: Offset,
     ) -> Result<Option<Next>, ClientError> {
-        // The first batch always comes whole.
         let (mut bytes_max, mut isolation) = (1, Isolation::ReadCommitted);
         for _ in 0..FETCHES_MAX {
-            let data = self.fetch_at(key, from, bytes_max, isolation).await?;
-            if from >= data.high_watermark {
+            let admin = self.clone().with_isolation(isolation);
+            let excerpt = admin.excerpt(key, from, bytes_max).await?;
+            if from >= excerpt.high_watermark {
                 return Ok(Some(Next::Nothing));
             }
-            if data.records.0.is_empty() {
+            if excerpt.bytes == 0 {
                 isolation = Isolation::ReadUncommitted;
                 continue;
             }
-            let found = first_timestamp(&data, &mut from).map_err(|error| ClientError::Corrupt {
-                topic: key.0.to_string(),
-                partition: key.1,
-                offset: from,
-                next_offset: Offset(from.0.saturating_add(1)),
-                error,
-            });
-            if let Some(timestamp) = found? {
+            if let Some(timestamp) = first_timestamp(&excerpt, from)? {
                 return Ok(Some(Next::Record(timestamp)));
             }
-            bytes_max = FETCH_BYTES;
+            (from, bytes_max) = (excerpt.next, FETCH_BYTES);
         }
         Ok(None)
     }
-
-    async fn fetch_at(
-        &self,
-        (topic, partition): &TopicPartition,
-        from: Offset,
-        bytes_max: i32,
-        isolation: Isolation,
-    ) -> Result<fetch::PartitionData, ClientError> {
-        let request = fetch::Request {
-            max_bytes: bytes_max,
-            isolation_level: isolation.code(),
-            topics: vec![fetch::FetchTopic {
-                topic: topic.to_string(),
-                partitions: vec![fetch::FetchPartition {
-                    partition: *partition,
-                    current_leader_epoch: LeaderEpoch::NONE,
-                    fetch_offset: from,
-                    partition_max_bytes: bytes_max,
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let leader = self.client.leader(topic, *partition).await?;
-        let connection = self.client.broker(leader, Purpose::Fetch).await?;
-        let call = connection.call::<fetch::Api>(&request, Duration::ZERO);
-        let result = only_result(call.await?.responses, "Fetch")?;
-        let result = only_result(result.partitions, "Fetch")?;
-        check_partition(topic, *partition, result.error_code, None)?;
-        Ok(result)
-    }
 }
 
-/// The timestamp of the first record from `from` on that a consumer gets. Moves `from` past the batches without one.
-fn first_timestamp(
-    data: &fetch::PartitionData,
-    from: &mut Offset,
-) -> Result<Option<Timestamp>, RecordError> {
-    let mut aborted = AbortedTransactions::of(data);
-    let mut rest = data.records.0.clone();
-    // A broker may cut the last batch off.
-    while let Some(header) = BatchHeader::decode(&rest)
-        .ok()
-        .filter(|it| it.size() <= rest.len())
-    {
-        let batch = Batch::parse(rest.split_to(header.size()))?;
-        if !aborted.skips(&header) {
-            for record in &batch.records(RECORDS_BYTES_MAX)? {
-                let record = record?;
-                if record.offset >= *from {
-                    return Ok(Some(record.timestamp));
-                }
+/// The timestamp of the first record from this offset on.
+fn first_timestamp(excerpt: &Excerpt, from: Offset) -> Result<Option<Timestamp>, ClientError> {
+    for batch in &excerpt.batches {
+        for record in &excerpt.records(batch)? {
+            let record = record.map_err(|error| excerpt.corrupt(batch.header(), error))?;
+            if record.offset >= from {
+                return Ok(Some(record.timestamp));
             }
         }
-        *from = header.next_offset().max(*from);
     }
     Ok(None)
 }

@@ -23,6 +23,11 @@ const BUCKETS_OF_CLIENT_IDS_MAX: usize = BUCKETS_MAX / 2;
 /// Full buckets are dropped when a new one is needed, but not more often than this.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
+/// How many IDs of throttled consumers are remembered, for how long, and up to which length.
+const DELAYED_CLIENTS_MAX: usize = 256;
+const DELAYED_CLIENTS_AGE_MAX: Duration = Duration::from_secs(30);
+const DELAYED_CLIENT_ID_BYTES_MAX: usize = 1024;
+
 /// The buckets of all connections.
 #[derive(Default)]
 pub struct QuotaBuckets {
@@ -31,6 +36,8 @@ pub struct QuotaBuckets {
     hasher: RandomState,
     counters: [Counters; QuotaKind::ALL.len()],
     capped_pauses: AtomicU64,
+    /// When a Fetch request with each client ID last had to wait.
+    delayed_clients: Mutex<HashMap<Arc<str>, Instant>>,
 }
 
 #[derive(Default)]
@@ -66,6 +73,26 @@ impl QuotaBuckets {
     /// How many pauses after Produce requests were shorter than the quota needs.
     pub fn capped_pauses(&self) -> u64 {
         self.capped_pauses.load(Relaxed)
+    }
+
+    /// The IDs of the clients whose fetches have had to wait lately.
+    pub fn delayed_clients(&self) -> Vec<String> {
+        let clients = lock(&self.delayed_clients);
+        let recent = clients
+            .iter()
+            .filter(|(_, at)| at.elapsed() < DELAYED_CLIENTS_AGE_MAX);
+        recent.map(|(id, _)| id.to_string()).collect()
+    }
+
+    pub(super) fn note_delayed(&self, client_id: Arc<str>) {
+        let mut clients = lock(&self.delayed_clients);
+        if clients.len() == DELAYED_CLIENTS_MAX && !clients.contains_key(&client_id) {
+            clients.retain(|_, at| at.elapsed() < DELAYED_CLIENTS_AGE_MAX);
+        }
+        let has_room = clients.len() < DELAYED_CLIENTS_MAX || clients.contains_key(&client_id);
+        if has_room && client_id.len() <= DELAYED_CLIENT_ID_BYTES_MAX {
+            clients.insert(client_id, Instant::now());
+        }
     }
 
     pub(super) fn count_capped_pause(&self) {

@@ -89,6 +89,7 @@ impl Throttle {
         let mut fetching = self.fetching.try_lock().ok();
         fetching = fetching.filter(|_| self.until_fetch().is_zero());
         if fetching.is_none() {
+            self.note_delayed();
             let turn = stopping.run_until_cancelled(self.await_fetch());
             fetching = timeout_at(deadline, turn).await.ok().flatten();
         }

@@ -138,6 +138,14 @@ impl Throttle {
         }
     }
 
+    /// A Fetch request has to wait for its quota.
+    pub(super) fn note_delayed(&self) {
+        let state = self.state.borrow();
+        if let Some((_, client_id)) = state.as_ref().and_then(|it| it.client.as_ref()) {
+            self.buckets.note_delayed(client_id.clone());
+        }
+    }
+
     /// Calls `action` if the client has a quota of this kind.
     pub(super) fn with_meter<T>(
         &self,

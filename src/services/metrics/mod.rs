@@ -36,8 +36,8 @@ use prometheus::{TextEncoder, TEXT_FORMAT};
 use tokio::sync::Mutex;
 
 use crate::blocking::BlockingJobs;
+use crate::groups::{collect, Groups};
 use crate::{NodeHandle, Setup};
-use groups::Groups;
 use selection::Selection;
 use threads::ThreadLoad;
 
@@ -144,7 +144,7 @@ async fn answer(
         broker.require(&caller, "/metrics", operation, Resource::CLUSTER)?;
     }
     let _turn = metrics.turn.lock().await;
-    let groups = groups::collect(broker).await;
+    let groups = collect(broker).await;
     let (shared, context) = (metrics.clone(), broker.context.clone());
     let write = move || shared.text(&context, &groups);
     let error = match metrics.writer.run(write).await {

@@ -94,6 +94,16 @@ pub struct Space {
     pub used_bytes: u64,
 }
 
+impl Space {
+    /// How full it is, as `df` counts it.
+    pub fn used_percent(&self) -> u8 {
+        let available = u128::from(self.used_bytes) + u128::from(self.usable_bytes);
+        (100 * u128::from(self.used_bytes))
+            .checked_div(available)
+            .unwrap_or(0) as u8
+    }
+}
+
 /// Holds a lock until it is dropped or the process ends.
 pub trait Lock: fmt::Debug + Send + Sync {}
 

@@ -57,6 +57,7 @@ async fn run(worker: Arc<Worker>, name: String, orders: watch::Receiver<Orders>)
             return;
         };
         log::error!("connector {name} failed: {reason}. Restarting it");
+        status.failed(reason);
         status.restarting();
         sleep(RESTART_DELAY).await;
     }

@@ -104,6 +104,7 @@ impl TaskActor {
             );
             self.local
                 .set_status(order.run, Activity::Restarting, Some(&cause));
+            self.status.failed(one_line(&cause).to_string());
             self.status.restarting();
             if timeout(delay, self.superseded(order)).await.is_ok() {
                 return Ok(());

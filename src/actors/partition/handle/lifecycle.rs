@@ -65,7 +65,7 @@ impl PartitionHandle {
             status: self.status().clone(),
             gauges: self.0.gauges.clone(),
             read_watch: self.0.read_watch.clone(),
-            exit_guard,
+            exit_guard: exit_guard.of(self.status()),
             corruption,
         }
     }

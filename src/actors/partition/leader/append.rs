@@ -43,6 +43,10 @@ impl Handler<Append> for PartitionLeader {
     fn handle(&mut self, message: Append, context: &mut Self::Context) {
         self.status.message_handled();
         MAILBOX_WAIT.observe(message.sent.elapsed());
+        for trace in message.items.iter().flat_map(|it| &it.ticket.trace) {
+            let mut milestones = trace.milestones();
+            (milestones.sent, milestones.received) = (Some(message.sent), Some(Instant::now()));
+        }
         let items = self.hold_unverified(message.items, context);
         if !items.is_empty() {
             self.append(items, context);
@@ -103,6 +107,9 @@ impl PartitionLeader {
             match result {
                 Ok(at) => {
                     appended.bytes += batch.bytes().len() as u64;
+                    if let Some(trace) = &ticket.trace {
+                        self.traces.add(at.next_offset, trace);
+                    }
                     answers.extend(self.settle(acks, deadline, ticket, at));
                 }
                 Err(error) => answers.push((ticket, refuse_batch(&error, &mut appended))),

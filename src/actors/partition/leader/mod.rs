@@ -32,6 +32,7 @@ use super::messages::{
 use super::planned_read::PlannedRead;
 use super::read_watch::ReadPublisher;
 use super::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
+use super::trace::AppendedTraces;
 use crate::exit_guard::ExitGuard;
 use crate::replication::Replicator;
 use crate::status::ActorStatus;
@@ -69,6 +70,7 @@ pub struct PartitionLeader {
     sync_waiters: Vec<SyncWaiter>,
     verifications: Verifications<AppendItem>,
     expiry: Expiry,
+    traces: AppendedTraces,
     gauges: Arc<PartitionGauges>,
     status: Arc<ActorStatus>,
     exit_guard: ExitGuard,
@@ -110,6 +112,7 @@ impl PartitionLeader {
             sync_waiters: Vec::new(),
             verifications: Verifications::default(),
             expiry: Expiry::Off,
+            traces: AppendedTraces::default(),
             gauges: context.gauges,
             status: context.status,
             exit_guard: context.exit_guard,
@@ -275,6 +278,7 @@ impl Handler<Synced> for PartitionLeader {
         self.status.message_handled();
         match self.keeper.synced(synced, context) {
             Ok(synced) => {
+                self.traces.synced(synced);
                 let released = self.replica.synced(synced);
                 self.release(released);
                 self.push_all(context);

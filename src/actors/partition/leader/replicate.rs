@@ -323,6 +323,7 @@ impl Handler<FollowerReplied> for PartitionLeader {
         match reply {
             FollowerReply::Ack(ack) => {
                 self.isr.incarnations.insert(from, incarnation);
+                self.traces.replicated(from, ack.synced);
                 let released = self.replica.acked(from, ack, Uptime::now());
                 self.release(released);
                 self.answer_deletions();

@@ -1,5 +1,6 @@
 //! Requests of every API. Where an API can change something, one of its requests does if it is allowed.
 
+mod activity;
 mod cluster;
 mod groups;
 mod records;
@@ -91,6 +92,12 @@ probes! {
     RevokeTokens => cluster::revoke_tokens,
     AlterRoles => cluster::alter_roles,
     DescribeRoles => cluster::describe_roles,
+    DescribeUsage => activity::describe_usage,
+    DescribeHistory => activity::describe_history,
+    DescribeGroupHistory => activity::describe_group_history,
+    InspectActors => activity::inspect_actors,
+    DescribeTraces => activity::describe_traces,
+    ActAs => activity::act_as,
 }
 
 /// Topics as the name and the id of a request.

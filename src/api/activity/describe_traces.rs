@@ -1,0 +1,11 @@
+//! DescribeTraces: the slowest and the latest of the sampled Produce requests.
+
+use std::time::Instant;
+
+use super::{locked, Activity};
+use crate::Session;
+use klamm_protocol::describe_traces::{Request, Response};
+
+pub async fn answer(activity: &Activity, _: Request, _: &Session) -> Response {
+    locked(&activity.traces).describe(Instant::now())
+}

@@ -1,0 +1,54 @@
+//! What a broker remembers of its last hour, in memory, and the APIs that show it. The service `history` takes the samples.
+
+mod actor_rates;
+pub(crate) mod describe_group_history;
+pub(crate) mod describe_history;
+pub(crate) mod describe_traces;
+pub(crate) mod describe_usage;
+mod events;
+pub(crate) mod inspect_actors;
+mod lags;
+mod traces;
+mod traffic;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+pub use events::Events;
+pub use lags::{GroupReading, LagHistory, PartitionReading};
+pub use traffic::{Amounts, TrafficHistory, TrafficReading};
+
+pub(crate) use traces::RequestTrace;
+
+use actor_rates::ActorRates;
+use traces::Traces;
+
+/// All of it has a fixed limit, of about 8 MiB together.
+#[derive(Default)]
+pub struct Activity {
+    traffic: Mutex<TrafficHistory>,
+    lags: Mutex<LagHistory>,
+    events: Mutex<Events>,
+    traces: Mutex<Traces>,
+    actor_rates: Mutex<ActorRates>,
+}
+
+impl Activity {
+    /// Locks the traffic of the node and its topics.
+    pub fn traffic(&self) -> MutexGuard<'_, TrafficHistory> {
+        locked(&self.traffic)
+    }
+
+    /// Locks the lags of the groups that this node coordinates.
+    pub fn lags(&self) -> MutexGuard<'_, LagHistory> {
+        locked(&self.lags)
+    }
+
+    /// Locks the elections and failures.
+    pub fn events(&self) -> MutexGuard<'_, Events> {
+        locked(&self.events)
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,86 @@
+//! What brokers have measured: usage, history, actors and traces. For Klamm's own tools, so the types may change.
+
+use super::{check_code, Admin};
+use crate::ClientError;
+use klamm_model::BrokerId;
+use klamm_protocol::{
+    describe_group_history, describe_history, describe_traces, describe_usage, inspect_actors,
+};
+
+#[doc(hidden)]
+impl Admin {
+    /// The usage of all topics on this broker, or of one with its partitions.
+    pub async fn describe_usage(
+        &self,
+        broker: BrokerId,
+        topic: Option<&str>,
+    ) -> Result<describe_usage::Response, ClientError> {
+        let request = describe_usage::Request {
+            topic: topic.map(str::to_owned),
+        };
+        self.call_broker::<describe_usage::Api>(Some(broker), &request)
+            .await
+    }
+
+    /// The traffic of this broker, or of one topic on it.
+    pub async fn describe_history(
+        &self,
+        broker: BrokerId,
+        request: &describe_history::Request,
+    ) -> Result<describe_history::Response, ClientError> {
+        let response = self.call_broker::<describe_history::Api>(Some(broker), request);
+        let mut response = response.await?;
+        let (code, message) = (response.error_code, response.error_message.take());
+        check_code(format!("broker {broker}"), "DescribeHistory", code, message)?;
+        Ok(response)
+    }
+
+    /// A group's lag over time.
+    pub async fn describe_group_history(
+        &self,
+        group: &str,
+        seconds: i32,
+    ) -> Result<describe_group_history::Response, ClientError> {
+        let request = describe_group_history::Request {
+            group_id: group.to_owned(),
+            seconds,
+        };
+        let code = |response: &describe_group_history::Response| Some(response.error_code);
+        let response = self.call_coordinator::<describe_group_history::Api>(group, &request, code);
+        let mut response = response.await?;
+        let (code, message) = (response.error_code, response.error_message.take());
+        check_code(
+            format!("group {group}"),
+            "DescribeGroupHistory",
+            code,
+            message,
+        )?;
+        Ok(response)
+    }
+
+    /// The busiest actors of this broker, by kind.
+    pub async fn inspect_actors(
+        &self,
+        broker: BrokerId,
+        request: &inspect_actors::Request,
+    ) -> Result<Vec<inspect_actors::ActorKind>, ClientError> {
+        let response = self.call_broker::<inspect_actors::Api>(Some(broker), request);
+        let response = response.await?;
+        let (code, message) = (response.error_code, response.error_message);
+        check_code(format!("broker {broker}"), "InspectActors", code, message)?;
+        Ok(response.kinds)
+    }
+
+    /// The slowest and the latest of the Produce requests that this broker has sampled.
+    pub async fn describe_traces(
+        &self,
+        broker: BrokerId,
+    ) -> Result<describe_traces::Response, ClientError> {
+        let request = describe_traces::Request {};
+        let response = self.call_broker::<describe_traces::Api>(Some(broker), &request);
+        let mut response = response.await?;
+        let (code, message) = (response.error_code, response.error_message.take());
+        check_code(format!("broker {broker}"), "DescribeTraces", code, message)?;
+        Ok(response)
+    }
+}
