@@ -21,10 +21,12 @@ use notation::{in_words, with_prefix_of_star};
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// List ACLs
+    #[command(visible_alias = "ls")]
     List(List),
     /// Allow or deny operations: klamm acl add --user alice read,write topic orders
     Add(Change),
     /// Remove ACLs; takes the same arguments as `add`
+    #[command(visible_alias = "rm")]
     Remove(Change),
     Explain(explain::Args),
     Suggest(suggest::Args),

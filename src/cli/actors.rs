@@ -1,5 +1,7 @@
 //! `klamm actors`: lists the actors of a running broker.
 
+use std::cmp::Reverse;
+use std::collections::HashMap;
 use std::time::Duration;
 
 use klamm_client::Admin;
@@ -9,6 +11,9 @@ use klamm_protocol::describe_actors::ActorDescription;
 use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{age, print_with, thousands, Format, Output, Table, Text};
+
+/// The messages that each actor had handled at the previous refresh, by its kind and name.
+type Handled = HashMap<(String, String), u64>;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -20,8 +25,8 @@ pub struct Args {
     /// The broker's ID [default: the broker that --bootstrap connects to]
     #[arg(long, value_name = "ID")]
     broker: Option<i32>,
-    /// Refresh until Ctrl-C
-    #[arg(long)]
+    /// Refresh until Ctrl-C. A terminal shows as many actors as fit, the busiest first
+    #[arg(short, long)]
     watch: bool,
     /// Time between two refreshes
     #[arg(
@@ -45,8 +50,9 @@ pub async fn run(args: Args) -> Result<(), CliError> {
         let actors = describe(&args, &admin).await?;
         return args.output.print(&actors, || text(&actors));
     }
+    let mut handled = Handled::new();
     loop {
-        print_refresh(&args, &describe(&args, &admin).await?)?;
+        print_refresh(&args, describe(&args, &admin).await?, &mut handled)?;
         tokio::time::sleep(interval).await;
     }
 }
@@ -62,11 +68,40 @@ async fn describe(args: &Args, admin: &Admin) -> Result<Vec<ActorDescription>, C
 }
 
 /// With --watch: a fresh screen on a terminal, else a line of JSON or another table.
-fn print_refresh(args: &Args, actors: &[ActorDescription]) -> Result<(), CliError> {
-    print_with(|out| match args.output.output {
-        Format::Json => out.json(&actors),
-        Format::Table => out.clear_screen().and_then(|()| out.text(&text(actors))),
+fn print_refresh(
+    args: &Args,
+    mut actors: Vec<ActorDescription>,
+    handled: &mut Handled,
+) -> Result<(), CliError> {
+    print_with(|out| match (args.output.output, out.screen_size()) {
+        (Format::Json, _) => out.json(&actors),
+        (Format::Table, None) => out.text(&text(&actors)),
+        (Format::Table, Some((rows, _))) => {
+            sort_busiest_first(&mut actors, handled);
+            // The heading, the note and the cursor need a row each.
+            let hidden = actors.len().saturating_sub(rows.saturating_sub(3));
+            let mut text = text(&actors[..actors.len() - hidden]);
+            if hidden > 0 {
+                text.push(format!("and {} more", thousands(hidden as u64)));
+            }
+            out.screen(&text)
+        }
     })
+}
+
+fn sort_busiest_first(actors: &mut [ActorDescription], handled: &mut Handled) {
+    let key = |it: &ActorDescription| (it.kind.clone(), it.name.clone());
+    actors.sort_by_cached_key(|actor| {
+        let before = handled.get(&key(actor)).copied().unwrap_or(0);
+        Reverse((
+            actor.mailbox_depth,
+            actor.messages_handled.saturating_sub(before),
+        ))
+    });
+    *handled = actors
+        .iter()
+        .map(|it| (key(it), it.messages_handled))
+        .collect();
 }
 
 fn text(actors: &[ActorDescription]) -> Text {

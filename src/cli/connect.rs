@@ -18,6 +18,7 @@ use super::output::{print, print_with, Output, Table};
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// List the connectors with their states
+    #[command(visible_alias = "ls")]
     List(Listing),
     Apply(apply::Args),
     /// Show a connector's tasks, and why they have failed. Exits with 1 if one has
@@ -33,6 +34,7 @@ pub enum Command {
     /// Restart a connector and its tasks
     Restart(Restart),
     /// Delete a connector. Its offsets stay, and a new connector of that name continues at them
+    #[command(visible_alias = "rm")]
     Delete(Named),
     Offsets(offsets::Args),
     /// List the classes of connectors, transforms and converters, or the config keys of one

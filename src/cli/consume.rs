@@ -1,44 +1,42 @@
 //! `klamm consume`: writes a topic's records to stdout.
 
-mod decoding;
+mod alone;
 mod ends;
+mod format;
 mod group;
+mod printer;
 
-use std::collections::btree_map::{BTreeMap, Entry};
 use std::future::Future;
-use std::ops::Range;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clap::ValueEnum;
 
-use klamm_client::{Batches, Client, ClientError, Consumer, ConsumerConfig, StartAt};
-use klamm_model::{ErrorCode, Offset};
-use klamm_record::RecordView;
-use klamm_serdes::RecordPart;
+use klamm_client::{Batches, ClientError, Consumer, StartAt};
+use klamm_inspect::records::{position, Condition};
+use klamm_model::ErrorCode;
 
-use super::choices::{time, Isolation};
+use super::choices::Isolation;
 use super::connection::Bootstrap;
 use super::error::CliError;
-use super::json_record::JsonRecord;
 use super::schema::{AvroJsonArg, RegistryAddress};
 use crate::output::{warn, Stdout};
-use decoding::Decoding;
+use format::Format;
+
+pub use ends::requested_partitions;
 
 /// Longest wait of a poll. Between polls the command checks whether everything is read.
 const POLL_TIMEOUT: Duration = Duration::from_millis(500);
-/// With --follow, how often the command looks for new partitions.
-const PARTITIONS_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Read a topic's records
+/// Read the records of topics
 ///
 /// Writes the value of each record, followed by a newline. Without --follow or --max the command
 /// ends at the offsets where the partitions ended when it started. Records are ordered within a
 /// partition, but not between partitions. A record without a value becomes an empty line;
 /// --output json distinguishes it from an empty value. A file or a pipe gets the values byte for
-/// byte; on a terminal, control characters are shown as escapes.
+/// byte. On a terminal, values with a schema are shown as JSON, and control characters as escapes.
 ///
-/// The command fails when the topic is deleted, or when a broker is unreachable for 30 seconds;
-/// with --follow it prints a message then and keeps trying.
+/// The command fails when a topic is deleted, or when a broker is unreachable for 30 seconds. With
+/// --follow it prints a message and keeps trying, and reads a topic that is created again from its beginning.
 ///
 /// With --group the command joins a consumer group: it shares the topics' partitions with the other
 /// members, starts at the group's committed offsets, and waits for new records. It commits the
@@ -46,35 +44,57 @@ const PARTITIONS_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// group.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The topic to read; --group allows several
+    /// The topics to read
     #[arg(required = true, value_name = "TOPIC")]
     topics: Vec<String>,
     /// Join this consumer group
-    #[arg(long, value_name = "GROUP")]
+    #[arg(short, long, value_name = "GROUP")]
     group: Option<String>,
-    /// Where to start: beginning, end, an offset, or a time such as 2026-01-31T12:00:00Z (the
+    /// Where to start: beginning, end, an offset, an age such as 1h, or a time such as 2026-01-31T12:00:00Z (the
     /// first record at or after it). With --group only beginning and end are allowed, and apply to
     /// partitions without a committed offset
-    #[arg(long, default_value = "beginning", value_name = "WHERE", value_parser = start_at)]
+    #[arg(long, default_value = "beginning", value_name = "WHERE", value_parser = position)]
     from: StartAt,
+    /// Stop before this offset, age or time, given as for --from
+    #[arg(long, value_name = "WHERE", value_parser = position, conflicts_with_all = ["group", "follow"])]
+    until: Option<StartAt>,
+    /// Start with the newest N records that pass the filters, in the order of their timestamps
+    #[arg(short, long, value_name = "N", conflicts_with_all = ["group", "from"])]
+    last: Option<usize>,
     /// Read only this partition; repeat the option for several [default: all]
-    #[arg(long = "partition", value_name = "N", conflicts_with = "group")]
+    #[arg(short, long = "partition", value_name = "N", conflicts_with = "group")]
     partitions: Vec<i32>,
-    /// Stop after N records
-    #[arg(long, value_name = "N")]
+    /// Print only records that pass this filter; repeat the option to require several
+    ///
+    /// A filter is a field, an operator and a text, such as key=42 or 'value.customer.city~Berlin'. The fields are key,
+    /// value, a path into their JSON, and header.NAME. The operators are = (equals), ~ (contains) and =~ (matches a
+    /// regular expression); a ! before one negates it. Any other text is looked for in keys, values and headers.
+    #[arg(long = "filter", value_name = "FILTER")]
+    filters: Vec<Condition>,
+    /// Stop after printing N records
+    #[arg(short = 'n', long, value_name = "N")]
     max: Option<u64>,
     /// Wait for new records at the end, until Ctrl-C
-    #[arg(long)]
+    #[arg(short = 'F', long)]
     follow: bool,
     /// Which records of transactions to read
     #[arg(long, value_enum, default_value_t = Isolation::Committed, value_name = "LEVEL")]
     isolation: Isolation,
     /// Print only the values, or each record as a line of JSON with partition, offset, timestamp (in
-    /// milliseconds), key, value and headers, with --group also topic. Keys and values with a schema
+    /// milliseconds), key, value and headers, with --group or several topics also topic. Keys and values with a schema
     /// from the registry are printed as JSON too. Other bytes that aren't UTF-8
-    /// are printed as {"base64": …}
-    #[arg(long, value_enum, default_value_t = Form::Value, value_name = "FORM")]
+    /// are printed as {"base64": …}. `klamm produce --input json` reads these lines
+    #[arg(short, long, value_enum, default_value_t = Form::Value, value_name = "FORM")]
     output: Form,
+    /// Print each record as a line in this format, such as '%p:%o\t%k\t%v'
+    ///
+    /// %k key, %v value, %h headers, %t topic, %p partition, %o offset, %T timestamp in milliseconds, %D timestamp as
+    /// a date, %K and %V the sizes of key and value (-1 for none), %% a percent sign, \t a tab, \n a newline.
+    #[arg(short, long, value_name = "FORMAT", conflicts_with = "output")]
+    format: Option<Format>,
+    /// Don't decode keys and values by their schemas. With --output json, this exports a topic byte for byte
+    #[arg(long)]
+    raw: bool,
     #[command(flatten)]
     avro_json: AvroJsonArg,
     #[command(flatten)]
@@ -93,7 +113,7 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     let mut out = Stdout::open()?;
     let result = match &args.group {
         Some(name) => group::consume(&args, name, &mut out).await,
-        None => until_ctrl_c(args.follow, consume(&args, &mut out)).await,
+        None => until_ctrl_c(args.follow, alone::consume(&args, &mut out)).await,
     };
     out.flush()?;
     result
@@ -112,60 +132,13 @@ pub async fn until_ctrl_c(
     }
 }
 
-async fn consume(args: &Args, out: &mut Stdout) -> Result<(), CliError> {
-    let [topic] = &args.topics[..] else {
-        let message = "reading several topics requires --group";
-        return Err(CliError::Usage(message.to_owned()));
-    };
-    let client = args.bootstrap.connect().await?;
-    // The ends at the start: records written later aren't waited for.
-    let mut ends = ends::find(args, topic, &client.admin()).await?;
-    let mut consumer =
-        client.consumer_with_isolation(ConsumerConfig::default(), args.isolation.into());
-    let starts = ends.iter().map(|(partition, end)| match args.from {
-        // With --follow a partition may not have reached the offset yet. Records below it are
-        // skipped when they arrive.
-        StartAt::Offset(from) => (*partition, StartAt::Offset(from.min(*end))),
-        start => (*partition, start),
-    });
-    consumer.assign_partitions(topic, starts).await?;
-    let mut printer = Printer::new(args)?;
-    let mut left = args.max.unwrap_or(u64::MAX);
-    let mut partitions_checked = Instant::now();
-    while left > 0 && (args.follow || !has_reached(&consumer, topic, &ends)) {
-        let is_check_due = partitions_checked.elapsed() >= PARTITIONS_CHECK_INTERVAL;
-        if args.follow && args.partitions.is_empty() && is_check_due {
-            add_partitions(topic, &client, &mut consumer, &mut ends).await?;
-            partitions_checked = Instant::now();
-        }
-        let Some(batches) = args.poll(&mut consumer).await? else {
-            continue;
-        };
-        for batch in &batches {
-            let partition = batch.partition();
-            let wanted = args.wanted_offsets(ends.get(&partition).copied());
-            for record in batch.records() {
-                if left == 0 || record.offset >= wanted.end {
-                    break;
-                }
-                if record.offset >= wanted.start {
-                    printer.print(topic, partition, &record, out).await?;
-                    left -= 1;
-                }
-            }
-        }
-        if args.follow {
-            out.flush()?;
-        }
-    }
-    Ok(())
-}
-
 impl Args {
     /// `None` after an error that is worth another poll.
     async fn poll(&self, consumer: &mut Consumer) -> Result<Option<Batches>, CliError> {
         match consumer.poll(POLL_TIMEOUT).await {
             Ok(batches) => Ok(Some(batches)),
+            // Without a group, --follow waits for a deleted topic, and says so itself.
+            Err(error) if is_deletion(&error) && self.follow && self.group.is_none() => Ok(None),
             Err(error) => {
                 warn(&format!("{}; retrying", self.retriable(error)?));
                 Ok(None)
@@ -173,125 +146,30 @@ impl Args {
         }
     }
 
-    /// Returns the error if the command should retry after it. With --follow or --group it waits for
-    /// a broker to come back, but never for a deleted topic.
+    /// Returns the error if the command should retry after it: with --follow or --group it waits for a broker to come back.
     fn retriable(&self, error: ClientError) -> Result<ClientError, CliError> {
-        match error.code() {
-            Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId) => {
-                let topics = self.topics.join(", ");
-                let reason = format!("topic {topics} can no longer be read: {error}");
-                Err(CliError::failed(reason))
-            }
-            _ if (self.follow || self.group.is_some()) && error.is_retriable() => Ok(error),
-            _ => Err(error.into()),
+        if is_deletion(&error) {
+            let topics = self.topics.join(", ");
+            let reason = format!("topic {topics} can no longer be read: {error}");
+            return Err(CliError::failed(reason));
+        }
+        match (self.follow || self.group.is_some()) && error.is_retriable() {
+            true => Ok(error),
+            false => Err(error.into()),
         }
     }
-
-    /// The offsets to write of a partition that ended at `end` when the command started.
-    fn wanted_offsets(&self, end: Option<Offset>) -> Range<Offset> {
-        let start = match self.from {
-            StartAt::Offset(from) => from,
-            _ => Offset::ZERO,
-        };
-        let end = match self.follow {
-            true => Offset(i64::MAX),
-            false => end.unwrap_or(Offset::ZERO),
-        };
-        start..end
-    }
 }
 
-/// Also reads partitions that the topic has got since the start.
-async fn add_partitions(
-    topic: &str,
-    client: &Client,
-    consumer: &mut Consumer,
-    ends: &mut BTreeMap<i32, Offset>,
-) -> Result<(), CliError> {
-    // After an error the next poll says what is wrong.
-    let Ok(described) = client.admin().describe_topic(topic).await else {
-        return Ok(());
-    };
-    for partition in described.partitions.iter().map(|it| it.index) {
-        if let Entry::Vacant(new) = ends.entry(partition) {
-            let start = StartAt::Beginning;
-            consumer.assign(topic, partition, start).await?;
-            new.insert(Offset::ZERO);
-        }
-    }
-    Ok(())
-}
-
-/// Whether every partition is read up to its end offset.
-fn has_reached(consumer: &Consumer, topic: &str, ends: &BTreeMap<i32, Offset>) -> bool {
-    ends.iter().all(|(partition, end)| {
-        let position = consumer.position(topic, *partition);
-        position.is_some_and(|position| position >= *end)
-    })
-}
-
-/// Writes records in the form that the arguments ask for.
-struct Printer {
-    /// `None` if only the values are printed, as they are.
-    decoding: Option<Decoding>,
-    /// With --group there may be several.
-    shows_topic: bool,
-}
-
-impl Printer {
-    fn new(args: &Args) -> Result<Printer, CliError> {
-        let registry = match args.output {
-            Form::Value => None,
-            Form::Json => Some(args.registry.client(args.bootstrap.profile()?)?),
-        };
-        Ok(Printer {
-            decoding: registry.map(|it| Decoding::new(it, args.avro_json.into())),
-            shows_topic: args.group.is_some(),
-        })
-    }
-
-    async fn print(
-        &mut self,
-        topic: &str,
-        partition: i32,
-        record: &RecordView<'_>,
-        out: &mut Stdout,
-    ) -> Result<(), CliError> {
-        let Some(decoding) = &mut self.decoding else {
-            return out.data(record.value.unwrap_or_default());
-        };
-        let key = decoding.json(topic, record, RecordPart::Key).await;
-        let value = decoding.json(topic, record, RecordPart::Value).await;
-        let mut record = JsonRecord::new(partition, record).with_decoded([key, value]);
-        record.topic = self.shows_topic.then_some(topic);
-        out.json(&record)
-    }
-}
-
-/// Parses `beginning`, `end`, an offset, or an RFC 3339 time.
-fn start_at(text: &str) -> Result<StartAt, String> {
-    match text {
-        "beginning" => return Ok(StartAt::Beginning),
-        "end" => return Ok(StartAt::End),
-        _ => {}
-    }
-    if let Ok(offset) = text.parse::<i64>() {
-        return match offset >= 0 {
-            true => Ok(StartAt::Offset(Offset(offset))),
-            false => Err("an offset can't be negative".into()),
-        };
-    }
-    time(text).map(StartAt::Time).map_err(|error| {
-        format!(
-            "expected beginning, end, an offset, or a time such as 2026-01-31T12:00:00Z ({error})"
-        )
-    })
+fn is_deletion(error: &ClientError) -> bool {
+    matches!(
+        error.code(),
+        Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId)
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use klamm_model::Timestamp;
 
     #[test]
     fn only_follow_retries_and_only_after_retriable_errors() {
@@ -324,19 +202,6 @@ mod tests {
             );
             let invalid = ClientError::Invalid("no".into());
             assert!(args.retriable(invalid).is_err());
-        }
-    }
-
-    #[test]
-    fn start_positions_are_parsed() {
-        assert_eq!(start_at("beginning"), Ok(StartAt::Beginning));
-        assert_eq!(start_at("end"), Ok(StartAt::End));
-        assert_eq!(start_at("42"), Ok(StartAt::Offset(Offset(42))));
-        let time = Ok(StartAt::Time(Timestamp(1_769_860_800_500)));
-        assert_eq!(start_at("2026-01-31T12:00:00.5Z"), time);
-        assert_eq!(start_at("2026-01-31T14:00:00.5+02:00"), time);
-        for wrong in ["-1", "yesterday", "2026-13-01T00:00:00Z", ""] {
-            assert!(start_at(wrong).is_err(), "{wrong:?}");
         }
     }
 }

@@ -5,21 +5,24 @@ mod describe;
 use serde::Serialize;
 
 use klamm_admin::offsets::{self, Target};
+use klamm_inspect::{brokers, groups};
 use klamm_model::{Offset, Timestamp};
 
 use super::choices::{duration_ms, time};
 use super::connection::{Bootstrap, Listing};
 use super::error::CliError;
-use super::output::{print, Output, Table};
+use super::output::{or_dash, print, Output, Table};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// List all groups
+    /// List all groups, with the number of records that each has yet to read
+    #[command(visible_alias = "ls")]
     List(Listing),
     Describe(describe::Args),
     /// Reset the committed offsets of a group that has no members. Without --execute, only show the changes
     Reset(Reset),
     /// Delete groups that have no members, with their committed offsets
+    #[command(visible_alias = "rm")]
     Delete(Delete),
 }
 
@@ -31,7 +34,7 @@ pub struct Reset {
     /// The group's ID
     group: String,
     /// Only this topic; may be repeated [default: all topics with committed offsets]
-    #[arg(long = "topic", value_name = "TOPIC")]
+    #[arg(short, long = "topic", value_name = "TOPIC")]
     topics: Vec<String>,
     /// To the first record
     #[arg(long)]
@@ -85,25 +88,33 @@ struct Listed {
     state: String,
     protocol: String,
     protocol_type: String,
+    /// Unknown without committed offsets, and while a partition has no leader.
+    lag: Option<u64>,
 }
 
 async fn list(args: Listing) -> Result<(), CliError> {
     let admin = args.bootstrap.admin().await?;
-    let groups = admin.list_groups().await?.into_iter();
-    let groups: Vec<Listed> = groups
-        .map(|group| Listed {
-            group: group.group_id,
-            state: group.group_state,
-            protocol: group.group_type,
-            protocol_type: group.protocol_type,
-        })
-        .collect();
+    let (mut groups, mut missing) = groups::list(&admin, &brokers::active(&admin).await?).await;
+    if let Some((broker, reason)) = missing.pop_first() {
+        let message = format!("can't list the groups of broker {broker}: {reason}");
+        return Err(CliError::failed(message));
+    }
+    groups::add_lags(&admin, &mut groups).await;
+    let groups = groups.into_iter().map(|group| Listed {
+        group: group.listed.group_id,
+        state: group.listed.group_state,
+        protocol: group.listed.group_type,
+        protocol_type: group.listed.protocol_type,
+        lag: group.lag,
+    });
+    let groups = Vec::from_iter(groups);
     args.output.print(&groups, || {
         Table::new(&groups)
             .left("GROUP", |it| &it.group)
             .left("STATE", |it| &it.state)
             .left("PROTOCOL", |it| &it.protocol)
             .left("TYPE", |it| &it.protocol_type)
+            .right("LAG", |it| or_dash(it.lag))
             .text()
     })
 }

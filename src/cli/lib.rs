@@ -19,9 +19,9 @@ mod elect;
 mod fault;
 mod group;
 mod health;
-mod json_record;
 mod lines;
 mod log;
+mod man;
 mod mirror;
 mod perf;
 mod produce;
@@ -33,7 +33,9 @@ mod secret_file;
 mod security;
 mod server;
 mod sql;
+mod suggest;
 mod token;
+mod top;
 mod topic;
 mod txn;
 mod user;
@@ -114,12 +116,14 @@ enum Command {
     /// Show the cluster's state and manage its brokers
     #[command(subcommand)]
     Cluster(cluster::Command),
+    Top(top::Args),
     /// List the actors of a running broker
     Actors(actors::Args),
     /// Inspect a partition's files without a broker
     #[command(subcommand)]
     Log(log::Command),
     Completions(completions::Args),
+    Man(man::Args),
     /// Inject faults into a broker (only in builds for chaos tests)
     #[cfg(feature = "chaos")]
     #[command(subcommand)]
@@ -157,9 +161,11 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Security(command) => security::run(command),
         Command::Perf(command) => perf::run(command),
         Command::Cluster(command) => cluster::run(command),
+        Command::Top(args) => block_on(top::run(args)),
         Command::Actors(args) => block_on(actors::run(args)),
         Command::Log(command) => log::run(command),
         Command::Completions(args) => completions::run(args),
+        Command::Man(args) => man::run(args),
         #[cfg(feature = "chaos")]
         Command::Fault(command) => block_on(fault::run(command)),
     }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use serde::Serialize;
 
+use klamm_inspect::records::{JsonRecord, Record};
 use klamm_model::{plural, Marker, Outcome, PartitionId};
 use klamm_record::{Batch, BatchHeader, Codec, RecordView};
 use klamm_storage::fs::RealFs;
@@ -15,7 +16,6 @@ use klamm_storage::journal;
 use klamm_storage::log::{inspect, BadBytes, InspectedBatch};
 
 use super::error::CliError;
-use super::json_record::JsonRecord;
 use super::output::{counted, print, warn, Format, Output, Stdout};
 
 /// Largest size of a batch's decompressed records.
@@ -227,7 +227,7 @@ fn dump_text(
     }
     read_records(batch, |record| {
         out.indent()?;
-        out.json(&JsonRecord::new(partition, record))
+        out.json(&JsonRecord::new(&Record::raw("", partition, *record)))
     })
 }
 
@@ -267,7 +267,7 @@ fn dump_json(
     }
     if args.records {
         return read_records(batch, |record| {
-            out.json(&JsonRecord::new(partition, record))
+            out.json(&JsonRecord::new(&Record::raw("", partition, *record)))
         });
     }
     let (header, marker) = (batch.header, marker(&batch));

@@ -1,35 +1,41 @@
 //! `klamm produce`: writes each line of a file or of stdin as a record.
 
 mod at_offset;
+mod csv;
 mod encoding;
+mod entry;
 mod input;
+mod json_lines;
+mod limit;
+mod plain_lines;
 mod separator;
 mod stall;
 mod transaction;
 
 use std::cell::Cell;
 use std::fmt;
-use std::io::{self, Read};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use clap::ValueEnum;
 use indicatif::ProgressBar;
-use tokio::sync::mpsc;
 
-use klamm_client::{BatchOutcome, Client, Producer, ProducerConfig, ProducerRecord, Resource};
-use klamm_model::{Operation, Timestamp};
-use klamm_record::{BatchBuilder, BatchHeader, ProducerStamp};
+use klamm_client::{BatchOutcome, ProduceError, Producer, ProducerConfig, ProducerRecord};
+use klamm_model::Operation;
 
 use super::choices::{duration, Acks, Compression};
 use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{counted, inform, per_second, thousands, warn};
 use super::schema::RegistryAddress;
+use super::suggest;
+use csv::DecimalMark;
 use encoding::Encoding;
-use input::{open, read_lines};
+use input::{open, read_entries, Chunks};
+use limit::BatchLimit;
 use stall::watched;
 
 /// The longest line. The topic's max.message.bytes is usually smaller.
@@ -45,6 +51,7 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// consume` adds a newline after each value, so a file that ends with a newline comes back unchanged
 /// from a topic with one partition. A byte order mark or a carriage return at the end of a line causes
 /// a warning; see --text. UTF-16 input is refused, since its newlines have two bytes.
+/// With --input, the file is a table or an export instead.
 ///
 /// The command retries a record for two minutes, and says why while nothing is acknowledged. At the end
 /// it prints the number of acknowledged records and the maximum latency. It fails if any record wasn't
@@ -55,20 +62,48 @@ pub struct Args {
     topic: String,
     /// File to read; '-' is stdin [default: stdin]
     file: Option<PathBuf>,
+    /// What the input is
+    #[arg(short, long, value_enum, default_value_t = Input::Lines, value_name = "FORM")]
+    input: Input,
+    /// The key of records that have none in the input
+    #[arg(short, long, conflicts_with_all = ["key_separator", "key_column"])]
+    key: Option<String>,
+    /// Add this header to each record; may be repeated
+    #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = header)]
+    headers: Vec<(String, String)>,
+    /// Read no input, and write a record with this key and no value, which deletes the key from a compacted topic; may be
+    /// repeated
+    #[arg(long = "tombstone", value_name = "KEY", conflicts_with_all = ["file", "input", "key", "key_separator", "value_schema"])]
+    tombstones: Vec<String>,
+    /// Write a line with an empty value as a record without a value
+    #[arg(short = 'Z', long, conflicts_with = "input")]
+    empty_as_tombstone: bool,
+    /// With CSV or TSV, the column that is also the key
+    #[arg(long, value_name = "NAME", help_heading = "Tables")]
+    key_column: Option<String>,
+    /// Keep this column as text, although its cells look like numbers; may be repeated
+    #[arg(long = "text-column", value_name = "NAME", help_heading = "Tables")]
+    text_columns: Vec<String>,
+    /// The decimal mark of numbers, where the table doesn't show whether 1,234 is about one or about a thousand
+    #[arg(long, value_enum, value_name = "MARK", help_heading = "Tables")]
+    decimal_mark: Option<DecimalMark>,
+    /// With --input json, choose partitions by the keys, and ignore those in the input
+    #[arg(long, conflicts_with = "partition")]
+    repartition: bool,
     /// Remove byte order marks, and the carriage returns of Windows line endings. A mark before a key is
     /// always removed, and so are both in lines of JSON
     #[arg(long)]
     text: bool,
     /// Separates key and value in each line, such as ':', '\t' or '\x1f'; a line without it becomes a
     /// record without a key
-    #[arg(long, value_name = "STRING")]
+    #[arg(short = 'K', long, value_name = "STRING")]
     key_separator: Option<String>,
     /// The values are JSON, and are encoded with this schema of the subject TOPIC-value: latest, a
     /// version, or a file, whose schema is registered there first. Empty lines are skipped
     #[arg(long, value_name = "SCHEMA")]
     value_schema: Option<String>,
     /// Like --value-schema, for keys and the subject TOPIC-key
-    #[arg(long, value_name = "SCHEMA", requires = "key_separator")]
+    #[arg(long, value_name = "SCHEMA")]
     key_schema: Option<String>,
     /// The subject of --value-schema, if it isn't TOPIC-value
     #[arg(long, value_name = "SUBJECT", requires = "value_schema")]
@@ -80,10 +115,10 @@ pub struct Args {
     #[arg(long, value_enum, default_value_t = Acks::All)]
     acks: Acks,
     /// Compression of batches
-    #[arg(long, value_enum, default_value_t = Compression::None, value_name = "CODEC")]
+    #[arg(short = 'z', long, value_enum, default_value_t = Compression::None, value_name = "CODEC")]
     compression: Compression,
     /// Write to this partition [default: chosen by the key; round-robin without a key]
-    #[arg(long, value_name = "N")]
+    #[arg(short, long, value_name = "N")]
     partition: Option<i32>,
     /// Write all lines together, and only if the first one gets this offset (in partition 0 without
     /// --partition)
@@ -104,7 +139,67 @@ pub struct Args {
     bootstrap: Bootstrap,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Input {
+    /// Each line is a value
+    Lines,
+    /// Lines as `klamm consume --output json` prints them: objects with a value, and optionally key, headers, partition
+    /// and timestamp
+    #[value(alias = "jsonl")]
+    Json,
+    /// A table whose first row names the columns. Each row becomes a JSON object. Commas, semicolons, tabs or bars
+    /// separate the cells
+    Csv,
+    /// The same, separated by tabs
+    Tsv,
+}
+
+/// Parses `NAME=VALUE`, or `NAME:VALUE` as rpk and curl write it.
+fn header(text: &str) -> Result<(String, String), String> {
+    let with_colon = || {
+        text.split_once(':')
+            .map(|(name, value)| (name, value.trim_start()))
+    };
+    match text
+        .split_once('=')
+        .filter(|(name, _)| !name.contains(": "))
+        .or_else(with_colon)
+    {
+        Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
+        _ => Err("expected NAME=VALUE, such as source=import".to_owned()),
+    }
+}
+
 impl Args {
+    /// Refuses options that have no effect with this input.
+    fn check(&self) -> Result<(), CliError> {
+        let is_table = matches!(self.input, Input::Csv | Input::Tsv);
+        let has_table_options = self.key_column.is_some()
+            || !self.text_columns.is_empty()
+            || self.decimal_mark.is_some();
+        let has_keys = [&self.key, &self.key_separator, &self.key_column]
+            .iter()
+            .any(|it| it.is_some())
+            || !self.tombstones.is_empty()
+            || self.input == Input::Json;
+        Err(CliError::Usage(String::from(match () {
+            () if self.key_separator.as_deref() == Some("") => "--key-separator can't be empty",
+            () if self.key_separator.is_some() && self.input != Input::Lines => {
+                "--key-separator is for plain lines; a table has --key-column"
+            }
+            () if has_table_options && !is_table => {
+                "the options for columns need --input csv or --input tsv"
+            }
+            () if self.repartition && self.input != Input::Json => {
+                "--repartition needs --input json"
+            }
+            () if self.key_schema.is_some() && !has_keys => {
+                "--key-schema needs keys, from --key-separator, --key or --key-column"
+            }
+            () => return Ok(()),
+        })))
+    }
+
     /// The input file, or `None` for stdin.
     fn input_file(&self) -> Option<&Path> {
         self.file.as_deref().filter(|file| *file != Path::new("-"))
@@ -122,13 +217,12 @@ impl Args {
 }
 
 pub async fn run(args: Args) -> Result<(), CliError> {
-    if args.key_separator.as_deref() == Some("") {
-        return Err(CliError::Usage("--key-separator can't be empty".into()));
-    }
-    let (source, progress) = open(args.input_file())?;
+    args.check()?;
+    let (source, progress) = open(&args)?;
     if args.key_schema.is_some() || args.value_schema.is_some() {
         // A mistyped topic must not leave a subject behind.
-        args.bootstrap.connect().await?.topic(&args.topic).await?;
+        let admin = args.bootstrap.admin().await?;
+        suggest::topic(&admin, admin.describe_topic(&args.topic)).await?;
     }
     let encoding = Encoding::of(&args).await?;
     if let Some(expected) = args.expect_offset {
@@ -166,13 +260,15 @@ async fn produce(
         ..args.producer_config(&limit)
     });
     let start = Instant::now();
-    let mut chunks = read_lines(args, source)?;
+    let mut chunks = read_entries(args, source)?;
     let queued = Cell::new(0);
     let send = async |record: ProducerRecord<'_>| {
         queued.set(queued.get() + 1);
-        let sent = producer.send(record).await;
-        sent.map(drop)
-            .map_err(|error| CliError::failed(error.to_string()))
+        match producer.send(record).await {
+            Ok(_) => Ok(()),
+            Err(ProduceError::Client(error)) => Err(suggest::explain(&admin, error).await),
+            Err(error) => Err(CliError::failed(error.to_string())),
+        }
     };
     let (sent, flushed) = watched(
         args,
@@ -256,90 +352,32 @@ impl fmt::Display for MaxLatency {
     }
 }
 
-/// The topic's `max.message.bytes`, which limits a batch as it is sent.
-struct BatchLimit {
-    bytes_max: usize,
-}
-
-impl BatchLimit {
-    /// No limit if the config can't be read: then the producer reports the cause.
-    async fn of_topic(args: &Args, client: &Client) -> BatchLimit {
-        // Asking without the right would be logged as a denial, and then suggested as an ACL.
-        let topic = klamm_model::Resource::topic(&args.topic);
-        let (admin, describe) = (client.admin(), Operation::DescribeConfigs);
-        if args.bootstrap.is_denied(&admin, describe, topic).await {
-            return BatchLimit {
-                bytes_max: usize::MAX,
-            };
-        }
-        let resource = Resource::Topic(args.topic.clone());
-        let configs = admin.describe_configs(&resource).await;
-        let limit = configs.unwrap_or_default().into_iter().find_map(|config| {
-            let is_it = config.name == "max.message.bytes";
-            config.value.filter(|_| is_it)?.parse().ok()
-        });
-        BatchLimit {
-            bytes_max: limit.unwrap_or(usize::MAX),
-        }
-    }
-
-    /// An error if the record exceeds the limit even in a batch of its own. Most records need only
-    /// a comparison; one close to the limit is encoded to learn its size.
-    fn check(&self, args: &Args, record: &ProducerRecord<'_>) -> Result<(), String> {
-        let (key, value) = (record.key, record.value);
-        let size_max = BatchHeader::LEN + BatchBuilder::record_size_max(key, value, &[]);
-        if size_max <= self.bytes_max {
-            return Ok(());
-        }
-        let mut batch = BatchBuilder::default();
-        batch.append(Timestamp::now(), key, value, &[]);
-        let batch = batch.build(args.compression.codec(), ProducerStamp::NONE);
-        match batch.map(|batch| batch.len()) {
-            Ok(size) if size <= self.bytes_max => Ok(()),
-            Ok(size) => Err(format!(
-                "it needs a batch of {size} bytes, and max.message.bytes of topic {} is {}",
-                args.topic, self.bytes_max
-            )),
-            Err(error) => Err(error.to_string()),
-        }
-    }
-}
-
 /// Queues every line. An error here means that the input can't be read or a record can't be queued;
 /// records that fail later are counted by the producer.
 async fn send_all(
     (args, encoding): (&Args, &Encoding),
     send: impl AsyncFn(ProducerRecord<'_>) -> Result<(), CliError>,
     limit: &BatchLimit,
-    chunks: &mut mpsc::Receiver<io::Result<Vec<Bytes>>>,
+    chunks: &mut Chunks,
     progress: &ProgressBar,
 ) -> Result<(), CliError> {
-    let mut number = 0_u64;
     while let Some(chunk) = chunks.recv().await {
-        let lines = chunk.map_err(|error| CliError::io(source_name(args), error))?;
         let mut bytes = 0;
-        for line in lines {
-            let length = line.len();
+        for entry in chunk.map_err(|error| CliError::io(source_name(args), error))? {
+            let (line, length) = (entry.line, entry.input_bytes);
             bytes += length as u64 + 1;
-            number += 1;
-            let encoded = encoding.key_and_value(line);
-            let encoded = encoded.map_err(|reason| refused(args, number, &reason))?;
-            let Some((key, value)) = encoded else {
-                continue;
-            };
-            let record = ProducerRecord {
-                partition: args.partition,
-                key: key.as_deref(),
-                value: Some(&value),
-                ..ProducerRecord::to(&args.topic)
-            };
+            let entry = (encoding.apply(entry)).map_err(|reason| refused(args, line, &reason))?;
+            let headers = entry.headers(args);
+            let record = entry.record(args, &headers);
             limit.check(args, &record).map_err(|reason| {
                 let name = source_name(args);
                 CliError::failed(format!(
-                    "{name}: line {number} ({length} bytes) is too long: {reason}"
+                    "{name}: line {line} ({length} bytes) is too long: {reason}"
                 ))
             })?;
-            send(record).await?;
+            send(record)
+                .await
+                .map_err(|error| entry.explain(args, error))?;
         }
         progress.inc(bytes);
     }
@@ -353,6 +391,7 @@ fn refused(args: &Args, line: u64, reason: &str) -> CliError {
 fn source_name(args: &Args) -> String {
     match args.input_file() {
         Some(path) => path.display().to_string(),
+        None if !args.tombstones.is_empty() => "--tombstone".into(),
         None => "stdin".into(),
     }
 }

@@ -26,8 +26,10 @@ pub enum Command {
     /// Set quotas, which apply per broker: klamm quota set --user alice --produce 10MiB
     Set(Set),
     /// List all quotas, or those that name a user, client ID or address
+    #[command(visible_alias = "ls")]
     List(List),
     /// Remove some or all quotas of a user, client ID or address
+    #[command(visible_alias = "rm")]
     Remove(Remove),
 }
 

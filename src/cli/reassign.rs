@@ -28,6 +28,7 @@ pub enum Command {
     /// once no partition is moving
     Verify(Verify),
     /// List the partitions that are moving
+    #[command(visible_alias = "ls")]
     List(Listing),
     /// Cancel moves: the partitions keep the replicas that they had before
     Cancel(Cancel),

@@ -17,8 +17,10 @@ pub enum Command {
     /// Add users to a role, whose ACLs then apply to them: klamm role add ops alice bob
     Add(Change),
     /// Remove users from a role. The role's ACLs stay
+    #[command(visible_alias = "rm")]
     Remove(Change),
     /// List the members of roles. Roles that come from tokens aren't included
+    #[command(visible_alias = "ls")]
     List(List),
 }
 

@@ -18,6 +18,7 @@ pub use klamm_command::registry::RegistryAddress;
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// List the latest schema of each subject
+    #[command(visible_alias = "ls")]
     List(List),
     /// Print a schema
     Show(Show),
@@ -26,6 +27,7 @@ pub enum Command {
     /// Check whether a schema is compatible with a subject
     Check(SchemaFile),
     /// Delete a subject or one of its versions
+    #[command(visible_alias = "rm")]
     Delete(Delete),
 }
 

@@ -18,6 +18,7 @@ use super::output::{age, joined, or_dash, Output, Table, Text};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
+    #[command(visible_alias = "ls")]
     List(List),
     /// Show the open or last transaction of a transactional ID
     Describe(Describe),

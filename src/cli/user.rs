@@ -25,8 +25,10 @@ pub enum Command {
     /// Give a user a new password, and write the files that its clients need
     Password(Password),
     /// List the users that have a password
+    #[command(visible_alias = "ls")]
     List(Listing),
     /// Delete a user, its role memberships, and its allow ACLs; deny ACLs stay
+    #[command(visible_alias = "rm")]
     Delete(Delete),
 }
 

@@ -25,7 +25,7 @@ const TOKEN_VARIABLE: &str = "KLAMM_TOKEN";
 #[derive(Clone, Debug, clap::Args)]
 pub struct Bootstrap {
     /// Address of any broker's native listener (default port 7070); several are tried in order [default: the profile's, or 127.0.0.1:7070]
-    #[arg(long, env = "KLAMM_BOOTSTRAP", value_name = "HOST[:PORT][,…]")]
+    #[arg(short, long, env = "KLAMM_BOOTSTRAP", value_name = "HOST[:PORT][,…]")]
     bootstrap: Option<String>,
     #[command(flatten)]
     pub security: SecurityArgs,

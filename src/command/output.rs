@@ -14,6 +14,7 @@ use klamm_model::plural;
 use serde::Serialize;
 
 use super::error::CliError;
+pub use klamm_inspect::units::{age, size, thousands};
 pub use logging::start_logging;
 pub use streams::{inform, print, print_document, print_text, print_with, warn, Stdout};
 pub use text::{Table, Text};
@@ -28,7 +29,7 @@ pub enum Format {
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Output {
     /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
+    #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
     pub output: Format,
 }
 
@@ -57,19 +58,6 @@ pub fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or("-".to_owned(), |value| value.to_string())
 }
 
-/// A number with thousands separators: `12,345,678`.
-pub fn thousands(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
-}
-
 /// `1 record`, `2,000 records`.
 pub fn counted(count: u64, noun: &str) -> String {
     plural(thousands(count), noun)
@@ -87,15 +75,6 @@ pub fn partitions(count: usize) -> String {
     plural(count, "partition")
 }
 
-/// `512 B`, `1.5 MiB`.
-pub fn size(bytes: u64) -> String {
-    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
-    match units.into_iter().find(|(bits, _)| bytes >> bits > 0) {
-        Some((bits, unit)) => format!("{:.1} {unit}", bytes as f64 / (1_u64 << bits) as f64),
-        None => format!("{bytes} B"),
-    }
-}
-
 /// The rate, rounded to an integer; 0 if no time has passed.
 pub fn per_second(count: u64, seconds: f64) -> u64 {
     match seconds > 0.0 {
@@ -104,33 +83,9 @@ pub fn per_second(count: u64, seconds: f64) -> u64 {
     }
 }
 
-/// A duration in at most two units: `350 ms`, `42 s`, `3 h 12 min`.
-pub fn age(age_ms: i64) -> String {
-    let seconds = age_ms / 1000;
-    match seconds {
-        _ if age_ms < 1000 => format!("{age_ms} ms"),
-        0..=119 => format!("{seconds} s"),
-        120..=7199 => format!("{} min", seconds / 60),
-        7200..=172_799 => format!("{} h {} min", seconds / 3600, seconds / 60 % 60),
-        _ => format!("{} d {} h", seconds / 86_400, seconds / 3600 % 24),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn thousands_are_separated() {
-        for (number, text) in [
-            (0, "0"),
-            (999, "999"),
-            (1000, "1,000"),
-            (12_345_678, "12,345,678"),
-        ] {
-            assert_eq!(thousands(number), text);
-        }
-    }
 
     #[test]
     fn a_noun_agrees_with_its_number() {
@@ -138,18 +93,5 @@ mod tests {
         assert_eq!(named("broker", &[1, 2]), "brokers 1, 2");
         assert_eq!(counted(1, "record"), "1 record");
         assert_eq!(counted(2000, "batch"), "2,000 batches");
-    }
-
-    #[test]
-    fn ages_have_at_most_two_units() {
-        for (ms, text) in [
-            (350, "350 ms"),
-            (42_000, "42 s"),
-            (600_000, "10 min"),
-            (11_520_000, "3 h 12 min"),
-            (180_000_000, "2 d 2 h"),
-        ] {
-            assert_eq!(age(ms), text);
-        }
     }
 }

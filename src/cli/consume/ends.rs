@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use klamm_client::{Admin, StartAt};
 use klamm_command::ends::{committed_ends, offsets_at, Offsets};
+use klamm_inspect::records;
 use klamm_model::Offset;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
@@ -11,42 +12,54 @@ use super::Args;
 use crate::choices::Isolation;
 use crate::error::CliError;
 use crate::output::{named, warn};
+use crate::suggest;
 
 /// How long to wait for open transactions to end.
 const MARKERS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The partitions to read, and how far each can be read now.
 pub(super) async fn find(args: &Args, topic: &str, admin: &Admin) -> Result<Offsets, CliError> {
-    let partitions = requested_partitions(args, topic, admin).await?;
+    let partitions = requested_partitions(admin, topic, &args.partitions).await?;
     let mut high_watermarks = offsets_at(admin, topic, &partitions, LATEST_TIMESTAMP).await?;
     check_start(args, topic, &mut high_watermarks)?;
-    if args.isolation == Isolation::Uncommitted {
-        Ok(high_watermarks)
-    } else if args.follow {
-        let admin = admin.clone().with_isolation(args.isolation.into());
-        Ok(offsets_at(&admin, topic, &partitions, LATEST_TIMESTAMP).await?)
-    } else {
-        Ok(committed_ends(admin, topic, &high_watermarks, MARKERS_TIMEOUT).await?)
+    if let Some(until) = args.until {
+        let ranges = high_watermarks.iter();
+        let ranges =
+            ranges.map(|(partition, end)| ((topic.into(), *partition), Offset::ZERO..*end));
+        let ends = records::offsets_at(admin, &ranges.collect(), until).await?;
+        high_watermarks = ends.into_iter().map(|(key, end)| (key.1, end)).collect();
     }
+    if args.isolation == Isolation::Uncommitted {
+        return Ok(high_watermarks);
+    }
+    if args.follow {
+        let admin = admin.clone().with_isolation(args.isolation.into());
+        return Ok(offsets_at(&admin, topic, &partitions, LATEST_TIMESTAMP).await?);
+    }
+    let mut ends = committed_ends(admin, topic, &high_watermarks, MARKERS_TIMEOUT).await?;
+    if args.until.is_some() {
+        (ends.iter_mut()).for_each(|(partition, end)| *end = high_watermarks[partition].min(*end));
+    }
+    Ok(ends)
 }
 
-/// Other partitions aren't queried: they may be offline.
-async fn requested_partitions(
-    args: &Args,
-    topic: &str,
+/// These partitions of the topic, or all if there are none. Others aren't queried: they may be offline.
+pub async fn requested_partitions(
     admin: &Admin,
+    topic: &str,
+    requested: &[i32],
 ) -> Result<Vec<i32>, CliError> {
-    let described = admin.describe_topic(topic).await?;
+    let described = suggest::topic(admin, admin.describe_topic(topic)).await?;
     let existing: Vec<i32> = described.partitions.iter().map(|p| p.index).collect();
-    if let Some(missing) = args.partitions.iter().find(|p| !existing.contains(p)) {
+    if let Some(missing) = requested.iter().find(|p| !existing.contains(p)) {
         return Err(CliError::failed(format!(
             "topic {topic} has no partition {missing}: it has {}, numbered from 0",
             existing.len()
         )));
     }
-    Ok(match args.partitions.is_empty() {
+    Ok(match requested.is_empty() {
         true => existing,
-        false => args.partitions.clone(),
+        false => requested.to_vec(),
     })
 }
 

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
-use super::{Args, Printer};
+use super::printer::Printer;
+use super::Args;
 use crate::error::CliError;
 use crate::output::Stdout;
 use crate::signals::stop_signal;
+use crate::suggest;
 use klamm_client::{
     Assignor, Commits, Consumer, ConsumerConfig, GroupConfig, OffsetReset, StartAt, TopicPartition,
 };
@@ -53,9 +55,10 @@ fn offset_reset(from: StartAt) -> Result<OffsetReset, CliError> {
 
 async fn join(args: &Args, group: &str, offset_reset: OffsetReset) -> Result<Consumer, CliError> {
     let client = args.bootstrap.connect().await?;
+    let admin = client.admin();
     for topic in &args.topics {
         // A subscription would wait for a missing topic; a wrong name should fail at once.
-        client.admin().describe_topic(topic).await?;
+        suggest::topic(&admin, admin.describe_topic(topic)).await?;
     }
     let config = ConsumerConfig {
         offset_reset,
@@ -73,27 +76,25 @@ async fn join(args: &Args, group: &str, offset_reset: OffsetReset) -> Result<Con
 }
 
 async fn read(args: &Args, consumer: &mut Consumer, out: &mut Stdout) -> Result<(), CliError> {
-    let mut printer = Printer::new(args)?;
-    let mut left = args.max.unwrap_or(u64::MAX);
+    let mut printer = Printer::new(args, out)?;
     // The first record of each partition that --max leaves unwritten.
     let mut unwritten: BTreeMap<TopicPartition, Offset> = BTreeMap::new();
-    while left > 0 {
+    while !printer.is_done() {
         let Some(batches) = args.poll(consumer).await? else {
             continue;
         };
         for batch in &batches {
             let (topic, partition) = (batch.topic(), batch.partition());
             for record in batch.records() {
-                if left == 0 {
+                if printer.is_done() {
                     let key = (topic.clone(), partition);
                     unwritten.entry(key).or_insert(record.offset);
                     break;
                 }
-                printer.print(topic, partition, &record, out).await?;
-                left -= 1;
+                printer.print(topic, partition, record).await?;
             }
         }
-        out.flush()?;
+        printer.flush()?;
     }
     for ((topic, partition), offset) in unwritten {
         let to = StartAt::Offset(offset);

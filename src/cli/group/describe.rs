@@ -7,7 +7,10 @@ use serde::Serialize;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{or_dash, Output, Table, Text};
-use klamm_client::PartitionLag;
+use klamm_client::{Admin, PartitionLag};
+use klamm_inspect::brokers;
+use klamm_inspect::diagnosis::{diagnose, Cause, Diagnosis};
+use klamm_inspect::names::closest;
 
 /// Shorter times are shown with tenths of a second.
 const SHORT: Duration = Duration::from_secs(100);
@@ -15,7 +18,7 @@ const SHORT: Duration = Duration::from_secs(100);
 /// Show a group's members, committed offsets and lag
 ///
 /// LAG is the number of records after the committed offset. BEHIND is the age of the first of them,
-/// by its timestamp and this machine's clock.
+/// by its timestamp and this machine's clock. If the group lags, the last lines say why.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The group's ID
@@ -34,6 +37,7 @@ struct Described {
     protocol: String,
     members: Vec<Member>,
     partitions: Vec<Progress>,
+    diagnosis: Diagnosis,
 }
 
 #[derive(Serialize)]
@@ -80,10 +84,10 @@ impl From<PartitionLag> for Progress {
 pub async fn run(args: Args) -> Result<(), CliError> {
     let admin = args.bootstrap.admin().await?;
     let Some(group) = admin.group_members(&args.group).await? else {
-        let message = format!("there is no group {}", args.group);
-        return Err(CliError::failed(message));
+        return Err(no_such_group(&admin, &args.group).await);
     };
     let lags = admin.group_lag(&group).await?;
+    let diagnosis = diagnose(&admin, &brokers::active(&admin).await?, &group, &lags).await;
     let members = group.members.into_iter();
     let described = Described {
         group: group.group_id,
@@ -99,8 +103,19 @@ pub async fn run(args: Args) -> Result<(), CliError> {
             })
             .collect(),
         partitions: lags.into_iter().map(Progress::from).collect(),
+        diagnosis,
     };
     args.output.print(&described, || text(&described))
+}
+
+async fn no_such_group(admin: &Admin, typed: &str) -> CliError {
+    let groups = admin.list_groups().await.unwrap_or_default();
+    CliError::failed(
+        match closest(typed, groups.iter().map(|it| &*it.group_id)) {
+            Some(meant) => format!("there is no group {typed}; did you mean {meant}?"),
+            None => format!("there is no group {typed}"),
+        },
+    )
 }
 
 fn text(group: &Described) -> Text {
@@ -113,6 +128,19 @@ fn text(group: &Described) -> Text {
     text.push_paragraph(partitions(group));
     let errors = group.partitions.iter().filter_map(|it| it.error.clone());
     text.push(Text::from_iter(errors));
+    text.push_paragraph(explanation(&group.diagnosis));
+    text
+}
+
+fn explanation(diagnosis: &Diagnosis) -> Text {
+    if matches!(diagnosis.cause, Cause::KeepingUp | Cause::NoCommits) {
+        return Text::default();
+    }
+    let mut text = Text::from(&*diagnosis.summary);
+    text.push(Text::from_iter(
+        diagnosis.evidence.iter().map(|it| format!("  {it}")),
+    ));
+    text.push(Text::from_iter(diagnosis.remedy.map(str::to_owned)));
     text
 }
 

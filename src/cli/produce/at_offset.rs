@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use super::{read_lines, refused, source_name, watched, Args, Encoding};
+use super::{read_entries, refused, source_name, watched, Args, Encoding};
 use crate::error::CliError;
 use crate::output::{counted, inform};
 use klamm_client::ProducerRecord;
@@ -14,24 +14,25 @@ pub async fn append(
     source: Box<dyn Read + Send>,
     expected: i64,
 ) -> Result<(), CliError> {
-    let mut pairs = Vec::new();
-    let mut number = 0;
-    let mut chunks = read_lines(args, source)?;
+    let mut entries = Vec::new();
+    let mut chunks = read_entries(args, source)?;
     while let Some(chunk) = chunks.recv().await {
-        for line in chunk.map_err(|error| CliError::io(source_name(args), error))? {
-            number += 1;
-            let pair = encoding.key_and_value(line);
-            pairs.extend(pair.map_err(|reason| refused(args, number, &reason))?);
+        for entry in chunk.map_err(|error| CliError::io(source_name(args), error))? {
+            let line = entry.line;
+            entries.push((encoding.apply(entry)).map_err(|reason| refused(args, line, &reason))?);
         }
     }
-    if pairs.is_empty() {
+    if entries.is_empty() {
         return Err(CliError::failed(format!("{} is empty", source_name(args))));
     }
-    let records = pairs.iter().map(|(key, value)| ProducerRecord {
-        key: key.as_deref(),
-        value: Some(value),
-        ..ProducerRecord::to(&args.topic)
-    });
+    let headers = Vec::from_iter(entries.iter().map(|entry| entry.headers(args)));
+    let records = entries
+        .iter()
+        .zip(&headers)
+        .map(|(entry, headers)| ProducerRecord {
+            partition: None,
+            ..entry.record(args, headers)
+        });
     let records: Vec<_> = records.collect();
 
     let client = args.bootstrap.connect().await?;

@@ -1,18 +1,18 @@
-//! From a line to the key and the value of a record.
+//! Encodes keys and values with their schemas.
 
 use std::path::Path;
 
 use bytes::Bytes;
 use klamm_serdes::Encoder;
 
-use super::separator::KeySeparator;
+use super::entry::{Content, Entry};
 use super::Args;
 use crate::error::CliError;
 use crate::schema::read_schema;
 
-/// How the lines of an input become records.
 pub struct Encoding {
-    key_separator: Option<KeySeparator>,
+    /// From --key.
+    default_key: Option<Content>,
     key: Option<Encoder>,
     value: Option<Encoder>,
 }
@@ -21,26 +21,41 @@ impl Encoding {
     /// Gets the schemas from the registry, if there are any.
     pub async fn of(args: &Args) -> Result<Encoding, CliError> {
         Ok(Encoding {
-            key_separator: args.key_separator.as_deref().map(KeySeparator::new),
+            default_key: args.key.clone().map(|key| Content::Text(key.into())),
             key: encoder(args, &args.key_schema, &args.key_subject, "key").await?,
             value: encoder(args, &args.value_schema, &args.value_subject, "value").await?,
         })
     }
 
-    /// `None` for an empty line where JSON is expected.
-    pub fn key_and_value(&self, line: Bytes) -> Result<Option<(Option<Bytes>, Bytes)>, String> {
-        if self.value.is_some() && line.trim_ascii().is_empty() {
-            return Ok(None);
+    /// The entry with the key and the value as they are written.
+    pub fn apply(&self, mut entry: Entry) -> Result<Entry, String> {
+        entry.key = entry.key.or_else(|| self.default_key.clone());
+        let parts = [
+            ("key", &self.key, &mut entry.key),
+            ("value", &self.value, &mut entry.value),
+        ];
+        for (part, encoder, content) in parts {
+            match (encoder, &*content) {
+                (None, Some(Content::Decoded(_))) => {
+                    return Err(format!(
+                        "the {part} was decoded by its schema: encode it again with --{part}-schema latest, or export \
+                         the topic with `klamm consume --raw`"
+                    ));
+                }
+                (None, _) | (_, None | Some(Content::Encoded(_))) => {}
+                (Some(encoder), Some(json)) => {
+                    let bytes = encode(encoder, json);
+                    let bytes =
+                        bytes.map_err(|error| format!("the {part} can't be encoded: {error}"))?;
+                    *content = Some(Content::Encoded(bytes));
+                    // The id is in the prefix now. A header with the former one would take precedence.
+                    entry
+                        .headers
+                        .retain(|(name, _)| *name != format!("__{part}_schema_id"));
+                }
+            }
         }
-        let (key, value) = match &self.key_separator {
-            Some(separator) => separator.split(line),
-            None => (None, line),
-        };
-        let key = key.map(|key| encoded(&self.key, key)).transpose();
-        let key = key.map_err(|error| format!("the key can't be encoded: {error}"))?;
-        let value = encoded(&self.value, value);
-        let value = value.map_err(|error| format!("the value can't be encoded: {error}"))?;
-        Ok(Some((key, value)))
+        Ok(entry)
     }
 }
 
@@ -65,10 +80,13 @@ async fn encoder(
     Ok(Some(registry.encoder_by_id(&subject, id, form).await?))
 }
 
-fn encoded(encoder: &Option<Encoder>, text: Bytes) -> Result<Bytes, String> {
-    let Some(encoder) = encoder else {
-        return Ok(text);
-    };
-    let json = str::from_utf8(&text).map_err(|_| "it isn't UTF-8 text")?;
-    (encoder.encode(json).map(Bytes::from)).map_err(|error| error.to_string())
+fn encode(encoder: &Encoder, content: &Content) -> Result<Bytes, String> {
+    let text = str::from_utf8(content.bytes()).map_err(|_| "it isn't UTF-8 text")?;
+    let encoded = encoder.encode(text).or_else(|error| match content {
+        Content::Text(_) => {
+            (encoder.encode(&serde_json::Value::from(text).to_string())).map_err(|_| error)
+        }
+        _ => Err(error),
+    });
+    encoded.map(Bytes::from).map_err(|error| error.to_string())
 }

@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 
-use super::{answered_of, read_lines, send_all, watched, Args, BatchLimit, Encoding};
+use super::{answered_of, read_entries, send_all, watched, Args, BatchLimit, Encoding};
 use crate::error::CliError;
 use crate::output::{counted, inform, per_second, thousands, warn};
+use crate::suggest;
 use klamm_admin::acls::TEMPORARY_ID_PREFIX;
 use klamm_client::{Client, ProducerRecord, TransactionConfig, TransactionError};
 use klamm_model::{Operation, Resource};
@@ -23,7 +24,7 @@ pub async fn produce(
     progress: ProgressBar,
 ) -> Result<(), CliError> {
     let client = args.bootstrap.connect().await?;
-    client.topic(&args.topic).await?;
+    suggest::topic(&client.admin(), client.topic(&args.topic)).await?;
     let limit = BatchLimit::of_topic(args, &client).await;
     let config = TransactionConfig {
         transactional_id: None,
@@ -39,7 +40,7 @@ pub async fn produce(
         }
     };
     let start = Instant::now();
-    let mut chunks = read_lines(args, source)?;
+    let mut chunks = read_entries(args, source)?;
     let queued = Cell::new(0);
     let send = async |record: ProducerRecord<'_>| {
         queued.set(queued.get() + 1);

@@ -2,23 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use klamm_inspect::units::{split_size, SIZE_UNITS};
 use klamm_model::{quota_value, QuotaEntity, QuotaKind, QUOTA_UNLIMITED};
 
 use crate::error::CliError;
 
 const UNLIMITED: &str = "unlimited";
-/// Descending.
-const UNITS: [(&str, f64); 9] = [
-    ("TiB", (1_u64 << 40) as f64),
-    ("TB", 1e12),
-    ("GiB", (1 << 30) as f64),
-    ("GB", 1e9),
-    ("MiB", (1 << 20) as f64),
-    ("MB", 1e6),
-    ("KiB", 1024.0),
-    ("kB", 1e3),
-    ("B", 1.0),
-];
 
 /// The limits to set.
 #[derive(Debug, clap::Args)]
@@ -127,7 +116,9 @@ pub fn shown(kind: QuotaKind, limit: f64) -> String {
     match kind {
         _ if limit >= unlimited(kind) => UNLIMITED.into(),
         QuotaKind::ProducerByteRate | QuotaKind::ConsumerByteRate => {
-            let whole = UNITS.into_iter().find(|(_, bytes)| limit % bytes == 0.0);
+            let whole = SIZE_UNITS
+                .into_iter()
+                .find(|(_, bytes)| limit % bytes == 0.0);
             let (unit, bytes) = whole.unwrap_or(("B", 1.0));
             format!("{}{unit}/s", limit / bytes)
         }
@@ -171,18 +162,7 @@ fn rate(text: &str) -> Result<f64, String> {
 /// Rounds to whole bytes. Refuses `10M`, which may be decimal or binary, and `10Mb`, which may be bits.
 fn bytes(text: &str) -> Result<f64, String> {
     let text = text.strip_suffix("/s").unwrap_or(text);
-    let unit = text.trim_start_matches(is_decimal);
-    let (digits, unit) = (&text[..text.len() - unit.len()], unit.trim_start());
-    if digits.is_empty() {
-        return number(text);
-    }
-    let may_be_bits = unit.starts_with(char::is_uppercase) && unit.ends_with('b');
-    let known = (UNITS.into_iter()).find(|(name, _)| name.eq_ignore_ascii_case(unit));
-    let factor = match known {
-        Some((_, bytes)) if !may_be_bits => bytes,
-        _ if unit.is_empty() => 1.0,
-        _ => return Err("the unit must be B, kB, MB, GB, TB, KiB, MiB, GiB or TiB".into()),
-    };
+    let (digits, factor) = split_size(text)?;
     match number(digits)? * factor {
         ..1.0 => Err("it must be at least 1 byte".into()),
         bytes => Ok(bytes.round()),

@@ -102,12 +102,27 @@ impl Stdout {
         self.out.write_all(b"  ").map_err(CliError::stdout)
     }
 
-    /// Does nothing unless stdout is a terminal.
-    pub fn clear_screen(&mut self) -> Result<(), CliError> {
-        match self.is_terminal {
-            true => self.out.write_all(CLEAR_SCREEN).map_err(CliError::stdout),
-            false => Ok(()),
+    pub fn is_terminal(&self) -> bool {
+        self.is_terminal
+    }
+
+    /// The terminal's rows and columns. `None` for a file or a pipe.
+    pub fn screen_size(&self) -> Option<(usize, usize)> {
+        let size = self.is_terminal.then(|| console::Term::stdout().size());
+        size.map(|(rows, columns)| (rows.into(), columns.into()))
+    }
+
+    /// Replaces what a terminal shows with as much of the text as fits. A file or a pipe gets all of it.
+    pub fn screen(&mut self, text: &Text) -> Result<(), CliError> {
+        let Some((rows, columns)) = self.screen_size() else {
+            return self.text(text);
+        };
+        self.out.write_all(CLEAR_SCREEN).map_err(CliError::stdout)?;
+        // The cursor needs the last row.
+        for line in text.lines().iter().take(rows.saturating_sub(1)) {
+            self.write_line(console::truncate_str(&escape::line(line), columns, "…").as_bytes())?;
         }
+        Ok(())
     }
 
     pub fn flush(&mut self) -> Result<(), CliError> {

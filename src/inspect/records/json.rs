@@ -1,16 +1,18 @@
-//! The JSON form of a record, printed by `klamm consume` and `klamm log dump`.
+//! The JSON form of a record, in which it is printed and exported. `klamm produce --input json` reads it.
+
+use std::fmt;
 
 use base64::prelude::{Engine, BASE64_STANDARD};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use klamm_record::RecordView;
+use super::Record;
 
 #[derive(Serialize)]
 pub struct JsonRecord<'a> {
     /// Only in output that mixes several topics.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub topic: Option<&'a str>,
+    topic: Option<&'a str>,
     partition: i32,
     offset: i64,
     /// In milliseconds since 1970.
@@ -18,6 +20,9 @@ pub struct JsonRecord<'a> {
     key: Option<JsonBytes<'a>>,
     value: Option<JsonBytes<'a>>,
     headers: Vec<JsonHeader<'a>>,
+    /// Which of `key` and `value` are shown by their schemas, and so aren't the record's bytes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    decoded: Vec<&'static str>,
 }
 
 #[derive(Serialize)]
@@ -30,31 +35,43 @@ struct JsonHeader<'a> {
 #[derive(Serialize)]
 #[serde(untagged)]
 enum JsonBytes<'a> {
-    Decoded(Box<RawValue>),
+    Decoded(&'a RawValue),
     Text(&'a str),
     Binary { base64: String },
 }
 
 impl<'a> JsonRecord<'a> {
-    pub fn new(partition: i32, record: &RecordView<'a>) -> JsonRecord<'a> {
+    pub fn new(record: &'a Record<'_>) -> JsonRecord<'a> {
+        let view = &record.view;
+        let (key, value) = (
+            record.decoded_key.as_deref(),
+            record.decoded_value.as_deref(),
+        );
+        let decoded = [key.map(|_| "key"), value.map(|_| "value")];
         JsonRecord {
             topic: None,
-            partition,
-            offset: record.offset.0,
-            timestamp: record.timestamp.0,
-            key: record.key.map(JsonBytes::from),
-            value: record.value.map(JsonBytes::from),
-            headers: record.headers.raw().map(JsonHeader::from).collect(),
+            partition: record.partition,
+            offset: view.offset.0,
+            timestamp: view.timestamp.0,
+            key: (key.map(JsonBytes::Decoded)).or_else(|| view.key.map(JsonBytes::from)),
+            value: (value.map(JsonBytes::Decoded)).or_else(|| view.value.map(JsonBytes::from)),
+            headers: view.headers.raw().map(JsonHeader::from).collect(),
+            decoded: decoded.into_iter().flatten().collect(),
         }
     }
 
-    /// Shows the key and the value by their schemas, as far as they have any.
-    pub fn with_decoded(self, [key, value]: [Option<Box<RawValue>>; 2]) -> JsonRecord<'a> {
+    pub fn with_topic(record: &'a Record<'_>) -> JsonRecord<'a> {
         JsonRecord {
-            key: key.map(JsonBytes::Decoded).or(self.key),
-            value: value.map(JsonBytes::Decoded).or(self.value),
-            ..self
+            topic: Some(record.topic),
+            ..JsonRecord::new(record)
         }
+    }
+}
+
+/// One line.
+impl fmt::Display for JsonRecord<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)
     }
 }
 

@@ -1,0 +1,147 @@
+//! Decodes and filters records, and writes them in the form that the arguments ask for.
+
+use std::borrow::Cow;
+
+use klamm_client::Admin;
+use klamm_inspect::records::{
+    Budget, Decoding, Filter, JsonRecord, Notice, Order, Ranges, Record, Search,
+};
+use klamm_record::RecordView;
+
+use super::format::Format;
+use super::{Args, Form};
+use crate::error::CliError;
+use crate::output::{escape, warn, Stdout};
+
+pub struct Printer<'a> {
+    out: &'a mut Stdout,
+    layout: Layout<'a>,
+    decoding: Decoding,
+    filter: Filter,
+    /// How many more records --max allows.
+    left: u64,
+}
+
+#[derive(Clone, Copy)]
+enum Layout<'a> {
+    /// The value's bytes, even if it was decoded for a filter.
+    Bytes,
+    Value,
+    Json,
+    JsonWithTopic,
+    Format(&'a Format),
+}
+
+impl<'a> Printer<'a> {
+    pub fn new(args: &'a Args, out: &'a mut Stdout) -> Result<Printer<'a>, CliError> {
+        let layout = match (&args.format, args.output) {
+            (Some(format), _) => Layout::Format(format),
+            (None, Form::Json) if args.group.is_some() || args.topics.len() > 1 => {
+                Layout::JsonWithTopic
+            }
+            (None, Form::Json) => Layout::Json,
+            (None, Form::Value) if out.is_terminal() => Layout::Value,
+            (None, Form::Value) => Layout::Bytes,
+        };
+        let needs_schemas = !matches!(layout, Layout::Bytes) || !args.filters.is_empty();
+        let mut decoding = Decoding::default();
+        if needs_schemas && !args.raw {
+            let registry = args.registry.client(args.bootstrap.profile()?)?;
+            decoding = Decoding::new(registry, args.avro_json.into(), report);
+        }
+        Ok(Printer {
+            out,
+            layout,
+            decoding,
+            filter: Filter(args.filters.clone()),
+            left: args.max.unwrap_or(u64::MAX),
+        })
+    }
+
+    pub fn is_done(&self) -> bool {
+        self.left == 0
+    }
+
+    /// Prints the record if it passes the filter.
+    pub async fn print(
+        &mut self,
+        topic: &str,
+        partition: i32,
+        view: RecordView<'_>,
+    ) -> Result<(), CliError> {
+        let record = self.decoding.decode(topic, partition, view).await;
+        match self.filter.matches(&record) {
+            true => self.write(&self.layout.line(&record)),
+            false => Ok(()),
+        }
+    }
+
+    /// The lines of the first records in this order that pass the filter.
+    pub async fn search(
+        &mut self,
+        admin: &Admin,
+        ranges: Ranges,
+        order: Order,
+        limit: usize,
+    ) -> Result<Vec<Vec<u8>>, CliError> {
+        let search = Search {
+            admin,
+            filter: &self.filter,
+            decoding: &mut self.decoding,
+            order,
+            limit,
+            budget: Budget::UNLIMITED,
+        };
+        let mut found = search
+            .run(ranges, |it| self.layout.line(it).into_owned())
+            .await;
+        match found.unavailable.pop_first() {
+            Some((_, error)) => Err(error.into()),
+            None => Ok(found.records),
+        }
+    }
+
+    /// Does nothing once --max is reached.
+    pub fn write(&mut self, line: &[u8]) -> Result<(), CliError> {
+        if self.is_done() {
+            return Ok(());
+        }
+        self.left -= 1;
+        self.out.data(line)
+    }
+
+    pub fn flush(&mut self) -> Result<(), CliError> {
+        self.out.flush()
+    }
+}
+
+impl Layout<'_> {
+    fn line<'r>(self, record: &'r Record<'_>) -> Cow<'r, [u8]> {
+        match self {
+            Layout::Bytes => record.view.value.unwrap_or_default().into(),
+            Layout::Value => record.value().unwrap_or_default().into(),
+            Layout::Json => json_line(&JsonRecord::new(record)).into(),
+            Layout::JsonWithTopic => json_line(&JsonRecord::with_topic(record)).into(),
+            Layout::Format(format) => format.apply(record).into(),
+        }
+    }
+}
+
+fn json_line(record: &JsonRecord<'_>) -> Vec<u8> {
+    let json = record.to_string();
+    match escape::json(&json) {
+        Cow::Owned(escaped) => escaped.into_bytes(),
+        Cow::Borrowed(_) => json.into_bytes(),
+    }
+}
+
+fn report(notice: Notice) {
+    match notice {
+        // The command's form of the error says how to name another registry.
+        Notice::NoRegistry(error) => warn(&format!(
+            "can't get the records' schemas, so bytes are shown instead: {}",
+            CliError::from(error)
+        )),
+        notice => warn(&notice.to_string()),
+    }
+}

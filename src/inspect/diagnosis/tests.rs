@@ -1,0 +1,181 @@
+//! Each cause, on a group with two members and four partitions.
+
+use std::time::Duration;
+
+use super::*;
+use klamm_client::{ClientError, GroupMember};
+use klamm_model::Offset;
+
+struct Case {
+    group: GroupMembers,
+    partitions: Vec<PartitionLag>,
+    samples: Vec<LagSample>,
+    sampled: Vec<LaggingPartition>,
+    unstable: BTreeMap<TopicPartition, (i64, Option<String>)>,
+    throttled_clients: BTreeSet<String>,
+}
+
+impl Case {
+    /// Each partition is 100 records and a minute behind, and the group reads as fast as they are written.
+    fn lagging() -> Case {
+        let member = |name: &str| GroupMember {
+            member_id: format!("{name}-id"),
+            instance_id: None,
+            client_id: name.into(),
+            host: "/10.0.0.7".into(),
+            epoch: None,
+            owns: BTreeSet::new(),
+        };
+        let partition = |partition| PartitionLag {
+            topic: "orders".into(),
+            partition,
+            member_id: Some(if partition < 2 { "a-id" } else { "b-id" }.into()),
+            committed: Some(Offset(900)),
+            end: Ok(Offset(1000)),
+            behind: Some(Duration::from_secs(60)),
+        };
+        let sampled = |partition| LaggingPartition {
+            topic: "orders".into(),
+            partition,
+            stalled_ms: 0,
+            produced: 10.0,
+        };
+        let sample = LagSample {
+            produced: 40.0,
+            consumed: 40.0,
+            ..LagSample::default()
+        };
+        Case {
+            group: GroupMembers {
+                group_id: "billing".into(),
+                state: "Stable".into(),
+                protocol: "range".into(),
+                members: vec![member("a"), member("b")],
+            },
+            partitions: (0..4).map(partition).collect(),
+            samples: vec![sample; 6],
+            sampled: (0..4).map(sampled).collect(),
+            unstable: BTreeMap::new(),
+            throttled_clients: BTreeSet::new(),
+        }
+    }
+
+    fn consuming(&mut self, rate: f64) {
+        self.samples.iter_mut().for_each(|it| it.consumed = rate);
+    }
+}
+
+/// The cause after this change, and the summary with the evidence.
+fn diagnosed(change: impl FnOnce(&mut Case)) -> (Cause, String) {
+    let mut case = Case::lagging();
+    change(&mut case);
+    let evidence = Evidence {
+        group: &case.group,
+        partitions: &case.partitions,
+        samples: case.samples,
+        sampled: case.sampled,
+        unstable: case.unstable,
+        throttled_clients: case.throttled_clients,
+    };
+    let diagnosis = evidence.diagnosis();
+    let text = format!("{} {}", diagnosis.summary, diagnosis.evidence.join(" "));
+    (diagnosis.cause, text)
+}
+
+#[track_caller]
+fn assert_cause(expected: Cause, mentions: &str, change: impl FnOnce(&mut Case)) {
+    let (cause, text) = diagnosed(change);
+    assert_eq!(cause, expected, "{text}");
+    assert!(text.contains(mentions), "{text}");
+}
+
+#[test]
+fn without_evidence_the_cause_is_unknown() {
+    assert_cause(Cause::Unknown, "400 records behind", |_| {});
+    assert_cause(Cause::Unknown, "too little history", |it| {
+        it.samples.clear()
+    });
+}
+
+#[test]
+fn the_delay_of_commits_is_no_lag() {
+    assert_cause(Cause::KeepingUp, "keeping up", |case| {
+        (case.partitions.iter_mut()).for_each(|it| it.behind = Some(Duration::from_secs(4)));
+    });
+    assert_cause(Cause::NoCommits, "unknown", |case| {
+        case.partitions
+            .iter_mut()
+            .for_each(|it| it.committed = None);
+    });
+}
+
+#[test]
+fn a_group_without_members_may_still_be_read() {
+    let leave =
+        |case: &mut Case| (case.group.members, case.group.state) = (Vec::new(), "Empty".into());
+    assert_cause(Cause::Unknown, "about as fast", leave);
+    assert_cause(Cause::NoMembers, "written 60 s ago", |case| {
+        leave(case);
+        case.consuming(0.0);
+    });
+}
+
+#[test]
+fn causes_in_the_cluster_are_named() {
+    assert_cause(Cause::OfflinePartition, "no leader", |case| {
+        case.partitions[1].end = Err(ClientError::Invalid("no leader".into()));
+    });
+    let open_at = |offset| {
+        move |case: &mut Case| {
+            case.unstable
+                .insert(("orders".into(), 2), (offset, Some("cashier".into())));
+        }
+    };
+    assert_cause(
+        Cause::OpenTransaction,
+        "orders-2 waits at offset 900 for the transaction of cashier",
+        open_at(900),
+    );
+    assert_cause(Cause::Unknown, "", open_at(990));
+    assert_cause(Cause::Quota, "client ID b", |it| {
+        it.throttled_clients = ["b".into()].into()
+    });
+    assert_cause(Cause::Unknown, "", |it| {
+        it.throttled_clients = ["c".into()].into()
+    });
+}
+
+#[test]
+fn causes_in_the_members_are_named() {
+    let rebalances = |count| {
+        move |case: &mut Case| {
+            case.samples[..count]
+                .iter_mut()
+                .for_each(|it| it.has_rebalanced = true);
+        }
+    };
+    assert_cause(Cause::Rebalancing, "3 of the last 6 samples", rebalances(3));
+    assert_cause(Cause::Unknown, "", rebalances(2));
+    assert_cause(Cause::UnassignedPartition, "orders-3", |it| {
+        it.partitions[3].member_id = None
+    });
+    assert_cause(Cause::StalledMember, "member b on 10.0.0.7", |it| {
+        it.sampled[2].stalled_ms = 20_000
+    });
+}
+
+#[test]
+fn rates_tell_a_hot_partition_from_slow_and_fast_consumers() {
+    assert_cause(Cause::HotPartition, "orders-1 gets far more", |case| {
+        case.partitions[1].end = Ok(Offset(9000));
+        case.sampled[1].produced = 34.0;
+    });
+    assert_cause(
+        Cause::SlowConsumers,
+        "write 40 records/s, and the group reads 20",
+        |it| it.consuming(20.0),
+    );
+    assert_cause(Cause::CatchingUp, "about 10 s more", |it| {
+        it.consuming(80.0)
+    });
+}

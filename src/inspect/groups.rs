@@ -1,0 +1,107 @@
+//! All groups with their lags, in a few requests to each broker.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::stream::{self, StreamExt};
+
+use crate::brokers::{ask, Missing};
+use klamm_client::{Admin, ClientError, GroupOffsets, Isolation, TopicPartition};
+use klamm_model::{BrokerId, Offset};
+use klamm_protocol::list_groups::ListedGroup;
+use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
+
+/// The groups in one OffsetFetch request.
+const GROUPS_PER_REQUEST: usize = 1000;
+/// How many partitions are read to see whether they end with a marker, and how many of them at once.
+const MARKER_CHECKS_MAX: usize = 1000;
+const MARKER_CHECKS_AT_ONCE: usize = 16;
+
+pub struct Group {
+    pub listed: ListedGroup,
+    pub coordinator: BrokerId,
+    /// Those in which it has committed.
+    pub topics: BTreeSet<String>,
+    /// The offsets after its committed ones. `None` if it has none, or if the end of a partition isn't known.
+    pub lag: Option<u64>,
+}
+
+/// The groups of these brokers, sorted by name and without their topics and lags.
+pub async fn list(admin: &Admin, brokers: &[BrokerId]) -> (Vec<Group>, Missing) {
+    let answers = ask(brokers, |broker| admin.groups_of(broker)).await;
+    let mut groups = Vec::new();
+    for (coordinator, listed) in answers.given {
+        groups.extend(listed.into_iter().map(|listed| Group {
+            listed,
+            coordinator,
+            topics: BTreeSet::new(),
+            lag: None,
+        }));
+    }
+    groups.sort_unstable_by(|a, b| a.listed.group_id.cmp(&b.listed.group_id));
+    (groups, answers.missing)
+}
+
+/// Adds the topics and the lags, as far as they can be found out.
+pub async fn add_lags(admin: &Admin, groups: &mut [Group]) {
+    let mut committed = committed_offsets(admin, groups).await;
+    let places = committed.values().flat_map(GroupOffsets::keys);
+    let wanted = BTreeSet::from_iter(places).into_iter();
+    let wanted =
+        wanted.map(|(topic, partition)| ((topic.as_str().into(), *partition), LATEST_TIMESTAMP));
+    let ends = admin.find_offsets(wanted.collect()).await.into_iter();
+    let ends = ends.filter_map(|(key, end)| Some(((key.0.to_string(), key.1), end.ok()?)));
+    let ends = GroupOffsets::from_iter(ends);
+    let markers = last_markers(admin, &committed, &ends).await;
+    for group in groups {
+        let offsets = committed.remove(&group.listed.group_id).unwrap_or_default();
+        let lag = |(place, offset): (_, &Offset)| match markers.get(place) == Some(offset) {
+            true => Some(0),
+            false => Some((*ends.get(place)? - *offset).max(0) as u64),
+        };
+        group.lag = (offsets.iter().map(lag).sum::<Option<u64>>()).filter(|_| !offsets.is_empty());
+        group.topics = offsets.into_keys().map(|(topic, _)| topic).collect();
+    }
+}
+
+async fn committed_offsets(admin: &Admin, groups: &[Group]) -> BTreeMap<String, GroupOffsets> {
+    let coordinators = BTreeSet::from_iter(groups.iter().map(|it| it.coordinator));
+    let of_broker = async |broker| {
+        let own = groups.iter().filter(|it| it.coordinator == broker);
+        let names = Vec::from_iter(own.map(|it| &*it.listed.group_id));
+        let mut offsets = BTreeMap::new();
+        for names in names.chunks(GROUPS_PER_REQUEST) {
+            offsets.extend(admin.offsets_of_groups(broker, names).await?);
+        }
+        Ok::<_, ClientError>(offsets)
+    };
+    let answers = ask(&Vec::from_iter(coordinators), of_broker).await;
+    answers.given.into_values().flatten().collect()
+}
+
+/// Many clients commit the offset after their last record. If a transaction's marker follows, they would seem to lag by one
+/// forever. Returns the offsets of such markers.
+async fn last_markers(
+    admin: &Admin,
+    committed: &BTreeMap<String, GroupOffsets>,
+    ends: &GroupOffsets,
+) -> GroupOffsets {
+    let all = committed.values().flatten();
+    let one_behind =
+        all.filter(|(place, offset)| ends.get(place).map(|end| *end - **offset) == Some(1));
+    let one_behind =
+        BTreeMap::from_iter(one_behind.map(|(place, offset)| (place.clone(), *offset)));
+    let admin = &admin.clone().with_isolation(Isolation::ReadUncommitted);
+    let checks = one_behind.into_iter().take(MARKER_CHECKS_MAX);
+    let checks = checks.map(|(place, offset): ((String, i32), Offset)| async move {
+        let partition: TopicPartition = (place.0.as_str().into(), place.1);
+        let excerpt = admin.excerpt(&partition, offset, 1).await.ok()?;
+        (excerpt.batches.is_empty() && excerpt.next > offset).then_some((place, offset))
+    });
+    let checked = stream::iter(Vec::from_iter(checks)).buffer_unordered(MARKER_CHECKS_AT_ONCE);
+    checked
+        .collect::<Vec<_>>()
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
+}

@@ -1,0 +1,12 @@
+//! What the command line and the console show of a cluster, so that both give the same answers. It is a client of the
+//! cluster, and prints nothing.
+
+#![expect(missing_docs, reason = "only Klamm's own programs use it")]
+
+pub mod brokers;
+pub mod diagnosis;
+pub mod groups;
+pub mod names;
+pub mod records;
+pub mod units;
+pub mod usage;

@@ -1,0 +1,304 @@
+//! Filters on records, such as `key=42`, `value.customer.city~Berlin` or `header.trace=~^ab`.
+//!
+//! They can't run code, and take time in proportion to the record's size.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::str::FromStr;
+
+use memchr::memmem::Finder;
+use regex::bytes::{Regex, RegexBuilder};
+use serde_json::value::RawValue;
+
+use super::Record;
+
+/// The memory of a compiled regular expression.
+const REGEX_BYTES_MAX: usize = 1 << 20;
+const TEXT_BYTES_MAX: usize = 4096;
+
+/// Records must meet all its conditions.
+#[derive(Clone, Debug, Default)]
+pub struct Filter(pub Vec<Condition>);
+
+impl Filter {
+    pub fn matches(&self, record: &Record<'_>) -> bool {
+        self.0.iter().all(|condition| condition.is_met_by(record))
+    }
+}
+
+/// A field, an operator and a text. Anything else is a text to look for in the key, the value and the headers.
+#[derive(Clone, Debug)]
+pub struct Condition {
+    field: Field,
+    test: Test,
+    is_negated: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Field {
+    Any,
+    /// With the path to a part of its JSON, which may be empty.
+    Key(Vec<String>),
+    Value(Vec<String>),
+    Header(String),
+}
+
+#[derive(Clone, Debug)]
+enum Test {
+    Equals(Box<Finder<'static>>),
+    Contains(Box<Finder<'static>>),
+    Matches(Regex),
+}
+
+impl FromStr for Condition {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Condition, String> {
+        if text.len() > TEXT_BYTES_MAX {
+            return Err(format!("a filter has at most {TEXT_BYTES_MAX} bytes"));
+        }
+        let finder = |text: &str| Box::new(Finder::new(text).into_owned());
+        let Some((field, operator, operand)) = split(text) else {
+            return Ok(Condition {
+                field: Field::Any,
+                test: Test::Contains(finder(unquoted(text))),
+                is_negated: false,
+            });
+        };
+        let operand = unquoted(operand.trim());
+        let test = match operator.trim_start_matches('!') {
+            "=" | "==" => Test::Equals(finder(operand)),
+            "~" => Test::Contains(finder(operand)),
+            _ => Test::Matches(regex(operand)?),
+        };
+        Ok(Condition {
+            field,
+            test,
+            is_negated: operator.starts_with('!'),
+        })
+    }
+}
+
+fn split(text: &str) -> Option<(Field, &str, &str)> {
+    let (name, rest) = text.split_at(text.find(['=', '~', '!'])?);
+    let operators = ["!=~", "=~", "==", "!=", "!~", "=", "~"];
+    let operator = operators.into_iter().find(|it| rest.starts_with(it))?;
+    Some((field(name.trim())?, operator, &rest[operator.len()..]))
+}
+
+fn field(name: &str) -> Option<Field> {
+    let (part, path) = name.split_at(name.find(['.', '[']).unwrap_or(name.len()));
+    let steps = path.split(['.', '[', ']']).filter(|it| !it.is_empty());
+    let steps = Vec::from_iter(steps.map(str::to_owned));
+    match &*part.to_ascii_lowercase() {
+        "key" => Some(Field::Key(steps)),
+        "value" => Some(Field::Value(steps)),
+        "header" | "headers" => Some(Field::Header(path.strip_prefix('.')?.to_owned())),
+        _ => None,
+    }
+}
+
+/// Quotes keep spaces at the ends, and keep a text from being read as a condition.
+fn unquoted(text: &str) -> &str {
+    let inner = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+    inner.filter(|it| !it.contains('"')).unwrap_or(text)
+}
+
+fn regex(pattern: &str) -> Result<Regex, String> {
+    let built = RegexBuilder::new(pattern)
+        .size_limit(REGEX_BYTES_MAX)
+        .build();
+    built.map_err(|error| {
+        // The lines before the last one draw the place.
+        let text = error.to_string();
+        let reason = text.lines().last().unwrap_or_default();
+        format!(
+            "invalid regular expression: {}",
+            reason.trim_start_matches("error: ")
+        )
+    })
+}
+
+impl Condition {
+    fn is_met_by(&self, record: &Record<'_>) -> bool {
+        let mut headers = record.view.headers.raw();
+        let passes = |bytes: Option<&[u8]>| bytes.is_some_and(|it| self.test.passes(it));
+        let is_found = match &self.field {
+            Field::Any => {
+                passes(record.value()) || passes(record.key()) || headers.any(|it| passes(it.1))
+            }
+            Field::Key(path) => self.finds(record.key(), record.decoded_key.is_some(), path),
+            Field::Value(path) => self.finds(record.value(), record.decoded_value.is_some(), path),
+            Field::Header(name) => headers.any(|it| it.0 == name.as_bytes() && passes(it.1)),
+        };
+        is_found != self.is_negated
+    }
+
+    /// A missing key or value counts as the text `null`.
+    fn finds(&self, bytes: Option<&[u8]>, is_decoded: bool, path: &[String]) -> bool {
+        let Some(bytes) = bytes else {
+            return path.is_empty() && self.test.is_equal_to(b"null");
+        };
+        if path.is_empty() && !is_decoded {
+            return self.test.passes(bytes);
+        }
+        self.test.may_pass_within(bytes)
+            && serde_json::from_slice(bytes).is_ok_and(|json| self.finds_at(json, path))
+    }
+
+    /// A step into an array is an index. Any other step applies to each element.
+    fn finds_at(&self, json: &RawValue, path: &[String]) -> bool {
+        let Some((step, rest)) = path.split_first() else {
+            return self.test.passes_json(json.get());
+        };
+        if let Ok(fields) = serde_json::from_str::<HashMap<Cow<'_, str>, &RawValue>>(json.get()) {
+            return (fields.get(&**step)).is_some_and(|field| self.finds_at(field, rest));
+        }
+        let elements: Vec<&RawValue> = serde_json::from_str(json.get()).unwrap_or_default();
+        match step.parse::<usize>() {
+            Ok(index) => (elements.get(index)).is_some_and(|it| self.finds_at(it, rest)),
+            // Only objects, so that the depth of the recursion depends on the path and not on the record.
+            Err(_) => {
+                (elements.iter()).any(|it| it.get().starts_with('{') && self.finds_at(it, path))
+            }
+        }
+    }
+}
+
+impl Test {
+    fn passes(&self, bytes: &[u8]) -> bool {
+        match self {
+            Test::Equals(_) => self.is_equal_to(bytes),
+            Test::Contains(text) => text.find(bytes).is_some(),
+            Test::Matches(regex) => regex.is_match(bytes),
+        }
+    }
+
+    fn is_equal_to(&self, bytes: &[u8]) -> bool {
+        matches!(self, Test::Equals(text) if text.needle() == bytes)
+    }
+
+    /// A string counts without its quotes and escapes, and a number without the zeros after its fraction.
+    fn passes_json(&self, json: &str) -> bool {
+        if let Ok(text) = serde_json::from_str::<Cow<'_, str>>(json) {
+            return self.passes(text.as_bytes());
+        }
+        match self {
+            Test::Equals(text) => shortest(text.needle()) == shortest(json.as_bytes()),
+            _ => self.passes(json.as_bytes()),
+        }
+    }
+
+    /// Rules most records out without parsing them.
+    fn may_pass_within(&self, json: &[u8]) -> bool {
+        match self {
+            Test::Equals(text) | Test::Contains(text) => {
+                let is_number = shortest(text.needle()) != text.needle();
+                is_number || text.find(json).is_some() || memchr::memchr(b'\\', json).is_some()
+            }
+            Test::Matches(_) => true,
+        }
+    }
+}
+
+/// `12.50` becomes `12.5`, and `3.0` becomes `3`. Numbers are compared as text, since they may have more digits than a float.
+fn shortest(mut number: &[u8]) -> &[u8] {
+    let is_decimal = |byte: &u8| byte.is_ascii_digit() || b"-.".contains(byte);
+    if !number.contains(&b'.') || !number.iter().all(is_decimal) {
+        return number;
+    }
+    while let Some(shorter) = number.strip_suffix(b"0") {
+        number = shorter;
+    }
+    number.strip_suffix(b".").unwrap_or(number)
+}
+
+#[cfg(test)]
+mod tests {
+    use klamm_model::Timestamp;
+    use klamm_record::{Batch, BatchBuilder, Codec, Header, ProducerStamp};
+
+    use super::*;
+
+    const ORDER: &str = r#"{"id": 9223372036854775807, "total": 12.50, "city": "K\u00f6ln",
+        "items": [{"sku": "a-1"}, {"sku": "b-2"}], "note": null}"#;
+
+    fn matches(condition: &str, key: Option<&str>, value: &str) -> bool {
+        let headers = [Header {
+            key: "trace.id",
+            value: Some(b"abc"),
+        }];
+        let mut builder = BatchBuilder::default();
+        builder.append(
+            Timestamp(0),
+            key.map(str::as_bytes),
+            Some(value.as_bytes()),
+            &headers,
+        );
+        let batch = Batch::parse(builder.build(Codec::None, ProducerStamp::NONE).unwrap());
+        let records = batch.unwrap().records(1 << 20).unwrap();
+        let view = (&records).into_iter().next().unwrap().unwrap();
+        Filter(vec![condition.parse().unwrap()]).matches(&Record::raw("t", 0, view))
+    }
+
+    #[test]
+    fn conditions_select_by_key_value_header_and_path() {
+        for (condition, expected) in [
+            ("key=order-7", true),
+            ("KEY = \"order-7\"", true),
+            ("key==order-7", true),
+            ("key=order", false),
+            ("key!=order", true),
+            ("key~der-", true),
+            ("key!~der-", false),
+            (r"key=~^order-\d$", true),
+            ("header.trace.id=abc", true),
+            ("header.trace=abc", false),
+            ("value.id=9223372036854775807", true),
+            ("value.id=9223372036854775806", false),
+            ("value.total=12.5", true),
+            ("value.total=12.500", true),
+            ("value.total=125", false),
+            ("value.city=Köln", true),
+            ("value.items[1].sku=b-2", true),
+            ("value.items.0.sku=b-2", false),
+            ("value.items.sku=b-2", true),
+            ("value.note=null", true),
+            ("value.missing=null", false),
+            ("value.missing!=1", true),
+            ("key.id=7", false),
+        ] {
+            assert_eq!(
+                matches(condition, Some("order-7"), ORDER),
+                expected,
+                "{condition}"
+            );
+        }
+        assert!(matches("key=null", None, ""));
+    }
+
+    #[test]
+    fn other_text_is_looked_for_everywhere() {
+        for text in ["order", "user=ana", "abc", "\"key=1\""] {
+            assert!(matches(text, Some("order-7"), "user=ana key=1"), "{text}");
+        }
+        assert!(!matches("trace.id", Some("order-7"), "user=ana"));
+    }
+
+    #[test]
+    fn an_invalid_or_huge_expression_is_refused_in_one_line() {
+        for (condition, reason) in [
+            ("key=~(", "unclosed group"),
+            (r"key=~\w{999}", "size limit"),
+        ] {
+            let error = condition.parse::<Condition>().unwrap_err();
+            assert!(error.contains(reason) && !error.contains('\n'), "{error}");
+        }
+    }
+
+    #[test]
+    fn deep_nesting_does_not_overflow_the_stack() {
+        let nested = "[".repeat(100_000) + "1" + &"]".repeat(100_000);
+        assert!(!matches("value.a=1", None, &nested));
+    }
+}

@@ -1,0 +1,15 @@
+//! Finds and shows records: decoding by schemas, filters, the JSON form, and searches that merge partitions by time.
+
+mod decoding;
+mod filter;
+mod json;
+mod merge;
+mod ranges;
+mod search;
+
+pub use decoding::{Decoding, Notice, Record};
+pub use filter::{Condition, Filter};
+pub use json::JsonRecord;
+pub use merge::Order;
+pub use ranges::{offsets_at, position, readable_ranges, Ranges, Unavailable};
+pub use search::{Budget, Found, Search};
