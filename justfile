@@ -131,6 +131,10 @@ package:
 containers *ARGS:
     tests/containers/run.sh {{ARGS}}
 
+# The console in headless Chromium, against real nodes; needs Node.js, and root if Chromium isn't installed
+console *ARGS:
+    tests/console/run.sh {{ARGS}}
+
 # The README's first steps, on free ports and a temporary directory
 smoke:
     .ci/smoke

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Packs the binaries, the config, systemd units, shell completions and the documentation:
+# Packs the binaries, the config, systemd units, shell completions, manual pages and the documentation:
 #
 #   packaging/build.sh [DIRECTORY [KLAMM [KLAMM_SQL]]]     default: target/package, and new builds with the profile dist
 #
@@ -30,6 +30,8 @@ install -D -m 644 /dev/null "$root/usr/share/fish/vendor_completions.d/klamm.fis
 "$klamm" completions bash >"$root/usr/share/bash-completion/completions/klamm"
 "$klamm" completions zsh >"$root/usr/share/zsh/vendor-completions/_klamm"
 "$klamm" completions fish >"$root/usr/share/fish/vendor_completions.d/klamm.fish"
+"$klamm" man "$root/usr/share/man/man1"
+gzip -9n "$root"/usr/share/man/man1/*
 install -D -m 644 -t "$root/usr/share/doc/klamm" README.md LICENSE packaging/grafana.json
 cp -r docs "$root/usr/share/doc/klamm"
 install -D -m 644 /dev/null "$root/etc/klamm/klamm.toml"
@@ -38,7 +40,7 @@ grep -q '^data_dir = "/var/lib/klamm"$' "$root/etc/klamm/klamm.toml"
 
 # The archive can be unpacked anywhere: its config uses a relative data directory.
 mkdir "$work/$name"
-cp -r "$root"/usr/bin/* packaging/*.service LICENSE README.md config docs packaging/grafana.json "$work/$name"
+cp -r "$root"/usr/bin/* "$root/usr/share/man" packaging/*.service LICENSE README.md config docs packaging/grafana.json "$work/$name"
 mkdir "$work/$name/completions"
 find "$root/usr/share" -path '*completions*' -type f -exec cp -t "$work/$name/completions" {} +
 mv "$work/$name/completions/klamm" "$work/$name/completions/klamm.bash"

@@ -28,5 +28,6 @@ pub mod offsets;
 pub mod placement;
 pub mod reassignment;
 pub mod transactions;
+pub mod users;
 
 pub use error::AdminError;

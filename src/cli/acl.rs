@@ -1,8 +1,9 @@
 //! `klamm acl`: lists, adds and removes ACLs.
 
 mod explain;
-pub mod notation;
 mod suggest;
+#[cfg(test)]
+mod tests;
 
 use serde::Serialize;
 
@@ -16,7 +17,7 @@ use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{print, Output, Table};
 use super::role::{bare_role_name, role_name};
-use notation::{in_words, with_prefix_of_star};
+use klamm_inspect::acls::{in_words, with_prefix_of_star};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {

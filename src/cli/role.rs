@@ -4,7 +4,6 @@ use std::iter::{repeat, zip};
 
 use serde::Serialize;
 
-use klamm_client::{Admin, ClientError};
 use klamm_model::{validate_role_name, Principal, RoleChange};
 
 use super::acl::bare_name;
@@ -110,16 +109,6 @@ async fn change(mut args: Change, is_member: bool) -> Result<(), CliError> {
             args.role,
             missing.join("; ")
         ))),
-    }
-}
-
-/// The names of the roles whose member this user is. A broker of a build without roles has none.
-pub async fn roles_of(admin: &Admin, user: &str) -> Result<Vec<String>, ClientError> {
-    let member = Principal::user(user);
-    match admin.describe_roles(None, Some(&member)).await {
-        Ok(roles) => Ok(roles.into_iter().map(|role| role.name).collect()),
-        Err(ClientError::UnsupportedApi { .. }) => Ok(Vec::new()),
-        Err(error) => Err(error),
     }
 }
 

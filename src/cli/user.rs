@@ -7,14 +7,15 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use klamm_client::{Admin, ClientError};
-use klamm_model::{validate_user_name, Acl, AclFilter, Permission, Principal, RoleChange};
+use klamm_admin::users::{acls_of, leave_roles, remove_allowing, roles_of};
+use klamm_client::Admin;
+use klamm_model::{validate_user_name, Acl, RoleChange};
 
 use super::acl::{disabled, is_disabled, print_each};
 use super::connection::{Bootstrap, Listing};
 use super::error::CliError;
 use super::output::{joined, print, warn, Table};
-use super::role::{self, membership, role_name, roles_of};
+use super::role::{self, membership, role_name};
 use login::{Login, LoginArgs};
 use rights::Rights;
 
@@ -240,29 +241,5 @@ async fn delete(args: Delete) -> Result<(), CliError> {
         Err(error) => Err(CliError::failed(format!(
             "the ACLs of user {name} may remain; see \"klamm acl list\": {error}"
         ))),
-    }
-}
-
-/// Returns the removed ACLs and the kept ones. Those that deny stay, since they may be what stops a token or a
-/// certificate with this name.
-async fn remove_allowing(admin: &Admin, user: &str) -> Result<(Vec<Acl>, Vec<Acl>), ClientError> {
-    let allowing = AclFilter {
-        permission: Some(Permission::Allow),
-        ..acls_of(user)
-    };
-    let removed = admin.delete_acls(&allowing).await?;
-    Ok((removed, admin.describe_acls(&acls_of(user)).await?))
-}
-
-async fn leave_roles(admin: &Admin, user: &str) -> Result<Vec<RoleChange>, ClientError> {
-    let leaving = memberships(roles_of(admin, user).await?, user, false);
-    admin.alter_roles(&leaving).await?;
-    Ok(leaving)
-}
-
-fn acls_of(user: &str) -> AclFilter {
-    AclFilter {
-        principal: Some(Principal::user(user).as_str().to_owned()),
-        ..AclFilter::default()
     }
 }

@@ -89,12 +89,7 @@ impl Config {
     /// Whether callers without a login may use connectors. By default they may only if the HTTP listener is on loopback
     /// and a listener for clients admits them too. A port that was opened for the metrics then gives nobody more.
     pub fn admits_anonymous_to_connect(&self) -> bool {
-        let listeners = &self.listeners;
-        let mut for_clients = listeners.for_clients();
-        let is_open =
-            for_clients.any(|(_, it)| it.authentication.is_none_or(|methods| methods.none));
-        let is_local = listeners.http.bind.is_loopback();
-        self.connect.allow_anonymous || (is_local && is_open)
+        self.connect.allow_anonymous || self.is_open_to_this_machine()
     }
 }
 

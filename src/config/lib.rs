@@ -22,6 +22,7 @@ pub use cluster::{
     SECRET_BYTES_MIN,
 };
 pub use connect::{Connect, List};
+pub use console::ConsoleMode;
 pub use groups::{ConsumerAssignor, ConsumerAssignors, Groups, MigrationPolicy};
 pub use hosts::{Host, Hosts};
 pub use listeners::{
@@ -56,6 +57,7 @@ mod checks;
 mod choices;
 mod cluster;
 mod connect;
+mod console;
 mod groups;
 mod hosts;
 mod listeners;

@@ -8,7 +8,7 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::checks::{key, require, Key};
-use super::{Authentication, Bind, ConfigError, Hosts, Log, TlsMode};
+use super::{Authentication, Bind, ConfigError, ConsoleMode, Hosts, Log, TlsMode};
 
 /// Room in a frame for names and numbers, beside the largest record batch.
 pub const FRAME_OVERHEAD_BYTES: usize = 4096;
@@ -157,7 +157,7 @@ section! {
 }
 
 section! {
-    /// `[listeners.http]`: the listener for metrics, health checks and the schema registry.
+    /// `[listeners.http]`: the listener for the console, metrics, health checks and the schema registry.
     HttpListener {
         /// Whether the broker opens this listener.
         enabled: bool = true,
@@ -177,6 +177,8 @@ section! {
         timeout_ms: u64 = 30_000,
         /// Whether `/metrics` has values for each partition.
         partition_metrics: bool = true,
+        /// Whether it serves the console and its API.
+        console: ConsoleMode = ConsoleMode::Auto,
     }
 }
 

@@ -3,10 +3,14 @@
 
 #![expect(missing_docs, reason = "only Klamm's own programs use it")]
 
+pub mod acls;
 pub mod brokers;
+pub mod commands;
 pub mod diagnosis;
 pub mod groups;
 pub mod names;
+pub mod queries;
+pub mod quotas;
 pub mod records;
 pub mod units;
 pub mod usage;

@@ -101,6 +101,11 @@ impl Usage {
         (topic.leaders == partitions as u64).then_some(topic.stored)
     }
 
+    /// The number of the topic's partitions whose leaders have reported them.
+    pub fn leaders(&self, topic: &str) -> usize {
+        self.topics.get(topic).map_or(0, |it| it.leaders as usize)
+    }
+
     pub fn rates(&self, topic: &str) -> Rates {
         self.topics
             .get(topic)

@@ -172,6 +172,7 @@ impl Member {
         };
         let schemas = klamm_services::install(&mut setup);
         klamm_worker::install(&mut setup)?;
+        klamm_console::install(&mut setup);
         let web = Web::start(
             &config,
             routes,

@@ -58,6 +58,13 @@ impl Encoder {
         let data = self.schema.encode(json, self.form)?;
         Ok(SchemaIdentifier::Id(self.id).frame(&data))
     }
+
+    /// Like [`Encoder::encode`], for what a person has typed: a string needs no quotes.
+    pub fn encode_text(&self, text: &str) -> Result<Vec<u8>, SchemaError> {
+        let as_string =
+            |error| (self.encode(&serde_json::Value::from(text).to_string())).map_err(|_| error);
+        self.encode(text).or_else(as_string)
+    }
 }
 
 /// Turns keys and values into JSON. It fetches each schema once.

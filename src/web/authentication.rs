@@ -64,10 +64,25 @@ impl Logins {
         route: impl FnOnce(Request) -> F,
     ) -> Response {
         let header = request.headers_mut().remove(AUTHORIZATION);
-        let identity = match self.identify(remote, header.as_ref()).await {
-            Ok(identity) => identity,
-            Err(error) => return self.refuse(remote, error),
-        };
+        match self.identify(remote, header.as_ref()).await {
+            Ok(identity) => self.route_as(identity, remote, request, route).await,
+            Err(error) => self.refuse(remote, error),
+        }
+    }
+
+    /// Whether users can log in with a password or a token.
+    pub fn accepts_secrets(&self) -> bool {
+        self.methods.plain || self.methods.token
+    }
+
+    /// Likewise, for a request whose sender is known. It is refused if that identity has ended, or ends meanwhile.
+    pub async fn route_as<F: Future<Output = Response>>(
+        &self,
+        identity: Identity,
+        remote: &Remote,
+        mut request: Request,
+        route: impl FnOnce(Request) -> F,
+    ) -> Response {
         let caller = Caller::new(identity.principal.clone(), remote.address.ip());
         (request.extensions_mut()).insert(caller.with_roles(identity.roles.iter().cloned()));
         let Some(broker) = self.node.broker.get() else {
@@ -85,7 +100,7 @@ impl Logins {
 
     /// A password or a token counts before a certificate. Credentials that aren't accepted never make a caller
     /// anonymous.
-    async fn identify(
+    pub async fn identify(
         &self,
         remote: &Remote,
         header: Option<&HeaderValue>,
@@ -249,7 +264,7 @@ impl Drop for Attempt<'_> {
     }
 }
 
-fn unauthorized(reason: &str) -> HttpError {
+pub fn unauthorized(reason: &str) -> HttpError {
     HttpError::new(StatusCode::UNAUTHORIZED, format!("Unauthorized: {reason}"))
 }
 

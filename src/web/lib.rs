@@ -3,11 +3,12 @@
 //! The listener opens at the start of the process, so that a broker that waits for its cluster can be seen to do so.
 //! Connections are actors on the same threads as those of other clients, so a handler must not block.
 //!
-//! `/health` answers everybody. Every other request needs a caller, and that caller's rights are the same ACLs as on
+//! `/health` and the console's files answer everybody. Every other request needs a caller, and that caller's rights are the same ACLs as on
 //! the other listeners. No path accepts a change from another site's page.
 
 mod authentication;
 mod body;
+mod browsers;
 mod connection;
 mod encryption;
 mod error;
@@ -16,6 +17,7 @@ mod listener;
 mod node;
 mod origin;
 mod routes;
+mod sessions;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +25,7 @@ use std::time::Duration;
 use actix::ArbiterHandle;
 
 use authentication::Logins;
+use browsers::Browsers;
 use connection::Shared;
 use encryption::Encryption;
 use klamm_actors::service::{OnFailure, Services};
@@ -34,9 +37,10 @@ use origin::OwnOrigins;
 use routes::Dispatcher;
 
 pub use body::{BodyBudget, SMALL_BODY_BYTES};
+pub use browsers::{Visitor, API, END_SESSION, PAGES, START_SESSION};
 pub use error::HttpError;
 pub use node::JoinedBroker;
-pub use routes::Routes;
+pub use routes::{call, Routes};
 
 /// How the node tells the listener about its start and stop.
 pub struct Web {
@@ -63,6 +67,7 @@ impl Web {
                     origins: OwnOrigins::new(config, certificate),
                     node: node.clone(),
                     logins: Logins::new(node.clone(), http),
+                    browsers: Browsers::new(config),
                     routes,
                 },
                 encryption: Encryption::new(http, server),

@@ -10,6 +10,7 @@ use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::connection::{HttpConnection, Shared};
+use crate::PAGES;
 use klamm_config::HttpListener;
 
 /// The address may be another broker's, which may end.
@@ -41,7 +42,7 @@ impl Acceptor {
     pub async fn run(&mut self) {
         let listener = match &mut self.listener {
             Some(listener) => listener,
-            unbound => unbound.insert(bind(self.address, self.shared.encryption.scheme()).await),
+            unbound => unbound.insert(bind(self.address, &self.shared).await),
         };
         for arbiter in self.threads.iter().cycle() {
             let (socket, peer) = accept(listener).await;
@@ -65,7 +66,8 @@ impl Acceptor {
     }
 }
 
-async fn bind(address: SocketAddr, scheme: &str) -> TcpListener {
+async fn bind(address: SocketAddr, shared: &Shared) -> TcpListener {
+    let scheme = shared.encryption.scheme();
     let mut has_failed = false;
     loop {
         let bound = TcpListener::bind(address).await;
@@ -74,6 +76,12 @@ async fn bind(address: SocketAddr, scheme: &str) -> TcpListener {
                 log::info!(
                     "metrics and health at {scheme}://{address}/metrics and /health; the schema registry uses the same port"
                 );
+                if shared.dispatcher.routes.has_console() {
+                    log::info!(
+                        "the console is at {scheme}://{}{PAGES}/",
+                        reachable(address)
+                    );
+                }
                 return listener;
             }
             Err(error) if !has_failed => {
@@ -86,6 +94,14 @@ async fn bind(address: SocketAddr, scheme: &str) -> TcpListener {
             Err(_) => {}
         }
         sleep(BIND_RETRY_DELAY).await;
+    }
+}
+
+/// Browsers refuse to open 0.0.0.0.
+fn reachable(address: SocketAddr) -> String {
+    match address.ip().is_unspecified() {
+        true => format!("localhost:{}", address.port()),
+        false => address.to_string(),
     }
 }
 

@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use axum::extract::Request;
-use axum::http::header::ORIGIN;
+use axum::http::header::{HOST, ORIGIN};
 use axum::http::StatusCode;
 
 use crate::authentication::Remote;
@@ -18,6 +18,9 @@ use klamm_transport::ServerTls;
 const FOREIGN: &str =
     "Forbidden: the request's Origin doesn't match a host name and port of this node. \
     If the web page is yours, add its host to listeners.http.allowed_hosts";
+
+const FOREIGN_HOST: &str = "Forbidden: the console is served only under this node's own names. \
+    If this name is one of them, add it to listeners.http.allowed_hosts";
 
 /// The origins of pages that this node may have served.
 pub struct OwnOrigins {
@@ -57,6 +60,23 @@ impl OwnOrigins {
         }
         log::debug!("{}: refused a change with a foreign Origin", remote.address);
         Err(HttpError::new(StatusCode::FORBIDDEN, FOREIGN))
+    }
+
+    /// Refuses a name that another site may have pointed at this node, so that its page could read the answer.
+    pub fn check_host(&self, remote: &Remote, request: &Request) -> Result<(), HttpError> {
+        let host = request
+            .headers()
+            .get(HOST)
+            .and_then(|it| it.to_str().ok()?.parse().ok());
+        let is_own = |Host { name, .. }| {
+            name.parse::<IpAddr>().is_ok()
+                || self.allowed.iter().any(|it| is_same_name(&it.name, &name))
+                || self.is_own_name(&name, remote.local_address.ip())
+        };
+        match host.is_some_and(is_own) {
+            true => Ok(()),
+            false => Err(HttpError::new(StatusCode::FORBIDDEN, FOREIGN_HOST)),
+        }
     }
 
     /// `local` is the node's end of the connection.

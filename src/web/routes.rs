@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::Request;
+use axum::http::header::ACCEPT;
 use axum::http::{Method, StatusCode};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::MethodRouter;
 use axum::Router;
 use hyper::service::Service;
@@ -14,6 +15,7 @@ use hyper_util::service::TowerToHyperService;
 use percent_encoding::percent_decode_str;
 
 use crate::authentication::{Logins, Remote};
+use crate::browsers::{Browsers, API, PAGES};
 use crate::node::NodeState;
 use crate::origin::OwnOrigins;
 use crate::{health, HttpError};
@@ -28,6 +30,8 @@ pub struct Routes {
     subtrees: BTreeMap<&'static str, Router>,
     /// Answers `GET /`.
     home: Option<Router>,
+    /// Answers [`PAGES`] and [`API`].
+    console: Option<Router>,
 }
 
 impl Default for Routes {
@@ -38,6 +42,7 @@ impl Default for Routes {
             segments: BTreeSet::new(),
             subtrees: BTreeMap::new(),
             home: None,
+            console: None,
         }
     }
 }
@@ -72,6 +77,21 @@ impl Routes {
         self.home = Some(Router::new().fallback_service(handler));
     }
 
+    /// Mounts the paths below [`PAGES`] and [`API`]. Their handlers get a [`Visitor`](crate::Visitor) as well, except
+    /// for the pages, which are public.
+    pub fn mount_console(&mut self, router: Router) {
+        self.console = Some(router);
+    }
+
+    /// The handler of a subtree, for a service that is its client. A request to it needs the extension `Caller`.
+    pub fn subtree(&self, segment: &str) -> Option<Router> {
+        self.subtrees.get(segment).cloned()
+    }
+
+    pub(crate) fn has_console(&self) -> bool {
+        self.console.is_some()
+    }
+
     fn router_for(&self, method: &Method, path: &str) -> &Router {
         let home = self
             .home
@@ -92,6 +112,7 @@ pub(crate) struct Dispatcher {
     pub origins: OwnOrigins,
     pub node: Arc<NodeState>,
     pub logins: Logins,
+    pub browsers: Browsers,
     pub routes: Routes,
 }
 
@@ -103,16 +124,42 @@ impl Dispatcher {
         if let Some(response) = health::answer(&self.node, &request) {
             return response;
         }
-        let router = self
-            .routes
-            .router_for(request.method(), request.uri().path())
-            .clone();
-        let route = |request| async {
-            let Ok(response) = TowerToHyperService::new(router).call(request).await;
-            response
-        };
+        let path = request.uri().path();
+        if let Some(console) = &self.routes.console {
+            if path == "/" && is_from_browser(&request) {
+                return Redirect::temporary(&format!("{PAGES}/")).into_response();
+            }
+            if path.starts_with(PAGES) || path.starts_with(API) {
+                if let Err(error) = self.origins.check_host(remote, &request) {
+                    return error.into_response();
+                }
+                let route = |request| call(console.clone(), request);
+                return self
+                    .browsers
+                    .answer(&self.logins, remote, request, route)
+                    .await;
+            }
+        }
+        let router = self.routes.router_for(request.method(), path).clone();
+        let route = |request| call(router, request);
         self.logins.authenticate(remote, request, route).await
     }
+}
+
+/// Passes a request to a router.
+pub async fn call(router: Router, request: Request) -> Response {
+    let Ok(response) = TowerToHyperService::new(router).call(request).await;
+    response
+}
+
+/// Java's clients accept HTML by default too, but not XHTML.
+fn is_from_browser(request: &Request) -> bool {
+    let accepted = request
+        .headers()
+        .get(ACCEPT)
+        .and_then(|it| it.to_str().ok());
+    request.method() == Method::GET
+        && accepted.is_some_and(|it| it.starts_with("text/html,application/xhtml+xml"))
 }
 
 #[cfg(test)]

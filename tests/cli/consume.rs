@@ -4,12 +4,9 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::net::TcpListener;
 use std::process::Stdio;
-use std::sync::mpsc;
-use std::thread;
 
 use klamm_harness::log_files::logs_of_partition;
 use klamm_harness::process::signal;
-use klamm_harness::WAIT_MAX;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -195,28 +192,37 @@ fn ctrl_c_is_the_end_of_following_and_else_an_interruption() {
 }
 
 #[test]
-fn a_deleted_topic_ends_a_consumer_that_follows() {
+fn a_consumer_that_follows_reads_a_topic_that_is_created_again() {
     let dir = data_dir();
     let broker = Broker::start(dir.path());
-    broker.stdout(&["topic", "create", "passing"]);
-    broker.produce("passing", b"line\n", &[]);
-    let mut consumer = broker.klamm(&["consume", "passing", "--follow"]);
-    consumer.stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut follower = consumer.spawn().unwrap();
-    let mut first = [0; 5];
-    let mut stdout = follower.stdout.take().unwrap();
-    stdout.read_exact(&mut first).unwrap();
-    broker.stdout(&["topic", "delete", "passing"]);
-    let (ended, end) = mpsc::channel();
-    thread::spawn(move || ended.send(follower.wait_with_output()));
-    let output = end.recv_timeout(WAIT_MAX).expect("it ends").unwrap();
-    assert_eq!(output.status.code(), Some(1));
-    let message = stderr(&output);
-    assert_eq!(message.lines().count(), 1, "{message}");
+    broker.output_of("topic create passing -p 3");
+    broker.produce("passing", b"a\nb\n", &["-p", "0"]);
+    let mut consumer = broker.klamm(&["consume", "passing", "-F", "--from", "1", "-n", "5"]);
+    let mut follower = (consumer
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn())
+    .unwrap();
+    let mut records = BufReader::new(follower.stdout.take().unwrap()).lines();
+    let mut messages = BufReader::new(follower.stderr.take().unwrap()).lines();
+    assert_eq!(records.next().unwrap().unwrap(), "b");
+
+    broker.output_of("topic delete passing");
+    let message = messages.next().unwrap().unwrap();
     assert!(
-        message.starts_with("klamm: topic passing can no longer be read"),
+        message.contains("passing was deleted; waiting"),
         "{message}"
     );
+    broker.output_of("topic create passing");
+    broker.produce("passing", b"c\nd\ne\n", &[]);
+    for expected in ["c", "d", "e"] {
+        assert_eq!(records.next().unwrap().unwrap(), expected);
+    }
+    broker.output_of("topic delete passing");
+    broker.output_of("topic create passing -p 2");
+    broker.produce("passing", b"f\n", &["-p", "0"]);
+    assert_eq!(records.next().unwrap().unwrap(), "f");
+    assert!(follower.wait().unwrap().success());
 }
 
 #[test]

@@ -1,32 +1,15 @@
 //! Users' text can't steer the terminal, add lines or reorder them.
 
-use std::process::Stdio;
-
-use klamm_harness::binary::klamm;
 use klamm_harness::process::Process;
 use serde_json::Value;
 
-use super::{data_dir, setup, stderr, Broker};
+use super::{data_dir, on_terminal, setup, stderr, Broker};
 
 const NAME: &str = "a\x1b[31m\nb\u{202e}c\u{9b}d";
 const ESCAPED: &str = r"a\u{1b}[31m\nb\u{202e}c\u{9b}d";
 
 fn is_printable(text: &str) -> bool {
     !text.contains(['\x1b', '\u{202e}', '\u{9b}']) && !text.contains("\nb")
-}
-
-/// What the command shows on a pseudo-terminal, which util-linux's `script` provides.
-fn on_terminal(broker: &Broker, arguments: &str) -> String {
-    let command = format!("\"$KLAMM\" {arguments}");
-    let output = std::process::Command::new("script")
-        .args(["--quiet", "--command", &command, "/dev/null"])
-        .env("KLAMM", klamm().get_program())
-        .env("KLAMM_BOOTSTRAP", &broker.address)
-        .env("NO_COLOR", "1")
-        .stdin(Stdio::null())
-        .output()
-        .unwrap();
-    String::from_utf8_lossy(&output.stdout).replace("\r\n", "\n")
 }
 
 #[test]

@@ -18,15 +18,18 @@ mod config;
 mod consume;
 mod errors;
 mod escaping;
+mod export;
 mod fault;
 mod groups;
 mod join;
 mod log;
+mod overview;
 mod perf;
 mod produce;
 mod quotas;
 mod schemas;
 mod security;
+mod selecting;
 mod topics;
 mod transactions;
 
@@ -66,6 +69,11 @@ impl Broker {
             stderr(&output)
         );
         output.stdout
+    }
+
+    /// Its stdout as text. The arguments are separated by spaces.
+    fn output_of(&self, line: &str) -> String {
+        String::from_utf8(self.stdout(&Vec::from_iter(line.split(' ')))).unwrap()
     }
 
     fn json(&self, args: &[&str]) -> Value {
@@ -120,4 +128,18 @@ fn failure(output: &Output) -> String {
 
 fn data_dir() -> TempDir {
     tempfile::tempdir().unwrap()
+}
+
+/// What the command shows on a pseudo-terminal of 20 rows and 70 columns, which util-linux's `script` provides.
+fn on_terminal(broker: &Broker, arguments: &str) -> String {
+    let command = format!("stty rows 20 columns 70; \"$KLAMM\" {arguments}");
+    let output = Command::new("script")
+        .args(["--quiet", "--command", &command, "/dev/null"])
+        .env("KLAMM", klamm().get_program())
+        .env("KLAMM_BOOTSTRAP", &broker.address)
+        .env("NO_COLOR", "1")
+        .stdin(Stdio::null())
+        .output()
+        .unwrap();
+    String::from_utf8_lossy(&output.stdout).replace("\r\n", "\n")
 }

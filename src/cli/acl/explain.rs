@@ -11,12 +11,12 @@ use klamm_protocol::explain_access::{
     REASON_ACL, REASON_AUTHORIZATION_OFF, REASON_NO_ACL, REASON_OPEN_RESOURCE, REASON_SUPER_USER,
 };
 
-use super::notation::{action_in_words, command, in_words};
 use super::{resource, Listed, Who};
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{Output, Text};
 use crate::role::role_name;
+use klamm_inspect::acls::{action_in_words, command, in_words};
 
 /// Show whether a user may do something, and which rule decides it
 ///

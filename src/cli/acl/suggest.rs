@@ -3,11 +3,11 @@
 use klamm_admin::acls::{suggest, Omission};
 use klamm_model::{Acl, Resource};
 
-use super::notation::{action_in_words, command, in_words};
 use super::{print_each, Who};
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{counted, print, warn};
+use klamm_inspect::acls::{action_in_words, command, in_words};
 
 /// Print the commands that would allow what the brokers have denied
 ///

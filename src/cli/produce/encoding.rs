@@ -82,11 +82,9 @@ async fn encoder(
 
 fn encode(encoder: &Encoder, content: &Content) -> Result<Bytes, String> {
     let text = str::from_utf8(content.bytes()).map_err(|_| "it isn't UTF-8 text")?;
-    let encoded = encoder.encode(text).or_else(|error| match content {
-        Content::Text(_) => {
-            (encoder.encode(&serde_json::Value::from(text).to_string())).map_err(|_| error)
-        }
-        _ => Err(error),
-    });
+    let encoded = match content {
+        Content::Text(_) => encoder.encode_text(text),
+        _ => encoder.encode(text),
+    };
     encoded.map(Bytes::from).map_err(|error| error.to_string())
 }

@@ -3,8 +3,8 @@
 use klamm_command::workers;
 use klamm_model::{Acl, Operation, Principal, Resource, ResourceType};
 
-use crate::acl::notation::with_prefix_of_star;
 use crate::error::CliError;
+use klamm_inspect::acls::with_prefix_of_star;
 
 /// The same rights as `kafka-acls --producer` and `--consumer` give. Describe is implied.
 #[derive(Debug, clap::Args)]

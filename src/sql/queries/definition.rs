@@ -1,11 +1,14 @@
 //! [`Definition`]: a continuous query, as the cluster stores it in JSON.
 
 use anyhow::Result;
+use klamm_inspect::queries::application;
 use klamm_model::TopicId;
 use serde::{Deserialize, Serialize};
 
 use crate::continuous::Plan;
 use crate::language::{Kind, Options, Select, Sources};
+
+pub use klamm_inspect::queries::State;
 
 /// A worker must not run a later release's query without knowing all of it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -23,16 +26,6 @@ pub struct Definition {
     pub state: State,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum State {
-    Active,
-    Paused,
-    Failed(String),
-    /// Some of its state may be gone, so it can't be resumed.
-    Dropping,
-}
-
 impl Definition {
     pub async fn plan(&self) -> Result<Plan> {
         Plan::new(
@@ -46,11 +39,7 @@ impl Definition {
 
     /// The name of its group and of its state directory, and the beginning of its internal topics' names.
     pub fn application(&self, prefix: &str) -> String {
-        format!(
-            "{prefix}{:.40}-{:.12}",
-            self.name,
-            self.topic_id.0.simple().to_string()
-        )
+        application(prefix, &self.name, self.topic_id)
     }
 
     pub fn statement(&self) -> String {

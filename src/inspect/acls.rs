@@ -1,5 +1,6 @@
 //! ACLs as people read and write them: in words, and as commands for a shell.
 
+use crate::commands::{option, quote};
 use klamm_model::{
     Acl, Addresses, Operation, PatternType, Permission, Resource, ResourceType, ACL_WILDCARD,
 };
@@ -50,7 +51,7 @@ pub fn command(verb: &str, acl: &Acl) -> String {
     format!("klamm acl {verb} {}", Vec::from_iter(quoted).join(" "))
 }
 
-fn arguments(acl: &Acl) -> Vec<String> {
+pub fn arguments(acl: &Acl) -> Vec<String> {
     let mut words = match (acl.principal.user_name(), acl.principal.role_name()) {
         (Some(user), _) => option("--user", user),
         (_, Some(role)) => option("--role", role),
@@ -78,57 +79,11 @@ fn arguments(acl: &Acl) -> Vec<String> {
     words
 }
 
-/// A value that starts with `-` would be taken for another option if it were a word of its own.
-fn option(name: &str, value: &str) -> Vec<String> {
-    match value.starts_with('-') {
-        true => vec![format!("{name}={value}")],
-        false => vec![name.to_owned(), value.to_owned()],
-    }
-}
-
-fn quote(word: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:/@".contains(c);
-    match !word.is_empty() && word.chars().all(is_plain) {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use klamm_model::Principal;
 
     use super::*;
-    use crate::acl::Change;
-
-    #[derive(Parser)]
-    struct Add {
-        #[command(flatten)]
-        change: Change,
-    }
-
-    #[test]
-    fn the_arguments_of_an_acl_parse_to_the_same_acl() {
-        let names = ["orders", "a*", "*", "**", "-x", "--deny", "it's $HOME"];
-        for (name, pattern_type) in names
-            .into_iter()
-            .flat_map(|name| PatternType::ALL.iter().map(move |it| (name, *it)))
-        {
-            for principal in [format!("User:{name}"), format!("Role:{name}")] {
-                let resource = Resource::group(name);
-                let acl = Acl {
-                    pattern_type,
-                    host: "::1".into(),
-                    ..Acl::allow(principal.parse().unwrap(), Operation::Read, resource)
-                };
-                let words = ["add".to_owned()].into_iter().chain(arguments(&acl));
-                let parsed = Add::try_parse_from(words).unwrap();
-                assert_eq!(parsed.change.acls().unwrap(), [acl]);
-            }
-        }
-    }
 
     #[test]
     fn commands_are_quoted_for_a_shell() {

@@ -1,0 +1,334 @@
+//! The overview of the cluster.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use tokio::time::timeout;
+
+use super::topics::is_internal;
+use super::values::{ids, Nothing, Traffic};
+use crate::call::{Call, Changed};
+use crate::error::Result;
+use klamm_client::Election;
+use klamm_engine::metadata::Broker;
+use klamm_inspect::commands::Command;
+use klamm_inspect::usage::Usage;
+use klamm_model::{plural, BrokerId, Operation, Resource};
+use klamm_protocol::describe_quorum::DescribedPartition;
+
+const PLACEMENTS_MAX: usize = 120;
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
+const DISK_PERCENT_MAX: u8 = 90;
+
+/// It covers the topics that the caller may describe.
+#[derive(Serialize, JsonSchema)]
+pub struct Cluster {
+    /// The most serious first.
+    problems: Vec<Problem>,
+    nodes: Vec<Node>,
+    /// Null while no leader answers, and for a caller who may not describe the cluster.
+    quorum: Option<Quorum>,
+    topics: usize,
+    partitions: usize,
+    /// The number of partitions whose preferred leader could lead, but doesn't.
+    misplaced_leaders: usize,
+    /// The first 120 partitions of the topics that aren't internal.
+    placements: Vec<Placement>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Problem {
+    /// Whether some records can't be written or read, and not only at risk.
+    is_outage: bool,
+    text: String,
+    remedy: &'static str,
+    /// Up to five of the topics that it concerns.
+    topics: Vec<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Node {
+    id: i32,
+    /// `up`, `down`, or `unreachable` if the controller hasn't fenced it but it doesn't answer.
+    state: &'static str,
+    is_controller: bool,
+    rack: Option<String>,
+    /// What it advertises, by the names of its listeners.
+    addresses: BTreeMap<String, String>,
+    replicas: usize,
+    leaders: usize,
+    traffic: Option<Traffic>,
+    disk_percent: Option<u8>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Quorum {
+    leader: i32,
+    term: i32,
+    voters: Vec<Voter>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Voter {
+    id: i32,
+    /// The entries of the metadata log that it lacks; null if the leader hasn't heard from it.
+    lag: Option<i64>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Placement {
+    topic: String,
+    partition: i32,
+    leader: Option<i32>,
+    replicas: Vec<i32>,
+    in_sync: Vec<i32>,
+}
+
+/// The partitions that have some fault.
+#[derive(Default)]
+struct Faulty {
+    partitions: usize,
+    topics: Vec<String>,
+}
+
+/// What one pass over the partitions finds.
+#[derive(Default)]
+struct Census {
+    topics: usize,
+    partitions: usize,
+    /// The replicas and the leaders on each node.
+    by_node: BTreeMap<BrokerId, (usize, usize)>,
+    leaderless: Faulty,
+    under_replicated: Faulty,
+    misplaced_leaders: usize,
+    placements: Vec<Placement>,
+}
+
+pub async fn describe(call: &Call, _: Nothing) -> Result<Cluster> {
+    let may_describe = call.may(Operation::Describe, Resource::CLUSTER);
+    let quorum = async {
+        let asked = may_describe.then(|| timeout(QUORUM_TIMEOUT, call.admin.describe_quorum()));
+        asked?.await.ok()?.ok().map(Quorum::from)
+    };
+    let active = call.active_nodes();
+    let (usage, quorum) = tokio::join!(Usage::of(&call.admin, &active, None), quorum);
+    let census = Census::take(call, &usage);
+    let nodes = Vec::from_iter(
+        call.image
+            .brokers()
+            .map(|it| Node::new(call, it, &census, &usage)),
+    );
+    let has_quorum = if may_describe {
+        quorum.is_some()
+    } else {
+        call.controller != BrokerId::NONE
+    };
+    Ok(Cluster {
+        problems: problems(
+            has_quorum,
+            &nodes,
+            census.leaderless,
+            census.under_replicated,
+        ),
+        nodes,
+        quorum,
+        topics: census.topics,
+        partitions: census.partitions,
+        misplaced_leaders: census.misplaced_leaders,
+        placements: census.placements,
+    })
+}
+
+impl Census {
+    fn take(call: &Call, usage: &Usage) -> Census {
+        let mut census = Census::default();
+        for topic in call.topics() {
+            let (name, mut answerable) = (topic.name.as_str(), 0);
+            census.topics += 1;
+            census.partitions += topic.partitions.len();
+            for (number, partition) in topic.partitions.numbered() {
+                for replica in partition.replicas.iter() {
+                    let (replicas, leaders) = census.by_node.entry(*replica).or_default();
+                    *replicas += 1;
+                    *leaders += usize::from(*replica == partition.leader);
+                }
+                answerable += usize::from(usage.brokers.contains_key(&partition.leader));
+                census
+                    .leaderless
+                    .add(name, usize::from(partition.leader == BrokerId::NONE));
+                census.under_replicated.add(
+                    name,
+                    usize::from(partition.isr.len() < partition.replicas.len()),
+                );
+                let preferred = partition
+                    .replicas
+                    .first()
+                    .filter(|it| partition.isr.contains(it));
+                census.misplaced_leaders +=
+                    usize::from(preferred.is_some_and(|it| *it != partition.leader));
+                if census.placements.len() < PLACEMENTS_MAX && !is_internal(call, name) {
+                    census.placements.push(Placement {
+                        topic: name.to_owned(),
+                        partition: number,
+                        leader: (partition.leader != BrokerId::NONE).then_some(partition.leader.0),
+                        replicas: ids(&partition.replicas),
+                        in_sync: ids(&partition.isr),
+                    });
+                }
+            }
+            // A leader whose log is offline stays the leader in the metadata, if it has no successor.
+            census
+                .leaderless
+                .add(name, answerable.saturating_sub(usage.leaders(name)));
+        }
+        census
+    }
+}
+
+impl Faulty {
+    fn add(&mut self, topic: &str, partitions: usize) {
+        self.partitions += partitions;
+        if partitions > 0
+            && self.topics.len() < 5
+            && self.topics.last().is_none_or(|it| it != topic)
+        {
+            self.topics.push(topic.to_owned());
+        }
+    }
+}
+
+impl Node {
+    fn new(call: &Call, broker: &Broker, census: &Census, usage: &Usage) -> Node {
+        let (replicas, leaders) = census.by_node.get(&broker.id).copied().unwrap_or_default();
+        Node {
+            id: broker.id.0,
+            state: match (broker.is_fenced(), usage.missing.contains_key(&broker.id)) {
+                (true, _) => "down",
+                (false, true) => "unreachable",
+                (false, false) => "up",
+            },
+            is_controller: broker.id == call.controller,
+            rack: broker.rack.clone(),
+            addresses: (broker
+                .endpoints
+                .iter()
+                .map(|it| (it.listener.clone(), it.address())))
+            .collect(),
+            replicas,
+            leaders,
+            traffic: usage.brokers.get(&broker.id).map(|it| (*it).into()),
+            disk_percent: usage.disk_percents.get(&broker.id).copied(),
+        }
+    }
+}
+
+impl From<DescribedPartition> for Quorum {
+    fn from(quorum: DescribedPartition) -> Quorum {
+        let end = quorum
+            .current_voters
+            .iter()
+            .map(|it| it.log_end_offset)
+            .max()
+            .unwrap_or(0);
+        let voters = quorum.current_voters.iter().map(|voter| Voter {
+            id: voter.replica_id.0,
+            lag: (voter.log_end_offset >= 0).then_some(end - voter.log_end_offset),
+        });
+        Quorum {
+            leader: quorum.leader_id.0,
+            term: quorum.leader_epoch,
+            voters: voters.collect(),
+        }
+    }
+}
+
+fn problems(
+    has_quorum: bool,
+    nodes: &[Node],
+    leaderless: Faulty,
+    under_replicated: Faulty,
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    let mut add = |is_outage, text, remedy, topics| {
+        problems.push(Problem {
+            is_outage,
+            text,
+            remedy,
+            topics,
+        })
+    };
+    if !has_quorum {
+        let text =
+            "No leader of the metadata quorum answers. Without one, partitions can't fail over."
+                .into();
+        add(
+            true,
+            text,
+            "Check that a majority of the voters runs. Meanwhile, this page shows what this node last knew.",
+            Vec::new(),
+        );
+    }
+    if leaderless.partitions > 0 {
+        let text = format!(
+            "There is no working leader for {}.",
+            plural(leaderless.partitions, "partition")
+        );
+        add(
+            true,
+            text,
+            "Start the nodes that have their replicas, or look for offline actors.",
+            leaderless.topics,
+        );
+    }
+    for node in nodes {
+        if node.state != "up" {
+            let remedy = "Start it again. If it is gone for good, see `klamm cluster replace`.";
+            add(
+                false,
+                format!("Node {} is {}.", node.id, node.state),
+                remedy,
+                Vec::new(),
+            );
+        }
+        if let Some(percent) = node.disk_percent.filter(|it| *it >= DISK_PERCENT_MAX) {
+            let text = format!("The disk of node {} is {percent} % full.", node.id);
+            add(
+                false,
+                text,
+                "Lower the retention of large topics, or add a node.",
+                Vec::new(),
+            );
+        }
+    }
+    if under_replicated.partitions > 0 {
+        let text = format!(
+            "Not all replicas are in sync in {}.",
+            plural(under_replicated.partitions, "partition")
+        );
+        add(
+            false,
+            text,
+            "They catch up by themselves while their nodes run.",
+            under_replicated.topics,
+        );
+    }
+    problems
+}
+
+pub async fn elect(call: &Call, _: Nothing) -> Result<Changed> {
+    let elect = async {
+        let outcomes = call.admin.elect_leaders(Election::Preferred, None).await?;
+        let errors = Vec::from_iter(outcomes.iter().filter_map(|it| it.result.as_ref().err()));
+        let elected = format!(
+            "Elected new leaders for {}.",
+            plural(outcomes.len() - errors.len(), "partition")
+        );
+        let failed = errors
+            .first()
+            .map(|first| format!("{} failed, such as {first}", errors.len()));
+        Ok([elected].into_iter().chain(failed).collect())
+    };
+    call.change(Command::new("topic elect"), elect).await
+}

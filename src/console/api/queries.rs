@@ -1,0 +1,210 @@
+//! Lists, pauses and resumes continuous queries, through the topics in which `klamm sql` keeps them.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::values::{Int64, Nothing};
+use crate::call::{Call, Changed};
+use crate::error::{ApiError, Result};
+use klamm_client::ProducerRecord;
+use klamm_inspect::commands::Command;
+use klamm_inspect::queries::{self, application, Report, State};
+use klamm_inspect::records::{readable_ranges, Budget, Decoding, Filter, Order, Record, Search};
+use klamm_model::{ErrorCode, Offset, Operation, Resource, TopicId, SQL_PREFIX};
+
+/// Whoever may write these topics could fill them with anything.
+const JOURNAL_BUDGET: Budget = Budget {
+    bytes: 64 << 20,
+    time: std::time::Duration::from_secs(10),
+};
+
+#[derive(Serialize, JsonSchema)]
+pub struct Query {
+    /// Also that of the topic with its result.
+    name: String,
+    /// Its user, as in the names of its topics.
+    owner: String,
+    /// Only the owner can pause and resume it.
+    is_own: bool,
+    /// `stream` or `table`.
+    kind: String,
+    select: String,
+    /// `running`, `no worker`, `retrying`, `paused`, `failed` or `dropping`.
+    state: &'static str,
+    workers: usize,
+    lag: Option<Int64>,
+    late: Int64,
+    dead_letters: Int64,
+    error: Option<String>,
+}
+
+/// What the console needs of a stored definition.
+#[derive(Deserialize)]
+struct Definition {
+    topic_id: TopicId,
+    kind: String,
+    select: String,
+    sources: BTreeMap<String, Source>,
+    state: State,
+}
+
+#[derive(Deserialize)]
+struct Source {
+    topic: String,
+}
+
+pub async fn list(call: &Call, _: Nothing) -> Result<Vec<Query>> {
+    let names = call.topics().map(|it| it.name.as_str());
+    let readable = names
+        .filter(|it| it.starts_with(SQL_PREFIX) && call.may(Operation::Read, Resource::topic(it)));
+    let prefixes =
+        readable.filter_map(|it| it.strip_suffix("queries").filter(|it| it.ends_with('.')));
+    let mut all = Vec::new();
+    for prefix in prefixes {
+        let reports = read(call, &format!("{prefix}reports")).await?.0.into_iter();
+        let reports = BTreeMap::from_iter(
+            reports.filter_map(|(key, it)| Some((key, Report::deserialize(it).ok()?))),
+        );
+        for (name, definition) in read(call, &format!("{prefix}queries")).await?.0 {
+            if let Ok(definition) = Definition::deserialize(definition) {
+                all.push(describe(call, prefix, name, definition, &reports).await?);
+            }
+        }
+    }
+    Ok(all)
+}
+
+async fn describe(
+    call: &Call,
+    prefix: &str,
+    name: String,
+    definition: Definition,
+    reports: &BTreeMap<String, Report>,
+) -> Result<Query> {
+    let query = queries::Query {
+        prefix,
+        application: application(prefix, &name, definition.topic_id),
+        state: &definition.state,
+        inputs: definition.sources.values().map(|it| &*it.topic).collect(),
+    };
+    let status = query
+        .status(&call.admin, reports.iter().map(|(key, it)| (&**key, it)))
+        .await?;
+    Ok(Query {
+        name,
+        owner: prefix[SQL_PREFIX.len()..].trim_end_matches('.').to_owned(),
+        is_own: prefix == call.visitor.identity.principal.sql_prefix(),
+        kind: definition.kind,
+        select: definition.select,
+        state: status.state,
+        workers: status.workers,
+        lag: status.lag.map(Int64),
+        late: status.late.into(),
+        dead_letters: status.dead_letters.into(),
+        error: status.error,
+    })
+}
+
+/// The latest JSON of each key in a topic with one partition, and the topic's end.
+async fn read(call: &Call, topic: &str) -> Result<(BTreeMap<String, Value>, Offset)> {
+    if call.image.topic_by_name(topic).is_none() {
+        return Ok(Default::default());
+    }
+    let (ranges, mut unavailable) = readable_ranges(&call.admin, [(topic.into(), 0)]).await;
+    let end = ranges.values().next().map(|it| it.end).unwrap_or_default();
+    let search = Search {
+        admin: &call.admin,
+        filter: &Filter::default(),
+        decoding: &mut Decoding::default(),
+        order: Order::OldestFirst,
+        limit: usize::MAX,
+        budget: JOURNAL_BUDGET,
+    };
+    let entry = |record: &Record<'_>| {
+        let key = String::from_utf8_lossy(record.view.key.unwrap_or_default()).into_owned();
+        (
+            key,
+            record
+                .view
+                .value
+                .and_then(|it| serde_json::from_slice::<Value>(it).ok()),
+        )
+    };
+    let found = search.run(ranges, entry).await;
+    unavailable.extend(found.unavailable);
+    if let Some((_, error)) = unavailable.pop_first() {
+        return Err(error.into());
+    }
+    if found.rest.values().any(|it| !it.is_empty()) {
+        return Err(ApiError::unavailable(format!(
+            "{topic} is too large to be read here"
+        )));
+    }
+    let latest = BTreeMap::from_iter(found.records).into_iter();
+    Ok((
+        latest
+            .filter_map(|(key, value)| Some((key, value?)))
+            .collect(),
+        end,
+    ))
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ControlQuery {
+    name: String,
+    action: Action,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "QueryAction")]
+enum Action {
+    Pause,
+    /// It also restarts a query that has failed.
+    Resume,
+}
+
+pub async fn control(call: &Call, ControlQuery { name, action }: ControlQuery) -> Result<Changed> {
+    let (verb, state, note) = match action {
+        Action::Pause => (
+            "PAUSE",
+            State::Paused,
+            format!("The workers are stopping {name}."),
+        ),
+        Action::Resume => ("RESUME", State::Active, format!("Resumed {name}.")),
+    };
+    let statement = format!("{verb} QUERY \"{}\"", name.replace('"', "\"\""));
+    let control = async {
+        while !try_set_state(call, &name, &state).await? {}
+        Ok(vec![note])
+    };
+    call.change(Command::new("sql").operand(statement), control)
+        .await
+}
+
+/// Returns false if somebody else has changed a query meanwhile.
+async fn try_set_state(call: &Call, name: &str, state: &State) -> Result<bool> {
+    let topic = format!("{}queries", call.visitor.identity.principal.sql_prefix());
+    let (mut definitions, end) = read(call, &topic).await?;
+    let definition = definitions.remove(name).filter(Value::is_object);
+    let mut definition =
+        definition.ok_or_else(|| ApiError::not_found(format!("You have no query {name}")))?;
+    if State::deserialize(&definition["state"]).is_ok_and(|it| it == State::Dropping) {
+        return Err(ApiError::conflict(format!(
+            "{name} is partly dropped: repeat DROP QUERY"
+        )));
+    }
+    definition["state"] = serde_json::json!(state);
+    let value = definition.to_string();
+    let record = ProducerRecord::to(&topic)
+        .key(name.as_bytes())
+        .value(value.as_bytes());
+    match call.client.appender(&topic, 0).append(end, &[record]).await {
+        Err(error) if error.code() == Some(ErrorCode::UnexpectedOffset) => Ok(false),
+        appended => Ok(appended.map(|_| true)?),
+    }
+}

@@ -1,0 +1,131 @@
+//! Records as the page shows them. Their contents are text or base64, and never parsed as JSON on the way.
+
+use base64::prelude::{Engine, BASE64_STANDARD};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::api::values::Int64;
+use klamm_inspect::records::Record;
+
+/// How much of a record is shown.
+pub struct Limits {
+    key_bytes: usize,
+    value_bytes: usize,
+    headers: usize,
+    header_bytes: usize,
+}
+
+pub const IN_LIST: Limits = Limits {
+    key_bytes: 1024,
+    value_bytes: 4096,
+    headers: 16,
+    header_bytes: 128,
+};
+
+pub const ALONE: Limits = Limits {
+    key_bytes: 1 << 20,
+    value_bytes: 8 << 20,
+    headers: 1000,
+    header_bytes: 16 << 10,
+};
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Record")]
+pub struct Shown {
+    partition: i32,
+    offset: Int64,
+    /// In milliseconds since 1970; -1 if it has none.
+    timestamp: Int64,
+    key: Option<Content>,
+    value: Option<Content>,
+    /// The first 16 in a list.
+    headers: Vec<Header>,
+    header_count: usize,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Header {
+    name: Content,
+    value: Option<Content>,
+}
+
+/// A key, a value or a part of a header.
+#[derive(Serialize, JsonSchema)]
+struct Content {
+    form: Form,
+    text: String,
+    /// Of the stored bytes.
+    size: usize,
+    /// Whether the text is only the beginning. A list has 4 KiB of each value.
+    is_cut: bool,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+enum Form {
+    /// The bytes are UTF-8.
+    Text,
+    /// The text is the JSON that a schema has made of them.
+    Decoded,
+    Base64,
+}
+
+impl Shown {
+    pub fn new(record: &Record<'_>, limits: &Limits) -> Shown {
+        let view = &record.view;
+        let key = |bytes| {
+            Content::new(
+                bytes,
+                record.decoded_key.as_ref().map(|it| it.get()),
+                limits.key_bytes,
+            )
+        };
+        let value = |bytes| {
+            Content::new(
+                bytes,
+                record.decoded_value.as_ref().map(|it| it.get()),
+                limits.value_bytes,
+            )
+        };
+        let headers = view
+            .headers
+            .raw()
+            .take(limits.headers)
+            .map(|(name, value)| Header {
+                name: Content::new(name, None, limits.header_bytes),
+                value: value.map(|it| Content::new(it, None, limits.header_bytes)),
+            });
+        Shown {
+            partition: record.partition,
+            offset: view.offset.into(),
+            timestamp: Int64(view.timestamp.0),
+            key: view.key.map(key),
+            value: view.value.map(value),
+            headers: headers.collect(),
+            header_count: view.headers.len(),
+        }
+    }
+}
+
+impl Content {
+    fn new(bytes: &[u8], decoded: Option<&str>, bytes_max: usize) -> Content {
+        let beginning = |text: &str| {
+            let end = (0..=bytes_max.min(text.len())).rfind(|it| text.is_char_boundary(*it));
+            (text[..end.unwrap_or(0)].to_owned(), text.len() > bytes_max)
+        };
+        let (form, (text, is_cut)) = match (decoded, str::from_utf8(bytes)) {
+            (Some(json), _) => (Form::Decoded, beginning(json)),
+            (None, Ok(text)) => (Form::Text, beginning(text)),
+            (None, Err(_)) => {
+                let base64 = BASE64_STANDARD.encode(&bytes[..bytes_max.min(bytes.len())]);
+                (Form::Base64, (base64, bytes.len() > bytes_max))
+            }
+        };
+        Content {
+            form,
+            text,
+            size: bytes.len(),
+            is_cut,
+        }
+    }
+}

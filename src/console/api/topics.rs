@@ -1,0 +1,303 @@
+//! Lists, describes and changes topics.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::values::{containing, ids, Int64, Named, Page, Traffic};
+use crate::call::{Call, Changed};
+use crate::error::{ApiError, Result};
+use klamm_client::{ConfigChange, NewTopic};
+use klamm_engine::metadata::Topic;
+use klamm_inspect::commands::Command;
+use klamm_inspect::units::setting_value;
+use klamm_inspect::usage::Usage;
+use klamm_model::{BrokerId, Operation, Resource, SQL_PREFIX};
+use klamm_protocol::describe_configs::ConfigSource;
+use klamm_protocol::incremental_alter_configs::AlterConfigOp;
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ListTopics {
+    /// Only topics whose names contain this text, in any letter case.
+    search: String,
+    /// Also the topics of Klamm itself.
+    internal: bool,
+    sort: TopicOrder,
+    /// The number of topics to skip.
+    offset: usize,
+    /// At most 1,000; by default 100.
+    limit: Option<usize>,
+}
+
+/// Names ascend, and numbers descend.
+#[derive(Clone, Copy, Default, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+enum TopicOrder {
+    #[default]
+    Name,
+    Partitions,
+    Records,
+    Size,
+    Traffic,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub struct TopicSummary {
+    name: String,
+    is_internal: bool,
+    partitions: usize,
+    replication_factor: usize,
+    leaderless: usize,
+    under_replicated: usize,
+    /// The number of its offsets, which is more than its records after compaction or transactions. Like the size, it is null
+    /// unless all leaders have answered.
+    records: Option<Int64>,
+    /// Of one replica.
+    size_bytes: Option<u64>,
+    traffic: Traffic,
+}
+
+impl TopicSummary {
+    fn new(call: &Call, topic: &Topic, usage: &Usage) -> TopicSummary {
+        let (name, partitions) = (topic.name.as_str(), &topic.partitions);
+        let stored = usage.stored(name, partitions.len());
+        TopicSummary {
+            name: name.to_owned(),
+            is_internal: is_internal(call, name),
+            partitions: partitions.len(),
+            replication_factor: topic.replication_factor(),
+            leaderless: partitions
+                .iter()
+                .filter(|it| it.leader == BrokerId::NONE)
+                .count(),
+            under_replicated: partitions
+                .iter()
+                .filter(|it| it.isr.len() < it.replicas.len())
+                .count(),
+            records: stored.map(|it| it.offsets.into()),
+            size_bytes: stored.map(|it| it.size_bytes),
+            traffic: usage.rates(name).into(),
+        }
+    }
+}
+
+pub fn is_internal(call: &Call, topic: &str) -> bool {
+    topic.starts_with('_')
+        && (topic.starts_with(SQL_PREFIX) || call.image.internal_topic(topic).is_some())
+}
+
+pub async fn list(call: &Call, input: ListTopics) -> Result<Page<TopicSummary>> {
+    let mut usage = Usage::of(&call.admin, &call.active_nodes(), None).await;
+    let is_found = containing(&input.search);
+    let is_wanted = |name: &str| is_found(name) && (input.internal || !is_internal(call, name));
+    let mut topics = Vec::from_iter(call.topics().filter(|it| is_wanted(it.name.as_str())));
+    topics.sort_by_cached_key(|topic| {
+        let (name, partitions) = (topic.name.as_str(), topic.partitions.len());
+        Reverse(match input.sort {
+            TopicOrder::Name => 0,
+            TopicOrder::Partitions => partitions as u64,
+            TopicOrder::Records => usage.stored(name, partitions).unwrap_or_default().offsets,
+            TopicOrder::Size => {
+                usage
+                    .stored(name, partitions)
+                    .unwrap_or_default()
+                    .size_bytes
+            }
+            TopicOrder::Traffic => usage.rates(name).bytes() as u64,
+        })
+    });
+    let (page, missing) = (
+        Page::of(topics, input.offset, input.limit),
+        std::mem::take(&mut usage.missing),
+    );
+    Ok(page.map(missing, |topic| TopicSummary::new(call, topic, &usage)))
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DescribeTopic {
+    name: String,
+    /// The number of partitions to skip.
+    #[serde(default)]
+    offset: usize,
+    /// At most 1,000; by default 100.
+    limit: Option<usize>,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub struct TopicDetails {
+    summary: TopicSummary,
+    partitions: Page<PartitionDetails>,
+    /// Null for a caller who may not describe them.
+    settings: Option<Vec<Setting>>,
+    /// The operations that the caller may apply to it.
+    rights: Vec<&'static str>,
+}
+
+/// The offsets and the size are null unless its leader has answered.
+#[derive(Serialize, JsonSchema)]
+struct PartitionDetails {
+    partition: i32,
+    leader: Option<i32>,
+    replicas: Vec<i32>,
+    in_sync: Vec<i32>,
+    start: Option<Int64>,
+    end: Option<Int64>,
+    size_bytes: Option<u64>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Setting {
+    name: String,
+    value: Option<String>,
+    /// Whether the topic has a value of its own.
+    is_own: bool,
+    documentation: Option<String>,
+}
+
+pub async fn describe(call: &Call, input: DescribeTopic) -> Result<TopicDetails> {
+    let (name, topic) = (&*input.name, call.topic(&input.name)?);
+    let nodes = call.active_nodes();
+    let (mut usage, settings) = tokio::join!(
+        Usage::of(&call.admin, &nodes, Some(name)),
+        settings(call, name)
+    );
+    let missing = std::mem::take(&mut usage.missing);
+    let partitions = Page::of(
+        topic.partitions.numbered().collect(),
+        input.offset,
+        input.limit,
+    );
+    Ok(TopicDetails {
+        summary: TopicSummary::new(call, topic, &usage),
+        partitions: partitions.map(missing, |(number, partition)| {
+            let log = usage
+                .topics
+                .get(name)
+                .and_then(|it| it.partitions.get(&number));
+            PartitionDetails {
+                partition: number,
+                leader: (partition.leader != BrokerId::NONE).then_some(partition.leader.0),
+                replicas: ids(&partition.replicas),
+                in_sync: ids(&partition.isr),
+                start: log.map(|it| it.start.into()),
+                end: log.map(|it| it.end.into()),
+                size_bytes: log.map(|it| it.size_bytes),
+            }
+        }),
+        settings: settings?,
+        rights: call.rights(Resource::topic(name)),
+    })
+}
+
+async fn settings(call: &Call, topic: &str) -> Result<Option<Vec<Setting>>> {
+    if !call.may(Operation::DescribeConfigs, Resource::topic(topic)) {
+        return Ok(None);
+    }
+    let configs = call
+        .admin
+        .describe_configs(&klamm_client::Resource::Topic(topic.to_owned()))
+        .await?;
+    let settings = configs.into_iter().map(|config| Setting {
+        is_own: config.config_source == ConfigSource::DynamicTopicConfig as i8,
+        name: config.name,
+        value: config.value,
+        documentation: config.documentation,
+    });
+    Ok(Some(settings.collect()))
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CreateTopic {
+    name: String,
+    /// Like the replication factor, it defaults to the broker's setting.
+    partitions: Option<i32>,
+    replication_factor: Option<i16>,
+    /// Durations and sizes may have units, such as `7d` or `64MiB`.
+    #[serde(default)]
+    settings: BTreeMap<String, String>,
+}
+
+pub async fn create(call: &Call, input: CreateTopic) -> Result<Changed> {
+    let command = (Command::new("topic create").operand(&input.name))
+        .options("--partitions", input.partitions)
+        .options("--replication-factor", input.replication_factor)
+        .options("--config", assignments(&input.settings));
+    let topic = NewTopic {
+        configs: without_units(input.settings)?,
+        name: input.name,
+        partitions: input.partitions,
+        replication_factor: input.replication_factor,
+        assignments: Vec::new(),
+    };
+    let create = async {
+        call.admin.create_topic(&topic).await?;
+        Ok(vec![format!("Created {}.", topic.name)])
+    };
+    call.change(command, create).await
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AlterTopic {
+    name: String,
+    /// The new total; it can only grow.
+    partitions: Option<i32>,
+    /// The settings to change. Durations and sizes may have units.
+    #[serde(default)]
+    settings: BTreeMap<String, String>,
+    /// The settings to reset to the broker's defaults.
+    #[serde(default)]
+    defaults: Vec<String>,
+}
+
+pub async fn alter(call: &Call, input: AlterTopic) -> Result<Changed> {
+    let command = (Command::new("topic alter").operand(&input.name))
+        .options("--partitions", input.partitions)
+        .options("--config", assignments(&input.settings))
+        .options("--default", &input.defaults);
+    let set = (without_units(input.settings)?.into_iter())
+        .map(|(name, it)| (name, AlterConfigOp::Set, Some(it)));
+    let reset = (input.defaults.into_iter()).map(|name| (name, AlterConfigOp::Delete, None));
+    let changes: Vec<ConfigChange> = set.chain(reset).collect();
+    let alter = async {
+        if !changes.is_empty() {
+            (call
+                .admin
+                .alter_configs(&klamm_client::Resource::Topic(input.name.clone()), &changes))
+            .await?;
+        }
+        if let Some(count) = input.partitions {
+            call.admin.create_partitions(&input.name, count).await?;
+        }
+        Ok(vec![format!("Altered {}.", input.name)])
+    };
+    call.change(command, alter).await
+}
+
+pub async fn delete(call: &Call, Named { name }: Named) -> Result<Changed> {
+    let delete = async {
+        call.admin.delete_topic(&name).await?;
+        Ok(vec![format!("Deleted {name}.")])
+    };
+    call.change(Command::new("topic delete").operand(&name), delete)
+        .await
+}
+
+fn assignments(settings: &BTreeMap<String, String>) -> impl Iterator<Item = String> + '_ {
+    settings
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+}
+
+fn without_units(settings: BTreeMap<String, String>) -> Result<Vec<(String, String)>> {
+    let convert = |(name, value): (String, String)| match setting_value(&name, &value) {
+        Ok(value) => Ok((name, value)),
+        Err(reason) => Err(ApiError::invalid(format!("{name}: {reason}"))),
+    };
+    settings.into_iter().map(convert).collect()
+}

@@ -1,0 +1,164 @@
+// The tab with a topic's records: filters, the list, and its export.
+
+import { ApiError, asApiError, post } from '../api.js';
+import { errorBox, openDialog, closeDialog } from '../dialog.js';
+import { h, redraw, valueOf } from '../dom.js';
+import { counted, integer, line, size, timestamp } from '../format.js';
+import { coloured } from '../json.js';
+import { changed, count, go, parameter, parameters, replace } from '../location.js';
+import { table } from '../table.js';
+import { button, command, empty, failure, sentence, status, toggle } from '../widgets.js';
+import { produceButton } from './record.js';
+import { recordList, reloadRecords } from './record_list.js';
+
+/** What fits in a row. */
+const PREVIEW_LENGTH = 240;
+/** An export is held in the browser's memory. */
+const EXPORT_LENGTH_MAX = 256 << 20;
+
+/** @param {Schemas['TopicDetails']} topic */
+export function recordsTab(topic) {
+  const isLive = Boolean(parameter('live'));
+  const from = isLive ? '' : parameter('from');
+  const selection = {
+    topic: topic.summary.name,
+    partition: parameter('partition') ? count('partition') : null,
+    from: from || null,
+    until: (!isLive && parameter('until')) || null,
+    oldest_first: Boolean(from),
+    filters: parameters('filter'),
+    raw: Boolean(parameter('raw')),
+  };
+  if (!topic.rights.includes('read')) return empty('You don’t have access to this', 'This needs the right to read this topic.');
+  const list = recordList(selection, isLive);
+  return [toolbar(topic, list, isLive), filterChips(), results(topic, list, isLive)];
+}
+
+/** @param {Schemas['TopicDetails']} topic @param {import('./record_list.js').RecordList} list @param {boolean} isLive */
+function toolbar(topic, list, isLive) {
+  const onsubmit = (/** @type {SubmitEvent} */ event) => {
+    event.preventDefault();
+    const input = /** @type {HTMLInputElement} */ (/** @type {HTMLFormElement} */ (event.target).elements[0]);
+    reloadRecords();
+    go(changed({ filter: [...new Set([...parameters('filter'), input.value.trim()])], open: null }));
+    input.value = '';
+  };
+  const bound = (/** @type {string} */ name, /** @type {string} */ label) => h('input.bound', {
+    // The key replaces the field when the address changes. With `value`, each redraw would undo the typing.
+    key: name + parameter(name),
+    'aria-label': label,
+    placeholder: label,
+    title: 'An offset, an age such as 15m, or a time such as 2026-01-31T12:00:00Z',
+    defaultValue: parameter(name),
+    disabled: isLive,
+    onchange: (/** @type {Event} */ event) => replace({ [name]: valueOf(event).trim() }),
+  });
+  const numbers = Array.from({ length: Math.min(topic.summary.partitions, 1000) }, (_, index) => String(index));
+  const choices = [...new Set([...numbers, parameter('partition')])].filter(Boolean);
+  return h('div.toolbar', null,
+    h('form.filter', { onsubmit }, h('input.search', { 'aria-label': 'Filter', placeholder: 'Filter: any text, key=42 or value.city~Ber', 'data-filter': true, spellcheck: 'false' })),
+    h('select', { 'aria-label': 'Partition', value: parameter('partition'), oninput: (/** @type {Event} */ event) => replace({ partition: valueOf(event) }) },
+      h('option', { value: '' }, 'All partitions'), choices.map((it) => h('option', { value: it }, `Partition ${it}`))),
+    bound('from', 'From'),
+    bound('until', 'Until'),
+    toggle('live', 'Live'),
+    toggle('raw', 'Raw'),
+    button('Export', () => openExport(list)));
+}
+
+function filterChips() {
+  const filters = parameters('filter');
+  const chip = (/** @type {string} */ filter) =>
+    h('a.chip', { href: changed({ filter: filters.filter((it) => it !== filter) }), title: 'Remove this filter' }, line(filter), h('span', { 'aria-hidden': 'true' }, '×'));
+  return filters.length > 0 && h('div.chips', null, filters.map(chip));
+}
+
+/** @param {Schemas['TopicDetails']} topic @param {import('./record_list.js').RecordList} list @param {boolean} isLive */
+function results(topic, list, isLive) {
+  const { found, error, records } = list;
+  if (!found) return h('div.panel', null, error ? failure(error) : h('div.loading', { role: 'status' }, 'Searching…'));
+  const key = (/** @type {Schemas['Record']} */ it) => `${it.partition}:${it.offset}`;
+  const rows = table('Records', records, [
+    { title: 'Time', cell: (it) => h('span.mono', null, timestamp(it.timestamp)) },
+    { title: 'Partition', cell: (it) => it.partition, kind: 'number extra' },
+    { title: 'Offset', cell: (it) => integer(it.offset), kind: 'number extra' },
+    { title: 'Key', cell: (it) => h('span.record-key', null, preview(it.key, 'none')) },
+    { title: 'Value', cell: (it) => preview(it.value, 'tombstone'), kind: 'wide' },
+  ], { key, href: (it) => changed({ open: key(it) }), isSelected: (it) => key(it) === parameter('open') });
+  const searched = parameters('filter').length > 0 && `Searched ${counted(list.scannedRecords, 'record')} (${size(list.scannedBytes)})${found.cursor ? ' so far' : ''}.`;
+  const live = list.isSkipping ? 'Live. More records arrive than are shown.' : 'Live. It pauses under the pointer.';
+  return [
+    found.notes.map((it) => h('p.note', null, it)),
+    errorBox(error),
+    h('div.panel.records', null, records.length ? rows : nothingFound(topic, list, isLive)),
+    h('div.pager', null, isLive ? status('good', live) : [
+      h('span.muted', null, searched),
+      found.cursor && h('button', { disabled: list.isLoading, onclick: () => list.loadMore() }, searched ? 'Search further' : 'Load more'),
+    ]),
+  ];
+}
+
+/** @param {Schemas['TopicDetails']} topic @param {import('./record_list.js').RecordList} list @param {boolean} isLive */
+function nothingFound(topic, { selection, found }, isLive) {
+  if (isLive) return empty('Waiting for records', 'New records that pass the filters appear here.');
+  if (!selection.filters?.length && !selection.from && !selection.until && selection.partition === null) {
+    return empty('No records yet', 'This topic has no committed records.', produceButton(topic), command(`echo hello | klamm produce ${selection.topic}`));
+  }
+  const syntax = 'A filter is any text, or `key`, `value`, `value.some.path` or `header.name` with `=` (equals), `~` (contains) or `=~` (regular expression).';
+  return empty(found?.cursor ? 'No match so far' : 'No record matches', syntax);
+}
+
+/** @param {Schemas['Content'] | null} content @param {string} absent */
+function preview(content, absent) {
+  if (!content) return h('span.tag', null, absent);
+  const text = line(content.text.slice(0, PREVIEW_LENGTH));
+  return h('span.mono.name', null, content.form === 'base64' ? [h('span.tag', null, 'base64'), text] : coloured(text));
+}
+
+/** @param {import('./record_list.js').RecordList} list */
+function openExport({ selection, found }) {
+  /** @type {{ count: number | null, error: ApiError | null }} */
+  const state = { count: null, error: null };
+  const start = async () => {
+    Object.assign(state, { count: 0, error: null });
+    const lines = await exportLines(selection, (count) => (state.count = count)).catch(asApiError);
+    if (lines instanceof ApiError) Object.assign(state, { count: null, error: lines });
+    else download(`${selection.topic}.jsonl`, lines);
+    redraw();
+  };
+  const form = 'All records that pass the filters, as JSON Lines. `klamm produce --input json` reads them back; with Raw, byte for byte.';
+  openDialog('Export records', () => [
+    h('p', null, sentence(form)),
+    errorBox(state.error),
+    found && h('div.equivalent', null, h('small', null, 'The same on the command line'), command(`${found.command} > ${selection.topic}.jsonl`)),
+    h('div.buttons', null, button('Cancel', closeDialog),
+      h('button.primary', { onclick: start, disabled: state.count !== null }, state.count === null ? 'Download' : `${counted(state.count, 'record')}…`)),
+  ]);
+}
+
+/** It fails instead of returning a part. @param {Input<'/records/export'>} selection @param {(count: number) => void} progress */
+async function exportLines(selection, progress) {
+  const pages = [];
+  let [count, length] = [0, 0];
+  /** @type {Schemas['Cursor'] | null} */
+  let cursor = null;
+  do {
+    /** @type {Output<'/records/export'>} */
+    const page = await post('/records/export', { ...selection, cursor });
+    if (!page.is_complete) throw new ApiError(503, page.notes.join(' '));
+    pages.push(page.records.map((it) => `${it}\n`).join(''));
+    [cursor, count, length] = [page.cursor, count + page.records.length, length + pages[pages.length - 1].length];
+    if (length > EXPORT_LENGTH_MAX) throw new ApiError(413, `The export is larger than ${size(EXPORT_LENGTH_MAX)}. Use the command instead.`);
+    progress(count);
+    redraw();
+  } while (cursor);
+  return pages;
+}
+
+/** @param {string} name @param {string[]} parts */
+function download(name, parts) {
+  const href = URL.createObjectURL(new Blob(parts, { type: 'application/jsonl' }));
+  Object.assign(document.createElement('a'), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  closeDialog();
+}

@@ -1,0 +1,167 @@
+// The API as programs use it, and what keeps other sites and other users out of it.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { description } from './browser.js';
+import { basic, eventually, startCluster, startNode, startSecureNode } from './nodes.js';
+
+test('the node serves its published description, and each path in it', async (t) => {
+  const node = await startNode(t);
+  assert.match(node.log, new RegExp(`the console is at ${node.url}/console/`));
+  assert.deepEqual(await node.api('/openapi.json'), description);
+  for (const [path, methods] of Object.entries(description.paths)) {
+    const { status, body } = await node.request(`/api/v1${path}`, { body: methods.post && {} });
+    assert.ok([200, 204, 400, 401, 409].includes(status), `${path}: ${status} ${body.message}`);
+  }
+  assert.equal((await node.request('/api/v1/nothing')).status, 404);
+});
+
+test('other sites can neither read nor change anything', async (t) => {
+  const node = await startNode(t, { 'listeners.http.allowed_hosts': 'console.example' });
+  const status = async (path, headers, body) => (await node.request(path, { headers, body })).status;
+  for (const path of ['/console/', '/api/v1/topics']) {
+    assert.equal(await status(path, { Host: `rebound.example:${node.ports.http}` }), 403);
+    assert.equal(await status(path, { 'X-Forwarded-For': '10.0.0.7' }), 403);
+    assert.equal(await status(path, { Host: 'console.example' }), 200);
+  }
+  assert.equal(await status('/metrics', { Host: 'rebound.example' }), 200);
+  assert.equal(await status('/api/v1/topic/create', { Origin: 'http://other.example' }, { name: 'a' }), 403);
+  assert.equal(await status('/api/v1/topic/create', { 'Content-Type': 'text/plain' }, { name: 'a' }), 415);
+  assert.equal(await status('/api/v1/topic/create?name=a'), 405);
+  assert.equal(await status('/api/v1/topic/create?dry_run=true', {}, { name: 'a' }), 200);
+  assert.equal(await status('/api/v1/topic/create?dryrun=true', {}, { name: 'a' }), 400);
+  assert.deepEqual(await node.json('klamm topic list'), []);
+});
+
+test('a port that is open for metrics serves no records, and a read-only console changes nothing', async (t) => {
+  const closed = await startNode(t, { 'listeners.native.authentication': 'scram', 'listeners.kafka.authentication': 'scram' });
+  assert.equal((await closed.request('/metrics')).status, 200);
+  const { status, body } = await closed.request('/api/v1/records/search', { body: { topic: 'a' } });
+  assert.deepEqual([status, /listeners.http.console/.test(body.message)], [404, true]);
+
+  const node = await startNode(t, { 'listeners.http.console': 'read_only' });
+  await node.run('klamm topic create a; echo 1 | klamm produce a');
+  assert.equal((await node.request('/api/v1/topic/delete', { body: { name: 'a' } })).status, 403);
+  assert.equal((await node.api('/records/search', { topic: 'a' })).records.length, 1);
+});
+
+test('a session needs a password, and ends with a logout or with its user', async (t) => {
+  const node = await startSecureNode(t);
+  await node.run('echo secret-1 >pw; klamm user create ana --new-password-file pw');
+  const refused = await node.request('/api/v1/topics');
+  assert.deepEqual([refused.status, refused.headers['www-authenticate']], [401, undefined]);
+  const start = (headers) => node.request('/api/v1/session/start', { body: {}, headers });
+  const logIn = async () => {
+    const [cookie] = (await start(basic('ana', 'secret-1'))).headers['set-cookie'];
+    assert.match(cookie, /^__Host-klamm-\d+=[0-9a-f]{64}; .*Secure; HttpOnly; SameSite=Strict$/);
+    return { Cookie: cookie.split(';')[0] };
+  };
+  const status = async (path, headers) => (await node.request(path, { headers })).status;
+  assert.equal((await start(basic('ana', 'wrong'))).status, 401);
+  const [first, second] = [await logIn(), await logIn()];
+  assert.equal((await node.api('/session', undefined, first)).principal, 'User:ana');
+  assert.equal((await start(first)).status, 401, 'a session renews itself');
+  assert.equal(await status('/subjects', first), 401, 'the cookie counts outside of the API');
+  await node.request('/api/v1/session/end', { body: {}, headers: first });
+  assert.deepEqual([await status('/api/v1/session', first), await status('/api/v1/session', second)], [401, 200]);
+  await node.run('klamm user delete ana');
+  assert.equal(await status('/api/v1/session', second), 401);
+});
+
+test("every node applies the caller's ACLs, and the audit names the caller", async (t) => {
+  const nodes = await startCluster(t, {
+    'listeners.http.authentication': 'plain',
+    'listeners.http.plain_without_tls': true,
+    'security.authorization': 'acls',
+    'security.super_users': 'User:ANONYMOUS',
+    'audit.enabled': true,
+  });
+  const [node, ana] = [nodes[0], basic('ana', 'secret-1')];
+  await node.run(`echo secret-1 >pw; klamm user create ana --new-password-file pw --consume open
+    for topic in open hidden; do klamm topic create $topic --replicas 2; echo $topic | klamm produce $topic; done
+    klamm group reset hidden-group --topic hidden --to-earliest --execute
+    klamm acl add --user ana describe,create topic 'own-*'`);
+  await eventually(async () => assert.deepEqual((await node.api('/topics?internal=true', undefined, ana)).items.map((it) => it.name), ['open']));
+  assert.equal((await node.api('/records/search', { topic: 'open' }, ana)).records[0].value.text, 'open');
+  for (const path of ['/cluster', '/groups', '/subjects', '/queries']) {
+    assert.doesNotMatch(JSON.stringify((await node.request(`/api/v1${path}`, { headers: ana })).body), /hidden/, path);
+  }
+  const acl = { principal: 'User:ana', allows: true, operation: 'all', resource_type: 'topic', resource_name: '*', is_prefix: false, host: '*' };
+  for (const [path, body] of [
+    ['/topic?name=hidden'], ['/topic?name=missing'], ['/history?seconds=60'], ['/history?seconds=60&topic=hidden'],
+    ['/record?topic=hidden&partition=0&offset=0'], ['/group?name=hidden-group'], ['/group/history?name=hidden-group&seconds=60'],
+    ['/actors'], ['/traces'], ['/users'], ['/acls'], ['/denials'], ['/quotas'], ['/connectors'],
+    ['/records/search', { topic: 'hidden' }], ['/records/export', { topic: 'hidden' }],
+    ['/record/produce', { topic: 'open', value: 'x' }], ['/topic/create', { name: 'other' }], ['/topic/delete', { name: 'open' }],
+    ['/topic/alter', { name: 'open', partitions: 2 }], ['/group/delete', { name: 'hidden-group' }],
+    ['/group/reset', { name: 'hidden-group', to: 'end' }], ['/cluster/elect', {}], ['/acl/add', acl],
+    ['/user/create', { name: 'bob', password: 'secret-2' }], ['/quota/set', { whom: { user: 'ana' }, kind: 'produce', limit: '1' }],
+    ['/subject/register', { name: 'hidden-value', format: 'AVRO', schema: '"int"' }], ['/connector/control', { name: 'a', action: 'pause' }],
+  ]) {
+    const answer = await node.request(`/api/v1${path}`, { body, headers: ana });
+    assert.equal(answer.status, 403, `${path}: ${JSON.stringify(answer.body)}`);
+  }
+  await node.api('/topic/create', { name: 'own-1' }, ana);
+  await eventually(async () => assert.match(await node.run('klamm audit --output json'), /^(?=.*User:ana)(?=.*own-1)/m));
+});
+
+test('pages of a search have each committed record once, across compression and aborted transactions', async (t) => {
+  const node = await startNode(t);
+  await node.run(`klamm topic create t --partitions 3
+    seq 1 400 | sed 's/.*/&:&/' | klamm produce t -K : --compression lz4
+    ! { echo 'aborted:"a"'; head -c 2000000 /dev/zero; } | klamm produce t -K : --transaction
+    seq 401 500 | sed 's/.*/&:&/' | klamm produce t -K : --transaction
+    klamm consume t >/dev/null`);
+  const all = async (selection) => {
+    const values = [];
+    for (let cursor; cursor !== null;) {
+      const page = await node.api('/records/search', { topic: 't', limit: 37, cursor, ...selection });
+      values.push(...page.records.map((it) => Number(it.value.text)));
+      cursor = page.cursor;
+    }
+    return values.sort((a, b) => a - b);
+  };
+  const numbers = Array.from({ length: 500 }, (_, index) => index + 1);
+  assert.deepEqual(await all({}), numbers);
+  assert.deepEqual(await all({ oldest_first: true }), numbers);
+  assert.deepEqual(await all({ filters: ['key=~7$', 'value!=7'] }), numbers.filter((it) => it % 10 === 7 && it !== 7));
+});
+
+test("each change's command does the same", async (t) => {
+  const node = await startNode(t, { 'security.authorization': 'acls', 'security.super_users': 'User:ANONYMOUS' });
+  const byCommand = async (path, body) => node.run((await node.api(`${path}?dry_run=true`, body)).command);
+  const name = "-it's $(a) \x1b group";
+  await byCommand('/topic/create', { name: 't', partitions: 2, settings: { 'retention.ms': '7d' } });
+  await byCommand('/topic/alter', { name: 't', partitions: 3, settings: { 'segment.bytes': '64MiB' }, defaults: ['retention.ms'] });
+  const { summary, settings } = await node.api('/topic?name=t');
+  assert.deepEqual([summary.partitions, settings.filter((it) => it.is_own).map((it) => it.value)], [3, ['67108864']]);
+
+  for (const record of [
+    { key: '-k', value: "it's", headers: [{ key: 'a', value: 'b=c' }] },
+    { key: { base64: '/wA=' }, value: 'two\nlines', headers: [{ key: 'a=b', value: null }] },
+    { key: 'gone', value: null },
+  ]) {
+    await byCommand('/record/produce', { topic: 't', partition: 0, ...record });
+    await node.api('/record/produce', { topic: 't', partition: 0, ...record });
+    const [one, other] = (await node.api('/records/search', { topic: 't', limit: 2 })).records.map((it) => [it.key, it.value, it.headers]);
+    assert.deepEqual(one, other);
+  }
+  for (const [to, committed] of [['end', '6'], ['-2', '4'], ['1', '1'], ['1h', '0'], ['2999-01-01T00:00:00Z', '6']]) {
+    await byCommand('/group/reset', { name, topic: 't', to });
+    assert.equal((await node.api(`/group?name=${encodeURIComponent(name)}`)).partitions.items[0].committed, committed, to);
+  }
+  const acl = { principal: 'User:a b', allows: false, operation: 'read', resource_type: 'group', resource_name: 'g-', is_prefix: true, host: '::1' };
+  const quota = { whom: { 'client-id': null, user: 'a b' }, kind: 'consume', limit: '1MiB/s' };
+  await byCommand('/acl/add', acl);
+  await byCommand('/quota/set', quota);
+  await byCommand('/subject/register', { name: 's', format: 'PROTOBUF', schema: 'syntax = "proto3";\nmessage A {}' });
+  const items = async (path) => (await node.api(path)).items;
+  assert.deepEqual([await items('/acls'), await items('/quotas'), (await items('/subjects'))[0].format], [[acl], [quota], 'PROTOBUF']);
+  await byCommand('/acl/remove', acl);
+  await byCommand('/quota/set', { ...quota, limit: null });
+  await byCommand('/group/delete', { name });
+  await byCommand('/topic/delete', { name: 't' });
+  await byCommand('/cluster/elect', {});
+  assert.deepEqual([await items('/acls'), await items('/quotas'), await items('/groups'), await items('/topics')], [[], [], [], []]);
+});
