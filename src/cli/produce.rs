@@ -81,6 +81,9 @@ pub struct Args {
     /// With CSV or TSV, the column that is also the key
     #[arg(long, value_name = "NAME", help_heading = "Tables")]
     key_column: Option<String>,
+    /// The character between cells [default: the one that the table shows]
+    #[arg(long, value_name = "CHARACTER", help_heading = "Tables")]
+    separator: Option<char>,
     /// Keep this column as text, although its cells look like numbers; may be repeated
     #[arg(long = "text-column", value_name = "NAME", help_heading = "Tables")]
     text_columns: Vec<String>,
@@ -175,6 +178,7 @@ impl Args {
     fn check(&self) -> Result<(), CliError> {
         let is_table = matches!(self.input, Input::Csv | Input::Tsv);
         let has_table_options = self.key_column.is_some()
+            || self.separator.is_some()
             || !self.text_columns.is_empty()
             || self.decimal_mark.is_some();
         let has_keys = [&self.key, &self.key_separator, &self.key_column]

@@ -21,16 +21,21 @@ pub enum ConsoleMode {
 impl Config {
     /// Whether the HTTP listener serves the console. A port that was opened only for metrics must not begin to serve records.
     pub fn has_console(&self) -> bool {
-        let http = &self.listeners.http;
-        let admits_anonymous = http.authentication.is_none_or(|methods| methods.none);
-        match http.console {
+        match self.listeners.http.console {
             ConsoleMode::On | ConsoleMode::ReadOnly => true,
             ConsoleMode::Off => false,
-            ConsoleMode::Auto if admits_anonymous => self.is_open_to_this_machine(),
-            ConsoleMode::Auto => {
-                self.is_open_to_this_machine() || self.security.authorization == Authorization::Acls
-            }
+            ConsoleMode::Auto => self.is_open_to_this_machine() || self.holds_http_users_to_acls(),
         }
+    }
+
+    /// Whether the HTTP listener requires a login, and ACLs then decide what the user may do.
+    pub fn holds_http_users_to_acls(&self) -> bool {
+        let needs_login = self
+            .listeners
+            .http
+            .authentication
+            .is_some_and(|methods| !methods.none);
+        needs_login && self.security.authorization == Authorization::Acls
     }
 
     /// Whether only this machine reaches the HTTP listener, and anybody on it can use the broker without a login anyway.

@@ -90,12 +90,12 @@ async fn last_markers(
         all.filter(|(place, offset)| ends.get(place).map(|end| *end - **offset) == Some(1));
     let one_behind =
         BTreeMap::from_iter(one_behind.map(|(place, offset)| (place.clone(), *offset)));
-    let admin = &admin.clone().with_isolation(Isolation::ReadUncommitted);
     let checks = one_behind.into_iter().take(MARKER_CHECKS_MAX);
     let checks = checks.map(|(place, offset): ((String, i32), Offset)| async move {
         let partition: TopicPartition = (place.0.as_str().into(), place.1);
-        let excerpt = admin.excerpt(&partition, offset, 1).await.ok()?;
-        (excerpt.batches.is_empty() && excerpt.next > offset).then_some((place, offset))
+        is_marker(admin, &partition, offset)
+            .await?
+            .then_some((place, offset))
     });
     let checked = stream::iter(Vec::from_iter(checks)).buffer_unordered(MARKER_CHECKS_AT_ONCE);
     checked
@@ -104,4 +104,11 @@ async fn last_markers(
         .into_iter()
         .flatten()
         .collect()
+}
+
+/// Whether a transaction's marker is at this offset. `None` if the partition can't be read.
+pub async fn is_marker(admin: &Admin, partition: &TopicPartition, offset: Offset) -> Option<bool> {
+    let admin = admin.clone().with_isolation(Isolation::ReadUncommitted);
+    let excerpt = admin.excerpt(partition, offset, 1).await.ok()?;
+    Some(excerpt.batches.is_empty() && excerpt.next > offset)
 }

@@ -1,9 +1,10 @@
 //! Samples the node's traffic, its events and the lags of its groups, for the console and `klamm top`.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout_at};
 
 use crate::groups::{collect, Groups};
 use crate::{Broker, Setup};
@@ -11,6 +12,8 @@ use klamm_actors::partition::TrafficCounts;
 use klamm_actors::service::OnFailure;
 use klamm_api::activity::{Amounts, GroupReading, PartitionReading, TrafficReading};
 use klamm_api::ApiContext;
+use klamm_client::{Admin, TopicPartition};
+use klamm_inspect::groups::is_marker;
 use klamm_model::{Offset, Timestamp, Uptime};
 use klamm_platform::platform;
 
@@ -18,6 +21,7 @@ const LAG_INTERVAL: Duration = Duration::from_secs(5);
 /// With many groups, the interval is this many times what a sample takes, up to the maximum.
 const LAG_PAUSE_FACTOR: u32 = 200;
 const LAG_INTERVAL_MAX: Duration = Duration::from_secs(30);
+const MARKER_WAIT: Duration = Duration::from_millis(250);
 
 pub fn install(setup: &mut Setup<'_>) {
     let node = setup.node.clone();
@@ -75,9 +79,13 @@ fn read_traffic(context: &ApiContext, time: Timestamp) -> TrafficReading {
 }
 
 async fn sample_lags(broker: &Broker) {
+    let mut last_offsets = LastOffsets::default();
     loop {
         let began = Instant::now();
-        let readings = readings(collect(broker).await);
+        let mut readings = readings(collect(broker).await);
+        last_offsets
+            .skip_markers(&broker.client.admin(), &mut readings)
+            .await;
         let count = readings.len();
         (broker.context.activity.lags()).add(readings, Timestamp::now(), Uptime::now());
         // With few groups, a long sample has only waited for another node.
@@ -86,6 +94,32 @@ async fn sample_lags(broker: &Broker) {
             .min(Duration::from_micros(100) * count as u32)
             * LAG_PAUSE_FACTOR;
         sleep(pause.clamp(LAG_INTERVAL, LAG_INTERVAL_MAX)).await;
+    }
+}
+
+/// Whether the one offset that a group has left in a partition is a transaction's marker. Many clients never commit past it.
+#[derive(Default)]
+struct LastOffsets(HashMap<(TopicPartition, Offset), bool>);
+
+impl LastOffsets {
+    /// Each offset is read only once. Those that don't get their turn in time are read for the next sample.
+    async fn skip_markers(&mut self, admin: &Admin, readings: &mut [GroupReading]) {
+        let (known, deadline) = (std::mem::take(&mut self.0), Instant::now() + MARKER_WAIT);
+        let partitions = readings
+            .iter_mut()
+            .flat_map(|it| it.partitions.iter_mut().flatten());
+        for reading in partitions.filter(|it| it.end - it.committed == 1) {
+            let key = (reading.partition.clone(), reading.committed);
+            let mut found = known.get(&key).or(self.0.get(&key)).copied();
+            if found.is_none() && Instant::now() < deadline {
+                let read = timeout_at(deadline.into(), is_marker(admin, &key.0, key.1));
+                found = read.await.ok().flatten();
+            }
+            if found == Some(true) {
+                reading.committed = reading.end;
+            }
+            self.0.extend(found.map(|it| (key, it)));
+        }
     }
 }
 

@@ -33,13 +33,8 @@ const SAFEGUARDS: [(HeaderName, &str); 3] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (header::REFERRER_POLICY, "same-origin"),
 ];
-const PROXY_HEADERS: [&str; 5] = [
-    "forwarded",
-    "via",
-    "x-forwarded-for",
-    "x-forwarded-host",
-    "x-real-ip",
-];
+/// How the names of the headers begin that proxies add.
+const PROXY_HEADERS: [&str; 5] = ["forwarded", "via", "x-forwarded-", "x-envoy-", "x-real-ip"];
 
 /// Who sends a request to the API. Its handlers find it in the request's extensions.
 #[derive(Clone)]
@@ -62,11 +57,10 @@ pub(crate) struct Browsers {
 
 impl Browsers {
     pub fn new(config: &Config) -> Browsers {
-        let http = &config.listeners.http;
         Browsers {
             sessions: Sessions::default(),
-            refuses_proxies: http.console == ConsoleMode::Auto
-                && http.authentication.is_none_or(|it| it.none),
+            refuses_proxies: config.listeners.http.console == ConsoleMode::Auto
+                && !config.holds_http_users_to_acls(),
         }
     }
 
@@ -78,13 +72,11 @@ impl Browsers {
         request: Request,
         route: impl FnOnce(Request) -> F,
     ) -> Response {
+        let is_from_proxy =
+            |name: &HeaderName| PROXY_HEADERS.iter().any(|it| name.as_str().starts_with(it));
         let mut response = match request.uri().path().starts_with(API) {
-            _ if self.refuses_proxies
-                && PROXY_HEADERS
-                    .iter()
-                    .any(|it| request.headers().contains_key(*it)) =>
-            {
-                let message = "Forbidden: through a proxy, the console needs a login, or listeners.http.console = \"on\"";
+            _ if self.refuses_proxies && request.headers().keys().any(is_from_proxy) => {
+                let message = "Forbidden: through a proxy, the console needs a login and ACLs, or listeners.http.console = \"on\"";
                 HttpError::new(StatusCode::FORBIDDEN, message).into_response()
             }
             true => self.call_api(logins, remote, request, route).await,

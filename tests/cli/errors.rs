@@ -45,7 +45,6 @@ fn a_failure_gives_its_reason_in_one_line_and_misuse_exits_with_2() {
     }
     for args in [
         &["consume", "there", "--from", "yesterday"][..],
-        &["consume", "there", "and-there"],
         &["consume", "there", "--group", "g", "--from", "7"],
         &["consume", "there", "--group", "g", "--partition", "0"],
         &["topic", "alter", "there"],

@@ -118,3 +118,22 @@ fn a_table_is_encoded_by_a_schema_and_its_export_never_loses_that() {
         "klamm: stdin: line 2: a quote is never closed\n"
     );
 }
+
+#[test]
+fn exported_text_is_encoded_if_a_schema_is_given() {
+    let (dir, files) = (data_dir(), data_dir());
+    let broker = Broker::start(dir.path());
+    let registry = format!("--registry={}", http_address(&broker.process));
+    let schema = files.path().join("number.avsc");
+    fs::write(&schema, r#""long""#).unwrap();
+    broker.output_of("topic create t");
+    let args = [
+        "-i",
+        "json",
+        "--value-schema",
+        schema.to_str().unwrap(),
+        &registry,
+    ];
+    broker.produce("t", br#"{"offset":0,"value":"7"}"#, &args);
+    assert_eq!(broker.stdout(&["consume", "t"]), [0, 0, 0, 0, 1, 14, b'\n']);
+}

@@ -29,6 +29,16 @@ fn topics_are_listed_with_their_sizes_and_lose_records_only_on_request() {
         .output_of("topic delete-records orders --before 2")
         .contains("--execute"));
     broker.output_of("topic delete-records orders --before 1h --execute");
+    let beyond = [
+        "topic",
+        "delete-records",
+        "orders",
+        "--before=1700000000000",
+        "--execute",
+    ];
+    assert!(broker
+        .failure(&beyond)
+        .contains("partition 0 ends at offset 3"));
     assert_eq!(records(), 3);
     broker.output_of("topic delete-records orders --before 2 --execute");
     assert_eq!(

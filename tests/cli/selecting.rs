@@ -1,6 +1,12 @@
 //! Which records `klamm consume` prints, and how: `--last`, `--until`, filters, formats and several topics.
 
-use super::{data_dir, Broker};
+use std::net::TcpListener;
+use std::process::Stdio;
+
+use klamm_harness::process::signal;
+use rustix::process::Signal;
+
+use super::{data_dir, stderr, Broker};
 
 /// Record `n` has the timestamp `n` seconds, the key `kN`, and is in partition `n % 3`.
 fn with_nine_records(broker: &Broker) {
@@ -87,4 +93,52 @@ fn times_filters_and_formats_select_and_show_records() {
         broker.run(&["consume", "t", "-f", "%x"]).status.code(),
         Some(2)
     );
+}
+
+/// A record with a schema in the topic `t`, and a registry that accepts connections, but never answers.
+fn with_silent_registry(broker: &Broker) -> (TcpListener, String) {
+    broker.output_of("topic create t");
+    broker.produce("t", b"\0\0\0\0\x01\x0e\n", &[]);
+    let registry = TcpListener::bind("127.0.0.1:0").unwrap();
+    let option = format!("--registry={}", registry.local_addr().unwrap());
+    (registry, option)
+}
+
+#[test]
+fn a_filter_without_its_schema_fails_instead_of_skipping_records() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    let (_, closed_registry) = with_silent_registry(&broker);
+    for selection in ["--group=g", "--last=1"] {
+        let output = broker.run(&[
+            "consume",
+            "t",
+            selection,
+            "--filter=value=7",
+            &closed_registry,
+        ]);
+        assert_eq!(output.status.code(), Some(1));
+        assert!(stderr(&output).contains("add --raw"), "{}", stderr(&output));
+    }
+    assert_eq!(
+        broker.output_of("consume t --group g -n 1 --raw -f %o"),
+        "0\n"
+    );
+}
+
+#[test]
+fn a_signal_during_the_lookup_of_a_schema_loses_no_record() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    let (registry, option) = with_silent_registry(&broker);
+    let mut command = broker.klamm(&["consume", "t", "--group=g", "-f", "%o", &option]);
+    let consumer = command
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    let lookup = registry.accept().unwrap();
+    signal(&consumer, Signal::TERM);
+    drop((registry, lookup));
+    assert_eq!(consumer.wait_with_output().unwrap().stdout, b"0\n");
 }

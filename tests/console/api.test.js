@@ -23,6 +23,7 @@ test('other sites can neither read nor change anything', async (t) => {
   for (const path of ['/console/', '/api/v1/topics']) {
     assert.equal(await status(path, { Host: `rebound.example:${node.ports.http}` }), 403);
     assert.equal(await status(path, { 'X-Forwarded-For': '10.0.0.7' }), 403);
+    assert.equal(await status(path, { 'X-Forwarded-Proto': 'https' }), 403);
     assert.equal(await status(path, { Host: 'console.example' }), 200);
   }
   assert.equal(await status('/metrics', { Host: 'rebound.example' }), 200);
@@ -126,6 +127,31 @@ test('pages of a search have each committed record once, across compression and 
   assert.deepEqual(await all({}), numbers);
   assert.deepEqual(await all({ oldest_first: true }), numbers);
   assert.deepEqual(await all({ filters: ['key=~7$', 'value!=7'] }), numbers.filter((it) => it % 10 === 7 && it !== 7));
+});
+
+test('an export continues past large records, and past what a quota allows in time', async (t) => {
+  const node = await startNode(t);
+  await node.run(`klamm topic create packed; klamm topic create slow
+    head -c 70000000 /dev/zero | tr '\\0' a | fold -w 100000 | klamm produce packed --compression lz4
+    head -c 6000000 /dev/zero | tr '\\0' a | fold -w 20000 | klamm produce slow`);
+  const offsets = [];
+  for (let cursor; cursor !== null;) {
+    const page = await node.api('/records/export', { topic: 'packed', cursor });
+    offsets.push(...page.records.map((it) => JSON.parse(it).offset));
+    cursor = page.cursor;
+  }
+  assert.deepEqual(offsets, [...Array(700).keys()]);
+  await node.api('/quota/set', { whom: { 'client-id': null }, kind: 'consume', limit: '100kB' });
+  const { records, cursor } = await node.api('/records/export', { topic: 'slow' });
+  assert.deepEqual([records.length > 0, cursor.ranges[0][1]], [true, String(records.length)]);
+});
+
+test("the marker after a group's last record is no lag", async (t) => {
+  const node = await startNode(t);
+  await node.run(`klamm topic create t; echo a | klamm produce t --transaction; klamm consume t >/dev/null
+    klamm group reset g --topic t --to-offset 1 --execute`);
+  const last = await eventually(async () => (await node.api('/group/history?name=g&seconds=60')).at(-1).lag);
+  assert.deepEqual([Number(last), Number((await node.api('/groups')).items[0].lag)], [0, 0]);
 });
 
 test("each change's command does the same", async (t) => {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use klamm_client::{Admin, Consumer, ConsumerConfig, StartAt};
+use klamm_client::{Admin, ClientError, Consumer, ConsumerConfig, StartAt};
 use klamm_command::ends::Offsets;
 use klamm_inspect::records::{readable_ranges, Order};
 use klamm_model::{Offset, TopicId};
@@ -107,19 +107,18 @@ impl Reading<'_> {
     async fn print_rest(&mut self, printer: &mut Printer<'_>) -> Result<(), CliError> {
         let mut checked = Instant::now();
         while !printer.is_done() && (self.args.follow || self.drop_finished()) {
-            let polled = self
-                .args
-                .poll(&mut self.consumer)
-                .await?
-                .unwrap_or_default();
-            // Before records are skipped, since they may be those of a new topic with the same name.
-            let skips = polled
-                .iter()
-                .any(|it| it.header().base_offset < self.topics[&**it.topic()].first);
-            if self.args.follow && (skips || checked.elapsed() >= TOPICS_CHECK_INTERVAL) {
+            if self.args.follow && checked.elapsed() >= TOPICS_CHECK_INTERVAL {
                 self.check_topics().await;
                 checked = Instant::now();
             }
+            let polled = match self.args.poll(&mut self.consumer).await {
+                Err(CliError::Client(ClientError::OffsetOutOfRange { topic, .. }))
+                    if self.args.follow && self.was_replaced(&topic).await =>
+                {
+                    continue;
+                }
+                polled => polled?.unwrap_or_default(),
+            };
             for batch in &polled {
                 let (topic, partition) = (batch.topic(), batch.partition());
                 let wanted = self.wanted_offsets(topic, partition);
@@ -157,7 +156,14 @@ impl Reading<'_> {
         self.topics.values().any(|topic| !topic.ends.is_empty())
     }
 
-    /// Follows the topics' partitions. The consumer itself starts over in those of a topic that was created again.
+    /// The consumer reports a topic that was created again as an offset that is out of range.
+    async fn was_replaced(&mut self, topic: &str) -> bool {
+        let before = self.topics[topic].id;
+        self.check_topics().await;
+        self.topics[topic].id != before
+    }
+
+    /// Adds new partitions, and starts over in a topic that was created again.
     async fn check_topics(&mut self) {
         for (name, topic) in &mut self.topics {
             let (id, count) = match self.admin.describe_topic(name).await {
@@ -174,7 +180,7 @@ impl Reading<'_> {
                     None => format!("topic {name} was deleted; waiting for it to be created again"),
                 });
                 (topic.id, topic.first) = (id, Offset::ZERO);
-                for partition in topic.ends.split_off(&count).into_keys() {
+                for partition in std::mem::take(&mut topic.ends).into_keys() {
                     self.consumer.unassign(name, partition);
                 }
             }

@@ -1,7 +1,8 @@
 //! `klamm consume --group`: reads as a member of a consumer group, and commits what it has written.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
+use std::future::Future;
+use std::pin::{pin, Pin};
 use std::time::Duration;
 
 use super::printer::Printer;
@@ -25,13 +26,7 @@ pub async fn consume(args: &Args, group: &str, out: &mut Stdout) -> Result<(), C
         stopped = &mut stop => return stopped.and(Err(CliError::Interrupted)),
         joined = join(args, group, offset_reset) => joined?,
     };
-    let ended = tokio::select! {
-        // In this order, so that a stream of records can't delay the signal.
-        biased;
-        stopped = &mut stop => stopped,
-        read = read(args, &mut consumer, out) => read,
-    };
-    match ended {
+    match read(args, &mut consumer, stop, out).await {
         // The signal interrupts only a poll, so all polled records are written and can be committed.
         Ok(()) => Ok(consumer.close().await?),
         Err(error) => {
@@ -75,12 +70,23 @@ async fn join(args: &Args, group: &str, offset_reset: OffsetReset) -> Result<Con
     Ok(consumer)
 }
 
-async fn read(args: &Args, consumer: &mut Consumer, out: &mut Stdout) -> Result<(), CliError> {
+async fn read(
+    args: &Args,
+    consumer: &mut Consumer,
+    mut stop: Pin<&mut impl Future<Output = Result<(), CliError>>>,
+    out: &mut Stdout,
+) -> Result<(), CliError> {
     let mut printer = Printer::new(args, out)?;
     // The first record of each partition that --max leaves unwritten.
     let mut unwritten: BTreeMap<TopicPartition, Offset> = BTreeMap::new();
     while !printer.is_done() {
-        let Some(batches) = args.poll(consumer).await? else {
+        let polled = tokio::select! {
+            // In this order, so that a stream of records can't delay the signal.
+            biased;
+            stopped = &mut stop => return stopped,
+            polled = args.poll(consumer) => polled?,
+        };
+        let Some(batches) = polled else {
             continue;
         };
         for batch in &batches {

@@ -70,6 +70,7 @@ impl<'a> Printer<'a> {
         view: RecordView<'_>,
     ) -> Result<(), CliError> {
         let record = self.decoding.decode(topic, partition, view).await;
+        self.check_filter_is_reliable()?;
         match self.filter.matches(&record) {
             true => self.write(&self.layout.line(&record)),
             false => Ok(()),
@@ -95,9 +96,19 @@ impl<'a> Printer<'a> {
         let mut found = search
             .run(ranges, |it| self.layout.line(it).into_owned())
             .await;
+        self.check_filter_is_reliable()?;
         match found.unavailable.pop_first() {
             Some((_, error)) => Err(error.into()),
             None => Ok(found.records),
+        }
+    }
+
+    fn check_filter_is_reliable(&self) -> Result<(), CliError> {
+        match self.decoding.lacks_schemas() && !self.filter.0.is_empty() {
+            true => Err(CliError::failed(
+                "the filters need the records' schemas; add --raw to filter their bytes instead",
+            )),
+            false => Ok(()),
         }
     }
 

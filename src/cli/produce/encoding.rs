@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use klamm_serdes::Encoder;
+use klamm_serdes::{Encoder, RecordPart};
 
 use super::entry::{Content, Entry};
 use super::Args;
@@ -31,10 +31,12 @@ impl Encoding {
     pub fn apply(&self, mut entry: Entry) -> Result<Entry, String> {
         entry.key = entry.key.or_else(|| self.default_key.clone());
         let parts = [
-            ("key", &self.key, &mut entry.key),
-            ("value", &self.value, &mut entry.value),
+            (RecordPart::Key, &self.key, &mut entry.key),
+            (RecordPart::Value, &self.value, &mut entry.value),
         ];
         for (part, encoder, content) in parts {
+            let headers = entry.headers.iter();
+            let headers = headers.map(|(name, value)| (name.as_bytes(), value.as_deref()));
             match (encoder, &*content) {
                 (None, Some(Content::Decoded(_))) => {
                     return Err(format!(
@@ -42,7 +44,10 @@ impl Encoding {
                          the topic with `klamm consume --raw`"
                     ));
                 }
-                (None, _) | (_, None | Some(Content::Encoded(_))) => {}
+                (None, _) | (_, None) => {}
+                // It has a schema already.
+                (_, Some(Content::Encoded(bytes)))
+                    if part.unframe(bytes, headers.clone()).is_some() => {}
                 (Some(encoder), Some(json)) => {
                     let bytes = encode(encoder, json);
                     let bytes =
@@ -83,7 +88,7 @@ async fn encoder(
 fn encode(encoder: &Encoder, content: &Content) -> Result<Bytes, String> {
     let text = str::from_utf8(content.bytes()).map_err(|_| "it isn't UTF-8 text")?;
     let encoded = match content {
-        Content::Text(_) => encoder.encode_text(text),
+        Content::Text(_) | Content::Encoded(_) => encoder.encode_text(text),
         _ => encoder.encode(text),
     };
     encoded.map(Bytes::from).map_err(|error| error.to_string())

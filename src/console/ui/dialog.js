@@ -23,6 +23,11 @@ export function closeDialog() {
   queueMicrotask(() => opener instanceof HTMLElement && opener.focus());
 }
 
+/** @param {() => Child} view */
+export function isOpen(view) {
+  return current?.view === view;
+}
+
 export function hasDialog() {
   return current !== null;
 }

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 use serde_json::value::RawValue;
@@ -81,6 +82,7 @@ pub struct Decoding {
     decoder: Option<(Decoder<Tolerant>, Report)>,
     /// The schemas for which a mismatch has been reported.
     mismatches: HashSet<SchemaIdentifier>,
+    has_given_up: Arc<AtomicBool>,
 }
 
 impl Decoding {
@@ -90,14 +92,22 @@ impl Decoding {
         report: impl Fn(Notice) + Send + Sync + 'static,
     ) -> Decoding {
         let report: Report = Arc::new(report);
+        let has_given_up = Arc::<AtomicBool>::default();
         let source = Tolerant {
-            registry: Some(registry),
+            registry,
+            has_given_up: has_given_up.clone(),
             report: report.clone(),
         };
         Decoding {
             decoder: Some((Decoder::new(source, form), report)),
             mismatches: HashSet::new(),
+            has_given_up,
         }
+    }
+
+    /// Whether the registry has failed. A filter then sees bytes where it should see JSON, and may miss records.
+    pub fn lacks_schemas(&self) -> bool {
+        self.has_given_up.load(Ordering::Relaxed)
     }
 
     pub async fn decode<'a>(
@@ -142,21 +152,26 @@ fn may_have_schema(view: &RecordView<'_>) -> bool {
 
 /// A registry whose errors become notices. It isn't asked again after a request has failed.
 struct Tolerant {
-    registry: Option<RegistryClient>,
+    registry: RegistryClient,
+    has_given_up: Arc<AtomicBool>,
     report: Report,
 }
 
 impl Tolerant {
+    fn registry(&mut self) -> Option<&mut RegistryClient> {
+        (!self.has_given_up.load(Ordering::Relaxed)).then_some(&mut self.registry)
+    }
+
     fn give_up<T: Default>(&mut self, error: SerdesError) -> Result<T, SerdesError> {
         (self.report)(Notice::NoRegistry(error));
-        self.registry = None;
+        self.has_given_up.store(true, Ordering::Relaxed);
         Ok(T::default())
     }
 }
 
 impl SchemaSource for Tolerant {
     async fn schema(&mut self, id: SchemaIdentifier) -> Result<Option<Schema>, SerdesError> {
-        let Some(registry) = &mut self.registry else {
+        let Some(registry) = self.registry() else {
             return Ok(None);
         };
         match registry.schema(id).await {
@@ -169,7 +184,7 @@ impl SchemaSource for Tolerant {
     }
 
     async fn has_subject(&mut self, name: &str) -> Result<bool, SerdesError> {
-        match &mut self.registry {
+        match self.registry() {
             Some(registry) => (registry.has_subject(name).await).or_else(|it| self.give_up(it)),
             None => Ok(false),
         }

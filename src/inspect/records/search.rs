@@ -15,6 +15,8 @@ use klamm_protocol::list_offsets::EARLIEST_TIMESTAMP;
 
 /// The size of further reads of a window that was larger than expected.
 const READ_BYTES: usize = 1 << 20;
+/// A regular expression can be slow, so other tasks and the deadline get their turn after this many bytes.
+const BYTES_BETWEEN_YIELDS: usize = 32 << 10;
 /// After a read without records, which is how a broker enforces a quota.
 const EMPTY_READ_PAUSE: Duration = Duration::from_millis(50);
 
@@ -51,6 +53,29 @@ pub struct Found<T> {
     pub unavailable: Unavailable,
 }
 
+/// What a window has had so far. It outlasts a scan that the deadline interrupts.
+struct Progress<T> {
+    scanned: Scanned<T>,
+    records: u64,
+    /// The window's records before this offset have been examined.
+    examined_to: Offset,
+}
+
+impl<T> Progress<T> {
+    fn at_start_of(window: &Window) -> Progress<T> {
+        Progress {
+            scanned: Scanned {
+                matches: VecDeque::new(),
+                offsets: window.offsets.clone(),
+                frontier: None,
+                bytes: 0,
+            },
+            records: 0,
+            examined_to: window.offsets.start,
+        }
+    }
+}
+
 impl Search<'_> {
     /// `show` makes of a match what the caller wants to keep. It may be called for more records than are returned.
     pub async fn run<T>(mut self, ranges: Ranges, show: impl Fn(&Record<'_>) -> T) -> Found<T> {
@@ -61,14 +86,23 @@ impl Search<'_> {
             if bytes >= self.budget.bytes || Instant::now() >= deadline {
                 break;
             }
-            match timeout_at(deadline, self.scan(&window, &show, &mut records)).await {
-                Ok(Ok(scanned)) => {
-                    bytes += scanned.bytes as u64;
-                    merge.add(&window, scanned);
+            let mut progress = Progress::at_start_of(&window);
+            match timeout_at(deadline, self.scan(&window, &show, &mut progress)).await {
+                Ok(Ok(())) => {}
+                Ok(Err(error)) => {
+                    unavailable.insert(window.partition, error);
+                    continue;
                 }
-                Ok(Err(error)) => drop(unavailable.insert(window.partition, error)),
+                Err(_) if self.order == Order::OldestFirst => {
+                    let offsets = &mut progress.scanned.offsets;
+                    offsets.end = offsets.end.min(progress.examined_to);
+                }
+                // Its newest records, which come first, haven't been read.
                 Err(_) => break,
             }
+            records += progress.records;
+            bytes += progress.scanned.bytes as u64;
+            merge.add(&window, progress.scanned);
         }
         let (found, rest) = merge.finish();
         Found {
@@ -84,16 +118,10 @@ impl Search<'_> {
         &mut self,
         window: &Window,
         show: &impl Fn(&Record<'_>) -> T,
-        records: &mut u64,
-    ) -> Result<Scanned<T>, ClientError> {
-        let mut scanned = Scanned {
-            matches: VecDeque::new(),
-            offsets: window.offsets.clone(),
-            frontier: None,
-            bytes: 0,
-        };
+        progress: &mut Progress<T>,
+    ) -> Result<(), ClientError> {
         let (mut from, mut bytes_max) = (window.offsets.start, window.expected_bytes);
-        while from < scanned.offsets.end {
+        while from < progress.scanned.offsets.end {
             let excerpt = match self.admin.excerpt(&window.partition, from, bytes_max).await {
                 Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                     from = self.start_after(&window.partition, from, error).await?;
@@ -107,17 +135,17 @@ impl Search<'_> {
                 }
                 sleep(EMPTY_READ_PAUSE).await;
             }
+            let scanned = &mut progress.scanned;
             scanned.bytes += excerpt.bytes;
             let is_first = from == window.offsets.start;
             let wanted = self.widen(window, &mut scanned.offsets, &excerpt, is_first);
             let wanted = if is_first { wanted } else { from..wanted.end };
-            *records += self
-                .add(window, &excerpt, wanted, &mut scanned, show)
-                .await?;
+            self.add(window, &excerpt, wanted, progress, show).await?;
+            progress.examined_to = excerpt.next;
             (from, bytes_max) = (excerpt.next, READ_BYTES);
             yield_now().await;
         }
-        Ok(scanned)
+        Ok(())
     }
 
     /// Extends the window to what has been read anyway, so that the next one doesn't read it again.
@@ -141,17 +169,17 @@ impl Search<'_> {
         offsets.clone()
     }
 
-    /// Adds the matches among the wanted offsets, and returns the number of records. If there are too many matches, the
-    /// window shrinks to those that come first.
+    /// Adds the matches among the wanted offsets. If there are too many, the window shrinks to those that come first.
     async fn add<T>(
         &mut self,
         window: &Window,
         excerpt: &Excerpt,
         wanted: Range<Offset>,
-        scanned: &mut Scanned<T>,
+        progress: &mut Progress<T>,
         show: &impl Fn(&Record<'_>) -> T,
-    ) -> Result<u64, ClientError> {
-        let ((topic, partition), mut count) = (&window.partition, 0);
+    ) -> Result<(), ClientError> {
+        let ((topic, partition), scanned) = (&window.partition, &mut progress.scanned);
+        let mut bytes_since_yield = 0;
         let batches = excerpt.batches.iter();
         for batch in batches.take_while(|it| it.header().base_offset < wanted.end) {
             let records = excerpt.records(batch)?;
@@ -160,7 +188,14 @@ impl Search<'_> {
                 if !wanted.contains(&view.offset) {
                     continue;
                 }
-                count += 1;
+                progress.examined_to = view.offset;
+                if bytes_since_yield >= BYTES_BETWEEN_YIELDS {
+                    bytes_since_yield = 0;
+                    yield_now().await;
+                }
+                bytes_since_yield +=
+                    view.key.map_or(0, <[u8]>::len) + view.value.map_or(0, <[u8]>::len);
+                progress.records += 1;
                 if self.order == Order::OldestFirst || scanned.frontier.is_none() {
                     scanned.frontier = Some(view.timestamp);
                 }
@@ -176,7 +211,7 @@ impl Search<'_> {
                 match self.order {
                     Order::OldestFirst if scanned.matches.len() == window.matches_max => {
                         scanned.offsets.end = view.offset + 1;
-                        return Ok(count);
+                        return Ok(());
                     }
                     Order::NewestFirst if scanned.matches.len() > window.matches_max => {
                         let dropped = scanned.matches.pop_front();
@@ -186,7 +221,7 @@ impl Search<'_> {
                 }
             }
         }
-        Ok(count)
+        Ok(())
     }
 
     /// The partition's first offset, if retention has moved it past `from` during the search.

@@ -79,9 +79,13 @@ impl Columns {
         Ok((columns, index))
     }
 
-    /// `None` for a repetition of the header, as in files that were joined.
+    pub fn are_all_text(&self) -> bool {
+        self.types.iter().all(|it| *it == Type::Text)
+    }
+
+    /// `None` for a repetition of the header, as in files that were joined. In a single column that is more likely a value.
     pub fn entry(&self, row: &Row) -> Result<Option<Entry>, String> {
-        if row.cells == self.names {
+        if row.cells == self.names && self.names.len() > 1 {
             return Ok(None);
         }
         self.check_width(row)?;

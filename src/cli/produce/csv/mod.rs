@@ -48,7 +48,9 @@ pub struct Table {
 impl Table {
     pub fn new(args: &Args) -> Table {
         let options = Options {
-            separator: (args.input == Input::Tsv).then_some('\t'),
+            separator: args
+                .separator
+                .or((args.input == Input::Tsv).then_some('\t')),
             key_column: args.key_column.clone(),
             text_columns: args.text_columns.clone(),
             decimal_mark: args.decimal_mark,
@@ -113,6 +115,14 @@ impl Table {
             return Ok(());
         }
         let (columns, header) = Columns::of(&rows, separator, &self.options)?;
+        // Such as a column of lists: with commas as the separator, the first line would be its header.
+        let is_guess = self.options.separator.is_none() && separator != ',';
+        if is_guess && header > 0 && rows[0].cells.len() == 1 && columns.are_all_text() {
+            return Err(format!(
+                "line {} may be the header or a title above it; add --separator , or --separator '{separator}'",
+                rows[0].line
+            ));
+        }
         for title in &rows[..header] {
             warn(&format!(
                 "{}: line {} is skipped as a title above the header",

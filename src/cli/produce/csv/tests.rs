@@ -132,3 +132,22 @@ fn rows_after_the_sample_are_read_like_those_in_it() {
         [r#"{"n":2.5,"text":"a\nb"}"#, r#"{"n":"none","text":"c"}"#]
     );
 }
+
+#[test]
+fn a_header_is_not_taken_for_a_title_nor_a_value_for_a_header() {
+    let lists = "tags\nred;blue\ngreen;pink\na;b\nc;d";
+    let error = values(lists).unwrap_err();
+    assert!(
+        error.starts_with("line 1 may be the header or a title"),
+        "{error}"
+    );
+    let options = Options {
+        separator: Some(','),
+        ..Options::default()
+    };
+    let expected =
+        ["red;blue", "green;pink", "a;b", "c;d"].map(|it| format!(r#"{{"tags":"{it}"}}"#));
+    assert_eq!(values_with(options, lists).unwrap(), expected);
+    assert_eq!(values("word\nhello\nword").unwrap().len(), 2);
+    assert_eq!(values(format!("Orders\n{GERMAN}")).unwrap(), RECORDS);
+}

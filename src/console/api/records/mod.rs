@@ -87,7 +87,7 @@ pub struct Found<T> {
     newer: Cursor,
     scanned_records: u64,
     scanned_bytes: u64,
-    /// False if a partition couldn't be read.
+    /// False if a partition couldn't be read, or the filters lacked a schema. Later pages don't repeat it.
     is_complete: bool,
     /// Those partitions, and why records weren't decoded.
     notes: Vec<String>,
@@ -156,23 +156,30 @@ pub async fn export(call: &Call, selection: Selection) -> Result<Found<String>> 
     let reader = Reader::new(call, &selection)?;
     let (readable, unavailable) = reader.readable().await?;
     let ranges = reader.selected(&readable).await?;
-    let bytes = Cell::new(0);
-    let line = |record: &Record<'_>| {
-        let line = (bytes.get() <= EXPORT_BYTES_MAX).then(|| JsonRecord::new(record).to_string());
-        bytes.set(bytes.get() + line.as_ref().map_or(0, String::len));
-        line.unwrap_or_default()
-    };
-    let scan = (Order::OldestFirst, EXPORT_RECORDS_MAX, SMALL_BUDGET);
-    let found = reader
-        .find((readable, unavailable), ranges, scan, line)
-        .await?;
-    match bytes.get() <= EXPORT_BYTES_MAX {
-        true => Ok(found),
-        false => Err(ApiError::invalid(format!(
-            "These records are too large for the console; use {}",
-            found.command
-        ))),
+    let mut limit = EXPORT_RECORDS_MAX;
+    while limit > 0 {
+        let (bytes, fitting) = (Cell::new(0), Cell::new(0));
+        let line = |record: &Record<'_>| {
+            if bytes.get() > EXPORT_BYTES_MAX {
+                return String::new();
+            }
+            let line = JsonRecord::new(record).to_string();
+            bytes.set(bytes.get() + line.len());
+            fitting.set(fitting.get() + 1);
+            line
+        };
+        let scan = (Order::OldestFirst, limit, SMALL_BUDGET);
+        let partitions = (readable.clone(), unavailable.clone());
+        let found = reader.find(partitions, ranges.clone(), scan, line).await?;
+        if bytes.get() <= EXPORT_BYTES_MAX {
+            return Ok(found);
+        }
+        limit = limit.min(fitting.get()) / 2;
     }
+    Err(ApiError::invalid(format!(
+        "These records are too large for the console; use {}",
+        reader.command()
+    )))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -337,8 +344,15 @@ impl<'a> Reader<'a> {
             limit,
             budget,
         };
-        let found = search.run(ranges, show).await;
+        let found = search.run(ranges.clone(), show).await;
+        let has_work = limit > 0 && ranges.values().any(|it| !it.is_empty());
+        if has_work && found.rest == ranges && found.unavailable.is_empty() {
+            return Err(ApiError::unavailable(
+                "No records could be read in time. A quota may be throttling you, or a filter is too slow",
+            ));
+        }
         unavailable.extend(found.unavailable);
+        let may_miss_records = decoding.lacks_schemas() && !self.filter.0.is_empty();
         let errors = unavailable
             .iter()
             .map(|((_, partition), error)| format!("Partition {partition} is left out: {error}"));
@@ -354,7 +368,7 @@ impl<'a> Reader<'a> {
             ),
             scanned_records: found.scanned_records,
             scanned_bytes: found.scanned_bytes,
-            is_complete: unavailable.is_empty(),
+            is_complete: unavailable.is_empty() && !may_miss_records,
             notes: errors
                 .take(5)
                 .chain(BTreeSet::from_iter(notices.try_iter().take(5)))

@@ -15,6 +15,8 @@ export class RecordList {
   found = null;
   /** @type {ApiError | null} */
   error = null;
+  /** Those of all pages. @type {Set<string>} */
+  notes = new Set();
   isLoading = false;
   scannedRecords = 0;
   scannedBytes = 0;
@@ -45,6 +47,7 @@ export class RecordList {
     if (!(answer instanceof ApiError)) {
       this.found = answer;
       this.records.push(...answer.records);
+      answer.notes.forEach((it) => this.notes.add(it));
       this.scannedRecords += answer.scanned_records;
       this.scannedBytes += answer.scanned_bytes;
     }

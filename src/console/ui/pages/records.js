@@ -1,7 +1,7 @@
 // The tab with a topic's records: filters, the list, and its export.
 
 import { ApiError, asApiError, post } from '../api.js';
-import { errorBox, openDialog, closeDialog } from '../dialog.js';
+import { errorBox, isOpen, openDialog, closeDialog } from '../dialog.js';
 import { h, redraw, valueOf } from '../dom.js';
 import { counted, integer, line, size, timestamp } from '../format.js';
 import { coloured } from '../json.js';
@@ -88,7 +88,7 @@ function results(topic, list, isLive) {
   const searched = parameters('filter').length > 0 && `Searched ${counted(list.scannedRecords, 'record')} (${size(list.scannedBytes)})${found.cursor ? ' so far' : ''}.`;
   const live = list.isSkipping ? 'Live. More records arrive than are shown.' : 'Live. It pauses under the pointer.';
   return [
-    found.notes.map((it) => h('p.note', null, it)),
+    [...list.notes].map((it) => h('p.note', null, it)),
     errorBox(error),
     h('div.panel.records', null, records.length ? rows : nothingFound(topic, list, isLive)),
     h('div.pager', null, isLive ? status('good', live) : [
@@ -121,28 +121,34 @@ function openExport({ selection, found }) {
   const state = { count: null, error: null };
   const start = async () => {
     Object.assign(state, { count: 0, error: null });
-    const lines = await exportLines(selection, (count) => (state.count = count)).catch(asApiError);
+    const lines = await exportLines(selection, (count) => (state.count = count), () => isOpen(view)).catch(asApiError);
+    if (!isOpen(view)) return;
     if (lines instanceof ApiError) Object.assign(state, { count: null, error: lines });
     else download(`${selection.topic}.jsonl`, lines);
     redraw();
   };
   const form = 'All records that pass the filters, as JSON Lines. `klamm produce --input json` reads them back; with Raw, byte for byte.';
-  openDialog('Export records', () => [
+  const view = () => [
     h('p', null, sentence(form)),
     errorBox(state.error),
     found && h('div.equivalent', null, h('small', null, 'The same on the command line'), command(`${found.command} > ${selection.topic}.jsonl`)),
     h('div.buttons', null, button('Cancel', closeDialog),
       h('button.primary', { onclick: start, disabled: state.count !== null }, state.count === null ? 'Download' : `${counted(state.count, 'record')}…`)),
-  ]);
+  ];
+  openDialog('Export records', view);
 }
 
-/** It fails instead of returning a part. @param {Input<'/records/export'>} selection @param {(count: number) => void} progress */
-async function exportLines(selection, progress) {
+/**
+ * It fails instead of returning a part.
+ * @param {Input<'/records/export'>} selection @param {(count: number) => void} progress @param {() => boolean} isWanted
+ */
+async function exportLines(selection, progress, isWanted) {
   const pages = [];
   let [count, length] = [0, 0];
   /** @type {Schemas['Cursor'] | null} */
   let cursor = null;
   do {
+    if (!isWanted()) throw new ApiError(0, 'The export was cancelled.');
     /** @type {Output<'/records/export'>} */
     const page = await post('/records/export', { ...selection, cursor });
     if (!page.is_complete) throw new ApiError(503, page.notes.join(' '));
