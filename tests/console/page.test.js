@@ -239,6 +239,7 @@ test('actors show their failures and requests, and the page outlives killed node
   await nodes[0].run('klamm fault panic partition_leader t-1 --broker 2');
   await page.goto(`${nodes[0].url}/console/actors?node=2`);
   await page.getByRole('button', { name: 't', exact: true }).click();
+  await page.locator('tr:has(button[aria-label=t]) + tr', { hasText: 't-0' }).waitFor();
   await follow(page, 't-1');
   await see(page.getByLabel('Details'), 'panic: an injected fault');
   await assertAccessible(page);

@@ -6,6 +6,7 @@ import { clock, UNKNOWN } from './format.js';
 const [WIDTH, HEIGHT] = [1000, 100];
 /** Points that are this many usual steps apart aren't joined. */
 const GAP_STEPS = 3;
+const SPARKLINE_SLOTS_MIN = 10;
 
 /** The time under the pointer. @type {number | null} */
 let cursor = null;
@@ -82,8 +83,9 @@ function runs(times, values) {
   return all.filter((run) => run.length > 0);
 }
 
-/** A tiny chart of the last values, the newest at the right. @param {number[]} values @param {number} slots */
-export function sparkline(values, slots) {
+/** A tiny chart of the last values, the newest at the right. @param {number[]} values */
+export function sparkline(values) {
+  const slots = Math.max(values.length, SPARKLINE_SLOTS_MIN);
   const top = Math.max(1, ...values);
   const points = values.map((value, index) => `${slots - values.length + index},${(19 - (17 * value) / top).toFixed(1)}`);
   return h('svg.sparkline.series-0', { viewBox: `0 0 ${slots - 1} 20`, preserveAspectRatio: 'none', 'aria-hidden': 'true' },

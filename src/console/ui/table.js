@@ -16,13 +16,13 @@ export function isHeld(label) {
 }
 
 /**
- * Its rows keep their order while the pointer is over them. With `href`, a row leads there.
+ * Its rows keep their order while the pointer is over them, unless they are a tree. With `href`, a row leads there.
  * @template Row
  * @param {string} label @param {Row[]} rows @param {Column<Row>[]} columns
- * @param {{ key: (row: Row) => string, href?: (row: Row) => string, isSelected?: (row: Row) => boolean }} options
+ * @param {{ key: (row: Row) => string, href?: (row: Row) => string, isSelected?: (row: Row) => boolean, isTree?: boolean }} options
  */
-export function table(label, rows, columns, { key, href, isSelected }) {
-  const keys = held?.label === label ? held.keys : [];
+export function table(label, rows, columns, { key, href, isSelected, isTree }) {
+  const keys = held?.label === label && !isTree ? held.keys : [];
   const place = (/** @type {Row} */ row) => keys.indexOf(key(row)) + 1 || keys.length + 1;
   const ordered = keys.length ? rows.toSorted((a, b) => place(a) - place(b)) : rows;
   const row = (/** @type {Row} */ it) => {

@@ -59,7 +59,7 @@ function supervision({ nodes, missing }) {
     { title: `Node ${chosen?.node}`, cell: treeCell, kind: 'wide' },
     { title: 'State', cell: ({ branch }) => (branch.children.length ? dots(leavesOf(branch), DOTS_OF_ROW_MAX, branch.hidden) : branch.actor && state(branch.actor)), kind: 'extra' },
     ...numberColumns((/** @type {{ branch: Branch }} */ it) => it.branch),
-  ], { key: (it) => it.branch.id, isSelected: (it) => it.branch.id === parameter('open') });
+  ], { key: (it) => it.branch.id, isSelected: (it) => it.branch.id === parameter('open'), isTree: true });
   return [
     h('div.nodes', null, cards.sort((a, b) => a.id - b.id).map((it) => it.card)),
     h('div.toolbar', null, searchBox('Search actors'), legend()),
@@ -71,7 +71,7 @@ function supervision({ nodes, missing }) {
 function numberColumns(of) {
   const dimmedZero = (/** @type {number} */ value, /** @type {string} */ tone) => h('span', { class: value ? tone : 'muted' }, rounded(value));
   return [
-    { title: 'Activity', cell: (it) => sparkline(rates.get(of(it).id) ?? [], HISTORY_SLOTS), kind: 'extra' },
+    { title: 'Activity', cell: (it) => sparkline(rates.get(of(it).id) ?? []), kind: 'extra' },
     { title: 'Messages/s', cell: (it) => dimmedZero(of(it).rate, ''), kind: 'number' },
     { title: 'Mailbox', cell: (it) => dimmedZero(of(it).mailbox, 'attention'), kind: 'number' },
     { title: 'Restarts', cell: (it) => dimmedZero(of(it).restarts, 'alarm'), kind: 'number extra' },
@@ -157,7 +157,7 @@ function busiest({ nodes }) {
 function details(actor) {
   const topic = actor.kind.startsWith('partition_') && /^(.*)-(\d+)$/.exec(actor.name);
   return drawer(actor.name,
-    h('div.trend', null, sparkline(rates.get(actor.id) ?? [], HISTORY_SLOTS)),
+    h('div.trend', null, sparkline(rates.get(actor.id) ?? [])),
     facts([
       ['Kind', `${kindName(actor.kind)} on node ${actor.node}`],
       ['State', state(actor)],

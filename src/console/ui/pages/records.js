@@ -79,7 +79,7 @@ function results(topic, list, isLive) {
   if (!found) return h('div.panel', null, error ? failure(error) : h('div.loading', { role: 'status' }, 'Searching…'));
   const key = (/** @type {Schemas['Record']} */ it) => `${it.partition}:${it.offset}`;
   const rows = table('Records', records, [
-    { title: 'Time', cell: (it) => h('span.mono', null, timestamp(it.timestamp)) },
+    { title: 'Time', cell: (it) => timeCell(timestamp(it.timestamp)) },
     { title: 'Partition', cell: (it) => it.partition, kind: 'number extra' },
     { title: 'Offset', cell: (it) => integer(it.offset), kind: 'number extra' },
     { title: 'Key', cell: (it) => h('span.record-key', null, preview(it.key, 'none')) },
@@ -167,4 +167,10 @@ function download(name, parts) {
   Object.assign(document.createElement('a'), { href, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
   closeDialog();
+}
+
+/** A narrow screen leaves out the date. @param {string} text */
+function timeCell(text) {
+  const split = text.indexOf(' ') + 1;
+  return h('span.mono', null, h('span.extra', null, text.slice(0, split)), text.slice(split));
 }
