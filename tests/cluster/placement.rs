@@ -264,7 +264,7 @@ async fn a_broker_is_not_drained_while_it_has_the_only_copy_of_a_partition() {
         "{text}"
     );
     cluster.node(BrokerId(3)).restart();
+    cluster.await_log_removed(BrokerId(3)).await;
     let text = succeeds(&cluster, &["cluster", "drain", "3"]);
     assert!(text.contains("broker 3 is drained"), "{text}");
-    cluster.await_log_removed(BrokerId(3)).await;
 }
