@@ -103,7 +103,7 @@ pub struct ApiSettings {
     pub batch_bytes_max: usize,
     /// The default of the topics' `max.message.bytes`: `log.message_max_bytes`.
     pub message_max_bytes: usize,
-    /// The configs of topics that don't set them.
+    /// From the config file. [`Replicas::defaults`] adds the dynamic configs.
     pub defaults: BrokerDefaults,
     /// For each listener for Kafka's clients: the name of its endpoints, and its name in Kafka's configs.
     pub kafka_listeners: Vec<(String, String)>,
@@ -145,6 +145,14 @@ impl Coordinators {
 }
 
 impl Replicas {
+    /// This broker's current configs, which topics and groups inherit.
+    pub fn defaults(&self) -> BrokerDefaults {
+        let cluster = &self.cluster;
+        self.settings
+            .defaults
+            .as_of(&cluster.image(), Some(cluster.node))
+    }
+
     /// This broker's replica of a partition. A follower refuses requests that only a leader can answer.
     pub(crate) fn replica(&self, topic: &str, partition: i32) -> Result<PartitionHandle, Refusal> {
         let directory = self.partitions.current();

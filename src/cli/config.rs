@@ -1,39 +1,72 @@
-//! `klamm config`: examines a broker's config without starting the broker.
+//! `klamm config`: the config file, and the settings that can be changed while brokers run.
 
-use klamm_config::without_defaults;
+mod alter;
+mod check;
+mod log_level;
+mod show;
 
+use klamm_client::{Admin, ConfigScope};
+use klamm_model::BrokerId;
+
+use super::block_on;
 use super::error::CliError;
-use super::output::{start_logging, Output, Text};
-use super::server::ConfigFile;
+
+pub use show::source_name;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// Check the config file and the environment as a start would, and print the effective settings. Secrets are
     /// hidden
-    Check(Check),
+    Check(check::Args),
+    /// Show the settings of brokers or of a group that can be changed at run time
+    #[command(visible_aliases = ["get", "ls"], aliases = ["list", "describe"])]
+    Show(show::Args),
+    /// Change settings of all brokers, of one, or of a group
+    ///
+    /// They take effect without a restart, last, and override the config files. The defaults of topics also apply to
+    /// existing topics that have no value of their own.
+    Set(alter::Set),
+    /// Remove what `set` has set
+    Reset(alter::Reset),
+    /// Show the brokers' log levels, or change them until the brokers restart
+    LogLevel(log_level::Args),
 }
 
+/// Whose settings are meant.
 #[derive(Debug, clap::Args)]
-pub struct Check {
-    #[command(flatten)]
-    file: ConfigFile,
-    /// Print only the settings that differ from their defaults
-    #[arg(long)]
-    changed: bool,
-    #[command(flatten)]
-    output: Output,
+struct Owner {
+    /// Only this broker [default: all brokers]
+    #[arg(long, value_name = "ID")]
+    broker: Option<i32>,
+    /// This consumer group instead of the brokers. Members of the classic protocol choose their own timeouts
+    #[arg(short, long, conflicts_with = "broker")]
+    group: Option<String>,
 }
 
-pub fn run(Command::Check(args): Command) -> Result<(), CliError> {
-    start_logging("warn");
-    let mut config = args.file.load()?;
-    klamm_node::check(&config).map_err(|error| CliError::failed(error.to_string()))?;
-    config.connect.hide_secrets();
-    let shown = match config.settings()? {
-        all if args.changed => without_defaults(all),
-        all => all,
-    };
-    let line = |(key, value)| format!("{key} = {value}");
-    args.output
-        .print(&shown, || Text::from_iter(shown.iter().map(line)))
+impl Owner {
+    fn scope(&self) -> ConfigScope {
+        match (&self.group, self.broker) {
+            (Some(group), _) => ConfigScope::Group(group.clone()),
+            (None, Some(id)) => ConfigScope::Broker(BrokerId(id)),
+            (None, None) => ConfigScope::AllBrokers,
+        }
+    }
+}
+
+pub fn run(command: Command) -> Result<(), CliError> {
+    match command {
+        Command::Check(args) => check::run(args),
+        Command::Show(args) => block_on(show::run(args)),
+        Command::Set(args) => block_on(alter::set(args)),
+        Command::Reset(args) => block_on(alter::reset(args)),
+        Command::LogLevel(args) => block_on(log_level::run(args)),
+    }
+}
+
+/// The broker that was asked for, or all that run.
+async fn chosen_brokers(admin: &Admin, broker: Option<i32>) -> Result<Vec<BrokerId>, CliError> {
+    match broker {
+        Some(id) => Ok(vec![BrokerId(id)]),
+        None => Ok(klamm_inspect::brokers::active(admin).await?),
+    }
 }

@@ -66,7 +66,7 @@ struct Cli {
 enum Command {
     /// Run a broker
     Server(server::Args),
-    /// Check a broker's config
+    /// Check a config file, and change the settings of running brokers and of groups
     #[command(subcommand)]
     Config(config::Command),
     Health(health::Args),

@@ -26,7 +26,7 @@ use klamm_model::{BrokerId, ErrorCode, Isolation};
 use klamm_protocol::Api;
 
 pub use acls::{Denial, Denials, Explanation};
-pub use configs::{ConfigChange, Resource};
+pub use configs::{ConfigChange, ConfigScope, Resource};
 pub use excerpt::Excerpt;
 pub use lag::PartitionLag;
 pub use members::{GroupMember, GroupMembers};

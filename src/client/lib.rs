@@ -131,7 +131,7 @@ pub use admin::{
     GroupMembers, NewTopic, OpenTransaction, PartitionLag, PartitionOutcome, PartitionTarget,
     Reassigning, Resource, TransactionDescription, User,
 };
-pub use admin::{Excerpt, NewToken, Role, Token};
+pub use admin::{ConfigScope, Excerpt, NewToken, Role, Token};
 pub use cluster::{Client, ClientConfig};
 pub use consumer::{
     Assignor, Batches, Commits, Consumer, ConsumerConfig, FetchedBatch, FetchedRecords,

@@ -63,6 +63,7 @@ mod hosts;
 mod listeners;
 mod load;
 mod log;
+pub mod log_levels;
 pub mod properties;
 mod security;
 mod settings;

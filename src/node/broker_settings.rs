@@ -21,7 +21,7 @@ struct Setting {
     doc: &'static str,
 }
 
-/// Ordered by name. The defaults of topics are in [`broker_defaults`].
+/// Ordered by name. Those that can be changed at run time are in [`broker_defaults`].
 const SETTINGS: &[Setting] = &[
     Setting {
         name: "auto.create.topics.enable",
@@ -144,28 +144,10 @@ const SETTINGS: &[Setting] = &[
         doc: "The addresses on which the broker accepts Kafka's clients.",
     },
     Setting {
-        name: "log.cleaner.backoff.ms",
-        kind: ConfigKind::Long,
-        value: |c| text(c.log.cleaner_backoff_ms),
-        doc: "The interval at which the broker looks for logs to compact.",
-    },
-    Setting {
-        name: "log.cleaner.dedupe.buffer.size",
-        kind: ConfigKind::Long,
-        value: |c| text(c.log.cleaner_dedupe_buffer_bytes),
-        doc: "The memory for the keys that are being compacted, for all threads together.",
-    },
-    Setting {
         name: "log.cleaner.enable",
         kind: ConfigKind::Boolean,
         value: |_| text(true),
         doc: "Whether logs are compacted.",
-    },
-    Setting {
-        name: "log.cleaner.threads",
-        kind: ConfigKind::Int,
-        value: |c| text(c.log.cleaner_threads),
-        doc: "The number of threads that compact logs.",
     },
     Setting {
         name: "log.retention.check.interval.ms",
@@ -177,13 +159,13 @@ const SETTINGS: &[Setting] = &[
         name: "log.retention.hours",
         kind: ConfigKind::Int,
         value: |c| text(hours(c.log.retention_ms)),
-        doc: "log.retention.ms in hours, rounded down.",
+        doc: "The config file's log.retention.ms in hours, rounded down.",
     },
     Setting {
         name: "log.roll.hours",
         kind: ConfigKind::Int,
         value: |c| text(c.log.segment_ms / HOUR_MS),
-        doc: "log.roll.ms in hours, rounded down.",
+        doc: "The config file's log.roll.ms in hours, rounded down.",
     },
     Setting {
         name: "max.connections",
@@ -352,9 +334,9 @@ pub fn static_configs(config: &Config) -> Vec<StaticConfig> {
     described.collect()
 }
 
-/// The config's defaults for topics, under Kafka's names.
+/// The config's values that topics, groups and dynamic broker configs can override, under Kafka's names.
 pub fn broker_defaults(config: &Config) -> Result<BrokerDefaults, Refusal> {
-    let log = &config.log;
+    let (log, groups) = (&config.log, &config.groups);
     let timestamp_type = match log.message_timestamp_type {
         TimestampType::CreateTime => "CreateTime",
         TimestampType::LogAppendTime => "LogAppendTime",
@@ -373,6 +355,20 @@ pub fn broker_defaults(config: &Config) -> Result<BrokerDefaults, Refusal> {
         (
             "min.insync.replicas",
             config.topics.min_insync_replicas.to_string(),
+        ),
+        ("log.cleaner.backoff.ms", log.cleaner_backoff_ms.to_string()),
+        (
+            "log.cleaner.dedupe.buffer.size",
+            log.cleaner_dedupe_buffer_bytes.to_string(),
+        ),
+        ("log.cleaner.threads", log.cleaner_threads.to_string()),
+        (
+            "group.consumer.heartbeat.interval.ms",
+            groups.consumer_heartbeat_interval_ms.to_string(),
+        ),
+        (
+            "group.consumer.session.timeout.ms",
+            groups.consumer_session_timeout_ms.to_string(),
         ),
     ])
 }

@@ -40,7 +40,8 @@ pub fn start_coordinators(
     };
 
     let settings = group_settings(&config.groups);
-    let new_core = move || GroupCore::new(settings.clone());
+    let images = resources.raft.image();
+    let new_core = move || GroupCore::new(settings.clone()).with_image(&images.borrow());
     let settings = host.settings(Kind::GroupCoordinator, OFFSETS_TOPIC, new_core);
     groups.start(settings, services);
     let (handle, stopping) = (groups.clone(), stopping.clone());

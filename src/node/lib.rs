@@ -7,6 +7,7 @@ mod audit;
 mod broker_settings;
 mod capacity;
 mod certificate;
+mod cleaner;
 mod coordinators;
 mod disk_watch;
 mod error;

@@ -33,7 +33,6 @@ pub fn partition_settings(config: &Config) -> PartitionSettings {
             },
             checkpoint_interval: Duration::from_millis(config.log.checkpoint_interval_ms),
             retention_interval: Duration::from_millis(config.log.retention_check_interval_ms),
-            compaction_interval: Duration::from_millis(config.log.cleaner_backoff_ms),
         },
         sleep: SleepSettings {
             idle_ms: i64::try_from(config.log.sleep_after_ms).unwrap_or(i64::MAX),
@@ -75,6 +74,8 @@ pub fn change_settings(config: &Config, defaults: BrokerDefaults) -> ChangeSetti
             partitions_per_cluster_max: partitions_max(config),
             message_bytes_max,
             message_bytes_max_key,
+            group_session_ms_min: config.groups.min_session_timeout_ms,
+            group_session_ms_max: config.groups.max_session_timeout_ms,
             ..MetadataLimits::default()
         },
         quorum: Default::default(),

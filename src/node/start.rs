@@ -9,6 +9,7 @@ use actix::{Arbiter, ArbiterHandle};
 use tokio_util::sync::CancellationToken;
 
 use super::broker_settings::broker_defaults;
+use super::cleaner::start_cleaner;
 use super::coordinators::start_coordinators;
 use super::disk_watch::{DiskWatch, Probe};
 use super::invitation::InvitationService;
@@ -52,7 +53,6 @@ use klamm_raft::Raft;
 use klamm_security::authentication::AuthenticationSettings;
 use klamm_server::NodeListener;
 use klamm_services::{Broker, NodeHandle, SchemaRegistry, Setup};
-use klamm_storage::cleaner::Cleaner;
 use klamm_storage::data_dir::DataDir;
 use klamm_storage::fs::{BlockDevice, RealFs};
 use klamm_storage::replica_table::ReplicaTable;
@@ -316,7 +316,7 @@ impl Member {
         let pool = SyncPool::start(log.sync_threads, Arc::new(AbortProcess))?;
         let syncs = JournalingSyncer::start(data_dir.journal(), log.journal_min_logs, pool);
         let syncs = Arc::new(syncs?);
-        let cleaner = Cleaner::start(log.cleaner_threads, log.cleaner_dedupe_buffer_bytes)?;
+        let cleaner = start_cleaner(node, defaults.clone(), self.raft.image(), &self.services)?;
         let resources = Arc::new(NodeResources {
             node,
             incarnation: self.incarnation,
@@ -325,7 +325,7 @@ impl Member {
             logs,
             workers: LogWorkers {
                 syncer: syncs.clone(),
-                cleaner: Arc::new(cleaner),
+                cleaner,
             },
             raft: self.raft.clone(),
             defaults,

@@ -31,6 +31,9 @@ pub enum ConfigSource {
     DynamicBrokerLoggerConfig = 6,
 }
 
+/// The source of a setting that is set for its group. It isn't in [`ConfigSource`], which programs may match exhaustively.
+pub const SOURCE_DYNAMIC_GROUP_CONFIG: i8 = 8;
+
 /// The type of a setting, with Kafka's numbers.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

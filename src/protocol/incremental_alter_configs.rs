@@ -1,4 +1,4 @@
-//! IncrementalAlterConfigs: changes individual settings of topics and brokers (KIP-339).
+//! IncrementalAlterConfigs: changes individual settings of topics, brokers and groups, and log levels (KIP-339).
 
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};

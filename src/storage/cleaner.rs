@@ -13,8 +13,11 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::mpsc::{sync_channel, SyncSender};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
-use super::log::{Compaction, CompactionOutcome, LogError, ReplacedSegments, Replacement};
+use super::log::{
+    Compaction, CompactionOutcome, LogError, ReplacedSegments, Replacement, Throttle,
+};
 
 /// Takes the owner's answer. Dropped without one, it means that the owner is gone.
 pub type ReplaceReply = SyncSender<Result<ReplacedSegments, LogError>>;
@@ -30,12 +33,26 @@ pub trait LogOwner: Send {
     fn done(&self, result: Result<CompactionOutcome, LogError>);
 }
 
+/// Kafka's `log.cleaner.*` configs.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct CleanerSettings {
+    /// How many logs are compacted at a time.
+    pub threads: usize,
+    /// The most memory that their key maps take together.
+    pub maps_bytes: usize,
+    /// How often the owner of a log checks whether there is enough to compact.
+    pub backoff: Duration,
+    /// The limit for all their reads and writes together.
+    pub bytes_per_second: Option<f64>,
+}
+
 /// The threads that compact logs.
 #[derive(Debug)]
 pub struct Cleaner {
     shared: Arc<Shared>,
-    map_bytes: usize,
-    threads: Vec<JoinHandle<()>>,
+    throttle: Throttle,
+    /// As many as were ever needed. Those beyond the current number stay idle.
+    threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
 #[derive(Default)]
@@ -47,6 +64,7 @@ struct Shared {
 #[derive(Default)]
 struct Queue {
     jobs: VecDeque<(Compaction, Box<dyn LogOwner>)>,
+    settings: CleanerSettings,
     closed: bool,
 }
 
@@ -57,42 +75,58 @@ impl std::fmt::Debug for Shared {
 }
 
 impl Cleaner {
-    /// Starts `threads` threads, whose key maps take at most `maps_bytes` together (Kafka's
-    /// `log.cleaner.threads` and `log.cleaner.dedupe.buffer.size`). Dropping the cleaner waits for
-    /// running compactions and drops the queued ones.
-    pub fn start(threads: usize, maps_bytes: usize) -> io::Result<Cleaner> {
-        let shared = Arc::new(Shared::default());
-        let spawn = |n| {
-            let shared = shared.clone();
-            std::thread::Builder::new()
-                .name(format!("cleaner-{n}"))
-                .spawn(move || shared.work())
+    /// Starts the threads. Dropping the cleaner waits for running compactions and drops the queued
+    /// ones.
+    pub fn start(settings: CleanerSettings) -> io::Result<Cleaner> {
+        let cleaner = Cleaner {
+            shared: Arc::default(),
+            throttle: Throttle::default(),
+            threads: Mutex::default(),
         };
-        let handles = (0..threads).map(spawn).collect::<io::Result<_>>()?;
-        Ok(Cleaner {
-            shared,
-            map_bytes: maps_bytes / threads.max(1),
-            threads: handles,
-        })
+        cleaner.configure(settings)?;
+        Ok(cleaner)
+    }
+
+    /// Changes the settings. Running compactions continue, at the new rate.
+    pub fn configure(&self, settings: CleanerSettings) -> io::Result<()> {
+        let mut threads = crate::lock(&self.threads);
+        for number in threads.len()..settings.threads {
+            let shared = self.shared.clone();
+            let thread = std::thread::Builder::new().name(format!("cleaner-{number}"));
+            threads.push(thread.spawn(move || shared.work(number))?);
+        }
+        self.throttle
+            .set_rate(settings.bytes_per_second, Instant::now());
+        self.shared.queue().settings = settings;
+        self.shared.changed.notify_all();
+        Ok(())
+    }
+
+    /// The current settings.
+    pub fn settings(&self) -> CleanerSettings {
+        self.shared.queue().settings
     }
 
     /// The most memory that the key map of one compaction may take, in bytes.
     pub fn map_bytes(&self) -> usize {
-        self.map_bytes
+        let settings = self.settings();
+        settings.maps_bytes / settings.threads.max(1)
     }
 
     /// Queues a compaction.
-    pub fn submit(&self, compaction: Compaction, owner: Box<dyn LogOwner>) {
+    pub fn submit(&self, mut compaction: Compaction, owner: Box<dyn LogOwner>) {
+        compaction.throttle = self.throttle.clone();
         self.shared.queue().jobs.push_back((compaction, owner));
-        self.shared.changed.notify_one();
+        self.shared.changed.notify_all();
     }
 }
 
 impl Drop for Cleaner {
     fn drop(&mut self) {
+        self.throttle.set_rate(None, Instant::now());
         self.shared.queue().closed = true;
         self.shared.changed.notify_all();
-        for thread in self.threads.drain(..) {
+        for thread in crate::lock(&self.threads).drain(..) {
             if thread.join().is_err() {
                 log::error!("a cleaner thread panicked");
             }
@@ -105,8 +139,8 @@ impl Shared {
         crate::lock(&self.queue)
     }
 
-    fn work(&self) {
-        while let Some((compaction, owner)) = self.take() {
+    fn work(&self, thread: usize) {
+        while let Some((compaction, owner)) = self.take(thread) {
             // A panic must only affect the log that caused it.
             let result = catch_unwind(AssertUnwindSafe(|| {
                 compaction.run(|replacement| ask_owner(&*owner, replacement))
@@ -116,14 +150,14 @@ impl Shared {
         }
     }
 
-    fn take(&self) -> Option<(Compaction, Box<dyn LogOwner>)> {
+    fn take(&self, thread: usize) -> Option<(Compaction, Box<dyn LogOwner>)> {
         let mut queue = self.queue();
         loop {
             if queue.closed {
                 return None;
             }
-            if let Some(job) = queue.jobs.pop_front() {
-                return Some(job);
+            if thread < queue.settings.threads && !queue.jobs.is_empty() {
+                return queue.jobs.pop_front();
             }
             queue = self
                 .changed

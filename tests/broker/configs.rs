@@ -150,7 +150,13 @@ fn a_broker_describes_its_settings_under_kafkas_names() {
         ("process.roles", "broker,controller"),
     ] {
         assert_eq!(own[name].value.as_deref(), Some(expected), "{name}");
-        assert!(own[name].read_only, "{name}");
+        let is_dynamic = [
+            "log.retention.ms",
+            "message.max.bytes",
+            "min.insync.replicas",
+        ]
+        .contains(&name);
+        assert_eq!(own[name].read_only, !is_dynamic, "{name}");
     }
     assert!(own["log.dirs"].value.as_deref().unwrap().starts_with('/'));
     let sources = |name: &str| {
@@ -176,7 +182,7 @@ fn a_broker_describes_its_settings_under_kafkas_names() {
 }
 
 #[test]
-fn configs_of_groups_loggers_and_client_metrics_are_described_and_cannot_be_set() {
+fn configs_of_groups_and_loggers_can_be_set_but_not_those_of_client_metrics() {
     let broker = Setup::new().start();
     let mut wire = broker.connect_kafka();
     let cases = [
@@ -193,7 +199,11 @@ fn configs_of_groups_loggers_and_client_metrics_are_described_and_cannot_be_set(
         assert_eq!(described[name].value.as_deref(), Some(value));
         assert_eq!(alter(&mut wire, resource, name, None).0, ErrorCode::None);
         let (code, message) = alter(&mut wire, resource, name, Some(value));
-        assert!(!code.is_ok() && !message.is_empty(), "{name}: {code}");
+        assert_eq!(
+            code.is_ok(),
+            resource.0 != RESOURCE_CLIENT_METRICS,
+            "{name}: {message}"
+        );
         let (code, message) = alter(&mut wire, resource, "no.such", Some("1"));
         assert!(!code.is_ok() && message.contains("no.such"), "{message}");
     }

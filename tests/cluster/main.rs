@@ -24,6 +24,7 @@ mod readers;
 mod rolling_updates;
 mod schemas;
 mod services;
+mod settings;
 mod sleep;
 mod stops;
 mod throttles;

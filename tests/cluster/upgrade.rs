@@ -22,6 +22,8 @@ use klamm_harness::raw_cluster::{RawCluster, Role};
 use klamm_harness::raw_producer::{RawProducer, PROTOCOLS, STATE_PARTITIONS, STATE_TOPIC};
 use klamm_harness::{eventually, Cluster, NODES, WAIT_MAX};
 
+use crate::command_line::{fails, succeeds};
+
 /// How many records of each writer are acknowledged from one event to the next.
 const RECORDS_BETWEEN: usize = 50;
 /// Longer than the restart of a node on a busy machine.
@@ -169,6 +171,33 @@ async fn transactions_begin_to_work_when_all_nodes_know_them() {
         renew(&mut cluster, id, &knows("8")).await;
     }
     assert_transactions_work(&cluster).await;
+    end(&mut cluster, writers).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn defaults_and_groups_can_be_configured_when_no_node_would_ignore_it() {
+    let knows = |version| [("KLAMM_METADATA_VERSION_MAX", version)];
+    let changes: [&[&str]; 2] = [
+        &["config", "set", "log.retention.ms=forever"],
+        &[
+            "config",
+            "set",
+            "--group=g",
+            "consumer.session.timeout.ms=1m",
+        ],
+    ];
+    let (mut cluster, writers) = begin(&knows("12")).await;
+    for id in NODES {
+        for change in changes {
+            eventually("the refusal names the version", || {
+                fails(&cluster, change).contains("needs metadata version 13")
+            });
+        }
+        renew(&mut cluster, id, &knows("13")).await;
+    }
+    for change in changes {
+        succeeds(&cluster, change);
+    }
     end(&mut cluster, writers).await;
 }
 

@@ -43,6 +43,7 @@ check_kafkas_tools() {
     java_check TopicCommand "shows Kafka's errors: the topic exists, too many replicas, an invalid config" topic_refused
     java_check ConfigCommand "describes a topic's configs, and adds, changes and deletes them" config_topic
     java_check ConfigCommand "describes a broker's configs" config_broker
+    java_check ConfigCommand "changes the defaults of topics, a group's session timeout and a log level" config_dynamic
     java_check ConfigCommand 'shows the errors for unknown configs and invalid values' config_refused
     for codec in $codecs; do
         java_check ConsoleProducer "writes with codec $codec: Klamm stores this codec and reads the same bytes" \
@@ -158,6 +159,17 @@ config_topic() {
 config_broker() {
     configs --describe --all --broker 1 | says '^All configs for broker 1 are:' \
         '^ *message.max.bytes=1048588 .*DEFAULT_CONFIG' '^ *log.retention.ms=604800000 ' '^ *min.insync.replicas=1 '
+}
+
+# With values that make no difference to other checks.
+config_dynamic() {
+    configs --alter --broker-defaults --add-config log.roll.ms=700000000
+    configs --describe --broker-defaults | says 'DYNAMIC_DEFAULT_BROKER_CONFIG:log.roll.ms=700000000'
+    "$klamm" config reset log.roll.ms
+    configs --alter --group java-configured --add-config consumer.session.timeout.ms=50000
+    configs --describe --group java-configured | says 'DYNAMIC_GROUP_CONFIG:consumer.session.timeout.ms=50000'
+    configs --alter --broker-logger 1 --add-config sled=ERROR
+    "$klamm" config log-level | says '^sled +ERROR'
 }
 
 config_refused() {

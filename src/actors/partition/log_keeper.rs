@@ -26,6 +26,9 @@ use klamm_storage::syncer::{abort_if_failed_sync, abort_if_fatal, Syncer};
 /// How soon a sync that couldn't begin is tried again when nothing is appended.
 const SYNC_RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// How soon a log notices that the cleaner's backoff has become shorter.
+const BACKOFF_STEP: Duration = Duration::from_secs(15);
+
 /// Journaled logs checkpoint less often, since the journal can restore their latest records. They wait for this many
 /// intervals, and up to as many again at random, so that they don't all write at once.
 const JOURNALED_CHECKPOINT_INTERVALS: u32 = 4;
@@ -39,8 +42,6 @@ pub struct LogKeeperSettings {
     pub checkpoint_interval: Duration,
     /// How often old segments are looked for.
     pub retention_interval: Duration,
-    /// How often it is checked whether there is enough to compact.
-    pub compaction_interval: Duration,
 }
 
 /// The threads that work for all logs of a node.
@@ -191,7 +192,26 @@ impl LogKeeper {
         context.run_interval(self.settings.retention_interval, |actor, _| {
             Self::check_retention(actor)
         });
-        context.run_interval(self.settings.compaction_interval, Self::check_compaction);
+        self.schedule_compaction(Duration::ZERO, context);
+    }
+
+    /// Waits for the rest of the cleaner's backoff, which may change meanwhile, and then checks the log.
+    fn schedule_compaction<A: LogActor>(&self, waited: Duration, context: &mut Context<A>) {
+        let rest = self
+            .workers
+            .cleaner
+            .settings()
+            .backoff
+            .saturating_sub(waited);
+        context.run_later(rest.min(BACKOFF_STEP), move |actor, context| {
+            if rest > BACKOFF_STEP {
+                return actor
+                    .keeper()
+                    .schedule_compaction(waited + BACKOFF_STEP, context);
+            }
+            Self::check_compaction(actor, context);
+            actor.keeper().schedule_compaction(Duration::ZERO, context);
+        });
     }
 
     pub fn check_retention(actor: &mut impl LogActor) {

@@ -1,8 +1,10 @@
-//! AlterConfigs: replaces all configs of a topic or broker.
+//! AlterConfigs: replaces all configs of a topic, broker or group.
+
+use std::collections::BTreeMap;
 
 use super::config_resources::{change, check_configs, Configs, ResourceChange};
 use crate::{invalid, with_error, Cluster, Session};
-use klamm_engine::metadata::alter_configs::NewTopicConfigs;
+use klamm_engine::metadata::alter_configs::{ConfigChange, NewTopicConfigs};
 use klamm_engine::metadata::broker_configs::NewBrokerConfigs;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_model::{BrokerId, Refusal};
@@ -17,7 +19,6 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
         resource_type: resource.resource_type,
         name: &resource.resource_name,
         configs: configs(resource),
-        set: resource.configs.iter().map(|it| &*it.name).collect(),
     });
     let decided = change(cluster, session, intent, changes.collect()).await;
     let results = request.resources.iter().zip(decided);
@@ -38,6 +39,17 @@ impl Configs for Vec<(String, Option<String>)> {
     fn change_brokers(brokers: Vec<(Option<BrokerId>, Self)>) -> Change {
         let of_broker = |(broker, configs)| NewBrokerConfigs { broker, configs };
         Change::ReplaceBrokerConfigs(brokers.into_iter().map(of_broker).collect())
+    }
+
+    fn into_changes(self, known: &[&str]) -> Vec<(String, ConfigChange)> {
+        let mut values = BTreeMap::from_iter(known.iter().map(|name| (name.to_string(), None)));
+        values.extend(self);
+        let change = |value: Option<String>| value.map_or(ConfigChange::Delete, ConfigChange::Set);
+        Vec::from_iter(
+            values
+                .into_iter()
+                .map(|(name, value)| (name, change(value))),
+        )
     }
 }
 

@@ -2,9 +2,11 @@
 
 use std::collections::HashSet;
 
-use super::fixed_configs;
+use super::{client_metrics, loggers};
 use crate::{change_valid, invalid, Cluster, Session};
+use klamm_engine::metadata::alter_configs::ConfigChange;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
+use klamm_engine::metadata::group_configs::{GroupConfigChanges, GROUP_CONFIG_KEYS};
 use klamm_model::{BrokerId, ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::describe_configs::{RESOURCE_BROKER, RESOURCE_TOPIC};
 use klamm_protocol::list_config_resources::{
@@ -19,21 +21,22 @@ pub struct ResourceChange<'a, C> {
     pub resource_type: i8,
     pub name: &'a str,
     pub configs: Result<C, Refusal>,
-    /// The names of the configs that get a value.
-    pub set: Vec<&'a str>,
 }
 
 /// The configs of one resource in a request.
 pub trait Configs: Sized {
     fn change_topics(topics: Vec<(String, Self)>) -> Change;
     fn change_brokers(brokers: Vec<(Option<BrokerId>, Self)>) -> Change;
+    /// The same as single changes, for a resource that has these configs.
+    fn into_changes(self, known: &[&str]) -> Vec<(String, ConfigChange)>;
 }
 
 /// The source of a resource's result.
 enum Outcome {
     Topic,
     Broker,
-    Known(Decided),
+    Group,
+    Known(Result<(), Refusal>),
 }
 
 /// Changes each resource separately, and returns the results in order.
@@ -46,7 +49,7 @@ pub async fn change<C: Configs>(
     let mut seen = HashSet::new();
     let names = resources.iter().map(|it| (it.resource_type, it.name));
     let repeated: HashSet<_> = names.filter(|resource| !seen.insert(*resource)).collect();
-    let (mut topics, mut brokers) = (Vec::new(), Vec::new());
+    let (mut topics, mut brokers, mut groups) = (Vec::new(), Vec::new(), Vec::new());
     let mut outcomes = Vec::with_capacity(resources.len());
     for resource in resources {
         let (kind, name) = (resource.resource_type, resource.name);
@@ -64,22 +67,32 @@ pub async fn change<C: Configs>(
                 brokers.push(configs.and_then(|configs| Ok((broker(name)?, configs))));
                 Outcome::Broker
             }
-            _ => {
-                let set = resource.set.into_iter();
-                let checked =
-                    configs.and_then(|_| fixed_configs::check_unset(cluster.node, kind, name, set));
-                Outcome::Known(checked.map(|()| Vec::new()))
+            RESOURCE_GROUP => {
+                groups.push(configs.and_then(|configs| group_changes(name, configs)));
+                Outcome::Group
             }
+            _ => Outcome::Known(configs.and_then(|configs| {
+                let changes = configs.into_changes(&[]);
+                match kind {
+                    RESOURCE_BROKER_LOGGER => {
+                        loggers::alter(cluster.node, session, intent, name, &changes)
+                    }
+                    RESOURCE_CLIENT_METRICS => client_metrics::check_unset(&changes),
+                    other => Err(invalid(format!("Unknown resource type {other}"))),
+                }
+            })),
         });
     }
     let topics = change_valid(cluster, session, intent, topics, C::change_topics).await;
     let brokers = change_valid(cluster, session, intent, brokers, C::change_brokers).await;
-    let (mut topics, mut brokers) = (topics.into_iter(), brokers.into_iter());
+    let groups = change_valid(cluster, session, intent, groups, Change::AlterGroupConfigs).await;
+    let [mut topics, mut brokers, mut groups] = [topics, brokers, groups].map(Vec::into_iter);
     let decided = outcomes.into_iter().map(|outcome| {
         let decided = match outcome {
             Outcome::Topic => topics.next(),
             Outcome::Broker => brokers.next(),
-            Outcome::Known(decided) => Some(decided),
+            Outcome::Group => groups.next(),
+            Outcome::Known(result) => Some(result.map(|()| Vec::new())),
         };
         decided.unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()))
     });
@@ -118,6 +131,16 @@ pub fn check_configs<'a>(
     }
     let names = lacking.join(", ");
     Err(invalid(format!("Null value not supported for : {names}")))
+}
+
+fn group_changes(group: &str, configs: impl Configs) -> Result<GroupConfigChanges, Refusal> {
+    if group.is_empty() {
+        return Err(invalid("Default group resources are not allowed."));
+    }
+    Ok(GroupConfigChanges {
+        group: group.to_owned(),
+        changes: configs.into_changes(&GROUP_CONFIG_KEYS.map(|key| key.name)),
+    })
 }
 
 /// Parses a broker's id. `None` stands for all brokers.

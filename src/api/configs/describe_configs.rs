@@ -1,18 +1,21 @@
 //! DescribeConfigs: the configs of topics, of this broker, of groups, of client metrics and of loggers. The settings of
 //! the config file have Kafka's names here.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 
 use super::config_resources::{require, ALL_BROKERS};
 use super::described_config::{describe_entry, describe_static};
-use super::fixed_configs;
+use super::{client_metrics, loggers};
 use crate::{invalid, with_error, Replicas, Session};
 use klamm_engine::metadata::broker_configs::StaticConfig;
-use klamm_engine::metadata::{ConfigEntry, ConfigKind, TopicConfig};
+use klamm_engine::metadata::{ConfigKind, TopicConfig};
 use klamm_model::{ErrorCode, Operation, Refusal, TopicName};
 use klamm_protocol::describe_configs::{
     DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResult, Request,
     Response, RESOURCE_BROKER, RESOURCE_TOPIC,
+};
+use klamm_protocol::list_config_resources::{
+    RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP,
 };
 
 pub async fn answer(replicas: &Replicas, mut request: Request, session: &Session) -> Response {
@@ -59,7 +62,10 @@ fn describe(
     let mut configs = match kind {
         RESOURCE_TOPIC => topic_configs(replicas, name)?,
         RESOURCE_BROKER => broker_configs(replicas, name)?,
-        other => fixed_configs::describe(replicas, other, name)?,
+        RESOURCE_GROUP => group_configs(replicas, name)?,
+        RESOURCE_BROKER_LOGGER => loggers::describe(replicas.cluster.node, name)?,
+        RESOURCE_CLIENT_METRICS => client_metrics::describe(name)?,
+        other => return Err(invalid(format!("Unsupported resource type: {other}"))),
     };
     configs.retain(|config| requested(&config.name));
     Ok(configs)
@@ -76,8 +82,22 @@ fn topic_configs(
     let topic = image
         .topic_by_name(topic)
         .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let entries = TopicConfig::describe(&topic.configs, &replicas.settings.defaults);
+    let defaults = replicas.defaults();
+    let defaults = defaults.for_topic(&topic.name, topic.id);
+    let entries = TopicConfig::describe(&topic.configs, &defaults);
     Ok(entries.map(|entry| describe_entry(&entry)).collect())
+}
+
+fn group_configs(
+    replicas: &Replicas,
+    group: &str,
+) -> Result<Vec<DescribeConfigsResourceResult>, Refusal> {
+    if group.is_empty() {
+        return Err(invalid("Group name must not be empty"));
+    }
+    let image = replicas.cluster.image();
+    let entries = image.describe_group_configs(group, &replicas.defaults());
+    Ok(entries.iter().map(describe_entry).collect())
 }
 
 /// The defaults of topics under the broker's names, and the broker's own configs. Without a broker's name, the configs
@@ -99,27 +119,15 @@ fn broker_configs(
             replicas.cluster.node
         )));
     }
-    let own = image.describe_broker_configs(replicas.cluster.node);
-    let nothing_set = BTreeMap::new();
-    let entries = TopicConfig::describe(&nothing_set, &replicas.settings.defaults)
-        .filter(|entry| !entry.key.broker_synonym.is_empty());
-    let describe = |entry: ConfigEntry| DescribeConfigsResourceResult {
-        name: entry.key.broker_synonym.to_owned(),
-        read_only: true,
-        ..describe_entry(&entry)
-    };
+    let defaults = replicas.defaults();
+    let dynamic = defaults.describe().map(|entry| describe_entry(&entry));
     let known_here = [
         advertised_listeners(replicas),
         log_dirs(replicas),
         process_roles(replicas),
     ];
     let fixed = replicas.settings.static_configs.iter().chain(&known_here);
-    Ok(own
-        .iter()
-        .map(describe_entry)
-        .chain(entries.map(describe))
-        .chain(fixed.map(describe_static))
-        .collect())
+    Ok(dynamic.chain(fixed.map(describe_static)).collect())
 }
 
 /// The addresses for Kafka's clients.

@@ -1,7 +1,7 @@
 //! Converts a config for DescribeConfigs and CreateTopics.
 
 use klamm_engine::metadata::broker_configs::StaticConfig;
-use klamm_engine::metadata::{ConfigEntry, ConfigKind, ConfigOrigin};
+use klamm_engine::metadata::{ConfigEntry, ConfigKind};
 use klamm_protocol::describe_configs::{
     ConfigSource, ConfigType, DescribeConfigsResourceResult, DescribeConfigsSynonym,
 };
@@ -42,13 +42,13 @@ pub fn describe_entry(entry: &ConfigEntry) -> DescribeConfigsResourceResult {
     let synonyms = entry.synonyms.iter().map(|synonym| DescribeConfigsSynonym {
         name: synonym.name.to_owned(),
         value: Some(synonym.value.clone()),
-        source: source(synonym.origin),
+        source: synonym.origin as i8,
     });
     DescribeConfigsResourceResult {
         name: entry.key.name.to_owned(),
         value: Some(entry.value.clone()),
         read_only: false,
-        config_source: source(entry.origin),
+        config_source: entry.origin as i8,
         is_sensitive: false,
         synonyms: synonyms.collect(),
         config_type: config_type(entry.key.kind),
@@ -67,15 +67,4 @@ fn config_type(kind: ConfigKind) -> i8 {
         ConfigKind::Boolean => ConfigType::Boolean,
     };
     kind as i8
-}
-
-fn source(origin: ConfigOrigin) -> i8 {
-    let source = match origin {
-        ConfigOrigin::Topic => ConfigSource::DynamicTopicConfig,
-        ConfigOrigin::Broker => ConfigSource::DynamicBrokerConfig,
-        ConfigOrigin::AllBrokers => ConfigSource::DynamicDefaultBrokerConfig,
-        ConfigOrigin::StaticBroker => ConfigSource::StaticBrokerConfig,
-        ConfigOrigin::Default => ConfigSource::DefaultConfig,
-    };
-    source as i8
 }

@@ -1,4 +1,4 @@
-//! IncrementalAlterConfigs: changes some configs of a topic or broker (KIP-339).
+//! IncrementalAlterConfigs: changes some configs of a topic, broker or group, or log levels (KIP-339).
 
 use super::config_resources::{change, check_configs, Configs, ResourceChange};
 use crate::{invalid, with_error, Cluster, Session};
@@ -15,15 +15,10 @@ const DELETE: i8 = AlterConfigOp::Delete as i8;
 
 pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> Response {
     let intent = Intent::from_flag(request.validate_only);
-    let changes = request.resources.iter().map(|resource| {
-        let set = resource.configs.iter();
-        let set = set.filter(|config| config.config_operation != DELETE);
-        ResourceChange {
-            resource_type: resource.resource_type,
-            name: &resource.resource_name,
-            configs: config_changes(resource),
-            set: set.map(|config| &*config.name).collect(),
-        }
+    let changes = request.resources.iter().map(|resource| ResourceChange {
+        resource_type: resource.resource_type,
+        name: &resource.resource_name,
+        configs: config_changes(resource),
     });
     let decided = change(cluster, session, intent, changes.collect()).await;
     let results = request.resources.iter().zip(decided);
@@ -44,6 +39,10 @@ impl Configs for Vec<(String, ConfigChange)> {
     fn change_brokers(brokers: Vec<(Option<BrokerId>, Self)>) -> Change {
         let of_broker = |(broker, changes)| BrokerConfigChanges { broker, changes };
         Change::AlterBrokerConfigs(brokers.into_iter().map(of_broker).collect())
+    }
+
+    fn into_changes(self, _: &[&str]) -> Vec<(String, ConfigChange)> {
+        self
     }
 }
 

@@ -1,4 +1,4 @@
-//! ListConfigResources: the topics and brokers, since other resources can't have configs of their own.
+//! ListConfigResources: the topics and brokers, and the groups that have configs of their own.
 
 use crate::{Cluster, Session};
 use klamm_engine::metadata::MetadataImage;
@@ -52,6 +52,7 @@ fn names(image: &MetadataImage, resource_type: i8) -> Vec<String> {
             .brokers()
             .map(|broker| broker.id.to_string())
             .collect(),
+        RESOURCE_GROUP => image.configured_groups().cloned().collect(),
         _ => Vec::new(),
     }
 }

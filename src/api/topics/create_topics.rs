@@ -160,10 +160,10 @@ fn describe(
     command: &MetadataCommand,
 ) {
     let MetadataCommand::CreateTopic {
+        name,
         id,
         partitions,
         configs,
-        ..
     } = command
     else {
         return;
@@ -175,7 +175,9 @@ fn describe(
     }
     result.num_partitions = partitions.len() as i32;
     result.replication_factor = partitions.first().map_or(0, Vec::len) as i16;
-    let entries = TopicConfig::describe(configs, &context.replicas.settings.defaults);
+    let defaults = context.replicas.defaults();
+    let defaults = defaults.for_topic(name, *id);
+    let entries = TopicConfig::describe(configs, &defaults);
     let described = entries.map(|entry| {
         let described = describe_entry(&entry);
         CreatableTopicConfigs {

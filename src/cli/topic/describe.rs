@@ -6,8 +6,9 @@ use klamm_admin::transactions::{find_unstable, Unstable};
 use klamm_client::{Admin, ClientError, PartitionMetadata, Resource};
 use klamm_inspect::records::readable_ranges;
 use klamm_model::{BrokerId, ErrorCode};
-use klamm_protocol::describe_configs::{ConfigSource, DescribeConfigsResourceResult};
+use klamm_protocol::describe_configs::DescribeConfigsResourceResult;
 
+use crate::config::source_name;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{joined, or_dash, warn, Output, Table, Text};
@@ -94,7 +95,7 @@ pub async fn run(args: Args) -> Result<(), CliError> {
             .map(|config| DescribedConfig {
                 name: config.name,
                 value: config.value,
-                source: source(config.config_source),
+                source: source_name(config.config_source),
             })
             .collect(),
     };
@@ -130,17 +131,6 @@ impl From<&PartitionMetadata> for DescribedPartition {
             open_transaction: None,
             error: (!code.is_ok()).then(|| code.to_string()),
         }
-    }
-}
-
-fn source(number: i8) -> &'static str {
-    let is = |source: ConfigSource| number == source as i8;
-    match () {
-        () if is(ConfigSource::DynamicTopicConfig) => "topic",
-        () if is(ConfigSource::DynamicBrokerConfig) => "broker",
-        () if is(ConfigSource::StaticBrokerConfig) => "config file",
-        () if is(ConfigSource::DefaultConfig) => "default",
-        () => "unknown",
     }
 }
 

@@ -1,10 +1,13 @@
-//! The settings of topics and brokers.
+//! The settings of topics, brokers and groups, and log levels.
+
+use std::fmt;
 
 use super::{check_code, check_topic, only_result, Admin};
 use crate::ClientError;
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::describe_configs::{RESOURCE_BROKER, RESOURCE_TOPIC};
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
+use klamm_protocol::list_config_resources::{RESOURCE_BROKER_LOGGER, RESOURCE_GROUP};
 use klamm_protocol::{describe_configs, incremental_alter_configs};
 
 /// A topic or broker, as the owner of settings.
@@ -16,18 +19,57 @@ pub enum Resource {
     Broker(BrokerId),
 }
 
-impl Resource {
+/// Anything that has settings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ConfigScope {
+    /// A topic, by its name.
+    Topic(String),
+    /// A broker, by its id.
+    Broker(BrokerId),
+    /// All brokers that don't have a value of their own. Only the settings that are set are described.
+    AllBrokers,
+    /// A group, by its id. It needn't exist.
+    Group(String),
+    /// A broker's log levels, by their loggers. They last until it restarts.
+    Loggers(BrokerId),
+}
+
+impl From<&Resource> for ConfigScope {
+    fn from(resource: &Resource) -> ConfigScope {
+        match resource {
+            Resource::Topic(name) => ConfigScope::Topic(name.clone()),
+            Resource::Broker(id) => ConfigScope::Broker(*id),
+        }
+    }
+}
+
+impl fmt::Display for ConfigScope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ConfigScope::Topic(name) => write!(f, "topic {name}"),
+            ConfigScope::Broker(id) | ConfigScope::Loggers(id) => write!(f, "broker {id}"),
+            ConfigScope::AllBrokers => write!(f, "all brokers"),
+            ConfigScope::Group(id) => write!(f, "group {id}"),
+        }
+    }
+}
+
+impl ConfigScope {
     fn to_wire(&self) -> (i8, String) {
         match self {
-            Resource::Topic(name) => (RESOURCE_TOPIC, name.clone()),
-            Resource::Broker(id) => (RESOURCE_BROKER, id.to_string()),
+            ConfigScope::Topic(name) => (RESOURCE_TOPIC, name.clone()),
+            ConfigScope::Broker(id) => (RESOURCE_BROKER, id.to_string()),
+            ConfigScope::AllBrokers => (RESOURCE_BROKER, String::new()),
+            ConfigScope::Group(id) => (RESOURCE_GROUP, id.clone()),
+            ConfigScope::Loggers(id) => (RESOURCE_BROKER_LOGGER, id.to_string()),
         }
     }
 
     fn check(&self, code: ErrorCode, message: Option<String>) -> Result<(), ClientError> {
         match self {
-            Resource::Topic(name) => check_topic(name, code, message),
-            Resource::Broker(id) => check_code(format!("broker {id}"), "configs", code, message),
+            ConfigScope::Topic(name) => check_topic(name, code, message),
+            _ => check_code(self, "configs", code, message),
         }
     }
 }
@@ -41,7 +83,15 @@ impl Admin {
         &self,
         resource: &Resource,
     ) -> Result<Vec<describe_configs::DescribeConfigsResourceResult>, ClientError> {
-        let (resource_type, resource_name) = resource.to_wire();
+        self.describe_configs_of(&resource.into()).await
+    }
+
+    /// Like [`Admin::describe_configs`], for anything that has settings.
+    pub async fn describe_configs_of(
+        &self,
+        scope: &ConfigScope,
+    ) -> Result<Vec<describe_configs::DescribeConfigsResourceResult>, ClientError> {
+        let (resource_type, resource_name) = scope.to_wire();
         let request = describe_configs::Request {
             resources: vec![describe_configs::DescribeConfigsResource {
                 resource_type,
@@ -51,13 +101,13 @@ impl Admin {
             include_synonyms: false,
             include_documentation: true,
         };
-        let broker = match resource {
-            Resource::Broker(id) => Some(*id),
-            Resource::Topic(_) => None,
+        let broker = match scope {
+            ConfigScope::Broker(id) | ConfigScope::Loggers(id) => Some(*id),
+            _ => None,
         };
         let response = self.call_broker::<describe_configs::Api>(broker, &request);
         let result = only_result(response.await?.results, "DescribeConfigs")?;
-        resource.check(result.error_code, result.error_message)?;
+        scope.check(result.error_code, result.error_message)?;
         Ok(result.configs)
     }
 
@@ -67,8 +117,7 @@ impl Admin {
         resource: &Resource,
         changes: &[ConfigChange],
     ) -> Result<(), ClientError> {
-        let (code, message) = self.alter(resource.to_wire(), changes).await?;
-        resource.check(code, message)
+        self.alter_configs_of(&resource.into(), changes).await
     }
 
     /// Changes these settings for all brokers that don't have a value of their own.
@@ -76,17 +125,17 @@ impl Admin {
         &self,
         changes: &[ConfigChange],
     ) -> Result<(), ClientError> {
-        let (code, message) = self
-            .alter((RESOURCE_BROKER, String::new()), changes)
-            .await?;
-        check_code("all brokers", "configs", code, message)
+        self.alter_configs_of(&ConfigScope::AllBrokers, changes)
+            .await
     }
 
-    async fn alter(
+    /// Like [`Admin::alter_configs`], for anything that has settings.
+    pub async fn alter_configs_of(
         &self,
-        (resource_type, resource_name): (i8, String),
+        scope: &ConfigScope,
         changes: &[ConfigChange],
-    ) -> Result<(ErrorCode, Option<String>), ClientError> {
+    ) -> Result<(), ClientError> {
+        let (resource_type, resource_name) = scope.to_wire();
         let configs = changes.iter().map(|(name, operation, value)| {
             incremental_alter_configs::AlterableConfig {
                 name: name.clone(),
@@ -102,8 +151,17 @@ impl Admin {
             }],
             validate_only: false,
         };
-        let response = self.change::<incremental_alter_configs::Api>(&request);
-        let result = only_result(response.await?.responses, "IncrementalAlterConfigs")?;
-        Ok((result.error_code, result.error_message))
+        let response = match scope {
+            ConfigScope::Loggers(id) => {
+                self.call_broker::<incremental_alter_configs::Api>(Some(*id), &request)
+                    .await
+            }
+            _ => {
+                self.change::<incremental_alter_configs::Api>(&request)
+                    .await
+            }
+        };
+        let result = only_result(response?.responses, "IncrementalAlterConfigs")?;
+        scope.check(result.error_code, result.error_message)
     }
 }

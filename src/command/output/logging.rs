@@ -1,23 +1,20 @@
 //! The log on stderr.
 
+use klamm_config::log_levels::{self, LogLevels};
+
 use super::escape;
 
 /// Logs with these filters, unless `RUST_LOG` is set.
 pub fn start_logging(default: &str) {
-    let filters = std::env::var("RUST_LOG").map(|filters| by_crate(&filters));
+    let filters = std::env::var("RUST_LOG").map(|filters| log_levels::by_crate(&filters));
+    log_levels::update(|levels| *levels = LogLevels::new(filters.as_deref().unwrap_or(default)));
     let logger = env_logger::Builder::new()
-        .parse_filters(filters.as_deref().unwrap_or(default))
+        .filter_level(log::LevelFilter::Trace)
         .parse_write_style(&std::env::var("RUST_LOG_STYLE").unwrap_or_default())
         .format_timestamp_millis()
         .build();
-    log::set_max_level(logger.filter());
     // It fails only if the process has a logger already.
     _ = log::set_logger(Box::leak(Box::new(EscapingLogger(logger))));
-}
-
-/// Accepts a module's path in the package `klamm` too: `klamm::raft` is the crate `klamm_raft`.
-fn by_crate(filters: &str) -> String {
-    filters.replace("klamm::", "klamm_")
 }
 
 /// A logger that escapes each message.
@@ -25,11 +22,11 @@ struct EscapingLogger(env_logger::Logger);
 
 impl log::Log for EscapingLogger {
     fn enabled(&self, metadata: &log::Metadata<'_>) -> bool {
-        self.0.enabled(metadata)
+        log_levels::current().is_enabled(metadata)
     }
 
     fn log(&self, record: &log::Record<'_>) {
-        if self.enabled(record.metadata()) {
+        if log_levels::current().matches(record) {
             let message = escape::line(&record.args().to_string());
             self.0.log(
                 &log::Record::builder()
@@ -43,15 +40,5 @@ impl log::Log for EscapingLogger {
 
     fn flush(&self) {
         self.0.flush();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn log_filters_accept_module_paths_of_the_package() {
-        assert_eq!(by_crate("warn,klamm::raft=debug"), "warn,klamm_raft=debug");
     }
 }

@@ -1,6 +1,7 @@
 //! The groups of one partition of `__consumer_offsets`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::committed::{CommitKind, Offsets, Place};
 use super::consumer::{ConsumerGroup, ConsumerRecord, ConsumerState};
@@ -9,6 +10,7 @@ use super::rebalance::Group;
 use super::settings::METADATA_BYTES_MAX;
 use super::{Answer, GroupId, GroupRecord, GroupSettings, JoinAnswer, MemberId, Request};
 use crate::coordinator::{Core, Effect};
+use crate::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Now, Outcome, SettledClock, Uptime};
 
 /// `T` identifies the client to answer.
@@ -104,6 +106,12 @@ impl<T> GroupShard<T> {
                 image: Default::default(),
             },
         }
+    }
+
+    /// Gives it metadata before any request brings some, so that restored members get their groups' own timeouts.
+    pub fn with_image(mut self, image: &Arc<MetadataImage>) -> GroupShard<T> {
+        self.context.see(image);
+        self
     }
 
     pub(super) fn forget_if_vacant(&mut self, id: &GroupId) {

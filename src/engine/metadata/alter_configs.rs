@@ -9,7 +9,7 @@ use super::topic_config::check_altered;
 use super::valid_value::list_items;
 use super::{
     protection, BrokerDefaults, ConfigKey, ConfigKind, MetadataCommand, MetadataImage,
-    MetadataLimits, Partition, Refusal, Topic, TopicConfig,
+    MetadataLimits, Partition, Refusal, Topic,
 };
 use klamm_model::{BrokerId, ErrorCode};
 
@@ -52,10 +52,9 @@ pub fn alter_topic_configs(
     limits: &MetadataLimits,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
     let topic = find(image, topic)?;
+    let inherited = defaults.for_topic(&topic.name, topic.id);
     let current = |configs: &Configs, key: &ConfigKey| {
-        let mut entries = TopicConfig::describe(configs, defaults);
-        let entry = entries.find(|entry| entry.key == key);
-        entry.map_or_else(String::new, |entry| entry.value)
+        key.kind.written_again(inherited.inherited(key, configs))
     };
     let configs = altered(&topic.configs, changes, ConfigKey::find, current)?;
     set_configs(image, topic, configs, defaults, limits)
@@ -94,7 +93,8 @@ fn set_configs(
 ) -> Result<Vec<MetadataCommand>, Refusal> {
     check_altered(&topic.configs, &configs, limits)?;
     if let Some(internal) = image.compacted_topic(topic.name.as_str()) {
-        protection::check_configs(internal, &topic.configs, &configs, defaults)?;
+        let inherited = defaults.for_topic(&topic.name, topic.id);
+        protection::check_configs(internal, &topic.configs, &configs, &inherited)?;
     }
     let command = difference(&topic.configs, &configs).map(|(set, removed)| {
         MetadataCommand::SetTopicConfigs {
@@ -108,14 +108,21 @@ fn set_configs(
         ..topic.clone()
     };
     let sweep = Sweep::new(image, defaults);
-    let is_affected = |partition: &Partition| {
-        !partition.eligible_leaders.is_empty() || partition.leader == BrokerId::NONE
-    };
-    let changes = sweep.changes(&altered, CHANGES_PER_PROPOSAL_MAX, &is_affected, &|_| ());
+    let changes = sweep.changes(
+        &altered,
+        CHANGES_PER_PROPOSAL_MAX,
+        &depends_on_configs,
+        &|_| (),
+    );
     Ok(command
         .into_iter()
         .chain(of_topic(topic, changes))
         .collect())
+}
+
+/// Whether other configs could give the partition a leader, or end its need for eligible leaders.
+pub(super) fn depends_on_configs(partition: &Partition) -> bool {
+    !partition.eligible_leaders.is_empty() || partition.leader == BrokerId::NONE
 }
 
 /// Config values by name.

@@ -2,14 +2,26 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::alter_configs::{altered, difference, replaced, ConfigChange, Configs};
-use super::config_catalogue::{BALANCE_MODE, CORDONED_LOG_DIRS};
-use super::topic_config::check_one;
+use super::alter_configs::{
+    altered, depends_on_configs, difference, replaced, ConfigChange, Configs,
+};
+use super::broker_catalogue::{BALANCE_MODE, CORDONED_LOG_DIRS};
+use super::config_catalogue::MIN_INSYNC_REPLICAS;
+use super::sweep::Sweep;
+use super::topic_config::{check_lags, check_message_bytes, check_one};
 use super::{
-    ConfigEntry, ConfigKey, ConfigKind, ConfigOrigin, ConfigSynonym, MetadataCommand,
-    MetadataImage, MetadataLimits, Refusal, BROKER_CONFIG_KEYS,
+    BrokerDefaults, ConfigEntry, ConfigKey, ConfigKind, ConfigOrigin, MetadataCommand,
+    MetadataImage, MetadataLimits, Refusal,
 };
 use klamm_model::{BrokerId, ErrorCode};
+
+/// The controller and all replicas of a partition must agree on these.
+const CLUSTER_WIDE: [&str; 4] = [
+    BALANCE_MODE,
+    "log.cleanup.policy",
+    MIN_INSYNC_REPLICAS,
+    "unclean.leader.election.enable",
+];
 
 /// A config from the broker's config file, under Kafka's name. It can't be changed while the broker runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,23 +60,25 @@ pub struct NewBrokerConfigs {
 pub fn alter_broker_configs(
     image: &MetadataImage,
     BrokerConfigChanges { broker, changes }: &BrokerConfigChanges,
+    defaults: &BrokerDefaults,
     limits: &MetadataLimits,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
     let now = find(image, *broker)?;
+    let effective = defaults.as_of(image, *broker);
     let current =
-        |configs: &Configs, key: &ConfigKey| configs.get(key.name).cloned().unwrap_or_default();
+        |_: &Configs, key: &ConfigKey| effective.value(key.name).unwrap_or_default().to_owned();
     let configs = altered(&now, changes, ConfigKey::find_of_broker, current)?;
-    set_configs(*broker, &now, &configs, limits)
+    set_configs(image, *broker, &configs, defaults, limits)
 }
 
 /// Sets exactly these configs of a broker. All others are reset to their defaults.
 pub fn replace_broker_configs(
     image: &MetadataImage,
     NewBrokerConfigs { broker, configs }: &NewBrokerConfigs,
+    defaults: &BrokerDefaults,
     limits: &MetadataLimits,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
-    let now = find(image, *broker)?;
-    set_configs(*broker, &now, &replaced(configs)?, limits)
+    set_configs(image, *broker, &replaced(configs)?, defaults, limits)
 }
 
 /// The dynamic configs of a broker, or the cluster-wide defaults. Refused if the broker isn't registered and has no
@@ -80,39 +94,63 @@ fn find(image: &MetadataImage, broker: Option<BrokerId>) -> Result<Configs, Refu
     }
 }
 
+/// The commands that set the configs to `configs`. As for a topic's configs, they also change the partitions that a new
+/// `min.insync.replicas` or unclean elections affect.
 fn set_configs(
+    image: &MetadataImage,
     broker: Option<BrokerId>,
-    now: &Configs,
     configs: &Configs,
+    defaults: &BrokerDefaults,
     limits: &MetadataLimits,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
-    let Some((set, removed)) = difference(now, configs) else {
-        return Ok(Vec::new());
+    let (mut commands, mut altered) = (Vec::new(), image.clone());
+    if let Some((set, removed)) = difference(&find(image, broker)?, configs) {
+        for (name, value) in &set {
+            check(broker, name, value, limits)?;
+        }
+        let sets_lag = set.keys().any(|name| name.ends_with(".compaction.lag.ms"));
+        let command = MetadataCommand::SetBrokerConfigs {
+            broker,
+            set,
+            removed,
+        };
+        altered.replay(&command);
+        commands.push(command);
+        if sets_lag {
+            check_lags(&Configs::new(), &defaults.as_of(&altered, broker))?;
+        }
+    }
+    if broker.is_none() {
+        let defaults = defaults.as_of(&altered, None);
+        commands.extend(Sweep::new(image, &defaults).run(depends_on_configs, |_| ()));
+    }
+    Ok(commands)
+}
+
+fn check(
+    broker: Option<BrokerId>,
+    name: &str,
+    value: &str,
+    limits: &MetadataLimits,
+) -> Result<(), Refusal> {
+    let only_for = |whom| {
+        let message = format!("{name} can only be set for {whom}.");
+        Err(Refusal::new(ErrorCode::InvalidRequest, message))
     };
-    if broker.is_none() && set.contains_key(CORDONED_LOG_DIRS) {
-        let message = format!("{CORDONED_LOG_DIRS} can only be set for a single broker.");
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    check_one(name, value, ConfigKey::find_of_broker, limits)?;
+    match broker {
+        None if name == CORDONED_LOG_DIRS => only_for("a single broker"),
+        Some(_) if CLUSTER_WIDE.contains(&name) => only_for("all brokers together"),
+        _ if name == "message.max.bytes" => check_message_bytes(name, value, limits),
+        _ => Ok(()),
     }
-    if broker.is_some() && set.contains_key(BALANCE_MODE) {
-        let message = format!("{BALANCE_MODE} can only be set for all brokers together.");
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
-    }
-    for (name, value) in &set {
-        check_one(name, value, ConfigKey::find_of_broker, limits)?;
-    }
-    Ok(vec![MetadataCommand::SetBrokerConfigs {
-        broker,
-        set,
-        removed,
-    }])
 }
 
 impl MetadataImage {
     /// The value that is set for this broker, or else the cluster-wide default. `None` if neither is set. An invalid
     /// value can only come from a later version, and counts as not set.
     pub fn broker_config(&self, broker: BrokerId, name: &str) -> Option<&str> {
-        let mut set = self.broker_configs_set(Some(broker), name);
-        set.next().map(|(value, _)| value)
+        self.dynamic_value(Some(broker), name)
     }
 
     /// Whether the broker is to get no new partitions.
@@ -123,64 +161,46 @@ impl MetadataImage {
 
     /// Whether the controller moves replicas and leaders by itself. `by_default` is from its config file.
     pub fn balances_itself(&self, by_default: bool) -> bool {
-        let mode = self.broker_configs_set(None, BALANCE_MODE).next();
-        match mode.map(|(mode, _)| mode.trim()) {
+        match self.dynamic_value(None, BALANCE_MODE).map(str::trim) {
             Some("on") => true,
             Some("off") => false,
             _ => by_default && self.balances_by_default,
         }
     }
 
-    /// The values of a config, the effective one first.
-    fn broker_configs_set(
-        &self,
-        broker: Option<BrokerId>,
-        name: &str,
-    ) -> impl Iterator<Item = (&str, ConfigOrigin)> {
-        let set = |broker: Option<BrokerId>| {
-            let value = self.broker_configs.get(&broker)?.get(name)?;
-            let key = ConfigKey::find_of_broker(name).ok()?;
-            key.check(value).is_ok().then_some(value.as_str())
-        };
-        let own = broker.and_then(|broker| set(Some(broker)));
-        let own = own.map(|value| (value, ConfigOrigin::Broker));
-        let all = set(None).map(|value| (value, ConfigOrigin::AllBrokers));
-        own.into_iter().chain(all)
-    }
-
-    /// All dynamic configs of a broker, by name.
-    pub fn describe_broker_configs(&self, broker: BrokerId) -> Vec<ConfigEntry> {
-        let entry = |key: &'static ConfigKey| {
-            let set = self.broker_configs_set(Some(broker), key.name);
-            let default = (key.default, ConfigOrigin::Default);
-            entry(key, set.chain([default]))
-        };
-        BROKER_CONFIG_KEYS.iter().filter_map(entry).collect()
+    /// The configs that are set for exactly this broker, or for all brokers.
+    pub fn broker_configs(&self, broker: Option<BrokerId>) -> Option<&Configs> {
+        self.broker_configs.get(&broker)
     }
 
     /// The cluster-wide defaults that are set.
     pub fn describe_configs_of_all_brokers(&self) -> Vec<ConfigEntry> {
-        let entry = |key: &'static ConfigKey| entry(key, self.broker_configs_set(None, key.name));
-        BROKER_CONFIG_KEYS.iter().filter_map(entry).collect()
+        let mut entries = Vec::from_iter(BrokerDefaults::default().as_of(self, None).describe());
+        entries.retain_mut(|entry| {
+            entry.synonyms.truncate(1);
+            entry.origin == ConfigOrigin::AllBrokers
+        });
+        entries
     }
-}
 
-/// Describes a config. `None` if it has no value.
-fn entry<'a>(
-    key: &'static ConfigKey,
-    values: impl Iterator<Item = (&'a str, ConfigOrigin)>,
-) -> Option<ConfigEntry> {
-    let synonyms = values.map(|(value, origin)| ConfigSynonym {
-        name: key.name,
-        value: value.to_owned(),
-        origin,
-    });
-    let synonyms: Vec<ConfigSynonym> = synonyms.collect();
-    let counts = synonyms.first()?;
-    Some(ConfigEntry {
-        key,
-        value: counts.value.clone(),
-        origin: counts.origin,
-        synonyms,
-    })
+    /// The configs of this broker, and then those of all brokers.
+    pub(super) fn broker_config_layers(
+        &self,
+        broker: Option<BrokerId>,
+    ) -> impl Iterator<Item = (&Configs, ConfigOrigin)> {
+        let own = broker.and(self.broker_configs(broker));
+        let own = own.map(|configs| (configs, ConfigOrigin::Broker));
+        let all = self
+            .broker_configs(None)
+            .map(|configs| (configs, ConfigOrigin::AllBrokers));
+        own.into_iter().chain(all)
+    }
+
+    fn dynamic_value(&self, broker: Option<BrokerId>, name: &str) -> Option<&str> {
+        self.broker_config_layers(broker).find_map(|(configs, _)| {
+            let value = configs.get(name)?;
+            ConfigKey::find_of_broker(name).ok()?.check(value).ok()?;
+            Some(value.as_str())
+        })
+    }
 }

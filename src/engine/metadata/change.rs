@@ -19,12 +19,14 @@ use super::broker_configs::{
     alter_broker_configs, replace_broker_configs, BrokerConfigChanges, NewBrokerConfigs,
 };
 use super::change_leader::change_leader;
+use super::command::VERSION_OF_DYNAMIC_DEFAULTS;
 use super::create_partitions::{create_partitions, NewPartitions};
 use super::create_topics::{create_topics, NewTopic, NewTopicDefaults};
 use super::delete_topics::{delete_topics, TopicRef};
 use super::elect_leaders::{elect_leader, ElectionType};
 use super::fence_broker::{begin_controlled_shutdown, begin_fencing, fence_broker, unfence_broker};
 use super::give_up_log::{give_up_log, CorruptLog};
+use super::group_configs::{alter_group_configs, GroupConfigChanges};
 use super::metadata_version::raised_for;
 use super::node_ids::reserve_node_id;
 use super::producer_ids::allocate_producer_ids;
@@ -191,6 +193,8 @@ pub enum Change {
         /// At most one for each partition. Each is decided separately.
         proposals: Vec<IsrChange>,
     },
+    /// Kafka's IncrementalAlterConfigs, for groups.
+    AlterGroupConfigs(Vec<GroupConfigChanges>),
 }
 
 /// Whether a change is applied or only validated.
@@ -220,7 +224,7 @@ pub type Decided = Result<Vec<MetadataCommand>, Refusal>;
 pub struct ChangeSettings {
     /// For topics whose request doesn't set these numbers.
     pub new_topics: NewTopicDefaults,
-    /// Topic configs from the config file. Elections use them too.
+    /// From the config file. Decisions add the image's dynamic configs.
     pub defaults: BrokerDefaults,
     /// Changes that exceed the limits are refused.
     pub limits: MetadataLimits,
@@ -239,6 +243,7 @@ impl Change {
             Change::AlterTopicConfigs(topics) => topics.len(),
             Change::ReplaceBrokerConfigs(brokers) => brokers.len(),
             Change::AlterBrokerConfigs(brokers) => brokers.len(),
+            Change::AlterGroupConfigs(groups) => groups.len(),
             Change::ElectLeaders { partitions, .. } => partitions.len(),
             Change::ReassignPartitions { partitions, .. } => partitions.len(),
             Change::AlterPartitions { proposals, .. } => proposals.len(),
@@ -282,6 +287,7 @@ impl Change {
             Change::AddVoter(_) | Change::RemoveVoter(_) | Change::ReserveNodeId { .. } => {
                 Some(VERSION_OF_VOTER_CHANGES)
             }
+            Change::AlterGroupConfigs(_) => Some(VERSION_OF_DYNAMIC_DEFAULTS),
             _ => None,
         }
     }
@@ -299,6 +305,8 @@ impl Change {
                 | Change::UnregisterBroker { .. }
                 | Change::ReplaceTopicConfigs(_)
                 | Change::AlterTopicConfigs(_)
+                | Change::ReplaceBrokerConfigs(_)
+                | Change::AlterBrokerConfigs(_)
         );
         let commands = decided.iter().flatten().flatten();
         sweeps && is_full(commands)
@@ -309,7 +317,11 @@ impl Change {
     pub fn decide(&self, image: &MetadataImage, settings: &ChangeSettings) -> Vec<Decided> {
         let voters = Vec::from_iter(settings.quorum.voters.iter().map(|voter| voter.id));
         let raised = |part: Decided| raised_for(image, part?, &voters, self.gone(image));
-        let parts = self.decide_parts(image, settings);
+        let settings = ChangeSettings {
+            defaults: settings.defaults.as_of(image, None),
+            ..settings.clone()
+        };
+        let parts = self.decide_parts(image, &settings);
         parts.into_iter().map(raised).collect()
     }
 
@@ -345,11 +357,11 @@ impl Change {
                 topics.iter().map(alter).collect()
             }
             Change::ReplaceBrokerConfigs(brokers) => {
-                let replace = |configs| replace_broker_configs(image, configs, limits);
+                let replace = |configs| replace_broker_configs(image, configs, defaults, limits);
                 brokers.iter().map(replace).collect()
             }
             Change::AlterBrokerConfigs(brokers) => {
-                let alter = |changes| alter_broker_configs(image, changes, limits);
+                let alter = |changes| alter_broker_configs(image, changes, defaults, limits);
                 brokers.iter().map(alter).collect()
             }
             Change::ElectLeaders {
@@ -370,6 +382,9 @@ impl Change {
             } => {
                 let alter = |it| alter_partition(image, *leader, *broker_epoch, it, defaults);
                 proposals.iter().map(alter).collect()
+            }
+            Change::AlterGroupConfigs(groups) => {
+                alter_group_configs(image, groups, defaults, limits)
             }
             Change::AlterCredentials(changes) => alter_credentials(image, changes, limits),
             Change::CreateAcls(acls) => create_acls(image, acls, limits),
@@ -430,6 +445,7 @@ impl Change {
             | Change::AlterTopicConfigs(_)
             | Change::ReplaceBrokerConfigs(_)
             | Change::AlterBrokerConfigs(_)
+            | Change::AlterGroupConfigs(_)
             | Change::ElectLeaders { .. }
             | Change::ReassignPartitions { .. }
             | Change::AlterPartitions { .. }

@@ -30,11 +30,13 @@
 //! | 10 | `SetQuotas`, `ChangeRole`, `SetTokenKey` |
 //! | 11 | the topics `_klamm_connect` and `_klamm_connect_offsets`; the topic configs of mirrors |
 //! | 12 | `SetVoters`, `ReserveNodeId`; `BootstrapCluster` turns balancing on |
+//! | 13 | `SetGroupConfigs`; broker configs for the cleaner and for the defaults of topics |
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::broker_catalogue::PLACEMENT_KEYS;
 use super::config_catalogue::is_new_to_earlier_builds;
 use super::internal_topics::InternalTopic;
 use super::mirror_configs::is_mirror_config;
@@ -48,7 +50,7 @@ use klamm_model::{
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 12;
+pub const METADATA_VERSION: u16 = 13;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
@@ -70,6 +72,8 @@ const VERSION_OF_MIRRORS: u16 = 11;
 pub const VERSION_OF_VOTER_CHANGES: u16 = 12;
 /// Clusters that are founded with this version or a later one balance themselves by default.
 pub(super) const VERSION_OF_BALANCING: u16 = 12;
+/// The first version with configs of groups, and with broker configs that override the config file.
+pub(super) const VERSION_OF_DYNAMIC_DEFAULTS: u16 = 13;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -255,6 +259,15 @@ pub enum MetadataCommand {
         /// No effect if a higher one is reserved.
         id: BrokerId,
     },
+    /// Changes some configs of a group. All others stay the same.
+    SetGroupConfigs {
+        /// The group needn't exist.
+        group: String,
+        /// New values, by name.
+        set: BTreeMap<String, String>,
+        /// Names of configs that are reset to their defaults.
+        removed: BTreeSet<String>,
+    },
 }
 
 impl MetadataCommand {
@@ -279,7 +292,8 @@ impl MetadataCommand {
             | MetadataCommand::ChangePartitions { .. } => VERSION_OF_FENCING,
             MetadataCommand::ReadmitVoter { .. } => VERSION_OF_READMISSION,
             MetadataCommand::UnregisterBroker { .. } => VERSION_OF_UNREGISTRATION,
-            MetadataCommand::SetBrokerConfigs { .. } => VERSION_OF_BROKER_CONFIGS,
+            MetadataCommand::SetBrokerConfigs { set, .. } => version_of_broker_configs(set),
+            MetadataCommand::SetGroupConfigs { .. } => VERSION_OF_DYNAMIC_DEFAULTS,
             MetadataCommand::SetCredential { .. }
             | MetadataCommand::DeleteCredential { .. }
             | MetadataCommand::CreateAcl { .. }
@@ -292,6 +306,14 @@ impl MetadataCommand {
             }
             MetadataCommand::SetMetadataVersion { version } => *version,
         }
+    }
+}
+
+fn version_of_broker_configs(configs: &BTreeMap<String, String>) -> u16 {
+    let is_of_placement = |name| PLACEMENT_KEYS.iter().any(|key| key.name == name);
+    match configs.keys().all(is_of_placement) {
+        true => VERSION_OF_BROKER_CONFIGS,
+        false => VERSION_OF_DYNAMIC_DEFAULTS,
     }
 }
 

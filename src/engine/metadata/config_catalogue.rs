@@ -1,4 +1,4 @@
-//! The catalogue of topic and broker configs, with Kafka's names, types, defaults and valid values.
+//! The catalogue of topic configs, with Kafka's names, types, defaults and valid values.
 //!
 //! It contains all of Kafka's topic configs, because tools copy them from one cluster to another. Configs without an
 //! effect in Klamm are stored and described like the others. [`ConfigKey::has_effect`] tells them apart.
@@ -7,8 +7,8 @@ use super::valid_value::{list_items, ConfigKind, Valid};
 use super::{schema_configs, Refusal};
 use klamm_model::{ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
 
-/// One config of a topic or broker.
-#[derive(Debug, PartialEq, Eq)]
+/// One config of a topic, broker or group.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigKey {
     /// Kafka's name of the config, such as `retention.ms`.
     pub name: &'static str,
@@ -16,26 +16,21 @@ pub struct ConfigKey {
     pub kind: ConfigKind,
     /// The default in Kafka's notation. It applies if neither the topic nor the broker sets a value.
     pub default: &'static str,
-    /// The broker config that sets the default for all topics. Empty if there is none.
+    /// The broker config that sets the default for all topics or groups. Empty if there is none.
     pub broker_synonym: &'static str,
     /// A description for users. [`Self::documentation`] adds whether the config has an effect.
     pub doc: &'static str,
-    valid: Valid,
+    pub(super) valid: Valid,
 }
 
 /// The topic configs that list the throttled replicas (KIP-73).
 pub(super) const FOLLOWER_THROTTLED_REPLICAS: &str = "follower.replication.throttled.replicas";
 pub(super) const LEADER_THROTTLED_REPLICAS: &str = "leader.replication.throttled.replicas";
-/// The broker configs that set the throttle rates.
-pub(super) const FOLLOWER_THROTTLED_RATE: &str = "follower.replication.throttled.rate";
-pub(super) const LEADER_THROTTLED_RATE: &str = "leader.replication.throttled.rate";
-/// The broker config that keeps new partitions off a broker (KIP-1066).
-pub(super) const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
-pub(super) const BALANCE_MODE: &str = "balance.mode";
 
 /// The largest record batch that a topic accepts.
 pub(super) const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
 pub(super) const CLEANUP_POLICY: &str = "cleanup.policy";
+pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
 /// Kafka's error message when remote storage is disabled.
 const NO_REMOTE_STORAGE: &str = "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.";
@@ -259,10 +254,10 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         valid: Valid::AtLeast(0),
     },
     ConfigKey {
-        name: "min.insync.replicas",
+        name: MIN_INSYNC_REPLICAS,
         kind: ConfigKind::Int,
         default: "1",
-        broker_synonym: "min.insync.replicas",
+        broker_synonym: MIN_INSYNC_REPLICAS,
         doc: "The number of replicas that must be in sync for a write with acks=all to be accepted.",
         valid: Valid::AtLeast(1),
     },
@@ -356,49 +351,15 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
     },
 ];
 
-/// All dynamic broker configs, by name.
-pub static BROKER_CONFIG_KEYS: &[ConfigKey] = &[
-    ConfigKey {
-        name: BALANCE_MODE,
-        kind: ConfigKind::String,
-        default: "auto",
-        broker_synonym: "",
-        doc: "Whether the controller moves replicas and leaders by itself. 'auto' is 'on' unless a release before 0.3.0 has founded the cluster or cluster.balance_by_default is false. Only for all brokers together.",
-        valid: Valid::Words(&["auto", "on", "off"]),
-    },
-    ConfigKey {
-        name: CORDONED_LOG_DIRS,
-        kind: ConfigKind::List,
-        default: "",
-        broker_synonym: "",
-        doc: "'*' cordons the broker: the controller doesn't choose it for new partitions.",
-        valid: Valid::Words(&["*"]),
-    },
-    ConfigKey {
-        name: FOLLOWER_THROTTLED_RATE,
-        kind: ConfigKind::Long,
-        default: "9223372036854775807",
-        broker_synonym: "",
-        doc: "The rate, in bytes per second, at which the broker receives data for throttled replicas that aren't in sync.",
-        valid: Valid::AtLeast(0),
-    },
-    ConfigKey {
-        name: LEADER_THROTTLED_RATE,
-        kind: ConfigKind::Long,
-        default: "9223372036854775807",
-        broker_synonym: "",
-        doc: "The rate, in bytes per second, at which the broker sends data to out-of-sync followers of the throttled replicas that it leads.",
-        valid: Valid::AtLeast(0),
-    },
-];
-
-/// Topic configs without an effect. They are stored, so that tools can read back what they have set.
+/// Configs without an effect. They are stored, so that tools can read back what they have set.
 const WITHOUT_EFFECT: &[&str] = &[
     "file.delete.delay.ms",
     "flush.messages",
     "flush.ms",
     "local.retention.bytes",
     "local.retention.ms",
+    "log.cleaner.io.buffer.load.factor",
+    "log.cleaner.io.buffer.size",
     "preallocate",
     "remote.log.copy.disable",
     "remote.log.delete.on.disable",
@@ -421,15 +382,6 @@ pub(super) fn is_new_to_earlier_builds(name: &str, value: &str) -> bool {
 }
 
 impl ConfigKey {
-    /// Finds a broker config by name.
-    pub fn find_of_broker(name: &str) -> Result<&'static ConfigKey, Refusal> {
-        let found = BROKER_CONFIG_KEYS.iter().find(|key| key.name == name);
-        found.ok_or_else(|| {
-            let message = format!("Cannot update these configs dynamically: [{name}]");
-            Refusal::new(ErrorCode::InvalidRequest, message)
-        })
-    }
-
     /// Finds a topic config by name. The error message contains the name.
     pub fn find(name: &str) -> Result<&'static ConfigKey, Refusal> {
         let found = TOPIC_CONFIG_KEYS.iter().find(|key| key.name == name);
@@ -441,7 +393,10 @@ impl ConfigKey {
 
     /// Whether the config has an effect, and isn't only stored.
     pub fn has_effect(&self) -> bool {
-        !WITHOUT_EFFECT.contains(&self.name)
+        let of_topics = TOPIC_CONFIG_KEYS
+            .iter()
+            .find(|it| it.broker_synonym == self.name);
+        !WITHOUT_EFFECT.contains(&of_topics.unwrap_or(self).name)
     }
 
     /// The documentation of the config for DescribeConfigs.

@@ -141,6 +141,7 @@ pub struct MetadataImage {
     pub(super) readmitted: Arc<BTreeMap<BrokerId, DirectoryId>>,
     /// The dynamic configs of each broker. The key `None` holds the cluster-wide defaults.
     pub(super) broker_configs: Arc<BrokerConfigs>,
+    pub(super) group_configs: Arc<GroupConfigs>,
     pub(super) access: Arc<Access>,
     pub(super) quotas: Arc<Quotas>,
     pub(super) voters: Option<Arc<Voters>>,
@@ -153,6 +154,7 @@ pub struct MetadataImage {
 }
 
 type BrokerConfigs = BTreeMap<Option<BrokerId>, BTreeMap<String, String>>;
+type GroupConfigs = BTreeMap<String, BTreeMap<String, String>>;
 
 impl Default for MetadataImage {
     /// The image before the first command.
@@ -354,6 +356,8 @@ struct StoredImage {
     retired_directories: Arc<BTreeSet<DirectoryId>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     reserved_node_id: Option<BrokerId>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    group_configs: Arc<GroupConfigs>,
 }
 
 impl From<StoredImage> for MetadataImage {
@@ -369,6 +373,7 @@ impl From<StoredImage> for MetadataImage {
             deleted_topics: stored.deleted_topics,
             readmitted: stored.readmitted,
             broker_configs: stored.broker_configs,
+            group_configs: stored.group_configs,
             access: stored.access,
             quotas: stored.quotas,
             voters: stored.voters,
@@ -392,6 +397,7 @@ impl From<MetadataImage> for StoredImage {
             deleted_topics: image.deleted_topics,
             readmitted: image.readmitted,
             broker_configs: image.broker_configs,
+            group_configs: image.group_configs,
             access: image.access,
             quotas: image.quotas,
             voters: image.voters,

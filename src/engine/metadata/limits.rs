@@ -17,6 +17,12 @@ pub struct MetadataLimits {
     pub message_bytes_max: usize,
     /// The key in the broker's config file that sets `message_bytes_max`.
     pub message_bytes_max_key: &'static str,
+    /// Groups with configs of their own.
+    pub configured_groups_max: usize,
+    /// The shortest session timeout in a group's configs.
+    pub group_session_ms_min: i32,
+    /// The longest one.
+    pub group_session_ms_max: i32,
     /// Users with a password in the whole cluster.
     pub users_max: usize,
     /// ACLs in the whole cluster.
@@ -44,6 +50,9 @@ impl Default for MetadataLimits {
             config_value_bytes_max: 32_767,
             message_bytes_max: usize::MAX,
             message_bytes_max_key: "",
+            configured_groups_max: 10_000,
+            group_session_ms_min: 1,
+            group_session_ms_max: i32::MAX,
             users_max: 100_000,
             acls_max: 100_000,
             role_memberships_max: 100_000,

@@ -19,13 +19,16 @@ pub mod alter_credentials;
 pub mod alter_partition;
 pub mod alter_quotas;
 pub mod alter_roles;
+mod broker_catalogue;
 pub mod broker_configs;
+mod broker_defaults;
 mod broker_list;
 pub mod change;
 pub mod change_batch;
 pub mod change_leader;
 mod command;
 mod config_catalogue;
+mod config_entry;
 pub mod create_partitions;
 pub mod create_topics;
 pub mod delete_topics;
@@ -33,6 +36,7 @@ pub mod elect_leaders;
 mod election;
 pub mod fence_broker;
 pub mod give_up_log;
+pub mod group_configs;
 mod image;
 pub mod internal_topics;
 mod limits;
@@ -64,12 +68,15 @@ pub mod voters;
 #[cfg(test)]
 mod tests;
 
+pub use broker_catalogue::BROKER_CONFIG_KEYS;
+pub use broker_defaults::BrokerDefaults;
 pub use broker_list::BrokerList;
 pub use command::{
     MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_CONNECT,
     VERSION_OF_QUOTAS, VERSION_OF_TRANSACTIONS, VERSION_OF_VOTER_CHANGES,
 };
-pub use config_catalogue::{ConfigKey, BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS};
+pub use config_catalogue::{ConfigKey, TOPIC_CONFIG_KEYS};
+pub use config_entry::{ConfigEntry, ConfigOrigin, ConfigSynonym};
 pub use image::{Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, NODE_LISTENER};
 pub use limits::MetadataLimits;
 pub use mirror_configs::mirror_source;
@@ -78,10 +85,7 @@ pub use partition::Partition;
 pub use partition_list::PartitionList;
 pub use proposal::{Proposal, ProposalId, Replayed, SessionId};
 pub use sweep::CHANGES_PER_PROPOSAL_MAX;
-pub use topic_config::{
-    BrokerDefaults, CleanupPolicy, Compression, ConfigEntry, ConfigOrigin, ConfigSynonym,
-    TimestampType, TopicConfig,
-};
+pub use topic_config::{CleanupPolicy, Compression, TimestampType, TopicConfig};
 pub(crate) use topics::partition_ids_of;
 pub use topics::{ReplicaCounts, Topic, TopicDelta};
 pub use valid_value::ConfigKind;

@@ -73,6 +73,7 @@ impl Narrator<'_> {
                 let brokers = broker.map_or("all brokers".into(), |id| format!("broker {id}"));
                 configs(brokers, set, removed)
             }
+            SetGroupConfigs { group, set, removed } => configs(format!("group {group:?}"), set, removed),
             ChangePartitionLeader { partition, leader, .. } => {
                 let change = PartitionChange {
                     partition: partition.partition,

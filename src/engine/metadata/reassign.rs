@@ -67,7 +67,8 @@ pub fn reassign_partition(
         Some(target) => moved(image, now, target, factor)?,
         None => cancelled(now)?,
     };
-    let allows_loss = TopicConfig::allows_unclean_election(&topic.configs, defaults);
+    let inherited = defaults.for_topic(&topic.name, topic.id);
+    let allows_loss = TopicConfig::allows_unclean_election(&topic.configs, &inherited);
     let loses_records = !allows_loss && drops_all_complete(now, &wanted.replicas);
     let sweep = Sweep::new(image, defaults);
     let change = settle(name.partition, now, wanted, &sweep.terms(topic, None));

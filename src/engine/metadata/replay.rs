@@ -61,7 +61,12 @@ impl MetadataImage {
                 broker,
                 set,
                 removed,
-            } => self.set_broker_configs(*broker, set, removed),
+            } => change_configs_of(&mut self.broker_configs, broker, set, removed),
+            C::SetGroupConfigs {
+                group,
+                set,
+                removed,
+            } => change_configs_of(&mut self.group_configs, group, set, removed),
             C::ChangePartitionLeader {
                 partition,
                 leader,
@@ -207,20 +212,6 @@ impl MetadataImage {
         }
     }
 
-    fn set_broker_configs(
-        &mut self,
-        broker: Option<BrokerId>,
-        set: &BTreeMap<String, String>,
-        removed: &BTreeSet<String>,
-    ) {
-        let brokers = Arc::make_mut(&mut self.broker_configs);
-        let configs = brokers.entry(broker).or_default();
-        change_configs(configs, set, removed);
-        if configs.is_empty() {
-            brokers.remove(&broker);
-        }
-    }
-
     fn change_leader(&mut self, id: PartitionId, leader: BrokerId, epoch: LeaderEpoch) {
         let fits = |now: &&Partition| {
             now.leader_epoch < epoch && (leader == BrokerId::NONE || now.replicas.contains(&leader))
@@ -304,6 +295,21 @@ impl MetadataImage {
             adding_replicas: BrokerList::default(),
             removing_replicas: BrokerList::default(),
         }
+    }
+}
+
+/// Changes the configs of a broker or group. One without configs has no entry.
+fn change_configs_of<Owner: Clone + Ord>(
+    all: &mut Arc<BTreeMap<Owner, BTreeMap<String, String>>>,
+    owner: &Owner,
+    set: &BTreeMap<String, String>,
+    removed: &BTreeSet<String>,
+) {
+    let all = Arc::make_mut(all);
+    let configs = all.entry(owner.clone()).or_default();
+    change_configs(configs, set, removed);
+    if configs.is_empty() {
+        all.remove(owner);
     }
 }
 

@@ -97,15 +97,15 @@ impl<'a> Sweep<'a> {
     /// The terms for a change in one topic. Without an explicit `election`, the topic's config decides whether it may
     /// be unclean.
     pub fn terms(&self, topic: &Topic, election: Option<Election>) -> Terms<'_> {
-        let configured =
-            || match TopicConfig::allows_unclean_election(&topic.configs, self.defaults) {
-                true => Election::Unclean,
-                false => Election::IfNeeded,
-            };
+        let defaults = self.defaults.for_topic(&topic.name, topic.id);
+        let configured = || match TopicConfig::allows_unclean_election(&topic.configs, &defaults) {
+            true => Election::Unclean,
+            false => Election::IfNeeded,
+        };
         Terms {
             election: election.unwrap_or_else(configured),
             may_lead: &self.may_lead,
-            min_insync_replicas: TopicConfig::min_insync_replicas(&topic.configs, self.defaults),
+            min_insync_replicas: TopicConfig::min_insync_replicas(&topic.configs, &defaults),
             has_lost: None,
         }
     }

@@ -6,9 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::config_catalogue::{
-    FOLLOWER_THROTTLED_RATE, FOLLOWER_THROTTLED_REPLICAS, LEADER_THROTTLED_RATE,
-};
+use super::broker_catalogue::{FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE};
+use super::config_catalogue::FOLLOWER_THROTTLED_REPLICAS;
 use super::valid_value::list_items;
 use super::MetadataImage;
 use crate::replica::ThrottleRates;

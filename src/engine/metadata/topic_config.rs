@@ -10,7 +10,10 @@ use super::mirror_configs::{is_mirror_config, mirror_source};
 use super::schema_configs::{is_schema_config, schema_rules};
 use super::throttles::ThrottledReplicas;
 use super::valid_value::{invalid, list_items};
-use super::{ConfigKey, MetadataLimits, Refusal, TOPIC_CONFIG_KEYS};
+use super::{
+    BrokerDefaults, ConfigEntry, ConfigKey, ConfigOrigin, MetadataLimits, Refusal, Topic,
+    TOPIC_CONFIG_KEYS,
+};
 use klamm_model::{ErrorCode, SchemaRules};
 
 pub use klamm_model::TimestampType;
@@ -118,76 +121,12 @@ pub struct TopicConfig {
     pub segment_ms: i64,
 }
 
-/// The topic defaults from the broker's own config.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct BrokerDefaults {
-    /// Keyed by the topic's name of the config.
-    values: BTreeMap<&'static str, String>,
-}
-
-/// The source of a config value. The numbers are those of Kafka's `ConfigSource`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(i8)]
-pub enum ConfigOrigin {
-    /// Set for the topic.
-    Topic = 1,
-    /// Set dynamically for the broker.
-    Broker = 2,
-    /// Set dynamically for all brokers.
-    AllBrokers = 3,
-    /// Set in the broker's config file.
-    StaticBroker = 4,
-    /// Not set anywhere.
-    Default = 5,
-}
-
-/// One config, as described by DescribeConfigs.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfigEntry {
-    /// The config's entry in the catalogue.
-    pub key: &'static ConfigKey,
-    /// The effective value.
-    pub value: String,
-    /// The source of `value`.
-    pub origin: ConfigOrigin,
-    /// All values of this config. The effective one is first.
-    pub synonyms: Vec<ConfigSynonym>,
-}
-
-/// A value of a config at one of its sources.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfigSynonym {
-    /// The name of the config at this source. Topics and brokers may use different names.
-    pub name: &'static str,
-    /// The value at this source. It is effective only if this is the first synonym.
-    pub value: String,
-    /// The source of this value.
-    pub origin: ConfigOrigin,
-}
-
-impl BrokerDefaults {
-    /// Takes broker config names (such as `log.retention.ms`) and values. Each value is checked like a topic's. A value
-    /// that equals the default counts as not set.
-    pub fn new<'a>(
-        settings: impl IntoIterator<Item = (&'a str, String)>,
-    ) -> Result<BrokerDefaults, Refusal> {
-        let mut values = BTreeMap::new();
-        for (name, value) in settings {
-            let key = TOPIC_CONFIG_KEYS.iter().find(|k| k.broker_synonym == name);
-            let key = key.ok_or_else(|| {
-                let message = format!("Unknown broker default for topics: {name}");
-                Refusal::new(ErrorCode::InvalidConfig, message)
-            })?;
-            key.check(&value)?;
-            if value != key.default {
-                values.insert(key.name, value);
-            }
-        }
-        Ok(BrokerDefaults { values })
-    }
-}
-
 impl TopicConfig {
+    /// The effective configs of an existing topic.
+    pub fn of(topic: &Topic, defaults: &BrokerDefaults) -> TopicConfig {
+        TopicConfig::resolve(&topic.configs, &defaults.for_topic(&topic.name, topic.id))
+    }
+
     /// Computes the effective configs. `set` holds the configs from the topic's entry in the image. An invalid value
     /// there can only come from a later version, and counts as not set.
     pub fn resolve(set: &BTreeMap<String, String>, defaults: &BrokerDefaults) -> TopicConfig {
@@ -271,39 +210,9 @@ impl TopicConfig {
     ) -> impl Iterator<Item = ConfigEntry> + 'a {
         let is_of_kafka = |name| !is_schema_config(name) && !is_mirror_config(name);
         let is_listed = move |key: &&ConfigKey| is_of_kafka(key.name) || set.contains_key(key.name);
-        TOPIC_CONFIG_KEYS.iter().filter(is_listed).map(move |key| {
-            let synonyms = synonyms(key, set, defaults);
-            let counts = synonyms.first();
-            ConfigEntry {
-                key,
-                value: counts.map_or_else(|| key.default.into(), |counts| counts.value.clone()),
-                origin: counts.map_or(ConfigOrigin::Default, |counts| counts.origin),
-                synonyms,
-            }
-        })
+        let listed = TOPIC_CONFIG_KEYS.iter().filter(is_listed);
+        listed.map(|key| defaults.describe_inherited(key, set, ConfigOrigin::Topic))
     }
-}
-
-/// The values of a config, the effective one first. The default is last, and only included if the config has a broker
-/// synonym.
-fn synonyms(
-    key: &'static ConfigKey,
-    set: &BTreeMap<String, String>,
-    defaults: &BrokerDefaults,
-) -> Vec<ConfigSynonym> {
-    let own = set.get(key.name).filter(|value| key.counts(value));
-    let synonym = |name, value, origin| ConfigSynonym {
-        name,
-        value,
-        origin,
-    };
-    let own = own.map(|it| synonym(key.name, key.kind.written_again(it), ConfigOrigin::Topic));
-    let name = key.broker_synonym;
-    let broker = defaults.values.get(key.name).cloned();
-    let broker = broker.map(|value| synonym(name, value, ConfigOrigin::StaticBroker));
-    let default =
-        (!name.is_empty()).then(|| synonym(name, key.default.into(), ConfigOrigin::Default));
-    own.into_iter().chain(broker).chain(default).collect()
 }
 
 fn effective<'a>(
@@ -312,9 +221,7 @@ fn effective<'a>(
     defaults: &'a BrokerDefaults,
 ) -> &'a str {
     let key = TOPIC_CONFIG_KEYS.iter().find(|key| key.name == name);
-    let valid = |value: &&String| key.is_some_and(|key| key.counts(value));
-    let given = set.get(name).filter(valid).or(defaults.values.get(name));
-    given.map_or(key.map_or("", |key| key.default), String::as_str)
+    key.map_or("", |key| defaults.inherited(key, set))
 }
 
 /// Checks the configs of a new topic.
@@ -339,10 +246,10 @@ pub(super) fn check_altered(
     for (name, value) in new {
         check_one(name, value, ConfigKey::find, limits)?;
         if name == MAX_MESSAGE_BYTES {
-            check_message_bytes(value, limits)?;
+            check_message_bytes(name, value, limits)?;
         }
     }
-    check_lags(wanted)
+    check_lags(wanted, &BrokerDefaults::default())
 }
 
 /// Checks a single config. `find` looks it up in the catalogue.
@@ -364,7 +271,11 @@ pub(super) fn check_one(
 }
 
 /// A topic must not accept batches that are too large for any request.
-fn check_message_bytes(value: &str, limits: &MetadataLimits) -> Result<(), Refusal> {
+pub(super) fn check_message_bytes(
+    name: &str,
+    value: &str,
+    limits: &MetadataLimits,
+) -> Result<(), Refusal> {
     let (max, key) = (limits.message_bytes_max, limits.message_bytes_max_key);
     if value.trim().parse().is_ok_and(|bytes: usize| bytes <= max) {
         return Ok(());
@@ -373,13 +284,16 @@ fn check_message_bytes(value: &str, limits: &MetadataLimits) -> Result<(), Refus
         "Value must be no more than {max}, the largest batch that fits in a request: {key} in the broker's config \
          file sets the limit"
     );
-    let message = invalid(MAX_MESSAGE_BYTES, value, &why);
+    let message = invalid(name, value, &why);
     Err(Refusal::new(ErrorCode::InvalidConfig, message))
 }
 
 /// The minimum compaction lag must not exceed the maximum.
-fn check_lags(set: &BTreeMap<String, String>) -> Result<(), Refusal> {
-    let config = TopicConfig::resolve(set, &BrokerDefaults::default());
+pub(super) fn check_lags(
+    set: &BTreeMap<String, String>,
+    defaults: &BrokerDefaults,
+) -> Result<(), Refusal> {
+    let config = TopicConfig::resolve(set, defaults);
     let (min, max) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
     if min <= max {
         return Ok(());

@@ -1,6 +1,6 @@
 //! UnregisterBroker: removes the registration of a broker that is permanently gone (KIP-631).
 
-use super::config_catalogue::CORDONED_LOG_DIRS;
+use super::broker_catalogue::CORDONED_LOG_DIRS;
 use super::fence_broker::{take_away, HasKept, Loss};
 use super::sweep::{is_full, Sweep};
 use super::{BrokerDefaults, MetadataCommand, MetadataImage, Refusal};

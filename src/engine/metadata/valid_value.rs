@@ -33,6 +33,8 @@ pub(super) enum Valid {
     BetweenOr(i64, i64, i64),
     /// From 0 to 1.
     Ratio,
+    /// A finite number above 0.
+    Positive,
     /// Exactly one of these words. For a list: any number of them, including none.
     Words(&'static [&'static str]),
     TrueOrFalse,
@@ -86,6 +88,7 @@ impl Valid {
                 (!is_valid).then(why)
             }),
             Valid::Ratio => ratio_error(trimmed),
+            Valid::Positive => positive_error(trimmed),
             Valid::Words(words) if kind == ConfigKind::List => {
                 return list_error(name, trimmed, words);
             }
@@ -142,6 +145,14 @@ fn ratio_error(value: &str) -> Option<String> {
         Ok(ratio) if ratio < 0.0 => Some("Value must be at least 0".into()),
         Ok(ratio) if ratio > 1.0 => Some("Value must be no more than 1".into()),
         Ok(ratio) if !ratio.is_nan() => None,
+        _ => Some("Not a number of type DOUBLE".into()),
+    }
+}
+
+fn positive_error(value: &str) -> Option<String> {
+    match value.parse::<f64>() {
+        Ok(number) if number <= 0.0 => Some("Value must be greater than 0".into()),
+        Ok(number) if number.is_finite() => None,
         _ => Some("Not a number of type DOUBLE".into()),
     }
 }

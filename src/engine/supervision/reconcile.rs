@@ -1,10 +1,12 @@
 //! Brings the replicas into agreement with the metadata. Only the partitions that have changed are examined.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::close::End;
 use super::replica::{LocalReplica, Phase};
 use super::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, Role, Supervision};
+use crate::metadata::internal_topics::InternalTopic;
 use crate::metadata::{partition_ids_of, MetadataImage, Partition, Topic, TopicConfig, TopicDelta};
 use klamm_model::{BrokerId, Incarnation, PartitionId, TopicId};
 
@@ -21,12 +23,17 @@ impl Supervision {
         }
         let earlier = std::mem::replace(&mut self.image, image.clone());
         let was_registered = earlier.has_registered(self.node, self.incarnation);
+        let has_new_defaults = self.update_defaults();
         for delta in image.topics_changed_since(&earlier) {
             if self.reconcile_topic(delta, &mut find, &mut effects) {
                 published.push(delta.id);
             }
         }
-        if self.has_seen_metadata && was_registered != self.is_registered() {
+        if has_new_defaults {
+            published.retain(|id| image.topic(*id).is_none());
+            published.extend(image.topics_by_id().map(|topic| topic.id));
+        }
+        if self.has_seen_metadata && (has_new_defaults || was_registered != self.is_registered()) {
             let awake = Vec::from_iter(self.replicas.keys().copied());
             effects.extend(awake.into_iter().filter_map(|id| self.update(id)));
         }
@@ -37,6 +44,18 @@ impl Supervision {
         effects.extend(self.take_turns());
         effects.push(Effect::Publish(published));
         effects
+    }
+
+    /// Takes the dynamic broker configs from the image. Returns whether those that topics inherit have changed.
+    fn update_defaults(&mut self) -> bool {
+        let defaults = self.defaults.as_of(&self.image, Some(self.node));
+        let earlier = std::mem::replace(&mut self.defaults, defaults);
+        if self.defaults.is_same_for_topics(&earlier) {
+            return false;
+        }
+        self.default_config = Arc::new(TopicConfig::resolve(&BTreeMap::new(), &self.defaults));
+        self.configs.clear();
+        true
     }
 
     /// Returns whether the topic's replicas on this node or its configs have changed.
@@ -148,11 +167,11 @@ impl Supervision {
     }
 
     pub(super) fn config(&mut self, id: TopicId) -> Option<Arc<TopicConfig>> {
-        let configs = &self.image.topic(id)?.configs;
-        if configs.is_empty() {
+        let topic = self.image.topic(id)?;
+        if topic.configs.is_empty() && InternalTopic::of(topic.name.as_str(), id).is_none() {
             return Some(self.default_config.clone());
         }
-        let resolve = || Arc::new(TopicConfig::resolve(configs, &self.defaults));
+        let resolve = || Arc::new(TopicConfig::of(topic, &self.defaults));
         Some(self.configs.entry(id).or_insert_with(resolve).clone())
     }
 

@@ -82,6 +82,9 @@ pub(super) fn describe(image: &MetadataImage, change: &Change, part: usize) -> O
         Change::AlterBrokerConfigs(brokers) => {
             Configured::broker(image, brokers[part].broker).alter(&brokers[part].changes)
         }
+        Change::AlterGroupConfigs(groups) => {
+            Configured::group(image, &groups[part].group).alter(&groups[part].changes)
+        }
         Change::ElectLeaders {
             election,
             partitions,
@@ -163,11 +166,11 @@ fn whole_topic(topic: &Topic) -> Value {
         "id": topic.id,
         "partitions": topic.partitions.len(),
         "replication_factor": topic.replication_factor(),
-        "configs": configs_of(topic),
+        "configs": all_shown(&topic.configs),
     })
 }
 
-/// A topic or a broker whose configs change.
+/// A topic, broker or group whose configs change.
 struct Configured {
     event: &'static str,
     details: Value,
@@ -181,24 +184,26 @@ impl Configured {
         Configured {
             event: "alter_topic_configs",
             details: json!({ "topic": text(name) }),
-            before: known.map(|it| configs_of(it)).unwrap_or_default(),
+            before: known.map(|it| all_shown(&it.configs)).unwrap_or_default(),
         }
     }
 
     fn broker(image: &MetadataImage, broker: Option<BrokerId>) -> Configured {
-        let effective = match broker {
-            Some(broker) => image.describe_broker_configs(broker),
-            None => image.describe_configs_of_all_brokers(),
-        };
-        let set = effective
-            .into_iter()
-            .filter(|it| it.value != it.key.default);
         Configured {
             event: "alter_broker_configs",
             details: json!({ "broker": broker.map_or(json!("all"), |id| json!(id)) }),
-            before: set
-                .map(|it| (it.key.name.to_owned(), shown(&it.value)))
-                .collect(),
+            before: image
+                .broker_configs(broker)
+                .map(all_shown)
+                .unwrap_or_default(),
+        }
+    }
+
+    fn group(image: &MetadataImage, group: &str) -> Configured {
+        Configured {
+            event: "alter_group_configs",
+            details: json!({ "group": text(group) }),
+            before: all_shown(image.group_configs(group)),
         }
     }
 
@@ -230,7 +235,12 @@ fn configs(configs: &[(String, Option<String>)]) -> Value {
 }
 
 fn config_value(name: &str, value: Option<&String>) -> Value {
-    let is_known = ConfigKey::find(name).is_ok() || ConfigKey::find_of_broker(name).is_ok();
+    let catalogues = [
+        ConfigKey::find,
+        ConfigKey::find_of_broker,
+        ConfigKey::find_of_group,
+    ];
+    let is_known = catalogues.iter().any(|find| find(name).is_ok());
     json!(value.map(|value| shown(if is_known { value } else { HIDDEN })))
 }
 
@@ -239,10 +249,9 @@ fn shown(value: &str) -> String {
     cut(value.trim(), CONFIG_VALUE_BYTES_MAX)
 }
 
-fn configs_of(topic: &Topic) -> Configs {
-    let set = topic.configs.iter();
-    set.map(|(name, value)| (name.clone(), shown(value)))
-        .collect()
+fn all_shown(configs: &Configs) -> Configs {
+    let show = |(name, value): (&String, &String)| (name.clone(), shown(value));
+    configs.iter().map(show).collect()
 }
 
 fn partition_before(image: &MetadataImage, name: &TopicPartition) -> Option<Value> {

@@ -68,6 +68,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use close::CloseJob;
+pub(crate) use compaction::Throttle;
 pub use compaction::{
     Cleanup, Compaction, CompactionConfig, CompactionOutcome, ReplacedSegments, Replacement,
 };

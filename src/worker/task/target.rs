@@ -77,10 +77,10 @@ impl Target {
     pub fn find(host: &Host, name: &str) -> Result<Target> {
         let topic = host.image().topic_by_name(name).cloned();
         let topic = topic.ok_or_else(|| Error::retriable(format!("topic {name} was deleted")))?;
-        let settings = &host.context().replicas.settings;
-        let config = TopicConfig::resolve(&topic.configs, &settings.defaults);
+        let replicas = &host.context().replicas;
+        let config = TopicConfig::of(&topic, &replicas.defaults());
         let batch_bytes_max =
-            (config.max_message_bytes.max(0) as usize).min(settings.batch_bytes_max);
+            (config.max_message_bytes.max(0) as usize).min(replicas.settings.batch_bytes_max);
         Ok(Target {
             topic,
             batch_bytes: (batch_bytes_max / 2).min(BATCH_BYTES_MAX),

@@ -33,7 +33,7 @@ use klamm_model::{
 };
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, MAX_TIMESTAMP};
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp};
-use klamm_storage::cleaner::Cleaner;
+use klamm_storage::cleaner::{Cleaner, CleanerSettings};
 use klamm_storage::fs::{create_dir_durably, FaultyFs, Io};
 use klamm_storage::lease::Lease;
 use klamm_storage::log::{Log, LogConfig, Shutdown, SyncJob};
@@ -121,7 +121,6 @@ pub(crate) fn lead_by(
         commit_rule,
         checkpoint_interval,
         retention_interval: WAIT_MAX,
-        compaction_interval: WAIT_MAX,
     };
     let (metadata, replicator) = (Arc::new(NoChanges), Replicator::default());
     lead_among(&[NODE], metadata, replicator, keep, syncer, log, number)
@@ -144,7 +143,6 @@ pub(super) fn lead_over(
         commit_rule: CommitRule::Synced,
         checkpoint_interval: WAIT_MAX,
         retention_interval: WAIT_MAX,
-        compaction_interval: WAIT_MAX,
     };
     let syncer = Arc::new(SyncPool::start(1, Arc::new(AbortProcess)).unwrap());
     let log = dirty_log(fs, 0);
@@ -197,7 +195,13 @@ fn lead_among(
     let assignment = assignment(replicas, LeaderEpoch(0));
     let workers = LogWorkers {
         syncer,
-        cleaner: Arc::new(Cleaner::start(1, 1 << 20).unwrap()),
+        cleaner: Arc::new(
+            Cleaner::start(CleanerSettings {
+                backoff: WAIT_MAX,
+                ..Default::default()
+            })
+            .unwrap(),
+        ),
     };
     let keeper = LogKeeper::new(
         log,

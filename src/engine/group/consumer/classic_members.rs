@@ -19,16 +19,17 @@ use super::group::{Outcome, Pace, Wait};
 use super::heartbeat::{advance, update};
 use super::membership::{has_room, remove, replace};
 use super::reconcile::Owned;
+use super::settings::Timing;
 use super::stored::{ClassicMember, MemberMetadata, MemberState};
-use super::{ConsumerMember, ConsumerSettings, ConsumerState, Partitions};
+use super::{ConsumerMember, ConsumerState, Partitions};
 use crate::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Refusal};
 use klamm_wire::consumer_protocol::{encode_assignment, Subscription, CONSUMER};
 
 /// The member's session timeout, in milliseconds.
-pub(super) fn session_ms(member: &ConsumerMember, settings: &ConsumerSettings) -> i64 {
+pub(super) fn session_ms(member: &ConsumerMember, timing: Timing) -> i64 {
     let classic = member.metadata.classic.as_ref();
-    let ms = classic.map_or(settings.session_timeout_ms, |c| c.session_timeout_ms);
+    let ms = classic.map_or(timing.session_timeout_ms, |c| c.session_timeout_ms);
     ms.into()
 }
 
@@ -170,7 +171,7 @@ pub(super) fn sync(draft: &Draft, moment: Moment<'_>, request: &SyncRequest) -> 
         assignment: assignment_of(member, classic, moment.image),
     };
     let id = &request.member;
-    let session_ms = session_ms(member, moment.settings);
+    let session_ms = session_ms(member, moment.timing);
     let paces = vec![
         Pace::Done(id.clone(), Wait::Sync),
         Pace::Within(id.clone(), Wait::Session, session_ms),
@@ -223,7 +224,7 @@ pub(super) fn heartbeat(draft: &Draft, moment: Moment<'_>, request: &HeartbeatRe
         return Outcome::Refused(Answer::Code(ErrorCode::IllegalGeneration));
     }
     let id = &request.member;
-    let session_ms = session_ms(member, moment.settings);
+    let session_ms = session_ms(member, moment.timing);
     let mut paces = vec![Pace::Within(id.clone(), Wait::Session, session_ms)];
     // The member has to rejoin if there is a new epoch, if it has to confirm that it has revoked partitions, or if more
     // partitions are available for it.

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use super::super::{GroupId, GroupRecord};
+use super::settings::Timing;
 use super::settings::{RECORDS_OF_A_WRITE_MAX, WEIGHT_OF_A_WRITE_MAX};
 use super::stored::ConsumerRecord;
 use super::viewer::Viewers;
@@ -17,6 +18,7 @@ use klamm_model::Timestamp;
 pub(in super::super) struct Moment<'a> {
     pub now: Timestamp,
     pub settings: &'a ConsumerSettings,
+    pub timing: Timing,
     pub image: &'a Arc<MetadataImage>,
     /// The metadata that the group was last checked against. `None`: this coordinator hasn't checked it yet.
     pub seen: Option<&'a Arc<MetadataImage>>,

@@ -13,7 +13,7 @@ use super::super::{
 use super::draft::{Draft, Moment};
 use super::messages::JOIN_EPOCH;
 use super::migration::{downgrade, downgrade_if_due};
-use super::settings::{TIME_OUT_RETRY_MS, WAITING_MAX};
+use super::settings::{Timing, TIME_OUT_RETRY_MS, WAITING_MAX};
 use super::stored::MemberState;
 use super::target::retarget;
 use super::viewer::Viewers;
@@ -123,7 +123,7 @@ impl<T> ConsumerGroup<T> {
     pub fn restore(&mut self, context: &mut Context<T>, now: Now) {
         let members = self.state.members().clone();
         for (id, member) in &members {
-            let session_ms = classic_members::session_ms(member, &context.settings.consumer);
+            let session_ms = classic_members::session_ms(member, self.timing(context));
             let session = Pace::Within(id.clone(), Wait::Session, session_ms);
             self.pace(context, now, session);
             if member.current.state == MemberState::UnrevokedPartitions && !member.speaks_classic()
@@ -208,7 +208,7 @@ impl<T> ConsumerGroup<T> {
     /// Otherwise a member that never sends another request would stay in the group.
     fn begin_sessions(&mut self, context: &mut Context<T>, now: Now) {
         for (id, member) in self.state.members().clone() {
-            let session_ms = classic_members::session_ms(&member, &context.settings.consumer);
+            let session_ms = classic_members::session_ms(&member, self.timing(context));
             let session = Pace::WithinUnlessSet(id, Wait::Session, session_ms);
             self.pace(context, now, session);
         }
@@ -336,6 +336,13 @@ impl<T> ConsumerGroup<T> {
         ))
     }
 
+    fn timing(&self, context: &Context<T>) -> Timing {
+        context
+            .settings
+            .consumer
+            .timing(self.id.as_str(), &context.image)
+    }
+
     fn moment<'a>(
         &'a self,
         context: &'a Context<T>,
@@ -346,6 +353,7 @@ impl<T> ConsumerGroup<T> {
         Moment {
             now: now.wall,
             settings: &context.settings.consumer,
+            timing: self.timing(context),
             image,
             seen: self.seen.as_ref(),
             viewers: &self.viewers,

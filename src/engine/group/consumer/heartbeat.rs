@@ -67,7 +67,7 @@ fn stay(
     Ok(ConsumerHeartbeatAnswer {
         member: id.clone(),
         epoch: after.current.epoch,
-        heartbeat_interval_ms: moment.settings.heartbeat_interval_ms,
+        heartbeat_interval_ms: moment.timing.heartbeat_interval_ms,
         assignment: sends_assignment.then(|| after.current.assigned.clone()),
     })
 }
@@ -83,7 +83,7 @@ fn paces(
     let Some(member) = draft.state().member(id.as_str()) else {
         return Vec::new();
     };
-    let session_ms = moment.settings.session_timeout_ms.into();
+    let session_ms = moment.timing.session_timeout_ms.into();
     let ms = member.metadata.rebalance_timeout_ms.into();
     let is_unchanged = before.is_some_and(|before| before.current == member.current);
     let revocation = match member.current.state {

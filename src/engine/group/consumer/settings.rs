@@ -1,6 +1,7 @@
 //! Configuration and fixed limits for consumer groups.
 
 use super::super::assignor::Assignor;
+use crate::metadata::MetadataImage;
 
 pub use klamm_model::MigrationPolicy;
 
@@ -40,7 +41,32 @@ impl Default for ConsumerSettings {
     }
 }
 
+/// How often the members of one group send heartbeats, and how long they may fail to.
+#[derive(Clone, Copy)]
+pub(in super::super) struct Timing {
+    pub session_timeout_ms: i32,
+    pub heartbeat_interval_ms: i32,
+}
+
 impl ConsumerSettings {
+    /// The group's own configs, or else these settings.
+    pub(super) fn timing(&self, group: &str, image: &MetadataImage) -> Timing {
+        let session_ms = image
+            .session_timeout_ms(group)
+            .unwrap_or(self.session_timeout_ms);
+        let heartbeat_ms = image
+            .heartbeat_interval_ms(group)
+            .unwrap_or(self.heartbeat_interval_ms);
+        Timing {
+            session_timeout_ms: session_ms,
+            // The group's configs were checked against a config file that may differ from this one.
+            heartbeat_interval_ms: match heartbeat_ms < session_ms {
+                true => heartbeat_ms,
+                false => session_ms / 3,
+            },
+        }
+    }
+
     pub(super) fn default_assignor(&self) -> Assignor {
         self.assignors.first().copied().unwrap_or(Assignor::Uniform)
     }

@@ -27,7 +27,8 @@ fn alter(
         changes: changes.collect(),
     };
     let limits = MetadataLimits::default();
-    let commands = alter_broker_configs(image, &changes, &limits).map_err(|r| r.code)?;
+    let commands =
+        alter_broker_configs(image, &changes, &Default::default(), &limits).map_err(|r| r.code)?;
     commands.iter().for_each(|command| image.replay(command));
     Ok(commands.len())
 }
@@ -40,8 +41,8 @@ fn put(value: &str) -> ConfigChange {
 fn a_brokers_own_config_counts_before_that_of_all_brokers_and_that_before_the_default() {
     let mut image = cluster(2);
     let described = |image: &MetadataImage| {
-        let entries = image.describe_broker_configs(BrokerId(1)).into_iter();
-        let mut rates = entries.filter(|entry| entry.key.name == GIVEN);
+        let configs = BrokerDefaults::default().as_of(image, Some(BrokerId(1)));
+        let mut rates = configs.describe().filter(|entry| entry.key.name == GIVEN);
         let entry = rates.next().unwrap();
         (entry.value, entry.origin, entry.synonyms.len())
     };
@@ -71,7 +72,12 @@ fn a_brokers_own_config_counts_before_that_of_all_brokers_and_that_before_the_de
         broker: None,
         configs: Vec::new(),
     };
-    let replaced = replace_broker_configs(&image, &nothing, &MetadataLimits::default());
+    let replaced = replace_broker_configs(
+        &image,
+        &nothing,
+        &Default::default(),
+        &MetadataLimits::default(),
+    );
     replaced
         .unwrap()
         .iter()

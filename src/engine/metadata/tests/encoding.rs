@@ -25,6 +25,19 @@ fn every_command() -> Vec<Named> {
         "CreateConnectTopic",
         create("_klamm_connect", id_of_version_8, &[&[1, 2]]),
     ));
+    let (group, set, removed) = (
+        "g".into(),
+        [("a".into(), "b".into())].into(),
+        ["c".into()].into(),
+    );
+    commands.push((
+        "SetGroupConfigs",
+        MetadataCommand::SetGroupConfigs {
+            group,
+            set,
+            removed,
+        },
+    ));
     commands
 }
 

@@ -156,13 +156,13 @@ impl Compaction {
         let mut next = group.first().cloned();
         while let Some(sealed) = next {
             self.each_batch(&sealed, |batch| match self.filtered(known, batch) {
-                Filtered::All => output.keep(batch.bytes()),
+                Filtered::All => self.keep(&mut output, batch.bytes()),
                 Filtered::Some(bytes) => {
                     rewritten = Rewritten::Yes;
-                    output.keep(&bytes)
+                    self.keep(&mut output, &bytes)
                 }
                 Filtered::Nothing => match self.sequence_of(batch.header()) {
-                    Some(empty) => output.keep(&empty),
+                    Some(empty) => self.keep(&mut output, &empty),
                     None => output.drop_batch(batch.header()),
                 },
             })?;
@@ -170,6 +170,11 @@ impl Compaction {
             group.extend(next.clone());
         }
         Ok((output.finish(self.modified(group)?)?, rewritten))
+    }
+
+    fn keep(&self, output: &mut SegmentWriter, batch: &[u8]) -> Result<(), LogError> {
+        self.throttle.charge(batch.len());
+        output.keep(batch)
     }
 
     /// When these segments were last written. Retention uses it for records without timestamps.
@@ -300,11 +305,16 @@ impl Compaction {
         let mut slice = TimeSlice::begin();
         loop {
             self.check_wanted()?;
+            if let Some(pause) = self.throttle.pause(Instant::now) {
+                std::thread::sleep(pause);
+                continue;
+            }
             slice.pause_if_over();
             let Some((position, header)) = scanner.next_sealed(&path, sealed.next)? else {
                 return Ok(());
             };
             let bytes = scanner.batch(position, &header).map_err(failed)?;
+            self.throttle.charge(bytes.len());
             let at = OffsetPosition {
                 offset: header.base_offset,
                 position,

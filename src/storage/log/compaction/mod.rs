@@ -34,6 +34,7 @@ mod clean;
 mod deletions;
 mod offset_map;
 mod output;
+mod throttle;
 mod transactions;
 
 #[cfg(test)]
@@ -46,6 +47,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 pub use clean::CompactionOutcome;
+pub(crate) use throttle::Throttle;
 
 use self::deletions::Deletions;
 use self::output::{remove_temporary, temporary_path, CleanedSegment};
@@ -146,6 +148,7 @@ pub struct Compaction {
     dirty_from: Offset,
     cleanable_to: Offset,
     map_bytes: usize,
+    pub(crate) throttle: Throttle,
     segment_bytes: u64,
     index_interval_bytes: u64,
     deletions: Deletions,
@@ -278,6 +281,7 @@ impl Log {
             dirty_from,
             cleanable_to,
             map_bytes,
+            throttle: Throttle::default(),
             segment_bytes: self.config.segment_bytes,
             index_interval_bytes: self.config.index_interval_bytes,
             deletions: Deletions::of(self, now),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::*;
 
 mod altering;
+mod dynamic;
 mod min_insync_replicas;
 mod resolving;
 mod validation;

@@ -9,7 +9,7 @@ use klamm_model::ErrorCode as E;
 
 #[test]
 fn every_config_accepts_its_default_and_the_catalogue_is_sorted() {
-    for keys in [TOPIC_CONFIG_KEYS, BROKER_CONFIG_KEYS] {
+    for keys in [TOPIC_CONFIG_KEYS, &BROKER_CONFIG_KEYS] {
         for key in keys {
             assert_eq!(key.check(key.default), Ok(()), "{}", key.name);
         }

@@ -1,0 +1,177 @@
+//! The configs of single groups (KIP-848). As in Kafka, they can be set before their group exists, and outlast it.
+
+use serde::{Deserialize, Serialize};
+
+use super::alter_configs::{altered, difference, ConfigChange, Configs};
+use super::change::Decided;
+use super::topic_config::check_one;
+use super::valid_value::{ConfigKind, Valid};
+use super::{
+    BrokerDefaults, ConfigEntry, ConfigKey, ConfigOrigin, MetadataCommand, MetadataImage,
+    MetadataLimits, Refusal,
+};
+use klamm_model::ErrorCode;
+
+/// All configs of a group, by name.
+pub static GROUP_CONFIG_KEYS: [&ConfigKey; 2] = [&HEARTBEAT_INTERVAL, &SESSION_TIMEOUT];
+
+static HEARTBEAT_INTERVAL: ConfigKey = ConfigKey {
+    name: "consumer.heartbeat.interval.ms",
+    kind: ConfigKind::Int,
+    default: "1000",
+    broker_synonym: "group.consumer.heartbeat.interval.ms",
+    doc: "The heartbeat interval of members in the consumer protocol.",
+    valid: Valid::AtLeast(1),
+};
+static SESSION_TIMEOUT: ConfigKey = ConfigKey {
+    name: "consumer.session.timeout.ms",
+    kind: ConfigKind::Int,
+    default: "45000",
+    broker_synonym: "group.consumer.session.timeout.ms",
+    doc: "The time without heartbeats after which a member in the consumer protocol is removed.",
+    valid: Valid::AtLeast(1),
+};
+
+/// The longest id of a group with configs, since every node keeps it in memory.
+const GROUP_ID_BYTES_MAX: usize = 1_024;
+
+/// Config changes of one group. Either all or none take effect.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupConfigChanges {
+    /// The group's id.
+    pub group: String,
+    /// Keyed by config name. Each name may occur only once.
+    pub changes: Vec<(String, ConfigChange)>,
+}
+
+/// Changes some configs of each group.
+pub fn alter_group_configs(
+    image: &MetadataImage,
+    groups: &[GroupConfigChanges],
+    defaults: &BrokerDefaults,
+    limits: &MetadataLimits,
+) -> Vec<Decided> {
+    // Each group counts towards the limit for the next.
+    let mut image = image.clone();
+    let alter = |changes| {
+        let commands = alter_one(&image, changes, defaults, limits)?;
+        commands.iter().for_each(|command| image.replay(command));
+        Ok(commands)
+    };
+    groups.iter().map(alter).collect()
+}
+
+fn alter_one(
+    image: &MetadataImage,
+    GroupConfigChanges { group, changes }: &GroupConfigChanges,
+    defaults: &BrokerDefaults,
+    limits: &MetadataLimits,
+) -> Decided {
+    let now = image.group_configs(group);
+    let configs = altered(now, changes, ConfigKey::find_of_group, |_, _| String::new())?;
+    let Some((mut set, removed)) = difference(now, &configs) else {
+        return Ok(Vec::new());
+    };
+    if now.is_empty() {
+        check_room(image, group, limits)?;
+    }
+    for (name, value) in &mut set {
+        check_one(name, value, ConfigKey::find_of_group, limits)?;
+        *value = ConfigKind::Int.written_again(value);
+    }
+    if let Some(value) = set.get(SESSION_TIMEOUT.name) {
+        let valid = Valid::Between(
+            limits.group_session_ms_min.into(),
+            limits.group_session_ms_max.into(),
+        );
+        ConfigKey {
+            valid,
+            ..SESSION_TIMEOUT
+        }
+        .check(value)?;
+    }
+    check_heartbeat_fits(&configs, defaults)?;
+    let group = group.clone();
+    Ok(vec![MetadataCommand::SetGroupConfigs {
+        group,
+        set,
+        removed,
+    }])
+}
+
+fn check_room(image: &MetadataImage, group: &str, limits: &MetadataLimits) -> Result<(), Refusal> {
+    if group.len() > GROUP_ID_BYTES_MAX {
+        let message =
+            format!("The id of a group with configs can have at most {GROUP_ID_BYTES_MAX} bytes.");
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    }
+    let max = limits.configured_groups_max;
+    if image.group_configs.len() >= max {
+        let message = format!("At most {max} groups can have configs of their own.");
+        return Err(Refusal::new(ErrorCode::PolicyViolation, message));
+    }
+    Ok(())
+}
+
+fn check_heartbeat_fits(configs: &Configs, defaults: &BrokerDefaults) -> Result<(), Refusal> {
+    let ms = |key| defaults.inherited(key, configs).trim().parse().unwrap_or(0);
+    let (session_ms, heartbeat_ms): (i32, i32) = (ms(&SESSION_TIMEOUT), ms(&HEARTBEAT_INTERVAL));
+    if session_ms > heartbeat_ms {
+        return Ok(());
+    }
+    let (session, heartbeat) = (SESSION_TIMEOUT.name, HEARTBEAT_INTERVAL.name);
+    let message =
+        format!("{session} ({session_ms}) must be greater than {heartbeat} ({heartbeat_ms})");
+    Err(Refusal::new(ErrorCode::InvalidConfig, message))
+}
+
+impl ConfigKey {
+    /// Finds a group's config by name.
+    pub fn find_of_group(name: &str) -> Result<&'static ConfigKey, Refusal> {
+        let found = GROUP_CONFIG_KEYS.into_iter().find(|key| key.name == name);
+        found.ok_or_else(|| {
+            let message = format!("Unknown group config name: {name}");
+            Refusal::new(ErrorCode::InvalidConfig, message)
+        })
+    }
+}
+
+impl MetadataImage {
+    /// The configs that are set for this group.
+    pub fn group_configs(&self, group: &str) -> &Configs {
+        static NONE: Configs = Configs::new();
+        self.group_configs.get(group).unwrap_or(&NONE)
+    }
+
+    /// The groups that have configs of their own.
+    pub fn configured_groups(&self) -> impl Iterator<Item = &String> {
+        self.group_configs.keys()
+    }
+
+    /// All configs of a group, by name.
+    pub fn describe_group_configs(
+        &self,
+        group: &str,
+        defaults: &BrokerDefaults,
+    ) -> Vec<ConfigEntry> {
+        let set = self.group_configs(group);
+        let describe = |key| defaults.describe_inherited(key, set, ConfigOrigin::Group);
+        GROUP_CONFIG_KEYS.map(describe).into()
+    }
+
+    /// The group's own `consumer.session.timeout.ms`.
+    pub(crate) fn session_timeout_ms(&self, group: &str) -> Option<i32> {
+        self.group_configs(group)
+            .get(SESSION_TIMEOUT.name)?
+            .parse()
+            .ok()
+    }
+
+    /// The group's own `consumer.heartbeat.interval.ms`.
+    pub(crate) fn heartbeat_interval_ms(&self, group: &str) -> Option<i32> {
+        self.group_configs(group)
+            .get(HEARTBEAT_INTERVAL.name)?
+            .parse()
+            .ok()
+    }
+}
