@@ -79,12 +79,12 @@ fn a_default_retention_overrides_the_file_after_a_crash_and_reaches_sleeping_rep
     assert_eq!(klamm(&cluster, "consume own"), "kept");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn running_leaders_follow_new_defaults_and_internal_topics_keep_working() {
+#[test]
+fn running_leaders_follow_new_defaults_and_internal_topics_keep_working() {
     let mut cluster = start(&[ONE_COORDINATOR]);
-    let client = cluster.client().await;
-    cluster.create_on(&client, "orders", &[1, 2, 3]).await;
-    klamm(&cluster, "topic alter orders --default min.insync.replicas");
+    klamm(&cluster, "topic create orders --replicas 1,2,3");
+    let commit = "group reset billing --topic orders --execute --to";
+    klamm(&cluster, &format!("{commit}-earliest"));
     produce(&cluster, "orders", "first");
     cluster.node(BrokerId(3)).stop();
     let mut leader = connect(&mut cluster, BrokerId(1));
@@ -101,10 +101,7 @@ async fn running_leaders_follow_new_defaults_and_internal_topics_keep_working() 
                 == expected
         });
     }
-    klamm(
-        &cluster,
-        "group reset billing --topic orders --to-earliest --execute",
-    );
+    klamm(&cluster, &format!("{commit}-latest"));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::{json, Value};
 
 use klamm::client::{
-    Admin, Client, ClientError, Credentials, Election, NewToken, PartitionTarget,
+    Admin, Client, ClientError, ConfigScope, Credentials, Election, NewToken, PartitionTarget,
     Resource as Configurable, Security,
 };
 use klamm::model::{
@@ -225,6 +225,30 @@ async fn changes_of_topics_and_groups_are_recorded_with_the_state_before() {
     ]));
     let (_, metrics) = get(http_address(&broker), "/metrics");
     assert!(metrics.contains("\nklamm_audit_lost_events_total 0\n"));
+}
+
+#[tokio::test]
+async fn changes_of_settings_and_log_levels_are_recorded() {
+    let broker = audited().start();
+    let admin = admin(&broker).await;
+    for (scope, name, value) in [
+        (ConfigScope::AllBrokers, "message.max.bytes", "1"),
+        (
+            ConfigScope::Group("g".into()),
+            "consumer.session.timeout.ms",
+            "9000",
+        ),
+        (ConfigScope::Loggers(BrokerId(1)), "root", "off"),
+    ] {
+        let change = (name.into(), AlterConfigOp::Set, Some(value.into()));
+        admin.alter_configs_of(&scope, &[change]).await.unwrap();
+    }
+    let events = Events::until(broker.address, json!({ "event": "alter_log_levels" }));
+    events.assert_once(json!([
+        { "event": "alter_broker_configs", "details": { "set": { "message.max.bytes": "1" } } },
+        { "event": "alter_group_configs", "details": { "group": "g", "set": { "consumer.session.timeout.ms": "9000" } } },
+        { "event": "alter_log_levels", "details": { "set": { "root": "OFF" } }, "before": { "root": "INFO" } },
+    ]));
 }
 
 #[tokio::test]
