@@ -10,13 +10,13 @@ use klamm_model::BrokerId;
 
 use super::block_on;
 use super::error::CliError;
+use super::output::warn;
 
 pub use show::source_name;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Check the config file and the environment as a start would, and print the effective settings. Secrets are
-    /// hidden
+    /// Check the config file and the environment as a start would, and print their settings. Secrets are hidden
     Check(check::Args),
     /// Show the settings of brokers or of a group that can be changed at run time
     #[command(visible_aliases = ["get", "ls"], aliases = ["list", "describe"])]
@@ -65,8 +65,18 @@ pub fn run(command: Command) -> Result<(), CliError> {
 
 /// The broker that was asked for, or all that run.
 async fn chosen_brokers(admin: &Admin, broker: Option<i32>) -> Result<Vec<BrokerId>, CliError> {
-    match broker {
-        Some(id) => Ok(vec![BrokerId(id)]),
-        None => Ok(klamm_inspect::brokers::active(admin).await?),
+    if let Some(id) = broker {
+        return Ok(vec![BrokerId(id)]);
     }
+    let mut running = Vec::new();
+    for broker in admin.describe_cluster().await?.brokers {
+        let id = broker.broker_id;
+        match broker.is_fenced {
+            true => warn(&format!(
+                "broker {id} isn't running, so its own settings are unknown"
+            )),
+            false => running.push(id),
+        }
+    }
+    Ok(running)
 }

@@ -17,7 +17,8 @@ pub const CLEANUP_POLICY: &str = "cleanup.policy";
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 const TOPICS_PER_REQUEST_MAX: usize = 200;
 
-/// These decide which records are accepted and kept. So they are copied also where the source's brokers set them.
+/// These decide which records are accepted and kept. So they are copied also where the source's brokers set them, and
+/// even if the target's default is the same: that may change, or differ on another of its brokers.
 const INHERITED: [&str; 10] = [
     CLEANUP_POLICY,
     "compression.type",
@@ -125,7 +126,7 @@ impl Configs {
             let is_own_there = target.0.get(name).is_some_and(|it| it.is_own);
             let differs = target.get(name) != self.get(name);
             let is_inherited = INHERITED.contains(&name.as_str());
-            if entry.is_own && (differs || !is_own_there) || is_inherited && differs {
+            if (entry.is_own || is_inherited) && (differs || !is_own_there) {
                 Some((name.clone(), AlterConfigOp::Set, Some(entry.value.clone())))
             } else {
                 let is_removed = is_own_there && !entry.is_own && !is_inherited;
@@ -275,6 +276,11 @@ mod tests {
         );
         let expected = [
             ("preallocate".into(), AlterConfigOp::Delete, None),
+            (
+                "retention.bytes".into(),
+                AlterConfigOp::Set,
+                Some("-1".into()),
+            ),
             ("retention.ms".into(), AlterConfigOp::Set, Some("-1".into())),
             ("segment.ms".into(), AlterConfigOp::Set, Some("5".into())),
         ];

@@ -7,7 +7,7 @@ use klamm_config::{
     Config, Listener, MigrationPolicy, Protocol, TimestampType, TlsMode, FRAME_OVERHEAD_BYTES,
 };
 use klamm_engine::metadata::broker_configs::StaticConfig;
-use klamm_engine::metadata::{BrokerDefaults, ConfigKind};
+use klamm_engine::metadata::{BrokerDefaults, ConfigKind, ConfigOrigin};
 use klamm_model::Refusal;
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
@@ -371,6 +371,18 @@ pub fn broker_defaults(config: &Config) -> Result<BrokerDefaults, Refusal> {
             groups.consumer_session_timeout_ms.to_string(),
         ),
     ])
+}
+
+/// Somebody who has edited the config file would otherwise believe that its values apply.
+pub fn warn_of_overrides(configs: &BrokerDefaults) {
+    for entry in configs.describe() {
+        let mut synonyms = entry.synonyms.iter();
+        let of_file = synonyms.find(|it| it.origin == ConfigOrigin::StaticBroker);
+        if let Some(ignored) = of_file.filter(|it| it.value != entry.value) {
+            let (name, value, ignored) = (entry.key.name, &entry.value, &ignored.value);
+            log::warn!("{name}={value} was set at run time, and overrides the config's {ignored} until `klamm config reset`");
+        }
+    }
 }
 
 /// The maximum size of a record batch that fits in the frames of all listeners, and the config key that causes the

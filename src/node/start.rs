@@ -8,7 +8,7 @@ use std::time::Duration;
 use actix::{Arbiter, ArbiterHandle};
 use tokio_util::sync::CancellationToken;
 
-use super::broker_settings::broker_defaults;
+use super::broker_settings::{broker_defaults, warn_of_overrides};
 use super::cleaner::start_cleaner;
 use super::coordinators::start_coordinators;
 use super::disk_watch::{DiskWatch, Probe};
@@ -81,6 +81,7 @@ impl Node {
         let image = member.raft.image().borrow().clone();
         let logs = ReplicaTable::open(&data_dir, epoch.0, &member.lost_logs)?;
         remove_stray_logs(&image, &data_dir, &logs, node, member.incarnation);
+        warn_of_overrides(&defaults.as_of(&image, Some(node)));
         let resources = member.start_replicas(data_dir, logs, &control, defaults)?;
         member.start_balancing(control.balancing.clone());
         let own_security = security.own_client(&member.config);

@@ -70,7 +70,15 @@ fn a_default_retention_overrides_the_file_after_a_crash_and_reaches_sleeping_rep
         "retention.ms 2592000000 cluster",
     );
 
-    klamm(&cluster, "config reset log.retention.ms");
+    cluster
+        .node(BrokerId(1))
+        .wait_for_log("overrides the config's 1 ");
+    let refused = fails(&cluster, &["config", "reset", "log.retention.ms"]);
+    assert!(
+        refused.contains("from 2592000000 to 1 may delete"),
+        "{refused}"
+    );
+    klamm(&cluster, "config reset log.retention.ms --force");
     await_output(
         &cluster,
         "topic describe inheriting -o json",
@@ -114,7 +122,7 @@ fn a_compaction_waits_for_the_cleaners_limit_while_another_thread_is_added() {
     );
     klamm(
         &cluster,
-        "config set log.cleanup.policy=compact log.roll.ms=1 log.cleaner.min.cleanable.ratio=0",
+        "config set --force log.cleanup.policy=compact log.roll.ms=1 log.cleaner.min.cleanable.ratio=0",
     );
     let threads = format!("/proc/{}/task", cluster.node(BrokerId(1)).id());
     eventually("a third thread runs", || {
@@ -232,6 +240,14 @@ fn the_commands_show_where_brokers_differ_and_name_mistakes() {
             "log.segmnet.bytes",
             "did you mean log.segment.bytes?",
         ),
+        ("set", "log.retention.ms=30", "add --force"),
+        ("set", "log.retention.bytes=1GB", "add --force"),
+        (
+            "set",
+            "log.retention.hours=1",
+            "set log.retention.ms instead",
+        ),
+        ("set", "consumer.session.timeout.ms=1m", "add --group"),
         ("set", "num.partitions=3", "can't be changed at run time"),
     ] {
         let message = fails(&cluster, &["config", command, argument]);

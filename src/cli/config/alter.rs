@@ -3,7 +3,7 @@
 use klamm_client::ConfigChange;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
-use super::show::{find, settings_of};
+use super::show::{find, settings_of, Setting};
 use super::Owner;
 use crate::choices::setting;
 use crate::connection::Bootstrap;
@@ -16,9 +16,7 @@ pub struct Set {
     #[arg(required = true, value_name = "NAME=VALUE", value_parser = setting)]
     settings: Vec<(String, String)>,
     #[command(flatten)]
-    owner: Owner,
-    #[command(flatten)]
-    bootstrap: Bootstrap,
+    target: Target,
 }
 
 #[derive(Debug, clap::Args)]
@@ -27,7 +25,16 @@ pub struct Reset {
     #[arg(required = true, value_name = "NAME")]
     names: Vec<String>,
     #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, clap::Args)]
+struct Target {
+    #[command(flatten)]
     owner: Owner,
+    /// Also make a change that may delete records: a shorter retention, or another cleanup policy
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
@@ -35,28 +42,27 @@ pub struct Reset {
 pub async fn set(args: Set) -> Result<(), CliError> {
     let set = |(name, value)| (name, AlterConfigOp::Set, Some(value));
     let changes = Vec::from_iter(args.settings.into_iter().map(set));
-    alter(&args.bootstrap, &args.owner, &changes).await
+    alter(&args.target, &changes).await
 }
 
 pub async fn reset(args: Reset) -> Result<(), CliError> {
     let reset = |name| (name, AlterConfigOp::Delete, None);
     let changes = Vec::from_iter(args.names.into_iter().map(reset));
-    alter(&args.bootstrap, &args.owner, &changes).await
+    alter(&args.target, &changes).await
 }
 
-async fn alter(
-    bootstrap: &Bootstrap,
-    owner: &Owner,
-    changes: &[ConfigChange],
-) -> Result<(), CliError> {
-    let admin = bootstrap.admin().await?;
-    // They only improve the messages. The settings of a broker that is down can be changed too.
-    let settings = settings_of(&admin, owner).await.unwrap_or_default();
-    for (name, ..) in changes {
-        if !settings.is_empty() && find(&settings, name)?.read_only {
-            return Err(CliError::failed(format!(
-                "{name} can't be changed at run time; `klamm config show` lists the settings that can"
-            )));
+async fn alter(target: &Target, changes: &[ConfigChange]) -> Result<(), CliError> {
+    let (admin, owner) = (target.bootstrap.admin().await?, &target.owner);
+    let settings = match settings_of(&admin, owner).await {
+        // The settings of a broker that is down can be changed too.
+        Err(_) if owner.broker.is_some() => Vec::new(),
+        settings => settings?,
+    };
+    for (name, _, value) in changes.iter().filter(|_| !settings.is_empty()) {
+        check_dynamic(find(&settings, name)?)?;
+        if owner.broker.is_none() && !target.force {
+            let mut current = settings.iter().filter(|it| it.name == *name);
+            current.try_for_each(|it| check_keeps_records(it, value.as_deref()))?;
         }
     }
     let scope = owner.scope();
@@ -77,4 +83,44 @@ async fn alter(
         }
     }
     Ok(())
+}
+
+fn check_dynamic(
+    Setting {
+        name, read_only, ..
+    }: &Setting,
+) -> Result<(), CliError> {
+    let advice = match name.strip_suffix(".hours") {
+        _ if !read_only => return Ok(()),
+        Some(start) => format!("set {start}.ms instead"),
+        None => "`klamm config show` lists the settings that can".to_owned(),
+    };
+    Err(CliError::failed(format!(
+        "{name} can't be changed at run time; {advice}"
+    )))
+}
+
+/// `new` is `None` for a reset.
+fn check_keeps_records(setting: &Setting, new: Option<&str>) -> Result<(), CliError> {
+    let (name, old) = (&*setting.name, setting.value.as_deref().unwrap_or_default());
+    let new = new.or(setting.fallback.as_deref()).unwrap_or(old).trim();
+    // -1 is no limit.
+    let limit = |value: &str| {
+        value
+            .parse()
+            .ok()
+            .and_then(|it: i64| u64::try_from(it).ok())
+            .unwrap_or(u64::MAX)
+    };
+    let may_delete = match name {
+        "log.retention.ms" | "log.retention.bytes" => limit(new) < limit(old),
+        "log.cleanup.policy" => new != old,
+        _ => false,
+    };
+    match may_delete {
+        true => Err(CliError::failed(format!(
+            "changing {name} from {old} to {new} may delete records in all topics that don't set it; add --force to do that"
+        ))),
+        false => Ok(()),
+    }
 }

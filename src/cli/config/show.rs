@@ -40,6 +40,9 @@ pub struct Setting {
     pub value: Option<String>,
     pub source: &'static str,
     pub read_only: bool,
+    /// What applies if nothing is set at run time.
+    #[serde(skip)]
+    pub fallback: Option<String>,
     /// The brokers that have this value. Empty for a group.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub brokers: Vec<BrokerId>,
@@ -47,7 +50,10 @@ pub struct Setting {
 
 impl From<DescribeConfigsResourceResult> for Setting {
     fn from(config: DescribeConfigsResourceResult) -> Setting {
+        let mut synonyms = config.synonyms.into_iter();
+        let fallback = synonyms.find(|it| it.source >= ConfigSource::StaticBrokerConfig as i8);
         Setting {
+            fallback: fallback.and_then(|it| it.value),
             name: config.name,
             value: config.value,
             source: source_name(config.config_source),
@@ -125,6 +131,9 @@ pub fn find<'a>(settings: &'a [Setting], name: &str) -> Result<&'a Setting, CliE
             .filter(|it| it.ends_with(name))
             .min_by_key(|it| it.len());
         CliError::failed(match prefixed.or_else(|| closest(name, names())) {
+            Some(meant) if meant.starts_with("group.") && name.starts_with("consumer.") => {
+                format!("{name} is a setting of groups; add --group")
+            }
             Some(meant) => format!("there is no setting {name}; did you mean {meant}?"),
             None => format!("there is no setting {name}; `klamm config show` lists them"),
         })

@@ -98,7 +98,7 @@ impl Admin {
                 resource_name,
                 configuration_keys: None,
             }],
-            include_synonyms: false,
+            include_synonyms: matches!(scope, ConfigScope::Broker(_)),
             include_documentation: true,
         };
         let broker = match scope {

@@ -15,10 +15,15 @@ use super::{
 };
 use klamm_model::{BrokerId, ErrorCode};
 
-/// The controller and all replicas of a partition must agree on these.
-const CLUSTER_WIDE: [&str; 4] = [
+/// The controller and all replicas of a partition must agree on these. Otherwise a change of its leader could lose
+/// records that its configs, as another broker describes them, would keep.
+const CLUSTER_WIDE: &[&str] = &[
     BALANCE_MODE,
+    "log.cleaner.delete.retention.ms",
+    "log.cleaner.min.compaction.lag.ms",
     "log.cleanup.policy",
+    "log.retention.bytes",
+    "log.retention.ms",
     MIN_INSYNC_REPLICAS,
     "unclean.leader.election.enable",
 ];

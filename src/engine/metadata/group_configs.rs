@@ -34,6 +34,8 @@ static SESSION_TIMEOUT: ConfigKey = ConfigKey {
 
 /// The longest id of a group with configs, since every node keeps it in memory.
 const GROUP_ID_BYTES_MAX: usize = 1_024;
+/// More frequent heartbeats would keep the coordinator from its other groups.
+const HEARTBEAT_MS_MIN: i64 = 50;
 
 /// Config changes of one group. Either all or none take effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,20 +79,12 @@ fn alter_one(
     }
     for (name, value) in &mut set {
         check_one(name, value, ConfigKey::find_of_group, limits)?;
+        check_range(name, value, limits)?;
         *value = ConfigKind::Int.written_again(value);
     }
-    if let Some(value) = set.get(SESSION_TIMEOUT.name) {
-        let valid = Valid::Between(
-            limits.group_session_ms_min.into(),
-            limits.group_session_ms_max.into(),
-        );
-        ConfigKey {
-            valid,
-            ..SESSION_TIMEOUT
-        }
-        .check(value)?;
+    if !configs.is_empty() {
+        check_heartbeat_fits(&configs, defaults)?;
     }
-    check_heartbeat_fits(&configs, defaults)?;
     let group = group.clone();
     Ok(vec![MetadataCommand::SetGroupConfigs {
         group,
@@ -113,15 +107,26 @@ fn check_room(image: &MetadataImage, group: &str, limits: &MetadataLimits) -> Re
     Ok(())
 }
 
+/// A group's ranges are narrower than those of the config file.
+fn check_range(name: &str, value: &str, limits: &MetadataLimits) -> Result<(), Refusal> {
+    let mut key = ConfigKey::find_of_group(name)?.clone();
+    let (min, max) = (limits.group_session_ms_min, limits.group_session_ms_max);
+    key.valid = match key == SESSION_TIMEOUT {
+        true => Valid::Between(min.into(), max.into()),
+        false => Valid::AtLeast(HEARTBEAT_MS_MIN),
+    };
+    key.check(value)
+}
+
 fn check_heartbeat_fits(configs: &Configs, defaults: &BrokerDefaults) -> Result<(), Refusal> {
     let ms = |key| defaults.inherited(key, configs).trim().parse().unwrap_or(0);
     let (session_ms, heartbeat_ms): (i32, i32) = (ms(&SESSION_TIMEOUT), ms(&HEARTBEAT_INTERVAL));
-    if session_ms > heartbeat_ms {
+    if session_ms / 2 >= heartbeat_ms {
         return Ok(());
     }
     let (session, heartbeat) = (SESSION_TIMEOUT.name, HEARTBEAT_INTERVAL.name);
     let message =
-        format!("{session} ({session_ms}) must be greater than {heartbeat} ({heartbeat_ms})");
+        format!("{session} ({session_ms}) must be at least twice {heartbeat} ({heartbeat_ms})");
     Err(Refusal::new(ErrorCode::InvalidConfig, message))
 }
 

@@ -19,7 +19,8 @@ const UNLIMITED: &str = "9223372036854775807";
 /// Small segments are compacted or deleted sooner.
 const SEGMENT_BYTES: (&str, &str) = ("segment.bytes", "67108864");
 const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
-const CHANGELOG: Settings = &[COMPACT, SEGMENT_BYTES];
+/// Workers rely on how long tombstones are kept, so that must not follow a default that changes while they run.
+const CHANGELOG: Settings = &[COMPACT, SEGMENT_BYTES, ("delete.retention.ms", "86400000")];
 /// The worker deletes their records once they are processed.
 const REPARTITION: Settings = &[
     ("cleanup.policy", "delete"),

@@ -12,7 +12,7 @@ const SESSION: &str = "consumer.session.timeout.ms";
 const HEARTBEAT: &str = "consumer.heartbeat.interval.ms";
 
 fn from_file() -> BrokerDefaults {
-    BrokerDefaults::new([("log.retention.ms", "4".into())]).unwrap()
+    BrokerDefaults::new([("log.roll.ms", "4".into())]).unwrap()
 }
 
 /// Decides and replays a change as the controller does. Fails with the first refusal.
@@ -77,20 +77,20 @@ fn config_on(image: &MetadataImage, broker: i32, topic: &str) -> TopicConfig {
 fn a_topic_inherits_from_its_broker_then_from_all_brokers_then_from_the_file() {
     let mut image = cluster(2);
     image.replay(&create("t", 1, &[&[1, 2]]));
-    let mut retention_after = |broker, value| {
-        apply(&mut image, of_broker(broker, "log.retention.ms", value)).unwrap();
-        [1, 2].map(|id| config_on(&image, id, "t").retention_ms.unwrap())
+    let mut values_after = |broker, value| {
+        apply(&mut image, of_broker(broker, "log.roll.ms", value)).unwrap();
+        [1, 2].map(|id| config_on(&image, id, "t").segment_ms)
     };
-    assert_eq!(retention_after(Some(1), "2"), [2, 4]);
-    assert_eq!(retention_after(None, "604800000"), [2, 604_800_000]);
-    assert_eq!(retention_after(None, ""), [2, 4]);
-    assert_eq!(retention_after(None, " 3"), [2, 3]);
+    assert_eq!(values_after(Some(1), "2"), [2, 4]);
+    assert_eq!(values_after(None, "604800000"), [2, 604_800_000]);
+    assert_eq!(values_after(None, ""), [2, 4]);
+    assert_eq!(values_after(None, " 3"), [2, 3]);
 
     let (own, defaults) = (
-        set(&[("retention.ms", "1")]),
+        set(&[("segment.ms", "1")]),
         from_file().as_of(&image, Some(BrokerId(1))),
     );
-    let entry = TopicConfig::describe(&own, &defaults).find(|it| it.key.name == "retention.ms");
+    let entry = TopicConfig::describe(&own, &defaults).find(|it| it.key.name == "segment.ms");
     let synonyms = entry.unwrap().synonyms;
     let sources = Vec::from_iter(synonyms.iter().map(|it| (it.origin as i8, &*it.value)));
     assert_eq!(
@@ -120,16 +120,17 @@ fn defaults_that_could_not_work_are_refused() {
     let mut image = cluster(1);
     apply(
         &mut image,
-        of_broker(None, "log.cleaner.max.compaction.lag.ms", "5"),
+        of_broker(None, "log.cleaner.min.compaction.lag.ms", "5"),
     )
     .unwrap();
     for (name, value, code) in [
         ("min.insync.replicas", "2", ErrorCode::InvalidRequest),
+        ("log.retention.ms", "1", ErrorCode::InvalidRequest),
         ("log.cleanup.policy", "compact", ErrorCode::InvalidRequest),
         ("message.max.bytes", "2000001", ErrorCode::InvalidConfig),
         (
-            "log.cleaner.min.compaction.lag.ms",
-            "6",
+            "log.cleaner.max.compaction.lag.ms",
+            "4",
             ErrorCode::InvalidConfig,
         ),
         ("log.cleaner.threads", "0", ErrorCode::InvalidConfig),
@@ -180,15 +181,16 @@ fn a_groups_configs_are_checked_limited_and_in_snapshots() {
         Err(ErrorCode::InvalidConfig)
     );
     assert_eq!(
-        alter(&["a"], HEARTBEAT, "50000"),
+        alter(&["a"], HEARTBEAT, "30000"),
         Err(ErrorCode::InvalidConfig)
     );
     assert_eq!(
         alter(&["a", "b", "c"], SESSION, " 60000"),
         Err(ErrorCode::PolicyViolation)
     );
-    assert_eq!(alter(&["a"], HEARTBEAT, "50000"), Ok(()));
+    assert_eq!(alter(&["a"], HEARTBEAT, "30000"), Ok(()));
     assert_eq!(alter(&["a"], SESSION, ""), Err(ErrorCode::InvalidConfig));
+    assert_eq!(alter(&["b"], HEARTBEAT, "1"), Err(ErrorCode::InvalidConfig));
     assert_eq!(alter(&["b"], SESSION, ""), Ok(()));
 
     let snapshot = rmp_serde::to_vec_named(&image).unwrap();
