@@ -60,7 +60,7 @@ impl NewNode {
             }
         }
         let port_offset = if self.shares_machine {
-            node_id.0 - host.0
+            (node_id.0 - host.0).saturating_mul(port_step(&theirs))
         } else {
             0
         };
@@ -109,6 +109,21 @@ impl NewNode {
             },
         }
     }
+}
+
+/// The distance between the ports of two successive nodes. It is 1, unless one listener would soon reach another's port.
+fn port_step(settings: &Settings) -> i32 {
+    const NEAR: i32 = 10;
+    let binds = settings.iter().filter(|(key, _)| key.ends_with(".bind"));
+    let port = |bind: &Value| bind.as_str()?.rsplit_once(':')?.1.parse().ok();
+    let ports: Vec<i32> = binds.filter_map(|(_, bind)| port(bind)).collect();
+    let collides = |step: &i32| {
+        let reaches_another = |port| (1..NEAR).any(|nodes| ports.contains(&(port + nodes * step)));
+        ports.iter().any(reaches_another)
+    };
+    (1..i32::from(u16::MAX))
+        .find(|step| !collides(step))
+        .unwrap_or(1)
 }
 
 fn is_about_the_machine(key: &str) -> bool {
@@ -200,6 +215,13 @@ mod tests {
             listeners.peer.bind,
         ];
         assert_eq!(binds.map(|it| it.address.port()), [7072, 9094, 8083, 7172]);
+    }
+
+    #[test]
+    fn listeners_on_adjacent_ports_do_not_get_each_others() {
+        let listeners = derived("listeners.http.bind = '127.0.0.1:9094'", true).listeners;
+        let ports = [listeners.kafka.bind, listeners.http.bind].map(|it| it.address.port());
+        assert_eq!(ports, [9098, 9100]);
     }
 
     #[test]
