@@ -84,6 +84,9 @@ pub struct Args {
     /// The character between cells [default: the one that the table shows]
     #[arg(long, value_name = "CHARACTER", help_heading = "Tables")]
     separator: Option<char>,
+    /// The line that names the columns; those above it are skipped [default: the first that isn't a title]
+    #[arg(long, value_name = "N", help_heading = "Tables")]
+    header_line: Option<u64>,
     /// Keep this column as text, although its cells look like numbers; may be repeated
     #[arg(long = "text-column", value_name = "NAME", help_heading = "Tables")]
     text_columns: Vec<String>,
@@ -179,6 +182,7 @@ impl Args {
         let is_table = matches!(self.input, Input::Csv | Input::Tsv);
         let has_table_options = self.key_column.is_some()
             || self.separator.is_some()
+            || self.header_line.is_some()
             || !self.text_columns.is_empty()
             || self.decimal_mark.is_some();
         let has_keys = [&self.key, &self.key_separator, &self.key_column]

@@ -1,16 +1,11 @@
-//! Finds a table's header and the types of its columns, and turns rows into entries.
-
-use std::collections::HashSet;
+//! Finds the types of a table's columns, and turns rows into entries.
 
 use serde_json::Value;
 
-use super::cells::{most_common, Row};
+use super::cells::Row;
 use super::numbers::DecimalMark::{self, Comma, Point};
-use super::Options;
+use super::{header, Options};
 use crate::produce::entry::{Content, Entry};
-
-/// The rows above the header that may be titles.
-const TITLES_MAX: usize = 10;
 
 pub struct Columns {
     header_line: u64,
@@ -38,9 +33,8 @@ impl Columns {
         separator: char,
         options: &Options,
     ) -> Result<(Columns, usize), String> {
-        let index = header_index(rows);
+        let index = header::find(rows, options.header_line)?;
         let header = &rows[index];
-        check_names(header)?;
         let find = |name: &String| {
             let exact = header.cells.iter().position(|it| it == name);
             let similar = || {
@@ -131,39 +125,6 @@ impl Columns {
             )),
             _ => Ok(()),
         }
-    }
-}
-
-/// Titles fill far fewer cells than the rows of the table.
-fn header_index(rows: &[Row]) -> usize {
-    let (usual, _) = most_common(rows.iter().map(Row::filled)).unwrap_or_default();
-    let is_title = |row: &&Row| {
-        let is_short = (row.filled() == 1 && usual > 1) || 3 * row.filled() <= usual;
-        is_short && !row.cells[0].is_empty()
-    };
-    let titles = rows.iter().take_while(is_title).count();
-    if titles <= TITLES_MAX && titles < rows.len() {
-        titles
-    } else {
-        0
-    }
-}
-
-fn check_names(header: &Row) -> Result<(), String> {
-    let (line, mut seen) = (header.line, HashSet::new());
-    let names = Vec::from_iter(header.cells.iter().filter(|it| !it.is_empty()));
-    // A table may have years as names, but not as its first one.
-    if let Some(first) = names
-        .first()
-        .filter(|it| Point.number(it).or(Comma.number(it)).is_some())
-    {
-        return Err(format!(
-            "line {line} must name the columns, but starts with the number {first}"
-        ));
-    }
-    match names.into_iter().find(|name| !seen.insert(*name)) {
-        Some(name) => Err(format!("line {line}: two columns have the name {name}")),
-        None => Ok(()),
     }
 }
 

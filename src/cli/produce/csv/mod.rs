@@ -5,6 +5,7 @@
 
 mod cells;
 mod columns;
+mod header;
 mod numbers;
 #[cfg(test)]
 mod tests;
@@ -28,6 +29,8 @@ const SAMPLE_BYTES: usize = 8 << 20;
 pub struct Options {
     /// `None` if it is to be found out.
     separator: Option<char>,
+    /// Likewise.
+    header_line: Option<u64>,
     key_column: Option<String>,
     text_columns: Vec<String>,
     decimal_mark: Option<DecimalMark>,
@@ -51,6 +54,7 @@ impl Table {
             separator: args
                 .separator
                 .or((args.input == Input::Tsv).then_some('\t')),
+            header_line: args.header_line,
             key_column: args.key_column.clone(),
             text_columns: args.text_columns.clone(),
             decimal_mark: args.decimal_mark,
@@ -91,6 +95,7 @@ impl Table {
             .and_then(|it| it.parse().ok());
         match named.filter(|_| number == 1) {
             Some(separator) => self.options.separator = Some(separator),
+            None if self.options.header_line.is_some_and(|it| number < it) => return Ok(()),
             None => self.sample.push((number, text.to_owned())),
         }
         self.sample_bytes += text.len();
@@ -112,7 +117,11 @@ impl Table {
             splitter.end()?;
         }
         if rows.is_empty() {
-            return Ok(());
+            let missing = self
+                .options
+                .header_line
+                .map(|it| format!("there is no header in line {it}"));
+            return missing.map_or(Ok(()), Err);
         }
         let (columns, header) = Columns::of(&rows, separator, &self.options)?;
         // Such as a column of lists: with commas as the separator, the first line would be its header.

@@ -151,3 +151,29 @@ fn a_header_is_not_taken_for_a_title_nor_a_value_for_a_header() {
     assert_eq!(values("word\nhello\nword").unwrap().len(), 2);
     assert_eq!(values(format!("Orders\n{GERMAN}")).unwrap(), RECORDS);
 }
+
+#[test]
+fn a_title_as_wide_as_its_table_is_not_taken_for_the_header() {
+    for (title, table) in [
+        ("Exported:;2026-01-01\n\n", "id;price\n1;1,5\n2;2,5"),
+        ("Orders\n\n", "id\n1\n2"),
+        ("Sales, Q1\nby, us\n", "id,price\n1,2\n3,4"),
+        ("Staff,today\n,\n", "name,city\nAna,Oslo\nBo,Rome"),
+    ] {
+        let (input, line) = (format!("{title}{table}"), title.lines().count() as u64 + 1);
+        let error = values(&input).unwrap_err();
+        assert!(
+            error.ends_with(&format!("or --header-line {line}")),
+            "{error}"
+        );
+        let options = Options {
+            header_line: Some(line),
+            ..Options::default()
+        };
+        assert_eq!(values_with(options, input).unwrap(), values(table).unwrap());
+    }
+    assert_eq!(
+        values("item,count\n\ntea,1\nrum,n/a\nale,3").unwrap().len(),
+        3
+    );
+}
