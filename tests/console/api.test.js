@@ -191,3 +191,12 @@ test("each change's command does the same", async (t) => {
   await byCommand('/cluster/elect', {});
   assert.deepEqual([await items('/acls'), await items('/quotas'), await items('/groups'), await items('/topics')], [[], [], [], []]);
 });
+
+test('a tombstone needs a value of null, so that a forgotten one deletes no key', async (t) => {
+  const node = await startNode(t);
+  await node.run('klamm topic create t');
+  const record = { topic: 't', key: 'k' };
+  assert.equal((await node.request('/api/v1/record/produce', { body: record })).status, 400);
+  await node.api('/record/produce', { ...record, value: null });
+  assert.equal((await node.json('klamm consume t')).value, null);
+});

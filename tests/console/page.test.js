@@ -148,6 +148,9 @@ test('connectors and queries show their errors, and are paused and restarted', a
   await submit(page);
   await page.getByRole('row', { name: /totals.*no worker/ }).waitFor();
   assert.deepEqual(JSON.parse(await node.run('klamm consume _klamm-sql.ANONYMOUS.queries --last 1')), { ...query, state: 'active' });
+  await press(page, 'Pause');
+  await submit(page);
+  await page.getByRole('row', { name: /totals.*paused/ }).waitFor();
 });
 
 async function logIn(page, user, password) {
@@ -280,4 +283,16 @@ test('each page opens by its address, fits a phone, and is accessible in both th
     await page.setViewportSize({ width: 390, height: 800 });
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), address);
   }
+});
+
+test('a table is laid out as a whole, and not again for each cell', async (t) => {
+  const node = await startNode(t);
+  await node.run('klamm topic create wide --partitions 100');
+  const page = await openConsole(t, node);
+  const tools = await page.context().newCDPSession(page);
+  await tools.send('Performance.enable');
+  await page.goto(`${node.url}/console/topic?name=wide&tab=partitions`);
+  await page.locator('tbody tr').nth(99).waitFor();
+  const layouts = (await tools.send('Performance.getMetrics')).metrics.find((it) => it.name === 'LayoutCount').value;
+  assert.ok(layouts < 100, `${layouts} layouts`);
 });

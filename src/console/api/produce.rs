@@ -19,12 +19,14 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("required" = ["topic", "value"]))]
 pub struct NewRecord {
     topic: String,
     /// By default it is chosen by the key.
     partition: Option<i32>,
     key: Option<Bytes>,
     /// Null writes a tombstone.
+    #[serde(deserialize_with = "Option::deserialize")]
     value: Option<Bytes>,
     #[serde(default)]
     headers: Vec<NewHeader>,

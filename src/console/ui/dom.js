@@ -38,7 +38,13 @@ function visible(text) {
 
 /** Shows what `view` returns in `root`, now and after each `redraw`. @param {Element} root @param {() => Child} view */
 export function mount(root, view) {
-  draw = () => updateChildren(root, flatten(view(), []));
+  draw = () => {
+    const focused = document.activeElement;
+    updateChildren(root, flatten(view(), []));
+    // Moving an element takes its focus.
+    const hasLostFocus = focused !== document.body && document.activeElement === document.body;
+    if (hasLostFocus && focused instanceof HTMLElement) focused.focus({ preventScroll: true });
+  };
   draw();
 }
 
@@ -66,7 +72,6 @@ function updateChildren(parent, children) {
   });
   for (const unused of reusable.values()) unused.forEach((node) => node.remove());
 
-  const focused = document.activeElement;
   let next = parent.firstChild;
   nodes.forEach((node, index) => {
     if (node === next) next = node.nextSibling;
@@ -75,10 +80,6 @@ function updateChildren(parent, children) {
     if (typeof child !== 'string') update(/** @type {HTMLElement} */ (node), child);
     else if (node.nodeValue !== child) node.nodeValue = child;
   });
-  // Moving an element takes its focus.
-  if (focused instanceof HTMLElement && focused.isConnected && document.activeElement === document.body) {
-    focused.focus({ preventScroll: true });
-  }
 }
 
 /** @param {Element} parent @param {string} name */

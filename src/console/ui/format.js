@@ -2,15 +2,18 @@
 
 export const UNKNOWN = '–';
 
+const TENTHS = new Intl.NumberFormat('en-US', { maximumFractionDigits: 1 });
+const WHOLE = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
+const COMPACT = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
+
 /** An integer with all its digits. The API sends large ones as strings. @param {string | number | null | undefined} value */
 export function integer(value) {
-  return value === null || value === undefined ? UNKNOWN : BigInt(value).toLocaleString('en-US');
+  return value === null || value === undefined ? UNKNOWN : WHOLE.format(BigInt(value));
 }
 
 /** With about three digits, such as 0.4, 27 or 1.25M. @param {number} value */
 export function rounded(value) {
-  if (value >= 10_000) return value.toLocaleString('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
-  return value.toLocaleString('en-US', { maximumFractionDigits: value < 10 ? 1 : 0 });
+  return (value >= 10_000 ? COMPACT : value >= 10 ? WHOLE : TENTHS).format(value);
 }
 
 /** @param {number | null | undefined} bytes */
