@@ -12,12 +12,16 @@ use tokio::time::timeout;
 use crate::Broker;
 use klamm_api::{Coordinators, Replicas};
 use klamm_client::TopicPartition;
-use klamm_engine::group::{Answer, FetchAnswer, FetchRequest, GroupProtocol, Request};
+use klamm_engine::group::{
+    Answer, FetchAnswer, FetchRequest, GroupProtocol, ListedGroup, MemberId, Request,
+};
 use klamm_model::{BrokerId, Offset, Timestamp};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
 /// How long to wait for the offsets of other nodes.
 const LEADER_WAIT: Duration = Duration::from_secs(1);
+/// They share the cost of waking their coordinator's thread, and leave room in its mailbox for clients.
+const GROUPS_AT_ONCE: usize = 25;
 
 /// A group that this node coordinates.
 pub struct GroupOffsets {
@@ -89,43 +93,47 @@ async fn committed_offsets(coordinators: &Coordinators) -> Vec<GroupOffsets> {
         let Ok(Answer::Listed(listed)) = answer else {
             continue;
         };
-        for group in listed {
-            let name = group.group.0.clone();
-            let ask = |request| coordinators.groups.ask(&name, request);
-            let members = match group.protocol {
-                GroupProtocol::Classic => match ask(Request::Describe(group.group.clone())).await {
-                    Ok(Answer::Described(Ok(it))) => {
-                        it.members.into_iter().map(|it| it.member).collect()
-                    }
-                    _ => BTreeSet::new(),
-                },
-                GroupProtocol::Consumer => {
-                    match ask(Request::DescribeConsumers(group.group.clone())).await {
-                        Ok(Answer::ConsumersDescribed(Ok(it))) => {
-                            it.members.into_iter().map(|it| it.member).collect()
-                        }
-                        _ => BTreeSet::new(),
-                    }
-                }
-            };
-            let request = Request::Fetch(FetchRequest {
-                group: group.group.clone(),
-                member: None,
-                epoch: -1,
-                partitions: None,
-                stability: Default::default(),
-                image: coordinators.cluster.image(),
-            });
-            if let Ok(Answer::Fetch(offsets)) = ask(request).await {
-                groups.push(GroupOffsets {
-                    group: name.clone(),
-                    members: members.len(),
-                    membership: BuildHasherDefault::<DefaultHasher>::new().hash_one(members),
-                    state: group.state,
-                    offsets,
-                });
-            }
+        for listed in listed.chunks(GROUPS_AT_ONCE) {
+            let asked = listed.iter().map(|group| offsets_of(coordinators, group));
+            groups.extend(join_all(asked).await.into_iter().flatten());
         }
     }
     groups
+}
+
+async fn offsets_of(coordinators: &Coordinators, group: &ListedGroup) -> Option<GroupOffsets> {
+    let members = members_of(coordinators, group).await;
+    let request = Request::Fetch(FetchRequest {
+        group: group.group.clone(),
+        member: None,
+        epoch: -1,
+        partitions: None,
+        stability: Default::default(),
+        image: coordinators.cluster.image(),
+    });
+    let Ok(Answer::Fetch(offsets)) = coordinators.groups.ask(&group.group.0, request).await else {
+        return None;
+    };
+    Some(GroupOffsets {
+        group: group.group.0.clone(),
+        members: members.len(),
+        membership: BuildHasherDefault::<DefaultHasher>::new().hash_one(members),
+        state: group.state,
+        offsets,
+    })
+}
+
+async fn members_of(coordinators: &Coordinators, group: &ListedGroup) -> BTreeSet<MemberId> {
+    let request = match group.protocol {
+        _ if group.state == "Empty" => return BTreeSet::new(),
+        GroupProtocol::Classic => Request::Describe(group.group.clone()),
+        GroupProtocol::Consumer => Request::DescribeConsumers(group.group.clone()),
+    };
+    match coordinators.groups.ask(&group.group.0, request).await {
+        Ok(Answer::Described(Ok(it))) => it.members.into_iter().map(|it| it.member).collect(),
+        Ok(Answer::ConsumersDescribed(Ok(it))) => {
+            it.members.into_iter().map(|it| it.member).collect()
+        }
+        _ => BTreeSet::new(),
+    }
 }

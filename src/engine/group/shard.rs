@@ -350,7 +350,9 @@ impl<T: Send + Unpin + 'static> Core for GroupShard<T> {
         let offsets: usize = groups.map(|group| group.offsets.len()).sum();
         let consumers = self.consumers.values();
         let consumers: usize = consumers.map(|group| group.state.members().len()).sum();
-        let listed = self.list().len();
+        let classic_ids = self.groups.keys().filter(|id| !self.has_consumers(id));
+        let consumer_ids = self.consumers.keys().filter(|id| self.has_consumers(id));
+        let listed = classic_ids.count() + consumer_ids.count();
         let members = classic + consumers;
         let counts = [
             ("groups", listed),

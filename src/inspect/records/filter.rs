@@ -2,15 +2,13 @@
 //!
 //! They can't run code, and take time in proportion to the record's size.
 
-use std::borrow::Cow;
-use std::collections::HashMap;
 use std::str::FromStr;
 
 use memchr::memmem::Finder;
 use regex::bytes::{Regex, RegexBuilder};
 use serde_json::value::RawValue;
 
-use super::Record;
+use super::{json_parts, Record};
 
 /// The memory of a compiled regular expression.
 const REGEX_BYTES_MAX: usize = 1 << 20;
@@ -143,24 +141,23 @@ impl Condition {
             return self.test.passes(bytes);
         }
         self.test.may_pass_within(bytes)
-            && serde_json::from_slice(bytes).is_ok_and(|json| self.finds_at(json, path))
+            && str::from_utf8(bytes).is_ok_and(|json| self.finds_at(json.trim_ascii(), path))
     }
 
     /// A step into an array is an index. Any other step applies to each element.
-    fn finds_at(&self, json: &RawValue, path: &[String]) -> bool {
+    fn finds_at(&self, json: &str, path: &[String]) -> bool {
         let Some((step, rest)) = path.split_first() else {
-            return self.test.passes_json(json.get());
+            return self.test.passes_json(json);
         };
-        if let Ok(fields) = serde_json::from_str::<HashMap<Cow<'_, str>, &RawValue>>(json.get()) {
-            return (fields.get(&**step)).is_some_and(|field| self.finds_at(field, rest));
+        if !json.starts_with('[') {
+            return json_parts::field(json, step).is_some_and(|it| self.finds_at(it.get(), rest));
         }
-        let elements: Vec<&RawValue> = serde_json::from_str(json.get()).unwrap_or_default();
+        let elements: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();
         match step.parse::<usize>() {
-            Ok(index) => (elements.get(index)).is_some_and(|it| self.finds_at(it, rest)),
+            Ok(index) => (elements.get(index)).is_some_and(|it| self.finds_at(it.get(), rest)),
             // Only objects, so that the depth of the recursion depends on the path and not on the record.
-            Err(_) => {
-                (elements.iter()).any(|it| it.get().starts_with('{') && self.finds_at(it, path))
-            }
+            Err(_) => (elements.iter())
+                .any(|it| it.get().starts_with('{') && self.finds_at(it.get(), path)),
         }
     }
 }
@@ -180,7 +177,7 @@ impl Test {
 
     /// A string counts without its quotes and escapes, and a number without the zeros after its fraction.
     fn passes_json(&self, json: &str) -> bool {
-        if let Ok(text) = serde_json::from_str::<Cow<'_, str>>(json) {
+        if let Some(text) = json_parts::text(json) {
             return self.passes(text.as_bytes());
         }
         match self {

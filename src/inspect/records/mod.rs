@@ -3,6 +3,7 @@
 mod decoding;
 mod filter;
 mod json;
+mod json_parts;
 mod merge;
 mod ranges;
 mod search;
