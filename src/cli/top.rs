@@ -10,6 +10,7 @@ use klamm_inspect::brokers::{self, Missing};
 use klamm_inspect::groups::{self, Group};
 use klamm_inspect::usage::{Rates, Usage};
 use klamm_model::{plural, BrokerId, Operation, Resource};
+use klamm_protocol::describe_cluster;
 use klamm_protocol::inspect_actors::{self, InspectedActor};
 
 use crate::choices::duration;
@@ -61,8 +62,8 @@ async fn show(args: &Args) -> Result<(), CliError> {
     loop {
         ticks.tick().await;
         let screen = out.screen_size().filter(|_| !args.once);
-        let text = match brokers::active(&admin).await {
-            Ok(brokers) => View::of(&admin, &brokers, has_actors).await.text(screen),
+        let text = match admin.describe_cluster().await {
+            Ok(cluster) => View::of(&admin, &cluster, has_actors).await.text(screen),
             Err(error) if args.once || !error.is_retriable() => return Err(error.into()),
             Err(error) => Text::from(format!("{error}; retrying")),
         };
@@ -78,7 +79,12 @@ async fn show(args: &Args) -> Result<(), CliError> {
 }
 
 impl View {
-    async fn of(admin: &Admin, brokers: &[BrokerId], has_actors: bool) -> View {
+    async fn of(admin: &Admin, cluster: &describe_cluster::Response, has_actors: bool) -> View {
+        let (down, up): (Vec<_>, Vec<_>) = cluster.brokers.iter().partition(|it| it.is_fenced);
+        let brokers = &Vec::from_iter(up.iter().map(|it| it.broker_id))[..];
+        let down = down
+            .iter()
+            .map(|it| (it.broker_id, "it is down".to_owned()));
         let lags = async {
             let (mut groups, _) = groups::list(admin, brokers).await;
             groups::add_lags(admin, &mut groups).await;
@@ -110,7 +116,7 @@ impl View {
         actors.sort_by_key(|(.., it)| Reverse((it.mailbox_depth, it.rate as u64)));
         View {
             brokers: brokers.len(),
-            missing: usage.missing,
+            missing: down.chain(usage.missing).collect(),
             topics,
             groups,
             actors,

@@ -75,7 +75,7 @@ fn a_default_retention_overrides_the_file_after_a_crash_and_reaches_sleeping_rep
         .wait_for_log("overrides the config's 1 ");
     let refused = fails(&cluster, &["config", "reset", "log.retention.ms"]);
     assert!(
-        refused.contains("from 2592000000 to 1 may delete"),
+        refused.contains("from 30 d 0 h to 1 ms may delete"),
         "{refused}"
     );
     klamm(&cluster, "config reset log.retention.ms --force");

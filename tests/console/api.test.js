@@ -200,3 +200,15 @@ test('a tombstone needs a value of null, so that a forgotten one deletes no key'
   await node.api('/record/produce', { ...record, value: null });
   assert.equal((await node.json('klamm consume t')).value, null);
 });
+
+test("a problem names users' topics first, and the list of groups says how long each has lagged", async (t) => {
+  const [node, , last] = await startCluster(t);
+  await eventually(() => node.run('klamm cluster status --check'));
+  await node.run('klamm topic create orders; seq 3 | klamm produce orders; klamm group reset g --topic orders --to-earliest --execute');
+  await eventually(async () => assert.ok((await node.api('/groups')).items[0].behind_seconds > 0));
+  await last.kill();
+  await eventually(async () => {
+    const { text, topics } = (await node.api('/cluster')).problems.at(-1);
+    assert.deepEqual([text, topics], ['Not all replicas are in sync in 3 partitions of 2 topics.', ['orders', '__consumer_offsets']]);
+  });
+});

@@ -51,7 +51,7 @@ test('a topic is created, written, searched, followed, exported, changed and del
   await submit(page, { partitions: '5' }, '5');
   const { partitions, configs } = await node.json('klamm topic describe orders');
   assert.deepEqual([partitions.length, configs.find((it) => it.name === 'retention.ms').value], [5, '129600000']);
-  await press(page, 'Delete');
+  await press(page, 'Delete topic');
   assert.ok(await page.getByRole('dialog').getByRole('button', { name: 'Delete' }).isDisabled());
   await submit(page, { confirm: 'orders' });
   await see(page, 'No topics yet');

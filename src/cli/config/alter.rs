@@ -1,6 +1,7 @@
 //! `klamm config set` and `reset`.
 
 use klamm_client::ConfigChange;
+use klamm_inspect::units::age;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
 use super::show::{find, settings_of, Setting};
@@ -117,6 +118,11 @@ fn check_keeps_records(setting: &Setting, new: Option<&str>) -> Result<(), CliEr
         "log.cleanup.policy" => new != old,
         _ => false,
     };
+    let shown = |value: &str| match value.parse() {
+        Ok(ms @ 0..) if name.ends_with(".ms") => age(ms),
+        _ => value.to_owned(),
+    };
+    let (old, new) = (shown(old), shown(new));
     match may_delete {
         true => Err(CliError::failed(format!(
             "changing {name} from {old} to {new} may delete records in all topics that don't set it; add --force to do that"

@@ -20,6 +20,7 @@ pub struct Printer<'a> {
     filter: Filter,
     /// How many more records --max allows.
     left: u64,
+    has_printed: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -55,6 +56,7 @@ impl<'a> Printer<'a> {
             decoding,
             filter: Filter(args.filters.clone()),
             left: args.max.unwrap_or(u64::MAX),
+            has_printed: false,
         })
     }
 
@@ -118,7 +120,15 @@ impl<'a> Printer<'a> {
             return Ok(());
         }
         self.left -= 1;
+        self.has_printed = true;
         self.out.data(line)
+    }
+
+    /// A mistyped condition is searched for as text, so it would look as if there were no such records.
+    pub fn explain_empty_result(&self) {
+        if !self.has_printed && !self.filter.0.is_empty() && self.out.is_terminal() {
+            warn("no record has passed; filters look like key=7, value~text or value.city=Oslo, and anything else is searched for as text");
+        }
     }
 
     pub fn flush(&mut self) -> Result<(), CliError> {

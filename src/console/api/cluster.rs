@@ -19,6 +19,7 @@ use klamm_model::{plural, BrokerId, Operation, Resource};
 use klamm_protocol::describe_quorum::DescribedPartition;
 
 const PLACEMENTS_MAX: usize = 120;
+const TOPICS_NAMED_MAX: usize = 5;
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
 const DISK_PERCENT_MAX: u8 = 90;
 
@@ -30,6 +31,7 @@ pub struct Cluster {
     nodes: Vec<Node>,
     /// Null while no leader answers, and for a caller who may not describe the cluster.
     quorum: Option<Quorum>,
+    /// Like the partitions, including internal ones.
     topics: usize,
     partitions: usize,
     /// The number of partitions whose preferred leader could lead, but doesn't.
@@ -44,7 +46,7 @@ struct Problem {
     is_outage: bool,
     text: String,
     remedy: &'static str,
-    /// Up to five of the topics that it concerns.
+    /// Up to five of the topics that it concerns, internal ones last.
     topics: Vec<String>,
 }
 
@@ -90,6 +92,8 @@ struct Placement {
 #[derive(Default)]
 struct Faulty {
     partitions: usize,
+    topic_count: usize,
+    /// The first of them.
     topics: Vec<String>,
 }
 
@@ -120,11 +124,9 @@ pub async fn describe(call: &Call, _: Nothing) -> Result<Cluster> {
             .brokers()
             .map(|it| Node::new(call, it, &census, &usage)),
     );
-    let has_quorum = if may_describe {
-        quorum.is_some()
-    } else {
-        call.controller != BrokerId::NONE
-    };
+    // While all nodes answer, a known controller that doesn't is only slow.
+    let trusts_controller = !may_describe || usage.missing.is_empty();
+    let has_quorum = quorum.is_some() || (call.controller != BrokerId::NONE && trusts_controller);
     Ok(Cluster {
         problems: problems(
             has_quorum,
@@ -144,8 +146,12 @@ pub async fn describe(call: &Call, _: Nothing) -> Result<Cluster> {
 impl Census {
     fn take(call: &Call, usage: &Usage) -> Census {
         let mut census = Census::default();
-        for topic in call.topics() {
-            let (name, mut answerable) = (topic.name.as_str(), 0);
+        let (internal, of_users): (Vec<_>, Vec<_>) = call
+            .topics()
+            .partition(|it| is_internal(call, it.name.as_str()));
+        for topic in of_users.into_iter().chain(internal) {
+            let name = topic.name.as_str();
+            let (mut answerable, mut leaderless, mut under_replicated) = (0, 0, 0);
             census.topics += 1;
             census.partitions += topic.partitions.len();
             for (number, partition) in topic.partitions.numbered() {
@@ -155,13 +161,8 @@ impl Census {
                     *leaders += usize::from(*replica == partition.leader);
                 }
                 answerable += usize::from(usage.brokers.contains_key(&partition.leader));
-                census
-                    .leaderless
-                    .add(name, usize::from(partition.leader == BrokerId::NONE));
-                census.under_replicated.add(
-                    name,
-                    usize::from(partition.isr.len() < partition.replicas.len()),
-                );
+                leaderless += usize::from(partition.leader == BrokerId::NONE);
+                under_replicated += usize::from(partition.isr.len() < partition.replicas.len());
                 let preferred = partition
                     .replicas
                     .first()
@@ -179,9 +180,9 @@ impl Census {
                 }
             }
             // A leader whose log is offline stays the leader in the metadata, if it has no successor.
-            census
-                .leaderless
-                .add(name, answerable.saturating_sub(usage.leaders(name)));
+            leaderless += answerable.saturating_sub(usage.leaders(name));
+            census.leaderless.add(name, leaderless);
+            census.under_replicated.add(name, under_replicated);
         }
         census
     }
@@ -190,12 +191,15 @@ impl Census {
 impl Faulty {
     fn add(&mut self, topic: &str, partitions: usize) {
         self.partitions += partitions;
-        if partitions > 0
-            && self.topics.len() < 5
-            && self.topics.last().is_none_or(|it| it != topic)
-        {
+        self.topic_count += usize::from(partitions > 0);
+        if partitions > 0 && self.topics.len() < TOPICS_NAMED_MAX {
             self.topics.push(topic.to_owned());
         }
+    }
+
+    fn extent(&self) -> String {
+        let partitions = plural(self.partitions, "partition");
+        format!("{partitions} of {}", plural(self.topic_count, "topic"))
     }
 }
 
@@ -271,10 +275,7 @@ fn problems(
         );
     }
     if leaderless.partitions > 0 {
-        let text = format!(
-            "There is no working leader for {}.",
-            plural(leaderless.partitions, "partition")
-        );
+        let text = format!("There is no working leader for {}.", leaderless.extent());
         add(
             true,
             text,
@@ -305,7 +306,7 @@ fn problems(
     if under_replicated.partitions > 0 {
         let text = format!(
             "Not all replicas are in sync in {}.",
-            plural(under_replicated.partitions, "partition")
+            under_replicated.extent()
         );
         add(
             false,

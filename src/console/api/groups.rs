@@ -3,8 +3,10 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 
 use super::values::{containing, Int64, Named, Page};
 use crate::call::{Call, Changed};
@@ -17,6 +19,10 @@ use klamm_inspect::groups;
 use klamm_inspect::records::position;
 use klamm_inspect::units::{duration_ms, time};
 use klamm_model::{plural, Offset, Resource};
+
+/// A little more than the longest interval between two samples of the lags.
+const SAMPLE_AGE_SECONDS_MAX: i32 = 40;
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -45,6 +51,8 @@ pub struct GroupSummary {
     topics: Vec<String>,
     /// Null without committed offsets, and while a partition has no leader.
     lag: Option<Int64>,
+    /// How long its oldest unread record has waited, by the last sample of its history. Null without a lag or a sample.
+    behind_seconds: Option<f64>,
 }
 
 pub async fn list(call: &Call, input: ListGroups) -> Result<Page<GroupSummary>> {
@@ -68,6 +76,8 @@ pub async fn list(call: &Call, input: ListGroups) -> Result<Page<GroupSummary>> 
     if !needs_all_lags {
         groups::add_lags(&call.admin, &mut page.items).await;
     }
+    let delays = page.items.iter().map(|group| behind_seconds(call, group));
+    let mut delays = join_all(delays).await.into_iter();
     Ok(page.map(missing, |group| GroupSummary {
         name: group.listed.group_id,
         state: group.listed.group_state,
@@ -75,7 +85,17 @@ pub async fn list(call: &Call, input: ListGroups) -> Result<Page<GroupSummary>> 
         coordinator: group.coordinator.0,
         topics: group.topics.into_iter().collect(),
         lag: group.lag.map(Int64::from),
+        behind_seconds: delays.next().flatten(),
     }))
+}
+
+async fn behind_seconds(call: &Call, group: &groups::Group) -> Option<f64> {
+    group.lag.filter(|lag| *lag > 0)?;
+    let history = call
+        .admin
+        .describe_group_history(&group.listed.group_id, SAMPLE_AGE_SECONDS_MAX);
+    let history = timeout(SAMPLE_TIMEOUT, history).await.ok()?.ok()?;
+    Some(history.samples.last()?.behind_ms as f64 / 1000.0)
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -109,11 +109,11 @@ fn points(answers: &BTreeMap<BrokerId, Response>) -> Vec<TrafficPoint> {
     points.collect()
 }
 
-/// All nodes notice what happens to the cluster, so those events are taken from the one that has been running longest.
+/// All nodes notice what happens to the cluster, so those events are taken from the one that has seen most of them.
 fn events(answers: BTreeMap<BrokerId, Response>) -> Vec<Event> {
     let witness = answers
         .iter()
-        .max_by_key(|(_, it)| it.samples.len())
+        .max_by_key(|(_, it)| it.events.iter().filter(|it| it.kind != "failure").count())
         .map(|(node, _)| *node);
     let mut events = Vec::new();
     for (node, answer) in answers {

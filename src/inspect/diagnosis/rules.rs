@@ -127,7 +127,7 @@ impl Evidence<'_> {
             cause: Cause::OpenTransaction,
             summary: "An open transaction holds the group back.".into(),
             evidence: first_lines(held),
-            remedy: Some("Let its producer end it, or abort it with `klamm txn abort`."),
+            remedy: Some("Let its producer end it, or abort it with `klamm txn abort ID`."),
         })
     }
 

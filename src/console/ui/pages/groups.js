@@ -2,10 +2,13 @@
 
 import { watch } from '../api.js';
 import { h } from '../dom.js';
-import { integer } from '../format.js';
+import { duration, integer } from '../format.js';
 import { link, parameter } from '../location.js';
 import { listing, searchableList, table } from '../table.js';
 import { command, empty, heading, name, status } from '../widgets.js';
+
+/** A group stands out when it is this far behind. */
+const LATE_SECONDS = 30;
 
 /** @returns {Page} */
 export function groupsPage() {
@@ -23,9 +26,10 @@ export function groupTable(groups) {
   const most = Math.max(1, ...groups.map((it) => Number(it.lag)));
   return table('Groups', groups, [
     { title: 'Name', cell: (it) => name(it.name), kind: 'wide', sort: '' },
-    { title: 'State', cell: (it) => groupState(it.state) },
+    { title: 'State', cell: (it) => groupState(it.state), kind: 'extra' },
     { title: 'Topics', cell: (it) => h('span.muted', null, name(it.topics.join(', '))), kind: 'wide extra' },
     { title: 'Protocol', cell: (it) => it.protocol, kind: 'extra' },
+    { title: 'Behind', cell: (it) => h('span', { class: Number(it.behind_seconds) >= LATE_SECONDS && 'attention' }, duration(it.behind_seconds)), kind: 'number' },
     { title: 'Lag', cell: (it) => lagBar(it.lag, most), kind: 'number', sort: 'lag' },
   ], { key: (it) => it.name, href: (it) => link('group', { name: it.name }) });
 }

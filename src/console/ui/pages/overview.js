@@ -31,14 +31,14 @@ export function overviewPage() {
 /** @param {Schemas['Cluster']} cluster */
 function health({ problems, nodes, topics, partitions }) {
   if (problems.length === 0) {
-    const totals = `${counted(nodes.length, 'node')}, ${counted(topics, 'topic')} and ${counted(partitions, 'partition')}, with all replicas in sync.`;
+    const totals = `${counted(nodes.length, 'node')}, ${counted(topics, 'topic')} and ${counted(partitions, 'partition')}, including internal ones. All replicas are in sync.`;
     return h('div.callout.good', null, status('good', 'Healthy'), h('p', null, totals));
   }
   return problems.map(({ is_outage: isOutage, text, remedy, topics: names }) =>
     h('div.callout', { class: isOutage ? 'bad' : 'warning' },
       status(isOutage ? 'bad' : 'warning', isOutage ? 'Outage' : 'At risk'),
       h('p', null, h('b', null, text), ' ', h('span.muted', null, sentence(remedy)),
-        names.map((name) => [' ', h('a', { href: link('topic', { name, tab: 'partitions' }) }, name)]))));
+        names.map((name, index) => [index ? ', ' : ' See ', h('a', { href: link('topic', { name, tab: 'partitions' }) }, name)]))));
 }
 
 /** @param {Schemas['TrafficHistory']} history @param {boolean} hasCpu */
@@ -98,7 +98,7 @@ function placements({ placements: all, nodes: brokers }) {
       used.map(({ id }) => h('div', null, h('small', null, id), partitions.map((it) => replica(it, id)))));
   });
   const legend = [['leader', 'Leader'], ['follower', 'In sync'], ['lagging', 'Not in sync']].map(([kind, label]) => h('span', null, h('i.replica', { class: kind }), label));
-  return panel('Partitions', h('div.keys', null, legend), h('div.placements', null, grids));
+  return panel('Partitions by node', h('div.keys', null, legend), h('div.placements', null, grids));
 }
 
 /** @param {Schemas['Placement']} placement @param {number} node */

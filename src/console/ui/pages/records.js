@@ -85,7 +85,7 @@ function results(topic, list, isLive) {
     { title: 'Key', cell: (it) => h('span.record-key', null, preview(it.key, 'none')) },
     { title: 'Value', cell: (it) => preview(it.value, 'tombstone'), kind: 'wide' },
   ], { key, href: (it) => changed({ open: key(it) }), isSelected: (it) => key(it) === parameter('open') });
-  const searched = parameters('filter').length > 0 && `Searched ${counted(list.scannedRecords, 'record')} (${size(list.scannedBytes)})${found.cursor ? ' so far' : ''}.`;
+  const searched = parameters('filter').length > 0 && `Searched ${counted(list.scannedRecords, 'record')} (${size(list.scannedBytes)} read)${found.cursor ? ' so far' : ''}.`;
   const live = list.isSkipping ? 'Live. More records arrive than are shown.' : 'Live. It pauses under the pointer.';
   return [
     [...list.notes].map((it) => h('p.note', null, it)),

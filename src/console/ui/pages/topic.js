@@ -59,7 +59,7 @@ function deleteButton({ summary: { name }, rights }) {
     submit: 'Delete',
     done: () => go(link('topics')),
   });
-  return action('Delete', remove, { needs: 'delete', on: 'this topic', rights });
+  return action('Delete topic', remove, { needs: 'delete', on: 'this topic', rights });
 }
 
 /** @param {Schemas['TopicDetails']} topic */

@@ -65,7 +65,7 @@ function waterfall(trace) {
   const slowest = longest(trace);
   const rows = spans.map((it) => h('div.span', { title: stageOf(it)[1], class: it === slowest && 'longest' },
     h('span', null, it.stage), h('div.track', null, bar(it, total)), h('span.number', null, latency(lengthOf(it)))));
-  const ticks = h('div.span', null, h('span'), h('div.axis', null, [0, 0.25, 0.5, 0.75, 1].map((it) => h('span', null, latency(it * total)))), h('span'));
+  const ticks = h('div.span', null, h('span'), h('div.axis', null, [0, 0.25, 0.5, 0.75, 1].map((it) => h('span', { class: it > 0 && it < 1 && 'extra' }, latency(it * total)))), h('span'));
   const about = h('span.muted', null, `${line(trace.client_id)} to node ${node} at ${clock(trace.time)}`);
   const verdict = [h('b', null, `The stage “${slowest.stage}” took ${Math.round((100 * lengthOf(slowest)) / total)} % of the time. `), stageOf(slowest)[1]];
   return panel(`${latency(total)} for a write to ${partition}`, about,
@@ -77,7 +77,7 @@ function list(traces) {
   const most = Math.max(...traces.map((it) => it.total_us));
   return table('Requests', traces, [
     { title: 'Time', cell: (it) => h('span.mono', null, clock(it.time)) },
-    { title: 'Partition', cell: (it) => name(it.partition) },
+    { title: 'Partition', cell: (it) => name(it.partition), kind: 'wide' },
     { title: 'Node', cell: (it) => it.node, kind: 'number extra' },
     { title: 'Stages', cell: (it) => h('div.track', null, it.spans.toSorted((a, b) => lengthOf(b) - lengthOf(a)).map((span) => bar(span, most))), kind: 'wide extra' },
     { title: 'Longest', cell: (it) => (it.error ? status('bad', it.error) : longest(it).stage), kind: 'extra' },
