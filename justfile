@@ -76,6 +76,10 @@ bench-strangers:
 bench-arbiters:
     benches/write-section.sh docs/PERFORMANCE.md arbiters benches/arbiters.sh
 
+# The console's pages, lists and searches, and what it costs a node, as a table
+bench-console *STAGES:
+    benches/write-section.sh docs/PERFORMANCE.md console benches/console/run.sh {{STAGES}}
+
 # How closely the broker keeps quotas, as a table
 bench-quotas:
     benches/write-section.sh docs/PERFORMANCE.md quotas benches/quotas.sh
