@@ -1,8 +1,6 @@
 //! How leaders and followers shut down cleanly. The log is closed on another thread, so the logs of one arbiter are
 //! closed at the same time. The actor handles nothing else meanwhile.
 
-use std::future::ready;
-
 use actix::prelude::*;
 
 use super::log_keeper::{refusal, LogActor, LogKeeper};
@@ -12,10 +10,29 @@ use klamm_storage::log::LogError;
 use klamm_storage::syncer::abort_if_fatal;
 
 /// Closes the log, then ends the actor.
-pub fn close<A: LogActor>(
+pub fn close<A: LogActor>(closing: Closing) -> AtomicResponse<A, Result<(), Refusal>> {
+    exclusively(move |actor, _| close_log(actor, closing))
+}
+
+/// Closes the log and ends the actor, unless either has something left to do. It also continues if the log can't be
+/// closed, as on a full disk.
+pub fn sleep<A: LogActor>() -> AtomicResponse<A, Option<Rested>> {
+    exclusively(close_idle_log)
+}
+
+/// Nothing else of the actor runs from the call of `begin` until its future has ended. A handler can't begin the work
+/// itself: between the handler and its atomic response, actix may run a timer or a spawned future, which may change the log.
+fn exclusively<A: LogActor, T: 'static>(
+    begin: impl FnOnce(&mut A, &mut Context<A>) -> ResponseActFuture<A, T> + 'static,
+) -> AtomicResponse<A, T> {
+    let work = fut::ready(()).then(|(), actor, context| begin(actor, context));
+    AtomicResponse::new(Box::pin(work))
+}
+
+fn close_log<A: LogActor>(
     actor: &mut A,
     closing: Closing,
-) -> AtomicResponse<A, Result<(), Refusal>> {
+) -> ResponseActFuture<A, Result<(), Refusal>> {
     let job = (closing == Closing::Keep).then(|| actor.keeper().log.begin_close());
     let closed = async move {
         match job.transpose()? {
@@ -32,15 +49,13 @@ pub fn close<A: LogActor>(
         }
         Ok(())
     });
-    AtomicResponse::new(Box::pin(closed))
+    Box::pin(closed)
 }
 
-/// Closes the log and ends the actor, unless either has something left to do. It also continues if the log can't be
-/// closed, as on a full disk.
-pub fn sleep<A: LogActor>(
+fn close_idle_log<A: LogActor>(
     actor: &mut A,
     context: &mut Context<A>,
-) -> AtomicResponse<A, Option<Rested>> {
+) -> ResponseActFuture<A, Option<Rested>> {
     // The timers for this may be longer than the replica has been awake.
     if actor.keeper().take_first_cleanup() {
         LogKeeper::check_retention(actor);
@@ -49,11 +64,11 @@ pub fn sleep<A: LogActor>(
     let idle_in = actor.idle_in(context);
     let Some((epoch, summary)) = idle_in.and_then(|epoch| Some((epoch, actor.keeper().summary()?)))
     else {
-        return AtomicResponse::new(Box::pin(ready(None).into_actor(actor)));
+        return Box::pin(fut::ready(None));
     };
     let job = actor.keeper().log.prepare_close();
     let closed = on_another_thread(move || job.run_or_keep_open()).into_actor(actor);
-    AtomicResponse::new(Box::pin(closed.map(move |closed, actor, context| {
+    Box::pin(closed.map(move |closed, actor, context| {
         if let Err(error) = closed {
             abort_if_fatal(&error);
             let keeper = actor.keeper();
@@ -68,7 +83,7 @@ pub fn sleep<A: LogActor>(
         context.stop();
         actor.fell_asleep();
         Some(Rested { summary, epoch })
-    })))
+    }))
 }
 
 async fn on_another_thread(

@@ -349,15 +349,15 @@ impl Handler<Close> for PartitionLeader {
 
     fn handle(&mut self, Close(closing): Close, _: &mut Self::Context) -> Self::Result {
         self.exit_guard.release();
-        close(self, closing)
+        close(closing)
     }
 }
 
 impl Handler<Sleep> for PartitionLeader {
     type Result = AtomicResponse<Self, Option<Rested>>;
 
-    fn handle(&mut self, _: Sleep, context: &mut Self::Context) -> Self::Result {
-        sleep(self, context)
+    fn handle(&mut self, _: Sleep, _: &mut Self::Context) -> Self::Result {
+        sleep()
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests of the leader, and helpers that start one for other tests.
 
 mod barrier;
+mod closing;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -286,15 +287,23 @@ async fn append(leader: &PartitionHandle) -> AppendReceipt {
 }
 
 async fn try_append(leader: &PartitionHandle) -> AppendResult {
+    append_with(leader, batch(), None).await
+}
+
+async fn append_with(
+    leader: &PartitionHandle,
+    batch: Batch,
+    verifier: Option<Arc<dyn TransactionVerifier>>,
+) -> AppendResult {
     let (sender, mut results) = unbounded_channel();
     let key = AppendKey::default();
     leader.append(vec![AppendItem {
-        batch: batch(),
+        batch,
         acks: Acks::All,
         leader_epoch: LeaderEpoch::NONE,
         expected_offset: Offset::NONE,
         needs_known_producer: false,
-        verifier: None,
+        verifier,
         deadline: Uptime::NEVER,
         ticket: AppendTicket::new(Arc::new(Results(sender)), key),
     }]);
