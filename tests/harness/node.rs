@@ -25,10 +25,11 @@ pub struct Node {
     pub kafka: String,
     /// The HTTP listener's.
     pub http: SocketAddr,
+    /// Dropped before `setup`, so that the broker ends before its directory is removed.
+    process: Process,
     setup: Setup,
     /// Variables of its environment.
     settings: Vec<(String, String)>,
-    process: Process,
 }
 
 impl Node {
