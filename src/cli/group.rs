@@ -9,21 +9,31 @@ use klamm_inspect::{brokers, groups};
 use klamm_model::{Offset, Timestamp};
 
 use super::choices::{duration_ms, time};
-use super::connection::{Bootstrap, Listing};
+use super::connection::Bootstrap;
 use super::error::CliError;
-use super::output::{or_dash, print, Output, Table};
+use super::output::{or_dash, print, DetailedOutput, Output, Table};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// List all groups, with the number of records that each has yet to read
+    ///
+    /// In a file or a pipe, LAG needs --details.
     #[command(visible_alias = "ls")]
-    List(Listing),
+    List(List),
     Describe(describe::Args),
     /// Reset the committed offsets of a group that has no members. Without --execute, only show the changes
     Reset(Reset),
     /// Delete groups that have no members, with their committed offsets
     #[command(visible_alias = "rm")]
     Delete(Delete),
+}
+
+#[derive(Debug, clap::Args)]
+pub struct List {
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    #[command(flatten)]
+    output: DetailedOutput,
 }
 
 #[derive(Debug, clap::Args)]
@@ -92,7 +102,7 @@ struct Listed {
     lag: Option<u64>,
 }
 
-async fn list(args: Listing) -> Result<(), CliError> {
+async fn list(args: List) -> Result<(), CliError> {
     let admin = args.bootstrap.admin().await?;
     let (mut groups, mut missing) = groups::list(&admin, &brokers::active(&admin).await?).await;
     if let Some((broker, reason)) = missing.pop_first() {
@@ -108,14 +118,16 @@ async fn list(args: Listing) -> Result<(), CliError> {
         lag: group.lag,
     });
     let groups = Vec::from_iter(groups);
-    args.output.print(&groups, || {
-        Table::new(&groups)
+    args.output.format.print(&groups, || {
+        let mut table = Table::new(&groups)
             .left("GROUP", |it| &it.group)
             .left("STATE", |it| &it.state)
             .left("PROTOCOL", |it| &it.protocol)
-            .left("TYPE", |it| &it.protocol_type)
-            .right("LAG", |it| or_dash(it.lag))
-            .text()
+            .left("TYPE", |it| &it.protocol_type);
+        if args.output.has_details() {
+            table = table.right("LAG", |it| or_dash(it.lag));
+        }
+        table.text()
     })
 }
 

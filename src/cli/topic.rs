@@ -9,7 +9,7 @@ use klamm_model::ErrorCode;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
 use super::choices::{setting, BrokerList};
-use super::connection::{Bootstrap, Listing};
+use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{print, warn};
 use super::{elect, reassign, suggest};
@@ -21,9 +21,9 @@ pub enum Command {
     /// List all topics, with their sizes
     ///
     /// RECORDS counts offsets, so it includes records that compaction has removed, and the markers of transactions. SIZE is
-    /// that of one replica.
+    /// that of one replica. In a file or a pipe, both need --details.
     #[command(visible_alias = "ls")]
-    List(Listing),
+    List(list::Args),
     /// Show a topic's partitions and settings
     Describe(describe::Args),
     /// Change a topic's settings or its replication factor, or add partitions

@@ -47,6 +47,23 @@ impl Output {
     }
 }
 
+/// `--output` and `--details`, for a command that tells people more than scripts expect in its text.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct DetailedOutput {
+    #[command(flatten)]
+    pub format: Output,
+    /// Write to a file or a pipe everything that a terminal shows
+    #[arg(short = 'l', long)]
+    details: bool,
+}
+
+impl DetailedOutput {
+    /// Whether the text has the details. JSON always has them.
+    pub fn has_details(self) -> bool {
+        self.details || Stdout::open().is_ok_and(|out| out.is_terminal())
+    }
+}
+
 /// The values separated by commas.
 pub fn joined<T: Display>(values: &[T]) -> String {
     let values: Vec<String> = values.iter().map(T::to_string).collect();

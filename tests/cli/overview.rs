@@ -76,11 +76,30 @@ fn groups_are_listed_with_their_lags_and_a_last_marker_is_none() {
     let groups = broker.json(&["group", "ls", "-o", "json"]);
     assert_eq!([&groups[0]["lag"], &groups[1]["lag"]], [3, 0]);
     assert!(broker
-        .output_of("group describe behind")
-        .contains("The group has no members"));
-    assert!(broker
         .failure(&["group", "describe", "behnd"])
         .contains("did you mean behind?"));
+}
+
+#[test]
+fn details_are_shown_on_a_terminal_and_reach_a_script_only_on_request() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    broker.output_of("topic create t");
+    broker.produce("t", b"a\nb\n", &[]);
+    broker.output_of("group reset g -t t --to-earliest --execute");
+    for (command, detail) in [
+        ("topic list", "RECORDS"),
+        ("group list", "LAG"),
+        ("group describe g", "The group has no members"),
+    ] {
+        let outputs = [
+            on_terminal(&broker, command),
+            broker.output_of(&format!("{command} --details")),
+            broker.output_of(command),
+        ];
+        let is_shown = outputs.each_ref().map(|it| it.contains(detail));
+        assert_eq!(is_shown, [true, true, false], "{outputs:?}");
+    }
 }
 
 #[test]

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{or_dash, Output, Table, Text};
+use crate::output::{or_dash, DetailedOutput, Table, Text};
 use klamm_client::{Admin, PartitionLag};
 use klamm_inspect::brokers;
 use klamm_inspect::diagnosis::{diagnose, Cause, Diagnosis};
@@ -18,7 +18,8 @@ const SHORT: Duration = Duration::from_secs(100);
 /// Show a group's members, committed offsets and lag
 ///
 /// LAG is the number of records after the committed offset. BEHIND is the age of the first of them,
-/// by its timestamp and this machine's clock. If the group lags, the last lines say why.
+/// by its timestamp and this machine's clock. If the group lags, the last lines say why. In a file or
+/// a pipe, they need --details.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The group's ID
@@ -26,7 +27,7 @@ pub struct Args {
     #[command(flatten)]
     bootstrap: Bootstrap,
     #[command(flatten)]
-    output: Output,
+    output: DetailedOutput,
 }
 
 #[derive(Serialize)]
@@ -105,7 +106,13 @@ pub async fn run(args: Args) -> Result<(), CliError> {
         partitions: lags.into_iter().map(Progress::from).collect(),
         diagnosis,
     };
-    args.output.print(&described, || text(&described))
+    args.output.format.print(&described, || {
+        let mut text = text(&described);
+        if args.output.has_details() {
+            text.push_paragraph(explanation(&described.diagnosis));
+        }
+        text
+    })
 }
 
 async fn no_such_group(admin: &Admin, typed: &str) -> CliError {
@@ -128,7 +135,6 @@ fn text(group: &Described) -> Text {
     text.push_paragraph(partitions(group));
     let errors = group.partitions.iter().filter_map(|it| it.error.clone());
     text.push(Text::from_iter(errors));
-    text.push_paragraph(explanation(&group.diagnosis));
     text
 }
 

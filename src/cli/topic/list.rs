@@ -6,9 +6,17 @@ use klamm_client::TopicMetadata;
 use klamm_inspect::brokers;
 use klamm_inspect::usage::Usage;
 
-use crate::connection::Listing;
+use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{or_dash, size, Table};
+use crate::output::{or_dash, size, DetailedOutput, Table};
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    #[command(flatten)]
+    output: DetailedOutput,
+}
 
 #[derive(Debug, Serialize)]
 struct Listed {
@@ -42,20 +50,23 @@ impl Listed {
     }
 }
 
-pub async fn run(args: Listing) -> Result<(), CliError> {
+pub async fn run(args: Args) -> Result<(), CliError> {
     let admin = args.bootstrap.admin().await?;
     let topics = admin.list_topics().await?;
     let usage = Usage::of(&admin, &brokers::active(&admin).await?, None).await;
     let topics = Vec::from_iter(topics.iter().map(|topic| Listed::new(topic, &usage)));
-    args.output.print(&topics, || {
-        Table::new(&topics)
+    args.output.format.print(&topics, || {
+        let mut table = Table::new(&topics)
             .left("NAME", |it| &it.name)
             .right("PARTITIONS", |it| it.partitions)
             .right("REPLICAS", |it| it.replication_factor)
             .right("LEADERLESS", |it| it.leaderless)
-            .left("ID", |it| &it.id)
-            .right("RECORDS", |it| or_dash(it.records))
-            .right("SIZE", |it| or_dash(it.size_bytes.map(size)))
-            .text()
+            .left("ID", |it| &it.id);
+        if args.output.has_details() {
+            table = table
+                .right("RECORDS", |it| or_dash(it.records))
+                .right("SIZE", |it| or_dash(it.size_bytes.map(size)));
+        }
+        table.text()
     })
 }
