@@ -6,7 +6,8 @@ import { isHeld } from '../table.js';
 
 const LIVE_RECORDS_MAX = 200;
 const FOLLOW_PAUSE_MS = 100;
-const RETRY_MS = 1000;
+/** After an error, and while more records arrive than anyone can read. */
+const LONG_PAUSE_MS = 1000;
 
 export class RecordList {
   /** @type {Schemas['Record'][]} */
@@ -56,7 +57,7 @@ export class RecordList {
 
   /** @param {Schemas['Cursor']} cursor */
   async #follow(cursor) {
-    while (await this.#pause(this.error ? RETRY_MS : FOLLOW_PAUSE_MS)) {
+    while (await this.#pause(this.error || this.isSkipping ? LONG_PAUSE_MS : FOLLOW_PAUSE_MS)) {
       if (document.hidden || isHeld('Records')) continue;
       const answer = await post('/records/follow', { ...this.selection, cursor }, { signal: this.#stop.signal }).catch(asApiError);
       if (isHeld('Records')) continue;
