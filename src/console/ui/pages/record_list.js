@@ -34,7 +34,7 @@ export class RecordList {
   /** @param {boolean} isLive */
   async #run(isLive) {
     await this.loadMore();
-    while (this.error && [0, 503].includes(this.error.status) && await this.#pause(RETRY_MS)) await this.loadMore();
+    while (this.error && [0, 503].includes(this.error.status) && await this.#pause(LONG_PAUSE_MS)) await this.loadMore();
     if (isLive && this.found) await this.#follow(this.found.newer);
   }
 
