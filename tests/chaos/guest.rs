@@ -59,15 +59,18 @@ impl Visit {
         let bootstrap = testbed.cluster.bootstrap();
         if let Departure::Removal(delay, fault) = &self.departure {
             let bootstrap = bootstrap.clone();
-            let removal = spawn_blocking(move || remove_until(&bootstrap, "stop node 4 now"));
+            // If the fault gets the guest fenced, the command removes it at once.
+            let removal = spawn_blocking(move || remove_until(&bootstrap, &[DRAINED, GONE]));
             sleep(*delay).await;
             fault.inject(testbed).await;
             removal.await.unwrap();
         }
         testbed.cluster.discard_last();
         testbed.network.remove(GUEST);
-        await_rest(testbed, |_, replicas| replicas == 0).await;
-        block_in_place(|| remove_until(&bootstrap, "removed node 4"));
+        if matches!(self.departure, Departure::Death) {
+            await_rest(testbed, |_, replicas| replicas == 0).await;
+        }
+        block_in_place(|| remove_until(&bootstrap, &[GONE]));
     }
 }
 
@@ -96,13 +99,19 @@ async fn await_rest(testbed: &Testbed, holds: impl Fn(&str, u64) -> bool) -> u64
     }
 }
 
+/// What `klamm cluster remove` says of a guest that still runs without replicas, and of one that it has removed before.
+const DRAINED: &str = "stop node 4 now";
+const GONE: &str = "there is no broker 4";
+
 /// The command may fail during a fault, and is then repeated.
-fn remove_until(bootstrap: &str, expected: &str) {
+fn remove_until(bootstrap: &str, expected: &[&str]) {
     let began = Instant::now();
     loop {
         let arguments = ["cluster", "remove", "4", "--bootstrap", bootstrap];
         let output = klamm().args(arguments).output().unwrap();
-        if String::from_utf8_lossy(&output.stdout).contains(expected) {
+        let said = [&output.stdout[..], &output.stderr].concat();
+        let said = String::from_utf8_lossy(&said);
+        if expected.iter().any(|text| said.contains(text)) {
             return;
         }
         assert!(began.elapsed() < MOVES_WAIT_MAX, "{output:?}");
