@@ -24,9 +24,9 @@ pub const DURATION_MAX: Duration = Duration::from_secs(3);
 const DELAY_MAX: Duration = Duration::from_millis(300);
 /// The most space left on a full disk. Sometimes all writes during the fault fit, sometimes only part of the next one.
 const SPACE_MAX_BYTES: usize = 256 << 10;
-/// How wrong a clock can be: by about a session, by more than any timeout, and by almost the hour after which a node
-/// refuses records as coming from the future.
-const CLOCK_ERRORS_MS_MAX: [usize; 3] = [5_000, 10 * 60_000, 55 * 60_000];
+/// How wrong a clock can be: by about a session, by more than any timeout, and by almost half an hour. If two clocks were an
+/// hour apart, one node would refuse the records of the other's connectors as coming from the future.
+const CLOCK_ERRORS_MS_MAX: [usize; 3] = [5_000, 10 * 60_000, 29 * 60_000];
 
 /// The system that faults are injected into.
 pub struct Testbed {
