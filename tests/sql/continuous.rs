@@ -143,3 +143,48 @@ fn an_input_can_get_more_partitions() {
         .stdout();
     server.await_rows("SELECT c FROM total", &["2"]);
 }
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_worker_learns_of_a_drop_whose_tombstone_it_has_missed() {
+    let server = Server::start_with(&[("KLAMM__LOG__CLEANER_BACKOFF_MS", "50")]);
+    server.fill("t", &numbers([1]));
+    server.run("CREATE TABLE total AS SELECT sum(n) AS s FROM t");
+    let worker = server.worker("state");
+    server.await_rows("SELECT s FROM total", &["1"]);
+    server.run("PAUSE QUERY total");
+    server.await_status(json!({"state": "paused", "workers": 0}));
+
+    worker.pause();
+    server.run("DROP QUERY total");
+    let journal = server
+        .topics()
+        .into_iter()
+        .find(|it| it.ends_with("queries"))
+        .unwrap();
+    for setting in [
+        "segment.ms=100",
+        "delete.retention.ms=0",
+        "min.cleanable.dirty.ratio=0",
+    ] {
+        server
+            .klamm(&["topic", "alter", &journal, "--config", setting], "")
+            .stdout();
+    }
+    retry(|| {
+        server.send(&journal, &["filler|{}"]);
+        match server
+            .consume(&journal)
+            .iter()
+            .find(|it| it["key"] == "total")
+        {
+            Some(record) => Err(format!("{record} is left")),
+            None => Ok(()),
+        }
+    });
+
+    let local_state = || server.home.path().join("state").read_dir().unwrap().next();
+    assert!(local_state().is_some());
+    worker.resume();
+    retry(|| local_state().map_or(Ok(()), |it| Err(format!("{it:?} is left"))));
+}

@@ -93,6 +93,33 @@ async fn a_deleted_key_does_not_return_after_compaction_has_removed_its_tombston
     }
 }
 
+#[tokio::test]
+async fn an_existing_changelog_keeps_its_tombstones_when_the_default_changes() {
+    let app = App::new(1).await;
+    app.create(CHANGELOG, 1, &[("cleanup.policy", "compact")])
+        .await;
+    app.send(&["a=0"]).await;
+    app.process(&pipe(counts), app.config(), 1).await;
+
+    let admin = app.client.admin();
+    let change = (
+        "log.cleaner.delete.retention.ms".into(),
+        AlterConfigOp::Set,
+        Some("100".into()),
+    );
+    admin.alter_configs_of_all_brokers(&[change]).await.unwrap();
+    for (topic, expected) in [("in", "100"), (CHANGELOG, "86400000")] {
+        let configs = admin
+            .describe_configs(&Resource::Topic(topic.into()))
+            .await
+            .unwrap();
+        let retention = configs
+            .into_iter()
+            .find(|it| it.name == "delete.retention.ms");
+        assert_eq!(retention.unwrap().value.unwrap(), expected, "{topic}");
+    }
+}
+
 /// Holds each value back for a second: by the wall clock for the key `wall`, and otherwise by event time.
 struct Delay;
 

@@ -1,6 +1,7 @@
 //! [`Journal`]: a compacted topic with one partition, as a map of JSON values.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use anyhow::Result;
 use klamm_client::{ClientError, NewTopic, ProducerRecord};
@@ -8,10 +9,17 @@ use klamm_model::{ErrorCode, Offset, TopicId};
 use serde::de::DeserializeOwned;
 use serde::Serialize;
 
-use crate::tables::{snapshot, Cluster, Reader};
+use crate::tables::{snapshot, Cluster, Reader, Slice};
 
-/// Small segments are compacted sooner.
-const SETTINGS: [(&str, &str); 2] = [("cleanup.policy", "compact"), ("segment.bytes", "4194304")];
+/// Small segments are compacted sooner. Tombstones must outlast a read, whatever the brokers' default is.
+const SETTINGS: [(&str, &str); 3] = [
+    ("cleanup.policy", "compact"),
+    ("segment.bytes", "4194304"),
+    ("delete.retention.ms", "86400000"),
+];
+
+/// A key with its new entry, or `None` for a tombstone.
+type Change<T> = (String, Option<Result<T, String>>);
 
 pub struct Journal<T> {
     cluster: Cluster,
@@ -62,25 +70,48 @@ impl<T: Serialize + DeserializeOwned> Journal<T> {
         let Some(topic) = topic else {
             return Ok(());
         };
-        let mut unread = snapshot(&self.cluster.client, &topic).await?.swap_remove(0);
-        self.end.0 = self.end.0.max(unread.offsets.start);
-        unread.offsets.start = self.end.0;
+        let all = snapshot(&self.cluster.client, &topic)
+            .await?
+            .swap_remove(0)
+            .offsets;
+        let start = self.end.0.max(all.start);
+        let (mut changes, mut end) = self.read(start..all.end).await?;
+        // Compaction has removed unread records, and one of them may have been a tombstone.
+        if (changes.len() as i64) < end - start && !self.entries.is_empty() {
+            (changes, end) = self.read(all.start..end).await?;
+            self.entries.clear();
+        }
+        for (key, value) in changes {
+            match value {
+                Some(value) => self.entries.insert(key, value),
+                None => self.entries.remove(&key),
+            };
+        }
+        self.end = Offset(end);
+        Ok(())
+    }
+
+    /// Also returns where it stopped, which may be past these offsets.
+    async fn read(&self, offsets: Range<i64>) -> Result<(Vec<Change<T>>, i64)> {
+        let (mut changes, mut end) = (Vec::new(), offsets.start);
         let mut reader = Reader::new(&self.cluster.client, &self.topic);
-        reader.start(unread).await?;
+        reader
+            .start(Slice {
+                partition: 0,
+                offsets,
+            })
+            .await?;
+        let parse = |json: &[u8]| {
+            serde_json::from_slice(json).map_err(|it| format!("this release can't read it: {it}"))
+        };
         while let Some(chunk) = reader.next_until_caught_up().await? {
             for record in chunk.records() {
-                let key = String::from_utf8_lossy(record.key.unwrap_or_default()).into_owned();
-                match record.value.map(serde_json::from_slice) {
-                    Some(value) => self.entries.insert(
-                        key,
-                        value.map_err(|it| format!("this release can't read it: {it}")),
-                    ),
-                    None => self.entries.remove(&key),
-                };
+                let key = String::from_utf8_lossy(record.key.unwrap_or_default());
+                changes.push((key.into_owned(), record.value.map(parse)));
             }
-            self.end.0 = chunk.slice.offsets.end;
+            end = chunk.slice.offsets.end;
         }
-        Ok(())
+        Ok((changes, end))
     }
 
     /// Sets or removes an entry. Returns `false` instead if anything has been written since the last refresh.

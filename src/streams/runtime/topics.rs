@@ -7,6 +7,8 @@ use klamm_client::{
     Admin, Client, ClientError, GroupOffsets, Isolation, NewTopic, Resource, TopicMetadata,
 };
 use klamm_model::{ErrorCode, Offset, TopicId};
+use klamm_protocol::describe_configs::ConfigSource;
+use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
 use super::RETRY_DELAYS;
@@ -19,8 +21,9 @@ const UNLIMITED: &str = "9223372036854775807";
 /// Small segments are compacted or deleted sooner.
 const SEGMENT_BYTES: (&str, &str) = ("segment.bytes", "67108864");
 const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
+const DELETE_RETENTION: &str = "delete.retention.ms";
 /// Workers rely on how long tombstones are kept, so that must not follow a default that changes while they run.
-const CHANGELOG: Settings = &[COMPACT, SEGMENT_BYTES, ("delete.retention.ms", "86400000")];
+const CHANGELOG: Settings = &[COMPACT, SEGMENT_BYTES, (DELETE_RETENTION, "86400000")];
 /// The worker deletes their records once they are processed.
 const REPARTITION: Settings = &[
     ("cleanup.policy", "delete"),
@@ -260,10 +263,27 @@ async fn prepare_changelog(admin: &Admin, name: &str, tasks: i32) -> Result<Chan
             "{name} needs cleanup.policy=compact, or retention would delete state"
         )));
     }
-    let retention = setting("delete.retention.ms").and_then(|it| it.parse().ok());
+    let mut retention = setting(DELETE_RETENTION);
+    let mut inherited = configs
+        .iter()
+        .filter(|it| it.config_source != ConfigSource::DynamicTopicConfig as i8);
+    // An operator or an earlier release has created the topic.
+    if inherited.any(|it| it.name == DELETE_RETENTION) {
+        let pin = (
+            DELETE_RETENTION.into(),
+            AlterConfigOp::Set,
+            retention.map(Into::into),
+        );
+        if let Err(error) = admin.alter_configs(&resource, &[pin]).await {
+            log::warn!(
+                "can't set {DELETE_RETENTION} of {name}, so its state is restored in full: {error}"
+            );
+            retention = None;
+        }
+    }
     Ok(Changelog {
         id: topic.id,
-        delete_retention_ms: retention.unwrap_or(0),
+        delete_retention_ms: retention.and_then(|it| it.parse().ok()).unwrap_or(0),
     })
 }
 
