@@ -95,8 +95,29 @@ impl<'a> Placement<'a> {
             return refuse("all brokers are currently fenced or in controlled shutdown.".into());
         }
         Ok((0..partitions)
-            .map(|_| self.extend(Vec::new(), replication_factor))
+            .map(|_| {
+                let mut replicas = self.extend(Vec::new(), replication_factor);
+                self.rotate_followers(&mut replicas);
+                replicas
+            })
             .collect())
+    }
+
+    /// The first follower succeeds a failed leader, so they take turns in that position. Those that are away or share a
+    /// rack stay last, where a lower replication factor drops them.
+    fn rotate_followers(&self, replicas: &mut [BrokerId]) {
+        let is_suitable = |at: &usize| {
+            self.active.contains(&replicas[*at])
+                && self.in_same_rack(replicas[*at], &replicas[..*at]) == 0
+        };
+        let suitable = (1..replicas.len()).take_while(is_suitable).count();
+        if suitable > 1 {
+            let leader = replicas[0];
+            let turn = self.loads[&leader].in_cluster.preferred - 1;
+            let followers = &mut replicas[1..=suitable];
+            followers.sort_by_key(|id| (*id < leader, *id));
+            followers.rotate_left(turn % suitable);
+        }
     }
 
     /// Adds to a partition's replicas until it has this many, or there are no more brokers.

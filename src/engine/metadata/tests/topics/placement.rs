@@ -136,3 +136,24 @@ fn replicas_of_a_partition_are_in_racks_of_their_own() {
     }
     assert_eq!(spread(&image, "t").0.values().max(), Some(&2));
 }
+
+#[test]
+fn the_other_brokers_share_the_succession_of_each_leader() {
+    for (topics, partitions) in [(1, 12), (4, 3), (12, 1)] {
+        let (mut image, mut successions) = (cluster(3), BTreeMap::<_, usize>::new());
+        for name in (0..topics).map(|number| format!("t{number}")) {
+            let topic = NewTopic {
+                partitions,
+                replication_factor: 3,
+                ..new_topic(&name)
+            };
+            image = decide(&image, topic).unwrap();
+            for partition in &image.topic_by_name(&name).unwrap().partitions {
+                *successions
+                    .entry(partition.replicas[..2].to_vec())
+                    .or_default() += 1;
+            }
+        }
+        assert!(successions.values().eq(&[2; 6]), "{successions:?}");
+    }
+}
