@@ -15,7 +15,7 @@ use klamm_harness::node::free_address;
 use klamm_harness::raw_cluster::RawCluster;
 use klamm_harness::raw_producer::{RawProducer, PROTOCOLS};
 use klamm_harness::rng::Rng;
-use klamm_harness::{binary, env_number, eventually, Cluster, Connect, NODES, WAIT_MAX};
+use klamm_harness::{binary, env_number, eventually, Cluster, Connect, Node, NODES, WAIT_MAX};
 use serde_json::{json, Value};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
@@ -206,18 +206,26 @@ async fn replace_node_2_and_lose_node_1(mut cluster: Cluster, writers: MixedWrit
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_voter_with_an_empty_disk_gets_its_vote_back_by_itself() {
+async fn a_voter_gets_its_vote_back_with_an_empty_disk_and_then_with_its_old_one() {
     let (mut cluster, writers) = grown().await;
     let copy = |cluster: &Cluster| {
         json_of(cluster, &["cluster", "status"])["quorum"]["voters"][2]["directory"].clone()
     };
     let lost = copy(&cluster);
     cluster.node(BrokerId(3)).kill();
-    cluster.node(BrokerId(3)).wipe();
+    let disk = cluster.node(BrokerId(3)).data_dir().to_owned();
+    let unmounted = tempfile::tempdir().unwrap();
+    fs::rename(&disk, &unmounted).unwrap();
     cluster.node(BrokerId(3)).restart();
     eventually("its new copy votes", || {
         ![&lost, &Value::Null].contains(&&copy(&cluster))
     });
+    await_voters(&cluster, &[1, 2, 3]);
+    cluster.node(BrokerId(3)).kill();
+    fs::remove_dir_all(&disk).unwrap();
+    fs::rename(&unmounted, &disk).unwrap();
+    cluster.node(BrokerId(3)).restart();
+    eventually("its old copy votes", || copy(&cluster) == lost);
     await_voters(&cluster, &[1, 2, 3]);
     cluster.node(BrokerId(1)).kill();
     succeeds(&cluster, &["topic", "create", "later"]);
@@ -251,6 +259,26 @@ async fn a_client_reaches_a_node_that_has_joined_after_it_connected() {
         .await;
     let configs = admin.describe_configs(&Resource::Broker(newcomer)).await;
     assert!(!configs.unwrap().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_with_the_id_of_a_running_one_is_refused() {
+    let (mut cluster, writers) = grown().await;
+    let secret = cluster.node(BrokerId(1)).data_dir().join("cluster.secret");
+    let seed = format!("1@{}", cluster.peer_address(BrokerId(1)));
+    let (own, taken) = (free_address(), cluster.peer_address(BrokerId(3)).to_owned());
+    for advertised in [&own, &taken] {
+        let duplicate = Node::launch_with(&[
+            ("KLAMM__NODE__ID", "3"),
+            ("KLAMM__CLUSTER__NODES", &seed),
+            ("KLAMM__CLUSTER__SECRET_FILE", secret.to_str().unwrap()),
+            ("KLAMM__LISTENERS__PEER__BIND", &own),
+            ("KLAMM__LISTENERS__PEER__ADVERTISED", advertised),
+        ]);
+        duplicate.wait_for_log(&format!("node 3 is already running at {taken}"));
+        await_voters(&cluster, &[1, 2, 3]);
+    }
+    assert_nothing_failed_or_was_lost(&cluster, writers).await;
 }
 
 #[test]

@@ -146,6 +146,10 @@ impl Cluster {
         self.launch_next(&seeds, &address, &advertised)
     }
 
+    pub fn peer_address(&self, id: BrokerId) -> &str {
+        &self.peer_addresses[id.0 as usize - 1]
+    }
+
     fn launch_next(&mut self, seeds: &str, address: &str, advertised: &str) -> BrokerId {
         if !self.for_later_nodes.iter().any(|(key, _)| key == SECRET) {
             let generated = self.nodes[0].data_dir().join("cluster.secret");

@@ -105,7 +105,8 @@ async fn admit(
     let traffic = Arc::new(Traffic::default());
     let limits = hub.settings.session_limits(established.frame_bytes_max);
     let session = Session::new(established.peer, established.lane, limits, traffic.clone());
-    if let Err(refusal) = hub.add_session(Side::Acceptor, &session) {
+    let unique = hub.check_unique(&established);
+    if let Err(refusal) = unique.and_then(|()| hub.add_session(Side::Acceptor, &session)) {
         return Err(refuse(established.connection, refusal).await);
     }
     if let Some(address) = &established.address {

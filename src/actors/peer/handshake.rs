@@ -80,6 +80,8 @@ pub struct Established {
     pub frame_bytes_max: Option<usize>,
     /// The address of a peer that has opened the connection, if it has sent one.
     pub address: Option<String>,
+    /// Whether such a peer belongs to no cluster yet.
+    pub is_empty: bool,
     pub connection: Connection,
 }
 
@@ -118,6 +120,7 @@ pub async fn dial(
         lane,
         frame_bytes_max,
         address: None,
+        is_empty: false,
         connection: wire.into_connection(keys.of_dialer, keys.of_acceptor, me.frame_bytes_max)?,
     })
 }
@@ -246,6 +249,7 @@ pub async fn accept(
         peer,
         lane: hello.lane,
         address: hello.address,
+        is_empty: hello.cluster_id.is_none(),
         // The dialer doesn't send its limit. It isn't needed: this side only sends answers, which have no limit.
         frame_bytes_max: Some(me.frame_bytes_max),
         connection: wire.into_connection(keys.of_acceptor, keys.of_dialer, me.frame_bytes_max)?,

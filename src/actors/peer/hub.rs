@@ -8,7 +8,7 @@ use tokio::sync::{watch, Notify};
 use tokio_util::sync::CancellationToken;
 
 use super::handlers::Handlers;
-use super::handshake::LocalIdentity;
+use super::handshake::{Established, LocalIdentity};
 use super::link::Link;
 use super::liveness::LivenessCheck;
 use super::roster::{Roster, Side};
@@ -157,6 +157,24 @@ impl Hub {
     /// Whether this incarnation of the node may connect.
     pub fn check(&self, peer: &PeerIdentity) -> Result<(), Refusal> {
         locked(&self.roster).check(peer.node, peer.incarnation)
+    }
+
+    /// A node that has restarted replaces its former process at once. One with an empty disk or another address may have
+    /// been given the id by mistake, so it has to wait until that process is gone.
+    pub fn check_unique(&self, dialer: &Established) -> Result<(), Refusal> {
+        let node = dialer.peer.node;
+        let Some(address) = self.announced.borrow().get(&node).cloned() else {
+            return Ok(());
+        };
+        let is_restart =
+            !dialer.is_empty && dialer.address.as_ref().is_none_or(|it| *it == address);
+        match locked(&self.roster).connected(node) {
+            Some(present) if present != dialer.peer.incarnation && !is_restart => Err(Refusal::new(
+                RefusalCode::Superseded,
+                format!("node {node} is already running at {address}; each node needs its own node.id"),
+            )),
+            _ => Ok(()),
+        }
     }
 
     /// Registers the session, and closes those that it replaces.

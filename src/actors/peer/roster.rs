@@ -52,14 +52,17 @@ impl Roster {
         self.nodes.get(&node)?.address.as_deref()
     }
 
+    /// The incarnation of the node that has an open session.
+    pub fn connected(&self, node: BrokerId) -> Option<Incarnation> {
+        let known = self.nodes.get(&node)?;
+        let is_open = known.sessions.iter().any(|(_, session)| session.is_open());
+        known.incarnation.filter(|_| is_open)
+    }
+
     /// Whether this incarnation of the node is admitted now.
     pub fn check(&self, node: BrokerId, incarnation: Incarnation) -> Result<(), Refusal> {
-        let Some(known) = self.nodes.get(&node) else {
-            return Ok(());
-        };
-        let is_here = known.sessions.iter().any(|(_, there)| there.is_open());
-        match known.incarnation {
-            Some(present) if is_here && known.former.contains(&incarnation) => Err(Refusal::new(
+        match self.connected(node) {
+            Some(present) if self.nodes[&node].former.contains(&incarnation) => Err(Refusal::new(
                 RefusalCode::Superseded,
                 format!("node {node} is now another process: its incarnation is {present}, not {incarnation}"),
             )),

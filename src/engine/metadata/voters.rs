@@ -125,7 +125,8 @@ pub fn add_voter(image: &MetadataImage, quorum: &QuorumStatus, key: VoterKey) ->
     set_voters(image, quorum.voters.iter().chain([observer]), None)
 }
 
-/// Makes a voter an observer. Its copy of the metadata is retired: only an operator can make it a voter again.
+/// Makes a voter an observer. Its copy of the metadata is retired: only an operator can make it a voter again. A copy
+/// whose node runs with another one isn't retired, since its disk may only have failed to mount.
 ///
 /// | refused with | because |
 /// |---|---|
@@ -146,7 +147,11 @@ pub fn remove_voter(image: &MetadataImage, quorum: &QuorumStatus, key: VoterKey)
         return Err(Refusal::new(ErrorCode::InvalidRequest, message));
     }
     let others = quorum.voters.iter().filter(|it| it.id != id);
-    set_voters(image, others, Some(voter.directory))
+    let is_missing = quorum
+        .observers
+        .iter()
+        .any(|it| it.id == id && it.is_caught_up);
+    set_voters(image, others, (!is_missing).then_some(voter.directory))
 }
 
 fn set_voters<'a>(
