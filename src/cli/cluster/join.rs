@@ -100,14 +100,17 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
         data_dir,
         // The variable would contradict a secret in the config.
         secret: match env::var(SECRET_FILE_VARIABLE) {
-            Ok(file) => ("cluster.secret_file", file),
+            Ok(file) => (
+                "cluster.secret_file",
+                absolute(&file).map_or(file, |it| it.display().to_string()),
+            ),
             Err(_) => (
                 "cluster.secret",
                 String::from_utf8_lossy(secret.as_bytes()).into_owned(),
             ),
         },
         seed: address,
-        shares_machine: local.ip() == remote.ip(),
+        shares_machine: local.ip() == remote.ip() || remote.ip().to_canonical().is_loopback(),
     };
     let settings = node.settings(invitation)?;
     let text = format!(

@@ -130,7 +130,10 @@ fn is_about_the_machine(key: &str) -> bool {
     key.starts_with("node.")
         || key.starts_with("tls.")
         || key.ends_with(".advertised")
-        || matches!(key, "cluster.voters" | "cluster.secret_file")
+        || matches!(
+            key,
+            "cluster.voters" | "cluster.secret" | "cluster.secret_file"
+        )
 }
 
 fn is_loopback(host: &Host) -> bool {
