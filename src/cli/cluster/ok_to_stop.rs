@@ -1,6 +1,6 @@
 //! `klamm cluster ok-to-stop`: whether clients could continue if some nodes stopped now.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
@@ -13,7 +13,7 @@ use crate::output::{inform, named, partitions, print};
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_admin::AdminError;
 use klamm_client::{Admin, PartitionMetadata, Resource, TopicMetadata};
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, ErrorCode};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How many partitions a message names.
@@ -81,10 +81,29 @@ async fn obstacles(args: &Args, admin: &Admin) -> Result<Vec<String>, CliError> 
         stopping,
         ignores_unreplicated: args.ignore_unreplicated,
     };
+    let mut minimums = HashMap::new();
+    for topic in admin
+        .newest_topics()
+        .await?
+        .iter()
+        .filter(|it| stop.affects(it))
+    {
+        minimums.insert(topic.id, min_in_sync(admin, topic).await?);
+    }
+    // With many topics that takes long, and replicas may have fallen behind meanwhile.
     let topics = admin.newest_topics().await?;
     let (mut unwritable, mut has_unreplicated) = (Vec::new(), false);
     for topic in topics.iter().filter(|topic| stop.affects(topic)) {
-        let min_in_sync = min_in_sync(admin, topic).await?;
+        let min_in_sync = match minimums.get(&topic.id) {
+            Some(known) => *known,
+            None => min_in_sync(admin, topic).await?,
+        };
+        let Some(min_in_sync) = min_in_sync else {
+            return Ok(vec![format!(
+                "the topic {} is being created or deleted",
+                topic.name
+            )]);
+        };
         let partitions = topic.partitions.iter();
         let partitions = partitions.filter(|it| stop.blocks_writes(it, min_in_sync));
         has_unreplicated |= partitions
@@ -99,11 +118,15 @@ async fn obstacles(args: &Args, admin: &Admin) -> Result<Vec<String>, CliError> 
     Ok(obstacles.into_iter().flatten().collect())
 }
 
-async fn min_in_sync(admin: &Admin, topic: &TopicMetadata) -> Result<usize, CliError> {
+/// `None` if the broker doesn't know the topic.
+async fn min_in_sync(admin: &Admin, topic: &TopicMetadata) -> Result<Option<usize>, CliError> {
     let resource = Resource::Topic(topic.name.to_string());
-    let mut configs = admin.describe_configs(&resource).await?.into_iter();
+    let mut configs = match admin.describe_configs(&resource).await {
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => return Ok(None),
+        configs => configs?.into_iter(),
+    };
     let config = configs.find(|config| config.name == "min.insync.replicas");
-    Ok(config.and_then(|it| it.value?.parse().ok()).unwrap_or(1))
+    Ok(config.and_then(|it| it.value?.parse().ok()).or(Some(1)))
 }
 
 fn describe(unwritable: &[String]) -> Option<String> {
