@@ -327,7 +327,7 @@ impl Client {
         let address = cache.brokers.get(&id).map(|it| self.address(it));
         address.ok_or_else(|| ClientError::NoBroker {
             addresses: format!("id {id}"),
-            reason: "the cluster has no broker with this id".into(),
+            reason: "the cluster has no running broker with this id".into(),
         })
     }
 
