@@ -20,7 +20,14 @@ ROUNDS = 7
 LISTED = 10_000
 SEARCHED_BYTES = 200_000_000
 CPU_SECONDS = 10
-FILTERS = ("Quito", "key=order-0", "value=~Qui.o", "value.customer.city=Quito", "value.customer.city=~^Q")
+FILTERS = (
+    "Quito",
+    "key=order-0",
+    "value=~Qui.o",
+    "value.customer.city=Quito",
+    "value.customer.city=~^Q",
+    "value.customer.city=~.{5}",
+)
 TABS = (
     "",
     "",

@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use memchr::memmem::Finder;
 use regex::bytes::{Regex, RegexBuilder};
+use regex_syntax::hir::literal::Extractor;
 use serde_json::value::RawValue;
 
 use super::{json_parts, Record};
@@ -45,7 +46,8 @@ enum Field {
 enum Test {
     Equals(Box<Finder<'static>>),
     Contains(Box<Finder<'static>>),
-    Matches(Regex),
+    /// With the text that every match starts with, which may be empty.
+    Matches(Regex, Box<Finder<'static>>),
 }
 
 impl FromStr for Condition {
@@ -55,7 +57,6 @@ impl FromStr for Condition {
         if text.len() > TEXT_BYTES_MAX {
             return Err(format!("a filter has at most {TEXT_BYTES_MAX} bytes"));
         }
-        let finder = |text: &str| Box::new(Finder::new(text).into_owned());
         let Some((field, operator, operand)) = split(text) else {
             return Ok(Condition {
                 field: Field::Any,
@@ -67,7 +68,10 @@ impl FromStr for Condition {
         let test = match operator.trim_start_matches('!') {
             "=" | "==" => Test::Equals(finder(operand)),
             "~" => Test::Contains(finder(operand)),
-            _ => Test::Matches(regex(operand)?),
+            _ => Test::Matches(
+                regex(operand)?,
+                finder(literal_prefix(operand).unwrap_or_default()),
+            ),
         };
         Ok(Condition {
             field,
@@ -100,6 +104,15 @@ fn field(name: &str) -> Option<Field> {
 fn unquoted(text: &str) -> &str {
     let inner = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
     inner.filter(|it| !it.contains('"')).unwrap_or(text)
+}
+
+fn finder(text: impl AsRef<[u8]>) -> Box<Finder<'static>> {
+    Box::new(Finder::new(&text).into_owned())
+}
+
+fn literal_prefix(pattern: &str) -> Option<Vec<u8>> {
+    let prefixes = Extractor::new().extract(&regex_syntax::parse(pattern).ok()?);
+    prefixes.longest_common_prefix().map(Vec::from)
 }
 
 fn regex(pattern: &str) -> Result<Regex, String> {
@@ -167,7 +180,7 @@ impl Test {
         match self {
             Test::Equals(_) => self.is_equal_to(bytes),
             Test::Contains(text) => text.find(bytes).is_some(),
-            Test::Matches(regex) => regex.is_match(bytes),
+            Test::Matches(regex, _) => regex.is_match(bytes),
         }
     }
 
@@ -188,13 +201,9 @@ impl Test {
 
     /// Rules most records out without parsing them.
     fn may_pass_within(&self, json: &[u8]) -> bool {
-        match self {
-            Test::Equals(text) | Test::Contains(text) => {
-                let is_number = shortest(text.needle()) != text.needle();
-                is_number || text.find(json).is_some() || memchr::memchr(b'\\', json).is_some()
-            }
-            Test::Matches(_) => true,
-        }
+        let (Test::Equals(text) | Test::Contains(text) | Test::Matches(_, text)) = self;
+        let is_number = shortest(text.needle()) != text.needle();
+        is_number || text.find(json).is_some() || memchr::memchr(b'\\', json).is_some()
     }
 }
 
@@ -272,6 +281,27 @@ mod tests {
             );
         }
         assert!(matches("key=null", None, ""));
+    }
+
+    #[test]
+    fn an_expression_matches_a_field_whatever_it_starts_with() {
+        for pattern in [
+            "^Kö",
+            "ln$",
+            "(?i)^KÖLN",
+            "Bonn|Köln",
+            "^(Alt-)?K",
+            "^.{4}$",
+            "x*",
+        ] {
+            for json in [r#"{"city":"Köln"}"#, ORDER] {
+                assert!(
+                    matches(&format!("value.city=~{pattern}"), None, json),
+                    "{pattern}"
+                );
+            }
+        }
+        assert!(!matches("value.city=~^ln", None, ORDER));
     }
 
     #[test]
