@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use axum::extract::Path;
 use axum::http::header::{
-    ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, IF_NONE_MATCH, VARY,
+    ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, IF_NONE_MATCH, LINK, VARY,
 };
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -109,13 +109,20 @@ fn answer(name: &str, headers: &HeaderMap) -> Response {
             .get(name)
             .is_some_and(|it| it.to_str().is_ok_and(|it| it.contains(part)))
     };
-    match &COMPRESSED[index] {
+    let response = match &COMPRESSED[index] {
         _ if has(IF_NONE_MATCH, &tag) => (StatusCode::NOT_MODIFIED, common).into_response(),
         Ok(gzip) if has(ACCEPT_ENCODING, "gzip") => {
             (common, [(CONTENT_ENCODING, "gzip")], &gzip[..]).into_response()
         }
         _ => (common, text).into_response(),
-    }
+    };
+    ((name == INDEX).then(|| [(LINK, preloads())]), response).into_response()
+}
+
+/// Without them a browser finds the modules one level of imports at a time.
+fn preloads() -> String {
+    let modules = FILES.iter().filter(|(name, _)| name.ends_with(".js"));
+    Vec::from_iter(modules.map(|(name, _)| format!("<{name}>; rel=modulepreload"))).join(", ")
 }
 
 fn gzip(text: &str) -> io::Result<Vec<u8>> {

@@ -1,19 +1,20 @@
-// Numbers, sizes and times as people read them.
+// Numbers, sizes and times as people read them. Intl.NumberFormat would delay the first page while it loads its locales.
 
 export const UNKNOWN = '–';
 
-const TENTHS = new Intl.NumberFormat('en-US', { maximumFractionDigits: 1 });
-const WHOLE = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
-const COMPACT = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
-
 /** An integer with all its digits. The API sends large ones as strings. @param {string | number | null | undefined} value */
 export function integer(value) {
-  return value === null || value === undefined ? UNKNOWN : WHOLE.format(BigInt(value));
+  return value === null || value === undefined ? UNKNOWN : String(BigInt(value)).replace(/\B(?=(\d{3})+$)/g, ',');
 }
 
 /** With about three digits, such as 0.4, 27 or 1.25M. @param {number} value */
 export function rounded(value) {
-  return (value >= 10_000 ? COMPACT : value >= 10 ? WHOLE : TENTHS).format(value);
+  if (!Number.isFinite(value)) return UNKNOWN;
+  if (Math.abs(value) < 10) return String(Math.round(value * 10) / 10);
+  if (value < 10_000) return integer(Math.round(value));
+  const short = Number(value.toPrecision(3));
+  const power = Math.min(4, Math.floor(Math.log10(short) / 3));
+  return `${short / 1000 ** power}${'KMBT'[power - 1]}`;
 }
 
 /** @param {number | null | undefined} bytes */
