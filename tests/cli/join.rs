@@ -85,6 +85,23 @@ fn a_node_joins_with_the_clusters_settings_and_runs() {
 }
 
 #[test]
+fn a_configured_secret_may_come_from_a_file_in_the_environment() {
+    let secret = "a secret of more than thirty-two bytes";
+    let (_first, peer) = first_node(&[("KLAMM__CLUSTER__SECRET", secret)]);
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("secret"), secret).unwrap();
+    let joined = klamm()
+        .args(["cluster", "join", &peer, "--no-start"])
+        .env("KLAMM__CLUSTER__SECRET_FILE", "secret")
+        .current_dir(&dir)
+        .output()
+        .unwrap();
+    assert!(joined.status.success(), "{joined:?}");
+    let config = Config::load(Some(&dir.path().join("node-2/klamm.toml"))).unwrap();
+    assert_eq!(config.cluster.secret.unwrap().as_bytes(), secret.as_bytes());
+}
+
+#[test]
 fn nodes_that_join_at_once_get_different_ids_also_over_tls() {
     let (first, peer) = first_node(&[("KLAMM__LISTENERS__PEER__TLS", "required")]);
     let (dir, secret) = (

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use klamm::client::Resource;
+use klamm::client::{Client, Resource};
 use klamm::model::BrokerId;
 use klamm::model::Outcome::Commit;
 use klamm_harness::connect::{append, FEW_PARTITIONS, STRING_CONVERTER};
@@ -279,6 +279,28 @@ async fn a_node_with_the_id_of_a_running_one_is_refused() {
         await_voters(&cluster, &[1, 2, 3]);
     }
     assert_nothing_failed_or_was_lost(&cluster, writers).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_listener_names_no_leader_that_still_lacks_it() {
+    let mut cluster = Cluster::start_single(&[]);
+    let (second, address) = (cluster.join(), free_address());
+    cluster.node(second).stop();
+    cluster.node(second).configure(&[
+        ("KLAMM__LISTENERS__NEW__PROTOCOL", "native"),
+        ("KLAMM__LISTENERS__NEW__BIND", &address),
+    ]);
+    eventually("the second node is fenced", || {
+        json_of(&cluster, &["cluster", "status"])["brokers"][1]["fenced"] == true
+    });
+    succeeds(&cluster, &["topic", "create", "on-first"]);
+    cluster.node(second).restart();
+    let client = Client::connect(&*address).await.unwrap();
+    let partition = &client.topic("on-first").await.unwrap().partitions[0];
+    assert_eq!(
+        (partition.leader, &*partition.offline),
+        (None, &[BrokerId(1)][..])
+    );
 }
 
 #[test]

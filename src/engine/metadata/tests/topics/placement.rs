@@ -141,7 +141,7 @@ fn replicas_of_a_partition_are_in_racks_of_their_own() {
 fn the_other_brokers_share_the_succession_of_each_leader() {
     for (topics, partitions) in [(1, 12), (4, 3), (12, 1)] {
         let (mut image, mut successions) = (cluster(3), BTreeMap::<_, usize>::new());
-        for name in (0..topics).map(|number| format!("t{number}")) {
+        for name in (1..=topics).map(|length| "t".repeat(length)) {
             let topic = NewTopic {
                 partitions,
                 replication_factor: 3,
