@@ -97,6 +97,8 @@ fn join(task: &Task) -> BaseConsumer<Context> {
         ("reconnect.backoff.max.ms", "200"),
         ("retry.backoff.ms", "20"),
         ("topic.metadata.refresh.fast.interval.ms", "50"),
+        // A new consumer whose Metadata request has failed joins its group only after this.
+        ("topic.metadata.refresh.interval.ms", "20000"),
     ] {
         config.set(key, value);
     }
