@@ -12,8 +12,6 @@ use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
 /// The groups in one OffsetFetch request.
 const GROUPS_PER_REQUEST: usize = 1000;
-/// For more partitions, one request fetches the leaders of all topics.
-const LEADER_LOOKUPS_MAX: usize = 1000;
 /// How many partitions are read to see whether they end with a marker, and how many of them at once.
 const MARKER_CHECKS_MAX: usize = 1000;
 const MARKER_CHECKS_AT_ONCE: usize = 16;
@@ -48,10 +46,6 @@ pub async fn add_lags(admin: &Admin, groups: &mut [Group]) {
     let mut committed = committed_offsets(admin, groups).await;
     let places = committed.values().flat_map(GroupOffsets::keys);
     let wanted = BTreeSet::from_iter(places).into_iter();
-    if wanted.len() > LEADER_LOOKUPS_MAX {
-        // If this fails, each topic is looked up by itself.
-        _ = admin.list_topics().await;
-    }
     let wanted =
         wanted.map(|(topic, partition)| ((topic.as_str().into(), *partition), LATEST_TIMESTAMP));
     let ends = admin.find_offsets(wanted.collect()).await.into_iter();

@@ -1,10 +1,7 @@
 //! OffsetFetch: the committed offsets of groups. With `require_stable`, a partition for which a transaction is
 //! committing an offset gets UNSTABLE_OFFSET_COMMIT, and the client asks again (KIP-447).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-
-use futures_util::future::join_all;
 
 use crate::{Coordinators, Session};
 use klamm_engine::group::{self, Answer, FetchAnswer, FetchRequest, FetchedOffset, Stability};
@@ -25,28 +22,12 @@ pub async fn answer(coordinators: &Coordinators, request: Request, session: &Ses
         true => Stability::Required,
         false => Stability::Any,
     };
-    // The coordinators work at the same time, each on one group, so that a request can't fill a mailbox.
-    let mut by_coordinator = BTreeMap::<_, Vec<_>>::new();
-    for (index, group) in request.groups.into_iter().enumerate() {
-        let partition = coordinators.groups.partition_of(&group.group_id);
-        by_coordinator
-            .entry(partition)
-            .or_default()
-            .push((index, group));
+    let mut groups = Vec::with_capacity(request.groups.len());
+    for group in request.groups {
+        groups.push(answer_group(coordinators, session, group, stability).await);
     }
-    let answers = by_coordinator.into_values().map(|groups| async move {
-        let mut answers = Vec::with_capacity(groups.len());
-        for (index, group) in groups {
-            answers.push((
-                index,
-                answer_group(coordinators, session, group, stability).await,
-            ));
-        }
-        answers
-    });
-    let in_order = BTreeMap::from_iter(join_all(answers).await.into_iter().flatten());
     Response {
-        groups: in_order.into_values().collect(),
+        groups,
         ..Default::default()
     }
 }
