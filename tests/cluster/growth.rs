@@ -3,9 +3,11 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
+use klamm::client::raw::Raw;
 use klamm::client::{Client, Resource};
 use klamm::model::BrokerId;
 use klamm::model::Outcome::Commit;
+use klamm::protocol::describe_topic_partitions;
 use klamm_harness::connect::{append, FEW_PARTITIONS, STRING_CONVERTER};
 use klamm_harness::history::{check, Copies, Outcome};
 use klamm_harness::http::{get, register_schema};
@@ -221,6 +223,10 @@ async fn a_voter_gets_its_vote_back_with_an_empty_disk_and_then_with_its_old_one
         ![&lost, &Value::Null].contains(&&copy(&cluster))
     });
     await_voters(&cluster, &[1, 2, 3]);
+    cluster.node(BrokerId(1)).kill();
+    succeeds(&cluster, &["topic", "create", "meanwhile"]);
+    cluster.node(BrokerId(1)).restart();
+    await_voters(&cluster, &[1, 2, 3]);
     cluster.node(BrokerId(3)).kill();
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(&unmounted, &disk).unwrap();
@@ -301,6 +307,10 @@ async fn a_new_listener_names_no_leader_that_still_lacks_it() {
         (partition.leader, &*partition.offline),
         (None, &[BrokerId(1)][..])
     );
+    let all_topics = describe_topic_partitions::Request::default();
+    let described = Raw(&client).call::<describe_topic_partitions::Api>(None, &all_topics);
+    let partition = &described.await.unwrap().topics[0].partitions[0];
+    assert_eq!(partition.leader_id, BrokerId::NONE);
 }
 
 #[test]

@@ -12,6 +12,7 @@ use tokio::time::{timeout_at, Instant};
 
 use crate::{Cluster, Session};
 use klamm_actors::peer::PeerHandle;
+use klamm_engine::metadata::NODE_LISTENER;
 use klamm_model::BrokerId;
 
 /// The timeout for the pings that check the other brokers.
@@ -21,12 +22,24 @@ const PING_TIMEOUT: Duration = Duration::from_millis(20);
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(800);
 
 impl Cluster {
-    /// The brokers to which the link has just failed. Waits until their partitions have new leaders, or until a
-    /// timeout, so callers must get the image afterwards.
+    /// The brokers that the client can't reach, because they have just failed or lack its listener. It may wait for an
+    /// election, so callers must get the image afterwards.
+    pub(crate) async fn lost_brokers(&self, session: &Session) -> BTreeSet<BrokerId> {
+        let mut lost = self.just_failed(session).await;
+        let (image, listener) = (self.image(), session.listener.name);
+        // Nodes reach each other by their ids.
+        if listener != NODE_LISTENER {
+            let lacking = image.brokers().filter(|it| it.endpoint(listener).is_none());
+            lost.extend(lacking.map(|it| it.id));
+        }
+        lost
+    }
+
+    /// The brokers to which the link has just failed. Waits until their partitions have new leaders, or until a timeout.
     ///
     /// Both waits count from the request's arrival. Clients send many such requests during a failure, and a connection handles
     /// them one after the other, so their delays must not add up.
-    pub(crate) async fn lost_brokers(&self, session: &Session) -> BTreeSet<BrokerId> {
+    async fn just_failed(&self, session: &Session) -> BTreeSet<BrokerId> {
         let Some(peers) = &self.peers else {
             return BTreeSet::new();
         };

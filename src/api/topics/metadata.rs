@@ -14,7 +14,7 @@ use super::private_topics::is_private_topic;
 use crate::access::authorized_operations;
 use crate::{ApiContext, Session};
 use klamm_engine::metadata::internal_topics::is_coordinator_topic;
-use klamm_engine::metadata::{MetadataImage, Topic, NODE_LISTENER};
+use klamm_engine::metadata::{MetadataImage, Topic};
 use klamm_model::{BrokerId, ErrorCode, Operation, Resource, TopicId};
 use klamm_protocol::metadata::{
     MetadataRequestTopic, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
@@ -39,9 +39,8 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
             create_missing(context, session, names, &mut refused).await;
         }
     }
-    let mut lost = context.cluster.lost_brokers(session).await;
+    let lost = context.cluster.lost_brokers(session).await;
     let image = context.cluster.image();
-    lost.extend(lacking_listener(&image, session.listener.name));
     let mut topics: Vec<_> = match &request.topics {
         None => {
             let may_describe =
@@ -78,17 +77,6 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
         topics,
         ..Default::default()
     }
-}
-
-/// A client can't reach these brokers, so they must not be its leaders. Nodes reach each other by their ids.
-fn lacking_listener<'a>(
-    image: &'a MetadataImage,
-    listener: &'a str,
-) -> impl Iterator<Item = BrokerId> + 'a {
-    let brokers = image
-        .brokers()
-        .filter(move |it| listener != NODE_LISTENER && it.endpoint(listener).is_none());
-    brokers.map(|it| it.id)
 }
 
 /// The active brokers, and those that have just failed.
@@ -178,7 +166,7 @@ pub fn unknown_name(name: &str) -> ErrorCode {
     }
 }
 
-/// Describes a topic. `lost` are the brokers to which the link has just failed.
+/// Describes a topic. `lost` are the brokers that the client can't reach.
 pub fn describe(
     image: &MetadataImage,
     lost: &BTreeSet<BrokerId>,
