@@ -62,8 +62,28 @@ fn is_fencing(error: RDKafkaErrorCode) -> bool {
     }
 }
 
+/// The settings with which a client recovers quickly from a fault.
+pub fn config(bootstrap: &str) -> ClientConfig {
+    let mut config = ClientConfig::new();
+    for (key, value) in [
+        ("bootstrap.servers", bootstrap),
+        ("reconnect.backoff.ms", "10"),
+        ("reconnect.backoff.max.ms", "200"),
+        ("retry.backoff.ms", "20"),
+        ("topic.metadata.refresh.fast.interval.ms", "50"),
+        // A new consumer whose Metadata request has failed joins its group only after this.
+        ("topic.metadata.refresh.interval.ms", "20000"),
+    ] {
+        config.set(key, value);
+    }
+    config
+}
+
+pub fn ms(time: Duration) -> String {
+    time.as_millis().to_string()
+}
+
 fn join(task: &Task) -> BaseConsumer<Context> {
-    let ms = |time: Duration| time.as_millis().to_string();
     let strategy = match task.is_cooperative() {
         true => "cooperative-sticky",
         false => "range",
@@ -82,23 +102,16 @@ fn join(task: &Task) -> BaseConsumer<Context> {
         Protocol::Classic => MAX_POLL_INTERVAL,
         Protocol::Consumer => MAX_POLL_INTERVAL_CONSUMER_PROTOCOL,
     };
-    let mut config = ClientConfig::new();
+    let mut config = config(&task.bootstrap);
     for (key, value) in protocol {
         config.set(*key, *value);
     }
     for (key, value) in [
-        ("bootstrap.servers", &*task.bootstrap),
         ("group.id", task.kind.group_id()),
         ("max.poll.interval.ms", &ms(max_poll_interval)),
         ("enable.auto.commit", "false"),
         ("auto.offset.reset", "earliest"),
         ("fetch.wait.max.ms", "50"),
-        ("reconnect.backoff.ms", "10"),
-        ("reconnect.backoff.max.ms", "200"),
-        ("retry.backoff.ms", "20"),
-        ("topic.metadata.refresh.fast.interval.ms", "50"),
-        // A new consumer whose Metadata request has failed joins its group only after this.
-        ("topic.metadata.refresh.interval.ms", "20000"),
     ] {
         config.set(key, value);
     }

@@ -11,10 +11,10 @@ use rdkafka::consumer::{
 };
 use rdkafka::message::{Message, OwnedMessage};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
-use rdkafka::{ClientConfig, ClientContext, Offset, TopicPartitionList};
+use rdkafka::{ClientContext, Offset, TopicPartitionList};
 
 use super::{Failure, Task, Worker, POLL, TRANSACTION_TIMEOUT};
-use crate::member::librdkafka::generation;
+use crate::member::librdkafka::{config, generation, ms};
 use crate::member::{HEARTBEAT_INTERVAL, MAX_POLL_INTERVAL, SESSION};
 use crate::transactions::{COPY, GROUP, SOURCE};
 
@@ -94,28 +94,8 @@ fn copy_with(
     Ok(())
 }
 
-fn config(task: &Task) -> ClientConfig {
-    let mut config = ClientConfig::new();
-    for (key, value) in [
-        ("bootstrap.servers", &*task.bootstrap),
-        ("reconnect.backoff.ms", "10"),
-        ("reconnect.backoff.max.ms", "200"),
-        ("retry.backoff.ms", "20"),
-        ("topic.metadata.refresh.fast.interval.ms", "50"),
-        // A new consumer whose Metadata request has failed joins its group only after this.
-        ("topic.metadata.refresh.interval.ms", "20000"),
-    ] {
-        config.set(key, value);
-    }
-    config
-}
-
-fn ms(time: Duration) -> String {
-    time.as_millis().to_string()
-}
-
 fn producer(task: &Task, topic: &str) -> Result<BaseProducer, Failure> {
-    let producer: BaseProducer = config(task)
+    let producer: BaseProducer = config(&task.bootstrap)
         .set("transactional.id", task.name())
         .set("transaction.timeout.ms", ms(TRANSACTION_TIMEOUT))
         .set("linger.ms", "1")
@@ -187,7 +167,7 @@ impl ConsumerContext for Context {
 }
 
 fn join(task: &Task) -> Result<BaseConsumer<Context>, Failure> {
-    let consumer: BaseConsumer<Context> = config(task)
+    let consumer: BaseConsumer<Context> = config(&task.bootstrap)
         .set("group.id", GROUP)
         .set("partition.assignment.strategy", "range")
         .set("session.timeout.ms", ms(SESSION))
