@@ -18,8 +18,14 @@ const SETTINGS: [(&str, &str); 3] = [
     ("delete.retention.ms", "86400000"),
 ];
 
-/// A key with its new entry, or `None` for a tombstone.
-type Change<T> = (String, Option<Result<T, String>>);
+/// What a range of offsets changes.
+struct Changes<T> {
+    /// The last entry of each key, or `None` for a tombstone.
+    entries: BTreeMap<String, Option<Result<T, String>>>,
+    records: i64,
+    /// Where the read stopped, which may be past the range.
+    end: i64,
+}
 
 pub struct Journal<T> {
     cluster: Cluster,
@@ -75,25 +81,28 @@ impl<T: Serialize + DeserializeOwned> Journal<T> {
             .swap_remove(0)
             .offsets;
         let start = self.end.0.max(all.start);
-        let (mut changes, mut end) = self.read(start..all.end).await?;
+        let mut changes = self.read(start..all.end).await?;
         // Compaction has removed unread records, and one of them may have been a tombstone.
-        if (changes.len() as i64) < end - start && !self.entries.is_empty() {
-            (changes, end) = self.read(all.start..end).await?;
+        if changes.records < changes.end - start && !self.entries.is_empty() {
+            changes = self.read(all.start..changes.end).await?;
             self.entries.clear();
         }
-        for (key, value) in changes {
+        for (key, value) in changes.entries {
             match value {
                 Some(value) => self.entries.insert(key, value),
                 None => self.entries.remove(&key),
             };
         }
-        self.end = Offset(end);
+        self.end = Offset(changes.end);
         Ok(())
     }
 
-    /// Also returns where it stopped, which may be past these offsets.
-    async fn read(&self, offsets: Range<i64>) -> Result<(Vec<Change<T>>, i64)> {
-        let (mut changes, mut end) = (Vec::new(), offsets.start);
+    async fn read(&self, offsets: Range<i64>) -> Result<Changes<T>> {
+        let mut changes = Changes {
+            entries: BTreeMap::new(),
+            records: 0,
+            end: offsets.start,
+        };
         let mut reader = Reader::new(&self.cluster.client, &self.topic);
         reader
             .start(Slice {
@@ -107,11 +116,13 @@ impl<T: Serialize + DeserializeOwned> Journal<T> {
         while let Some(chunk) = reader.next_until_caught_up().await? {
             for record in chunk.records() {
                 let key = String::from_utf8_lossy(record.key.unwrap_or_default());
-                changes.push((key.into_owned(), record.value.map(parse)));
+                let entry = record.value.map(parse);
+                changes.entries.insert(key.into_owned(), entry);
+                changes.records += 1;
             }
-            end = chunk.slice.offsets.end;
+            changes.end = chunk.slice.offsets.end;
         }
-        Ok((changes, end))
+        Ok(changes)
     }
 
     /// Sets or removes an entry. Returns `false` instead if anything has been written since the last refresh.
