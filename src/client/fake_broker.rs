@@ -81,6 +81,9 @@ pub struct State {
     pub created: Vec<String>,
     pub create_delay: Duration,
     pub produce_requests: usize,
+    pub metadata_requests: usize,
+    /// Further names under which Metadata describes the topic.
+    pub aliases: Vec<String>,
     pub cluster_id: &'static str,
     next_producer_id: i64,
     port: u16,
@@ -135,6 +138,8 @@ impl FakeBroker {
             created: Vec::new(),
             create_delay: Duration::ZERO,
             produce_requests: 0,
+            metadata_requests: 0,
+            aliases: Vec::new(),
             cluster_id: "fake",
             next_producer_id: 1000,
             port,

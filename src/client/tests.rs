@@ -266,6 +266,22 @@ async fn list_offsets_is_retried_until_the_new_leader_is_ready() {
 }
 
 #[tokio::test]
+async fn the_leaders_of_many_topics_are_looked_up_together_also_for_a_retry() {
+    let broker = FakeBroker::start(1).await;
+    let admin = client(&broker).await.admin();
+    let names = Vec::from_iter((0..50).map(|number| format!("topic-{number}")));
+    broker.state().aliases = names.clone();
+    broker.state().refused_list_offsets = 1;
+    broker.state().metadata_requests = 0;
+    let wanted = names
+        .into_iter()
+        .map(|it| ((it.into(), 0), LATEST_TIMESTAMP));
+    let found = admin.find_offsets(wanted.collect()).await;
+    assert_eq!(found.values().flatten().count(), 50);
+    assert_eq!(broker.state().metadata_requests, 2);
+}
+
+#[tokio::test]
 async fn responses_match_their_requests_in_any_order() {
     let broker = FakeBroker::start(1).await;
     let client = client(&broker).await;

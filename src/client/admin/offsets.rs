@@ -68,6 +68,9 @@ impl Admin {
         leader_timeout: Duration,
     ) -> Boxed<'_, FoundOffsets> {
         Box::pin(async move {
+            let mut unknown = topic_names(&wanted);
+            unknown.retain(|name| self.client.known_topic(name).is_none());
+            self.client.prefetch_topics(&unknown).await;
             let began = Instant::now();
             let mut found = FoundOffsets::new();
             let mut failures = 0;
@@ -83,7 +86,9 @@ impl Admin {
                 }
                 failures += 1;
                 sleep(self.client.config().backoff(failures)).await;
-                for (topic, _) in wanted.keys() {
+                let outdated = topic_names(&wanted);
+                self.client.prefetch_topics(&outdated).await;
+                for topic in outdated {
                     // If this fails, the next attempt fails too and reports the reason.
                     let _ = self.client.topic_since(topic, since).await;
                 }
@@ -133,6 +138,12 @@ impl Admin {
             }
         }
     }
+}
+
+fn topic_names(wanted: &BTreeMap<TopicPartition, Timestamp>) -> Vec<&str> {
+    let mut names = Vec::from_iter(wanted.keys().map(|(topic, _)| &**topic));
+    names.dedup();
+    names
 }
 
 /// How long a partition is retried after this error.

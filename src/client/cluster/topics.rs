@@ -20,12 +20,25 @@ use klamm_protocol::metadata;
 
 /// How long an unknown topic is retried: not every broker knows a new topic at once.
 pub(crate) const TOPIC_PROPAGATION: Duration = Duration::from_millis(500);
+/// The topics in one Metadata request.
+const TOPICS_PER_REQUEST: usize = 1000;
 
 fn all_topics_request() -> metadata::Request {
     metadata::Request {
         topics: None,
         allow_auto_topic_creation: false,
         ..Default::default()
+    }
+}
+
+fn topics_request(names: &[&str]) -> metadata::Request {
+    let topics = names.iter().map(|name| metadata::MetadataRequestTopic {
+        topic_id: Default::default(),
+        name: Some(name.to_string()),
+    });
+    metadata::Request {
+        topics: Some(topics.collect()),
+        ..all_topics_request()
     }
 }
 
@@ -74,6 +87,21 @@ impl Client {
         since: Instant,
     ) -> Result<Arc<TopicMetadata>, ClientError> {
         self.find_topic(name, since, None).await
+    }
+
+    /// Refreshes many topics at once, which saves their lookups a round trip each. It leaves errors to those lookups.
+    pub(crate) async fn prefetch_topics(&self, names: &[&str]) {
+        for names in names.chunks(TOPICS_PER_REQUEST).filter(|it| it.len() > 1) {
+            let request = topics_request(names);
+            let Ok(response) = self.call_any::<metadata::Api>(&request).await else {
+                return;
+            };
+            let is_repeated = names.iter().any(|it| self.known_topic(it).is_some());
+            lock(&self.inner.cache).update(&response);
+            if is_repeated {
+                self.cross_check(request);
+            }
+        }
     }
 
     /// Like [`Client::topic_since`], for a caller that suspects `suspect` of having lost its leadership. That
@@ -149,14 +177,7 @@ impl Client {
         if let Some(topic) = known.as_ref().filter(|topic| topic.fetched_at > since) {
             return Ok(topic.metadata.clone());
         }
-        let request = metadata::Request {
-            topics: Some(vec![metadata::MetadataRequestTopic {
-                topic_id: Default::default(),
-                name: Some(name.to_string()),
-            }]),
-            allow_auto_topic_creation: false,
-            ..Default::default()
-        };
+        let request = topics_request(&[name]);
         let addresses = match suspect {
             Some(suspect) => self.addresses_suspect_last(suspect),
             None => self.addresses(),

@@ -116,6 +116,7 @@ fn handle_now(state: &mut State, request: Request) -> Reply {
             if state.metadata_held && names_topics {
                 return Reply::Nothing;
             }
+            state.metadata_requests += 1;
             metadata(state, request).into()
         }
         Request::FindCoordinator(request) => transactions::find(request).into(),

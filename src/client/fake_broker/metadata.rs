@@ -19,7 +19,7 @@ pub(super) fn metadata(state: &State, request: metadata::Request) -> metadata::R
         controller: BrokerId(1),
     });
     let topics = names.into_iter().map(|name| {
-        let known = name == TOPIC && !state.deleted;
+        let known = (name == TOPIC || state.aliases.contains(&name)) && !state.deleted;
         let logs = state.logs.iter().enumerate();
         let partitions = logs.map(|(index, log)| metadata::MetadataResponsePartition {
             error_code: ErrorCode::None,
