@@ -124,6 +124,7 @@ handlers! {
     ListConfigResources => configs::list_config_resources(cluster),
     ListDenials => access::list_denials(security),
     ListGroups => groups::list_groups(coordinators),
+    ListLags => activity::list_lags(activity),
     ListOffsets => records::list_offsets(replicas),
     ListPartitionReassignments => replicas::list_partition_reassignments(cluster),
     ListTransactions => transactions::list_transactions(coordinators),

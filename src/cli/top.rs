@@ -21,6 +21,8 @@ use crate::output::{or_dash, size, thousands, Stdout, Table, Text};
 
 /// The rows of each table in a file or a pipe.
 const ROWS_WITHOUT_TERMINAL: usize = 10;
+/// The groups to ask for, and the actors of each kind.
+const ROWS_MAX: u8 = 100;
 /// Names are cut so that the numbers beside them stay on the screen, but not below this length.
 const NAME_CHARS_MIN: usize = 12;
 
@@ -78,6 +80,16 @@ async fn show(args: &Args) -> Result<(), CliError> {
     }
 }
 
+async fn most_lagging(admin: &Admin, brokers: &[BrokerId]) -> Vec<Group> {
+    let (mut groups, _) = groups::list(admin, brokers).await;
+    groups::estimate_lags(admin, &mut groups).await;
+    groups.sort_by_key(|it| Reverse(it.lag));
+    groups.truncate(ROWS_MAX.into());
+    groups::add_lags(admin, &mut groups).await;
+    groups.sort_by_key(|it| Reverse(it.lag));
+    groups
+}
+
 impl View {
     async fn of(admin: &Admin, cluster: &describe_cluster::Response, has_actors: bool) -> View {
         let (down, up): (Vec<_>, Vec<_>) = cluster.brokers.iter().partition(|it| it.is_fenced);
@@ -85,24 +97,19 @@ impl View {
         let down = down
             .iter()
             .map(|it| (it.broker_id, "it is down".to_owned()));
-        let lags = async {
-            let (mut groups, _) = groups::list(admin, brokers).await;
-            groups::add_lags(admin, &mut groups).await;
-            groups
-        };
+        let lags = most_lagging(admin, brokers);
         let request = inspect_actors::Request {
             name: String::new(),
-            limit: 100,
+            limit: ROWS_MAX.into(),
         };
         let inspected = if has_actors { brokers } else { &[] };
         let actors = brokers::ask(inspected, |broker| admin.inspect_actors(broker, &request));
-        let (usage, mut groups, by_broker) =
+        let (usage, groups, by_broker) =
             tokio::join!(Usage::of(admin, brokers, None), lags, actors);
 
         let mut topics =
             Vec::from_iter(usage.topics.into_iter().map(|(name, it)| (name, it.rates)));
         topics.sort_by(|a, b| (b.1.bytes().total_cmp(&a.1.bytes())).then_with(|| a.0.cmp(&b.0)));
-        groups.sort_by_key(|it| Reverse(it.lag));
         let mut actors = Vec::new();
         for (broker, kinds) in by_broker.given {
             for kind in kinds {

@@ -1,6 +1,6 @@
 //! All groups with their lags, in a few requests to each broker.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use futures_util::stream::{self, StreamExt};
 
@@ -10,6 +10,8 @@ use klamm_model::{BrokerId, Offset};
 use klamm_protocol::list_groups::ListedGroup;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
+/// Up to this many groups, looking all of them up is quick enough for a live view.
+const LOOKUPS_MAX: usize = 500;
 /// The groups in one OffsetFetch request.
 const GROUPS_PER_REQUEST: usize = 1000;
 /// How many partitions are read to see whether they end with a marker, and how many of them at once.
@@ -19,10 +21,11 @@ const MARKER_CHECKS_AT_ONCE: usize = 16;
 pub struct Group {
     pub listed: ListedGroup,
     pub coordinator: BrokerId,
-    /// Those in which it has committed.
-    pub topics: BTreeSet<String>,
+    /// Those in which it has committed, sorted.
+    pub topics: Vec<String>,
     /// The offsets after its committed ones. `None` if it has none, or if the end of a partition isn't known.
     pub lag: Option<u64>,
+    is_looked_up: bool,
 }
 
 /// The groups of these brokers, sorted by name and without their topics and lags.
@@ -33,17 +36,48 @@ pub async fn list(admin: &Admin, brokers: &[BrokerId]) -> (Vec<Group>, Missing) 
         groups.extend(listed.into_iter().map(|listed| Group {
             listed,
             coordinator,
-            topics: BTreeSet::new(),
+            topics: Vec::new(),
             lag: None,
+            is_looked_up: false,
         }));
     }
     groups.sort_unstable_by(|a, b| a.listed.group_id.cmp(&b.listed.group_id));
     (groups, answers.missing)
 }
 
-/// Adds the topics and the lags, as far as they can be found out.
+/// Adds topics and lags that are good enough to choose which groups to show. With many groups they come from the coordinators'
+/// last samples, so the chosen ones still need [`add_lags`].
+pub async fn estimate_lags(admin: &Admin, groups: &mut [Group]) {
+    if groups.len() <= LOOKUPS_MAX {
+        return add_lags(admin, groups).await;
+    }
+    let coordinators = BTreeSet::from_iter(groups.iter().map(|it| it.coordinator));
+    let answers = ask(&Vec::from_iter(coordinators), |broker| {
+        admin.list_lags(broker)
+    })
+    .await;
+    let samples = answers.given.into_values().flatten();
+    let mut samples: HashMap<_, _> = samples
+        .map(|it| (it.group_id, (it.topics, it.lag)))
+        .collect();
+    let mut unsampled = Vec::new();
+    for group in groups {
+        match samples.remove(&group.listed.group_id) {
+            Some((topics, lag)) => (group.topics, group.lag) = (topics, Some(lag)),
+            None => unsampled.push(group),
+        }
+    }
+    look_up(admin, unsampled).await;
+}
+
+/// Adds the current topics and lags, as far as they can be found out.
 pub async fn add_lags(admin: &Admin, groups: &mut [Group]) {
-    let mut committed = committed_offsets(admin, groups).await;
+    let remaining = Vec::from_iter(groups.iter_mut().filter(|it| !it.is_looked_up));
+    look_up(admin, remaining).await;
+}
+
+async fn look_up(admin: &Admin, groups: Vec<&mut Group>) {
+    let mut committed = committed_offsets(admin, &groups).await;
     let places = committed.values().flat_map(GroupOffsets::keys);
     let wanted = BTreeSet::from_iter(places).into_iter();
     let wanted =
@@ -60,10 +94,12 @@ pub async fn add_lags(admin: &Admin, groups: &mut [Group]) {
         };
         group.lag = (offsets.iter().map(lag).sum::<Option<u64>>()).filter(|_| !offsets.is_empty());
         group.topics = offsets.into_keys().map(|(topic, _)| topic).collect();
+        group.topics.dedup();
+        group.is_looked_up = true;
     }
 }
 
-async fn committed_offsets(admin: &Admin, groups: &[Group]) -> BTreeMap<String, GroupOffsets> {
+async fn committed_offsets(admin: &Admin, groups: &[&mut Group]) -> BTreeMap<String, GroupOffsets> {
     let coordinators = BTreeSet::from_iter(groups.iter().map(|it| it.coordinator));
     let of_broker = async |broker| {
         let own = groups.iter().filter(|it| it.coordinator == broker);

@@ -400,4 +400,6 @@ apis! {
         needs Cluster(Describe);
     ActAs = 1015, act_as, message_pack 0..=0,
         needs Rules("only for the nodes of the cluster");
+    ListLags = 1016, list_lags, message_pack 0..=0,
+        needs Rules("Describe Group for each that it lists, and Describe on all its topics");
 }

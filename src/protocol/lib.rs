@@ -75,6 +75,7 @@ pub mod leave_group;
 pub mod list_config_resources;
 pub mod list_denials;
 pub mod list_groups;
+pub mod list_lags;
 pub mod list_offsets;
 pub mod list_partition_reassignments;
 pub mod list_transactions;

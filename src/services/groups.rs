@@ -68,7 +68,6 @@ fn local_ends(
     let (mut ends, mut elsewhere) = (BTreeMap::new(), ByLeader::new());
     for (name, offsets) in groups.iter().flat_map(|group| &group.offsets.0) {
         let (topic, local) = (image.topic_by_name(name), directory.topic_of(&image, name));
-        let name: Arc<str> = Arc::from(&**name);
         for index in offsets.iter().map(|offset| offset.partition) {
             let Some(partition) = topic.and_then(|topic| topic.partition(index)) else {
                 continue;

@@ -126,8 +126,7 @@ impl LastOffsets {
 fn readings(Groups { all, ends }: Groups) -> Vec<GroupReading> {
     let readings = all.into_iter().map(|group| {
         let offsets = group.offsets.0.iter().flat_map(|(topic, offsets)| {
-            let (topic, committed) = (Arc::<str>::from(&**topic), offsets.iter());
-            let committed = committed.filter(|it| it.offset >= Offset::ZERO);
+            let committed = offsets.iter().filter(|it| it.offset >= Offset::ZERO);
             committed.map(move |it| ((topic.clone(), it.partition), it.offset))
         });
         let partitions = offsets.map(|(partition, committed)| {

@@ -154,6 +154,36 @@ test("the marker after a group's last record is no lag", async (t) => {
   assert.deepEqual([Number(last), Number((await node.api('/groups')).items[0].lag)], [0, 0]);
 });
 
+test('many groups are ranked by their last sample, with current lags, new groups and no hidden topics', async (t) => {
+  const node = await startNode(t, {
+    'listeners.http.authentication': 'plain,none',
+    'listeners.http.plain_without_tls': true,
+    'security.authorization': 'acls',
+    'security.super_users': 'User:ANONYMOUS',
+  });
+  await node.run(`echo secret-1 >pw; klamm user create ana --new-password-file pw --consume open
+    klamm acl add --user ana describe group '*'
+    for topic in open hidden; do klamm topic create $topic; seq 1000 | klamm produce $topic; done`);
+  const setLag = (name, lag, topic = 'open') => node.api('/group/reset', { name, topic, to: `${1000 - lag}` });
+  for (let lag = 1; lag <= 510; lag++) await setLag(`g${lag}`, lag);
+  await setLag('g1', 900, 'hidden');
+  await eventually(async () => assert.equal(Number((await node.api('/group/history?name=g1&seconds=60')).at(-1).lag), 901));
+  await setLag('g510', 950);
+  await setLag('new', 600);
+
+  const listed = async (query, user) => (await node.api(`/groups?limit=3&${query}`, undefined, user)).items.map((it) => `${it.name} ${it.lag}`);
+  const lookups = async () => Number((await node.request('/metrics')).body.match(/klamm_request_seconds_count\{api="OffsetFetch"\} (\d+)/)[1]);
+  assert.deepEqual(await listed('by_lag=true'), ['g510 950', 'g1 901', 'new 600']);
+  assert.deepEqual(await listed('topic=hidden'), ['g1 901']);
+  assert.match(await node.run('klamm top --once'), /^g510 .* 950\ng1 .* 901\nnew .* 600$/m);
+  const before = await lookups();
+  assert.deepEqual([await listed('search=g&topic=unread'), await lookups()], [[], before]);
+
+  const ana = basic('ana', 'secret-1');
+  assert.deepEqual(await listed('by_lag=true', ana), ['g510 950', 'new 600', 'g509 509']);
+  assert.deepEqual(await listed('topic=hidden', ana), []);
+});
+
 test("each change's command does the same", async (t) => {
   const node = await startNode(t, { 'security.authorization': 'acls', 'security.super_users': 'User:ANONYMOUS' });
   const byCommand = async (path, body) => node.run((await node.api(`${path}?dry_run=true`, body)).command);

@@ -1,5 +1,5 @@
-//! [`LagHistory`]: an hour of the groups that lag most. It reads no records: the age of a lag follows from when the end of
-//! the partition passed the committed offset.
+//! [`LagHistory`]: an hour of the groups that lag most, and the last sample of all. It reads no records: the age of a lag
+//! follows from when the end of the partition passed the committed offset.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -21,7 +21,7 @@ pub struct GroupReading {
     pub membership: u64,
     /// Whether it is between two stable states.
     pub is_rebalancing: bool,
-    /// Those in which it has committed. `None` if the end of one isn't known.
+    /// Those in which it has committed, topic by topic. `None` if the end of one isn't known.
     pub partitions: Option<Vec<PartitionReading>>,
 }
 
@@ -35,9 +35,19 @@ pub struct PartitionReading {
     pub end: Offset,
 }
 
+/// A group's lag over all its topics.
+pub(super) struct GroupTotal {
+    pub group: Arc<str>,
+    pub topics: Box<[Arc<str>]>,
+    pub lag: u64,
+}
+
 /// It is told the time.
 #[derive(Default)]
-pub struct LagHistory(HashMap<Arc<str>, Tracked>);
+pub struct LagHistory {
+    tracked: HashMap<Arc<str>, Tracked>,
+    totals: Arc<[GroupTotal]>,
+}
 
 #[derive(Default)]
 struct Tracked {
@@ -61,23 +71,29 @@ struct Progress {
 impl LagHistory {
     /// `groups` are all that this node coordinates.
     pub fn add(&mut self, mut groups: Vec<GroupReading>, time: Timestamp, now: Uptime) {
-        groups.sort_by_cached_key(|it| Reverse((it.lag(), self.0.contains_key(&it.group))));
+        self.totals = groups.iter().filter_map(GroupReading::total).collect();
+        groups.sort_by_cached_key(|it| Reverse((it.lag(), self.tracked.contains_key(&it.group))));
         groups.truncate(GROUPS_MAX);
-        let mut before = std::mem::take(&mut self.0);
+        let mut before = std::mem::take(&mut self.tracked);
         for reading in groups {
             let (name, mut tracked) = (
                 reading.group.clone(),
                 before.remove(&reading.group).unwrap_or_default(),
             );
             tracked.add(reading, time, now);
-            self.0.insert(name, tracked);
+            self.tracked.insert(name, tracked);
         }
+    }
+
+    /// Of the groups whose lag was known in the last sample.
+    pub(super) fn totals(&self) -> Arc<[GroupTotal]> {
+        self.totals.clone()
     }
 
     /// The topics that its samples are about.
     pub(super) fn topics(&self, group: &str) -> impl Iterator<Item = &str> {
         let partitions = self
-            .0
+            .tracked
             .get(group)
             .into_iter()
             .flat_map(|it| it.partitions.keys());
@@ -85,12 +101,19 @@ impl LagHistory {
     }
 
     pub(super) fn samples(&self, group: &str, since: Timestamp) -> Vec<LagSample> {
-        let samples = self.0.get(group).into_iter().flat_map(|it| &it.samples);
+        let samples = self
+            .tracked
+            .get(group)
+            .into_iter()
+            .flat_map(|it| &it.samples);
         samples.filter(|it| it.time >= since).cloned().collect()
     }
 
     pub(super) fn lagging(&self, group: &str) -> Vec<LaggingPartition> {
-        let Some((tracked, (now, _))) = self.0.get(group).and_then(|it| Some((it, it.previous?)))
+        let Some((tracked, (now, _))) = self
+            .tracked
+            .get(group)
+            .and_then(|it| Some((it, it.previous?)))
         else {
             return Vec::new();
         };
@@ -110,6 +133,16 @@ impl LagHistory {
 }
 
 impl GroupReading {
+    fn total(&self) -> Option<GroupTotal> {
+        let partitions = self.partitions.as_ref().filter(|it| !it.is_empty())?;
+        let by_topic = partitions.chunk_by(|a, b| a.partition.0 == b.partition.0);
+        Some(GroupTotal {
+            group: self.group.clone(),
+            topics: by_topic.map(|it| it[0].partition.0.clone()).collect(),
+            lag: self.lag(),
+        })
+    }
+
     fn lag(&self) -> u64 {
         let lags = self
             .partitions
@@ -234,7 +267,7 @@ mod tests {
         assert_eq!((stalled.lag, stalled.behind_ms), (9900, 985_000));
         assert_eq!((stalled.produced, stalled.consumed), (10.0, 0.0));
         assert_eq!(history.lagging("g")[0].stalled_ms, 985_000);
-        assert!(history.0["g"]
+        assert!(history.tracked["g"]
             .partitions
             .values()
             .all(|it| it.ends.len() <= ENDS_MAX));

@@ -8,6 +8,7 @@ pub(crate) mod describe_usage;
 mod events;
 pub(crate) mod inspect_actors;
 mod lags;
+pub(crate) mod list_lags;
 mod traces;
 mod traffic;
 
@@ -22,7 +23,7 @@ pub(crate) use traces::RequestTrace;
 use actor_rates::ActorRates;
 use traces::Traces;
 
-/// All of it has a fixed limit, of about 8 MiB together.
+/// It takes at most about 8 MiB, plus one total for each group.
 #[derive(Default)]
 pub struct Activity {
     traffic: Mutex<TrafficHistory>,

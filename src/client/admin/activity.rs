@@ -5,6 +5,7 @@ use crate::ClientError;
 use klamm_model::BrokerId;
 use klamm_protocol::{
     describe_group_history, describe_history, describe_traces, describe_usage, inspect_actors,
+    list_lags,
 };
 
 #[doc(hidden)]
@@ -56,6 +57,15 @@ impl Admin {
             message,
         )?;
         Ok(response)
+    }
+
+    /// The lags of this broker's groups, as of its last sample.
+    pub async fn list_lags(
+        &self,
+        broker: BrokerId,
+    ) -> Result<Vec<list_lags::SampledGroup>, ClientError> {
+        let response = self.call_broker::<list_lags::Api>(Some(broker), &list_lags::Request {});
+        Ok(response.await?.groups)
     }
 
     /// The busiest actors of this broker, by kind.

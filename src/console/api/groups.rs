@@ -29,9 +29,9 @@ const SAMPLE_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct ListGroups {
     /// Only groups whose names contain this text, in any letter case.
     search: String,
-    /// Only groups that have committed offsets in this topic.
+    /// Only groups that have committed offsets in this topic. With more than 500 groups, as of the last sample of the lags.
     topic: Option<String>,
-    /// The largest lag first, instead of by name.
+    /// The largest lag first, instead of by name. With more than 500 groups, the last sample decides which page each is on.
     by_lag: bool,
     /// The number of groups to skip.
     offset: usize,
@@ -59,22 +59,19 @@ pub async fn list(call: &Call, input: ListGroups) -> Result<Page<GroupSummary>> 
     let (mut all, missing) = groups::list(&call.admin, &call.active_nodes()).await;
     let is_found = containing(&input.search);
     all.retain(|group| is_found(&group.listed.group_id));
-    let needs_all_lags = input.by_lag || input.topic.is_some();
-    if needs_all_lags {
-        groups::add_lags(&call.admin, &mut all).await;
-        all.retain(|group| {
-            input
-                .topic
-                .as_ref()
-                .is_none_or(|it| group.topics.contains(it))
-        });
+    if input.by_lag || input.topic.is_some() {
+        groups::estimate_lags(&call.admin, &mut all).await;
+    }
+    if let Some(topic) = &input.topic {
+        all.retain(|group| group.topics.contains(topic));
     }
     if input.by_lag {
         all.sort_by_key(|group| Reverse(group.lag));
     }
     let mut page = Page::of(all, input.offset, input.limit);
-    if !needs_all_lags {
-        groups::add_lags(&call.admin, &mut page.items).await;
+    groups::add_lags(&call.admin, &mut page.items).await;
+    if input.by_lag {
+        page.items.sort_by_key(|group| Reverse(group.lag));
     }
     let delays = page.items.iter().map(|group| behind_seconds(call, group));
     let mut delays = join_all(delays).await.into_iter();
@@ -83,7 +80,7 @@ pub async fn list(call: &Call, input: ListGroups) -> Result<Page<GroupSummary>> 
         state: group.listed.group_state,
         protocol: group.listed.group_type,
         coordinator: group.coordinator.0,
-        topics: group.topics.into_iter().collect(),
+        topics: group.topics,
         lag: group.lag.map(Int64::from),
         behind_seconds: delays.next().flatten(),
     }))

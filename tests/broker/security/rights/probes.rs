@@ -96,6 +96,7 @@ probes! {
     DescribeHistory => activity::describe_history,
     DescribeGroupHistory => activity::describe_group_history,
     InspectActors => activity::inspect_actors,
+    ListLags => activity::list_lags,
     DescribeTraces => activity::describe_traces,
     ActAs => activity::act_as,
 }

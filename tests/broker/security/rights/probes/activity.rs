@@ -21,6 +21,10 @@ pub fn describe_group_history(asker: &mut Asker, _: &World) {
     asker.ask::<Api>("", with!(Request, group_id: "g".into(), seconds: 60));
 }
 
+pub fn list_lags(asker: &mut Asker, _: &World) {
+    asker.list::<api::list_lags::Api>(Default::default());
+}
+
 pub fn inspect_actors(asker: &mut Asker, _: &World) {
     asker.ask::<api::inspect_actors::Api>("", Default::default());
 }
