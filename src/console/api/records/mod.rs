@@ -1,10 +1,9 @@
 //! Searches, follows and exports a topic's records.
 
+mod reader;
 mod shown;
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
-use std::sync::mpsc;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -14,14 +13,8 @@ use tokio::time::{sleep, Instant};
 use super::values::Int64;
 use crate::call::Call;
 use crate::error::{ApiError, Result};
-use klamm_client::{Admin, Isolation};
-use klamm_inspect::commands::Command;
-use klamm_inspect::records::{
-    offsets_at, position, readable_ranges, Budget, Decoding, Filter, JsonRecord, Order, Ranges,
-    Record, Search, Unavailable,
-};
-use klamm_model::{Offset, Operation, Resource};
-use klamm_serdes::AvroJson;
+use klamm_inspect::records::{Budget, JsonRecord, Order, Record};
+use reader::Reader;
 use shown::{Shown, ALONE, IN_LIST};
 
 const SEARCH_BUDGET: Budget = Budget {
@@ -38,7 +31,6 @@ const RECORDS_MAX: usize = 500;
 const EXPORT_RECORDS_MAX: usize = 50_000;
 /// An answer takes about this much memory at most, however well its records were compressed.
 const EXPORT_BYTES_MAX: usize = 64 << 20;
-const FILTERS_MAX: usize = 16;
 const FOLLOW_TIMEOUT: Duration = Duration::from_secs(10);
 /// Between two looks for new records. With many partitions it is several times what a look takes.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(100);
@@ -221,184 +213,4 @@ pub async fn describe(call: &Call, input: RecordAt) -> Result<Shown> {
         ))
     };
     found.records.pop().ok_or_else(missing)
-}
-
-struct Reader<'a> {
-    call: &'a Call,
-    selection: &'a Selection,
-    admin: Admin,
-    topic_id: String,
-    partitions: Vec<i32>,
-    filter: Filter,
-}
-
-impl<'a> Reader<'a> {
-    fn new(call: &'a Call, selection: &'a Selection) -> Result<Reader<'a>> {
-        let topic = call.topic(&selection.topic)?;
-        call.require(Operation::Read, Resource::topic(&selection.topic))?;
-        if selection.filters.len() > FILTERS_MAX {
-            return Err(ApiError::invalid(format!(
-                "A search has at most {FILTERS_MAX} filters"
-            )));
-        }
-        let conditions = selection
-            .filters
-            .iter()
-            .map(|it| it.parse().map_err(ApiError::invalid));
-        Ok(Reader {
-            call,
-            selection,
-            admin: call.admin.clone().with_isolation(Isolation::ReadCommitted),
-            topic_id: topic.id.to_string(),
-            partitions: match selection.partition {
-                Some(only) if topic.partition(only).is_none() => {
-                    return Err(ApiError::not_found(format!(
-                        "{} has no partition {only}",
-                        topic.name
-                    )));
-                }
-                Some(only) => vec![only],
-                None => topic
-                    .partitions
-                    .numbered()
-                    .map(|(number, _)| number)
-                    .collect(),
-            },
-            filter: Filter(conditions.collect::<Result<_>>()?),
-        })
-    }
-
-    /// Fails only if no partition can be read.
-    async fn readable(&self) -> Result<(Ranges, Unavailable)> {
-        let partitions = self
-            .partitions
-            .iter()
-            .map(|it| (self.selection.topic.as_str().into(), *it));
-        let (ranges, unavailable) = readable_ranges(&self.admin, partitions).await;
-        match unavailable.values().next().filter(|_| ranges.is_empty()) {
-            Some(error) => Err(error.clone().into()),
-            None => Ok((ranges, unavailable)),
-        }
-    }
-
-    fn cursor(&self) -> Result<Option<Ranges>> {
-        let Some(cursor) = &self.selection.cursor else {
-            return Ok(None);
-        };
-        if cursor.topic_id != self.topic_id {
-            return Err(ApiError::conflict(
-                "The topic was deleted and created again. Start the search again",
-            ));
-        }
-        let ranges = cursor
-            .ranges
-            .iter()
-            .filter(|it| self.partitions.binary_search(&it.0).is_ok());
-        let ranges = ranges.map(|(partition, start, end)| {
-            (
-                (self.selection.topic.as_str().into(), *partition),
-                Offset(start.0.max(0))..Offset(end.0.max(0)),
-            )
-        });
-        Ok(Some(ranges.collect()))
-    }
-
-    /// The offsets that the selection means.
-    async fn selected(&self, readable: &Ranges) -> Result<Ranges> {
-        if let Some(ranges) = self.cursor()? {
-            return Ok(ranges);
-        }
-        let offsets = async |text: &Option<String>, default| {
-            let at = position(text.as_deref().unwrap_or(default)).map_err(ApiError::invalid)?;
-            Ok::<_, ApiError>(offsets_at(&self.admin, readable, at).await?)
-        };
-        let starts = offsets(&self.selection.from, "beginning").await?;
-        let ends = offsets(&self.selection.until, "end").await?;
-        Ok((starts
-            .into_iter()
-            .zip(ends.into_values())
-            .map(|((it, start), end)| (it, start..end)))
-        .collect())
-    }
-
-    async fn find<T>(
-        &self,
-        (readable, mut unavailable): (Ranges, Unavailable),
-        ranges: Ranges,
-        (order, limit, budget): (Order, usize, Budget),
-        show: impl Fn(&Record<'_>) -> T,
-    ) -> Result<Found<T>> {
-        let (notice, notices) = mpsc::channel();
-        let mut decoding = match self.selection.raw {
-            true => Decoding::default(),
-            false => Decoding::new(self.call.registry(), AvroJson::Readable, move |it| {
-                _ = notice.send(it.to_string())
-            }),
-        };
-        let _place = self.call.console.searches.acquire().await;
-        let search = Search {
-            admin: &self.admin,
-            filter: &self.filter,
-            decoding: &mut decoding,
-            order,
-            limit,
-            budget,
-        };
-        let found = search.run(ranges.clone(), show).await;
-        let has_work = limit > 0 && ranges.values().any(|it| !it.is_empty());
-        if has_work && found.rest == ranges && found.unavailable.is_empty() {
-            return Err(ApiError::unavailable(
-                "No records could be read in time. A quota may be throttling you, or a filter is too slow",
-            ));
-        }
-        unavailable.extend(found.unavailable);
-        let may_miss_records = decoding.lacks_schemas() && !self.filter.0.is_empty();
-        let errors = unavailable
-            .iter()
-            .map(|((_, partition), error)| format!("Partition {partition} is left out: {error}"));
-        let rest = Ranges::from_iter(found.rest.into_iter().filter(|(_, it)| !it.is_empty()));
-        Ok(Found {
-            records: found.records,
-            cursor: (!rest.is_empty()).then(|| self.cursor_of(rest)),
-            newer: self.cursor_of(
-                readable
-                    .into_iter()
-                    .map(|(it, range)| (it, range.end..range.end))
-                    .collect(),
-            ),
-            scanned_records: found.scanned_records,
-            scanned_bytes: found.scanned_bytes,
-            is_complete: unavailable.is_empty() && !may_miss_records,
-            notes: errors
-                .take(5)
-                .chain(BTreeSet::from_iter(notices.try_iter().take(5)))
-                .collect(),
-            command: self.command().to_string(),
-        })
-    }
-
-    fn cursor_of(&self, ranges: Ranges) -> Cursor {
-        let ranges = ranges
-            .into_iter()
-            .map(|(it, range)| (it.1, range.start.into(), range.end.into()));
-        Cursor {
-            topic_id: self.topic_id.clone(),
-            ranges: ranges.collect(),
-        }
-    }
-
-    fn command(&self) -> Command {
-        let selection = self.selection;
-        let command = (Command::new("consume").operand(&selection.topic))
-            .options("--partition", selection.partition)
-            .options("--from", &selection.from)
-            .options("--until", &selection.until)
-            .options("--filter", &selection.filters)
-            .options("--output", ["json"]);
-        if selection.raw {
-            command.flag("--raw")
-        } else {
-            command
-        }
-    }
 }
