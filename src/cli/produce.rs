@@ -308,6 +308,9 @@ async fn produce(
         thousands(stats.failed),
         thousands(per_second(stats.acknowledged, seconds)),
     ));
+    if sent.is_err() && stats.acknowledged > 0 && args.input != Input::Lines {
+        warn("these records stay written, so another run repeats them; --transaction writes all or none");
+    }
     sent.and(flushed)?;
     if let Some(error) = producer.first_error() {
         return Err(CliError::failed(error.to_string()));

@@ -46,6 +46,13 @@ fn an_export_is_imported_with_all_its_parts() {
         &["--input", "json", "--repartition"],
     );
     assert_eq!(broker.output_of("consume small -f %k,%V,%h"), shown);
+
+    let lines = b"{\"value\": 1}\n{\"value\": 2, \"partition\": 9}\n";
+    let half_done = stderr(&broker.produce("small", lines, &["--input", "json"]));
+    assert!(
+        half_done.contains("another run repeats them"),
+        "{half_done}"
+    );
 }
 
 #[test]

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use klamm_serdes::{Encoder, RecordPart};
 
 use super::entry::{Content, Entry};
-use super::Args;
+use super::{Args, Input};
 use crate::error::CliError;
 use crate::schema::read_schema;
 
@@ -15,6 +15,7 @@ pub struct Encoding {
     default_key: Option<Content>,
     key: Option<Encoder>,
     value: Option<Encoder>,
+    is_table: bool,
 }
 
 impl Encoding {
@@ -24,6 +25,7 @@ impl Encoding {
             default_key: args.key.clone().map(|key| Content::Text(key.into())),
             key: encoder(args, &args.key_schema, &args.key_subject, "key").await?,
             value: encoder(args, &args.value_schema, &args.value_subject, "value").await?,
+            is_table: matches!(args.input, Input::Csv | Input::Tsv),
         })
     }
 
@@ -49,9 +51,7 @@ impl Encoding {
                 (_, Some(Content::Encoded(bytes)))
                     if part.unframe(bytes, headers.clone()).is_some() => {}
                 (Some(encoder), Some(json)) => {
-                    let bytes = encode(encoder, json);
-                    let bytes =
-                        bytes.map_err(|error| format!("the {part} can't be encoded: {error}"))?;
+                    let bytes = encode(encoder, json).map_err(|it| self.explain(part, &it))?;
                     *content = Some(Content::Encoded(bytes));
                     // The id is in the prefix now. A header with the former one would take precedence.
                     entry
@@ -61,6 +61,14 @@ impl Encoding {
             }
         }
         Ok(entry)
+    }
+
+    fn explain(&self, part: RecordPart, error: &str) -> String {
+        let remedy = match self.is_table && error.contains("string") {
+            true => "; --text-column NAME keeps a column's cells as text",
+            false => "",
+        };
+        format!("the {part} can't be encoded: {error}{remedy}")
     }
 }
 

@@ -117,7 +117,7 @@ impl Columns {
         let mut filled = (0..row.cells.len()).filter(|it| !row.cells[*it].is_empty());
         if let Some(column) = filled.find(|it| is_unnamed(*it)) {
             let column = column + 1;
-            return Err(format!("line {line}: column {column} has a value, but no name in the header in line {header}"));
+            return Err(format!("line {line}: column {column} has a value, but no name in the header in line {header}; name it there, or check --separator"));
         }
         match (row.cells.len(), self.names.len()) {
             (1, count @ 2..) => Err(format!(

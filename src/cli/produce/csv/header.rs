@@ -26,14 +26,31 @@ pub fn find(rows: &[Row], line: Option<u64>) -> Result<usize, String> {
     check_names(&rows[index]).map(|()| index)
 }
 
+/// In a table of nothing but text, any row looks like a header. So the supposed title may be the real one: of a single column
+/// whose cells contain the guessed separator, or with too few names.
+pub fn check_title(title: &Row, header: &Row, guessed: Option<char>) -> Result<(), String> {
+    let otherwise = match guessed.filter(|_| title.cells.len() == 1) {
+        Some(',') => "add --separator ';' for a single column",
+        Some(_) => "add --separator , for a single column",
+        None if are_apart(title, header) => return Ok(()),
+        None => "name all columns in it",
+    };
+    Err(format!(
+        "line {} may be the header or a title above it; add --header-line {} to skip it, or {otherwise}",
+        title.line, header.line
+    ))
+}
+
+/// Whether an empty row lies between them.
+fn are_apart(above: &Row, below: &Row) -> bool {
+    let line_ends: usize = above.cells.iter().map(|it| it.matches('\n').count()).sum();
+    below.line > above.line + line_ends as u64 + 1
+}
+
 /// A later row that looks like the header, since a title may be as wide as its table. It has only names, and either numbers
 /// below one of them or the only empty row above it.
 fn other_candidate(rows: &[Row]) -> Option<&Row> {
-    let follows_gap = |at: usize| {
-        let above = &rows[at - 1];
-        let line_ends: usize = above.cells.iter().map(|it| it.matches('\n').count()).sum();
-        rows[at].line > above.line + line_ends as u64 + 1
-    };
+    let follows_gap = |at: usize| are_apart(&rows[at - 1], &rows[at]);
     let has_numbers = |rows: &[Row], column: usize| {
         let cells = rows.iter().filter_map(|row| row.cells.get(column));
         let mut filled = cells.filter(|it| !it.is_empty()).peekable();

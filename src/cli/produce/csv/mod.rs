@@ -124,13 +124,9 @@ impl Table {
             return missing.map_or(Ok(()), Err);
         }
         let (columns, header) = Columns::of(&rows, separator, &self.options)?;
-        // Such as a column of lists: with commas as the separator, the first line would be its header.
-        let is_guess = self.options.separator.is_none() && separator != ',';
-        if is_guess && header > 0 && rows[0].cells.len() == 1 && columns.are_all_text() {
-            return Err(format!(
-                "line {} may be the header or a title above it; add --separator , or --separator '{separator}'",
-                rows[0].line
-            ));
+        if header > 0 && columns.are_all_text() {
+            let guessed = self.options.separator.is_none().then_some(separator);
+            header::check_title(&rows[header - 1], &rows[header], guessed)?;
         }
         for title in &rows[..header] {
             warn(&format!(

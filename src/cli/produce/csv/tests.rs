@@ -153,6 +153,33 @@ fn a_header_is_not_taken_for_a_title_nor_a_value_for_a_header() {
 }
 
 #[test]
+fn a_row_of_text_is_not_taken_for_the_header() {
+    let names = "name\nSmith, John\nDoe, Jane\n";
+    for (input, remedy) in [
+        (names, "--separator ';'"),
+        ("name,,\nAna,Oslo,x\nBo,Rome,y\n", "name all columns"),
+    ] {
+        let error = values(input).unwrap_err();
+        assert!(
+            error.contains("--header-line 2") && error.contains(remedy),
+            "{error}"
+        );
+    }
+    let options = Options {
+        separator: Some(';'),
+        ..Options::default()
+    };
+    assert_eq!(
+        values_with(options, names).unwrap(),
+        [r#"{"name":"Smith, John"}"#, r#"{"name":"Doe, Jane"}"#]
+    );
+    assert_eq!(
+        values("Staff;\n;\nname;city\nAna;Oslo").unwrap(),
+        [r#"{"name":"Ana","city":"Oslo"}"#]
+    );
+}
+
+#[test]
 fn a_title_as_wide_as_its_table_is_not_taken_for_the_header() {
     for (title, table) in [
         ("Exported:;2026-01-01\n\n", "id;price\n1;1,5\n2;2,5"),
