@@ -292,10 +292,11 @@ impl Evidence<'_> {
         Some(&self.sampled[found.ok()?])
     }
 
-    /// Whether consumers that aren't members have committed lately.
+    /// Whether consumers that aren't members have committed lately. A single commit may be a reset.
     fn is_committing(&self) -> bool {
         let recent = || self.samples.iter().rev().take(RATE_SAMPLES_MIN);
-        recent().any(|it| it.consumed > 0.0) && !recent().any(|it| it.has_rebalanced)
+        let commits = self.samples.iter().filter(|it| it.consumed > 0.0).count();
+        commits > 1 && recent().any(|it| it.consumed > 0.0) && !recent().any(|it| it.has_rebalanced)
     }
 
     /// The offsets that were produced and consumed per second in the last minute.

@@ -118,6 +118,12 @@ fn a_group_without_members_may_still_be_read() {
         leave(case);
         case.consuming(0.0);
     });
+    let reset_once = |case: &mut Case| {
+        leave(case);
+        case.consuming(0.0);
+        case.samples.last_mut().unwrap().consumed = 2.0;
+    };
+    assert_cause(Cause::NoMembers, "written 60 s ago", reset_once);
 }
 
 #[test]
