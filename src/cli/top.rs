@@ -203,10 +203,14 @@ fn share(mut rows: usize, wanted: [usize; 3]) -> [usize; 3] {
 
 fn cut(name: &str, chars_max: usize) -> String {
     let chars_max = chars_max.max(NAME_CHARS_MIN);
-    match name.chars().nth(chars_max) {
-        Some(_) => name.chars().take(chars_max - 1).chain(['…']).collect(),
-        None => name.to_owned(),
+    let chars = Vec::from_iter(name.chars());
+    if chars.len() <= chars_max {
+        return name.to_owned();
     }
+    // Names often differ only at their ends, as by a partition's number or a port.
+    let kept = chars_max / 3;
+    let (start, end) = (&chars[..chars_max - kept - 1], &chars[chars.len() - kept..]);
+    start.iter().chain(&['…']).chain(end).collect()
 }
 
 fn count(per_second: f64) -> String {
@@ -220,6 +224,12 @@ fn bytes(per_second: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_name_keeps_both_its_ends() {
+        assert_eq!(cut("__consumer_offsets-42", 12), "__consu…s-42");
+        assert_eq!(cut("größenklasse", 12), "größenklasse");
+    }
 
     #[test]
     fn a_short_table_leaves_its_rows_to_the_others() {
