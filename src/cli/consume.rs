@@ -53,7 +53,7 @@ pub struct Args {
     /// Where to start: beginning, end, an offset, an age such as 1h, or a time such as 2026-01-31T12:00:00Z (the
     /// first record at or after it). With --group only beginning and end are allowed, and apply to
     /// partitions without a committed offset
-    #[arg(long, default_value = "beginning", value_name = "WHERE", value_parser = position)]
+    #[arg(long, default_value = "beginning", value_name = "WHERE", value_parser = start, allow_negative_numbers = true)]
     from: StartAt,
     /// Stop before this offset, age or time, given as for --from
     #[arg(long, value_name = "WHERE", value_parser = position, conflicts_with_all = ["group", "follow"])]
@@ -68,7 +68,8 @@ pub struct Args {
     ///
     /// A filter is a field, an operator and a text, such as key=42 or 'value.customer.city~Berlin'. The fields are key,
     /// value, a path into their JSON, and header.NAME. The operators are = (equals), ~ (contains) and =~ (matches a
-    /// regular expression); a ! before one negates it. Any other text is looked for in keys, values and headers.
+    /// regular expression); a ! before one negates it. <, <=, > and >= compare numbers or texts. Any other text is looked
+    /// for in keys, values and headers.
     #[arg(long = "filter", value_name = "FILTER")]
     filters: Vec<Condition>,
     /// Stop after printing N records
@@ -107,6 +108,17 @@ pub struct Args {
 enum Form {
     Value,
     Json,
+}
+
+/// Users of kcat and rpk expect a negative offset to count from the end.
+fn start(text: &str) -> Result<StartAt, String> {
+    position(text).map_err(|error| match text.parse::<i64>() {
+        Ok(offset) => format!(
+            "{error}; --last {} reads the newest records",
+            offset.unsigned_abs()
+        ),
+        Err(_) => error,
+    })
 }
 
 pub async fn run(args: Args) -> Result<(), CliError> {

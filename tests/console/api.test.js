@@ -241,4 +241,5 @@ test("a problem names users' topics first, and the list of groups says how long 
     const { text, topics } = (await node.api('/cluster')).problems.at(-1);
     assert.deepEqual([text, topics], ['Not all replicas are in sync in 3 partitions of 2 topics.', ['orders', '__consumer_offsets']]);
   });
+  assert.ok((await node.api('/history?seconds=60')).partial_nodes.includes(3));
 });

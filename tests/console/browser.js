@@ -25,7 +25,7 @@ function mismatch(method, path, status, body) {
 
 export async function openConsole(t, node, address = '') {
   const browser = await chromium.launch({ executablePath: execSync('command -v chromium').toString().trim() });
-  const page = await browser.newPage({ ignoreHTTPSErrors: true, viewport: { width: 1300, height: 900 } });
+  const page = await browser.newPage({ ignoreHTTPSErrors: true, timezoneId: 'Europe/Berlin', viewport: { width: 1300, height: 900 } });
   page.setDefaultTimeout(WAIT_MAX_MS);
   const problems = [];
   t.after(async () => {

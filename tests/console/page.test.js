@@ -81,6 +81,54 @@ test('markup, control characters, invalid UTF-8 and large numbers are shown as t
   assert.equal(await page.locator('main img').count(), 0);
 });
 
+test('a search, an export and the live view say where an open transaction stops them', async (t) => {
+  const node = await startNode(t);
+  await node.run('klamm topic create t; echo first | klamm produce t');
+  const transaction = node.background(t, 'produce', 't', '--transaction').stdin;
+  const page = await openConsole(t, node, 'topic?name=t&live=1');
+  await see(page, 'first');
+  transaction.write('pending\n');
+  const stop = 'Reading stops at an open transaction, at offset 1 of partition 0.';
+  await see(page, stop);
+  await page.goto(`${node.url}/console/topic?name=t&filter=pending`);
+  await see(page, stop);
+  await assertAccessible(page);
+  await press(page, 'Export');
+  await see(page.getByRole('dialog'), stop);
+  await press(page, 'Cancel');
+  await follow(page, 'Show uncommitted records');
+  await page.getByRole('row', { name: /pending/ }).click();
+  await see(page.getByLabel('Details'), 'pending');
+  const { records, command } = await node.api('/records/export', { topic: 't', uncommitted: true });
+  assert.deepEqual([records.length, `${records.join('\n')}\n`], [2, await node.run(command)]);
+
+  await page.goto(`${node.url}/console/topic?name=t&live=1`);
+  await see(page, stop);
+  transaction.end();
+  await see(page.getByRole('table'), 'pending');
+  assert.equal(await page.getByText(stop).count(), 0);
+});
+
+test('a time can be typed as it is shown, and a timestamp is not taken for an offset', async (t) => {
+  const node = await startNode(t);
+  const noon = Date.parse('2026-01-31T12:00:00+01:00');
+  await node.run(`klamm topic create t --config retention.ms=-1; klamm group reset g --topic t --to-earliest --execute
+    printf '{"value": "%s", "timestamp": %s}\\n' morning ${noon - 1} noon ${noon} | klamm produce t --input json`);
+  const page = await openConsole(t, node, 'topic?name=t&from=2026-01-31 12:00:00.000');
+  await page.getByRole('row', { name: /2026-01-31 12:00:00.000.*noon/ }).waitFor();
+  assert.equal(await page.getByText('morning').count(), 0);
+  const advice = /if you mean a time, write 2026-01-31T11:00:00Z/;
+  await page.goto(`${node.url}/console/topic?name=t&until=${noon}`);
+  await see(page, advice);
+  assert.match(await node.run(`klamm consume t --until ${noon} 2>&1`), advice);
+  await page.goto(`${node.url}/console/group?name=g`);
+  await press(page, 'Reset offsets');
+  await page.getByRole('dialog').locator('[name=to]').fill(`${noon}`);
+  await see(page, advice);
+  await submit(page, { to: '2026-01-31 12:00' }, '2026-01-31T11:00:00.000Z');
+  assert.equal((await node.json('klamm group describe g')).partitions[0].committed, 1);
+});
+
 test('a group is diagnosed, reset after a preview, and deleted', async (t) => {
   const node = await startNode(t);
   await node.run(`klamm topic create t; klamm topic create u; seq 100 | klamm produce u; klamm group reset idle --topic u --to-earliest --execute`);
@@ -116,13 +164,13 @@ test('schemas are registered and compared, and decode records', async (t) => {
   await submit(page, { name: 'orders-value', schema: schema([]) }, 'Order');
   await press(page, 'Register a new version');
   await page.getByRole('dialog').locator('[name=schema]').fill(schema([{ name: 'note', type: 'string' }]));
-  await see(page, 'It is incompatible');
+  await see(page, /^The subject doesn't accept it: [^{]*note[^{]*$/);
   await submit(page, { schema: schema([{ name: 'note', type: 'string', default: '' }]) }, 'default');
   await see(page.locator('ins'), '"name": "note"');
   await assertAccessible(page);
   await page.goto(`${node.url}/console/topic?name=orders&filter=value.id%3D${MAX}`);
   await press(page, 'Write a record');
-  await submit(page, { value: `{"id": ${MAX}}`, valueSchema: true }, '--value-schema');
+  await submit(page, { value: `{"id": ${MAX}}` }, '--value-schema');
   await see(page.getByRole('table'), `{"id":${MAX},"note":""}`);
 });
 

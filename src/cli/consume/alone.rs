@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use klamm_client::{Admin, ClientError, Consumer, ConsumerConfig, StartAt};
 use klamm_command::ends::Offsets;
-use klamm_inspect::records::{readable_ranges, Order};
+use klamm_inspect::records::{check_not_timestamp, readable_ranges, Order};
 use klamm_model::{Offset, TopicId};
 
 use super::printer::Printer;
@@ -52,6 +52,7 @@ pub async fn consume(args: &Args, out: &mut Stdout) -> Result<(), CliError> {
         };
         reading.topics.insert(name, topic);
     }
+    reading.warn_of_timestamps();
     let mut printer = Printer::new(args, out)?;
     if let Some(count) = args.last {
         reading.print_last(count, &mut printer).await?;
@@ -63,6 +64,15 @@ pub async fn consume(args: &Args, out: &mut Stdout) -> Result<(), CliError> {
 }
 
 impl Reading<'_> {
+    fn warn_of_timestamps(&self) {
+        for position in [Some(self.args.from), self.args.until] {
+            if let Some(StartAt::Offset(offset)) = position {
+                let ends = self.topics.values().flat_map(|it| it.ends.values());
+                check_not_timestamp(offset, ends.copied()).unwrap_or_else(|reason| warn(&reason));
+            }
+        }
+    }
+
     async fn print_last(&self, count: usize, printer: &mut Printer<'_>) -> Result<(), CliError> {
         let admin = self
             .admin

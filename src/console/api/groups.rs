@@ -16,7 +16,7 @@ use klamm_client::{PartitionLag, StartAt};
 use klamm_inspect::commands::Command;
 use klamm_inspect::diagnosis::{diagnose, Cause};
 use klamm_inspect::groups;
-use klamm_inspect::records::position;
+use klamm_inspect::records::{check_not_timestamp, position};
 use klamm_inspect::units::{duration_ms, time};
 use klamm_model::{plural, Offset, Resource};
 
@@ -244,6 +244,9 @@ pub async fn reset(call: &Call, input: ResetGroup) -> Result<Reset> {
     let (target, command) = target(input.to.trim(), command)?;
     let plan =
         offsets::plan_reset(&call.admin, &input.name, input.topic.as_slice(), target).await?;
+    if let Target::Offset(offset) = target {
+        check_not_timestamp(offset, plan.iter().map(|it| it.to)).map_err(ApiError::invalid)?;
+    }
     let reset = async {
         offsets::reset(&call.admin, &input.name, &plan).await?;
         Ok(vec![format!("Reset {}.", plural(plan.len(), "offset"))])

@@ -12,6 +12,9 @@ use klamm_inspect::brokers::ask;
 use klamm_model::BrokerId;
 use klamm_protocol::describe_history::{Request, Response, Sample};
 
+/// Nodes that start together have their first samples within this time.
+const START_SPREAD_MS: i64 = 10_000;
+
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OfTraffic {
@@ -27,6 +30,8 @@ pub struct TrafficHistory {
     /// The oldest first.
     points: Vec<TrafficPoint>,
     events: Vec<Event>,
+    /// The nodes whose share some points lack, because they are down or have started since.
+    partial_nodes: Vec<i32>,
     missing: Vec<MissingNode>,
 }
 
@@ -65,6 +70,7 @@ pub async fn of_traffic(call: &Call, input: OfTraffic) -> Result<TrafficHistory>
     .await;
     Ok(TrafficHistory {
         points: points(&answers.given),
+        partial_nodes: partial_nodes(call, &answers.given),
         events: events(answers.given),
         missing: missing_nodes(answers.missing),
     })
@@ -107,6 +113,16 @@ fn points(answers: &BTreeMap<BrokerId, Response>) -> Vec<TrafficPoint> {
         }
     });
     points.collect()
+}
+
+fn partial_nodes(call: &Call, answers: &BTreeMap<BrokerId, Response>) -> Vec<i32> {
+    let start = |node: &BrokerId| Some(answers.get(node)?.samples.first()?.time.0);
+    let Some(earliest) = answers.keys().filter_map(start).min() else {
+        return Vec::new();
+    };
+    let nodes = call.image.brokers().map(|it| it.id);
+    let late = nodes.filter(|it| start(it).is_none_or(|it| it - earliest > START_SPREAD_MS));
+    late.map(|it| it.0).collect()
 }
 
 /// All nodes notice what happens to the cluster, so those events are taken from the one that has seen most of them.

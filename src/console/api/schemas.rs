@@ -126,8 +126,11 @@ pub async fn register(call: &Call, input: RegisterSchema) -> Result<Changed> {
     if call.is_dry_run {
         match registry.check(&input.name, &schema).await {
             Ok(checked) if !checked.is_compatible => {
-                let reasons = checked.messages.join("; ");
-                return Err(ApiError::conflict(format!("It is incompatible: {reasons}")));
+                let reasons = checked.messages.iter().filter_map(|it| reason(it));
+                let reasons = Vec::from_iter(reasons).join("; ");
+                return Err(ApiError::conflict(format!(
+                    "The subject doesn't accept it: {reasons}"
+                )));
             }
             // A subject's first version has nothing to be compatible with.
             Ok(_) | Err(SerdesError::UnknownSubject(_)) => {}
@@ -139,4 +142,12 @@ pub async fn register(call: &Call, input: RegisterSchema) -> Result<Changed> {
         Ok(vec![format!("Registered the schema with id {id}.")])
     };
     call.change(command, register).await
+}
+
+/// The registry words its messages as Confluent's does. Those in braces have a description, or only repeat the context.
+fn reason(message: &str) -> Option<&str> {
+    match message.strip_prefix("{errorType:") {
+        Some(fields) => fields.split_once("description:'")?.1.strip_suffix("'}"),
+        None => (!message.starts_with('{')).then_some(message),
+    }
 }

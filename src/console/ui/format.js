@@ -63,6 +63,14 @@ export function timestamp(ms) {
   return local.toISOString().slice(0, -1).replace('T', ' ');
 }
 
+/** Makes a local time, as the pages show it, one that the API takes. Any other text stays as it is. @param {string} text */
+export function withTimeZone(text) {
+  const [, day, time = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:[\d:.]+))?$/.exec(text.trim()) ?? [];
+  const date = new Date(`${day}T${time}`);
+  // February 30 would become a day in March.
+  return day && timestamp(String(date.getTime())).startsWith(day) ? date.toISOString() : text;
+}
+
 /** @param {number | string} count @param {string} noun */
 export function counted(count, noun) {
   return `${integer(count)} ${noun}${Number(count) === 1 ? '' : 's'}`;

@@ -2,6 +2,7 @@
 //!
 //! They can't run code, and take time in proportion to the record's size.
 
+use std::cmp::Ordering;
 use std::str::FromStr;
 
 use memchr::memmem::Finder;
@@ -9,6 +10,7 @@ use regex::bytes::{Regex, RegexBuilder};
 use regex_syntax::hir::literal::Extractor;
 use serde_json::value::RawValue;
 
+use super::bound::Bound;
 use super::{json_parts, Record};
 
 /// The memory of a compiled regular expression.
@@ -48,6 +50,7 @@ enum Test {
     Contains(Box<Finder<'static>>),
     /// With the text that every match starts with, which may be empty.
     Matches(Regex, Box<Finder<'static>>),
+    Within(Bound),
 }
 
 impl FromStr for Condition {
@@ -66,8 +69,12 @@ impl FromStr for Condition {
         };
         let operand = unquoted(operand.trim());
         let test = match operator.trim_start_matches('!') {
-            "=" | "==" => Test::Equals(finder(operand)),
+            "=" | "==" | "<>" => Test::Equals(finder(operand)),
             "~" => Test::Contains(finder(operand)),
+            "<" => Test::Within(Bound::new(operand, Ordering::is_lt)?),
+            "<=" => Test::Within(Bound::new(operand, Ordering::is_le)?),
+            ">" => Test::Within(Bound::new(operand, Ordering::is_gt)?),
+            ">=" => Test::Within(Bound::new(operand, Ordering::is_ge)?),
             _ => Test::Matches(
                 regex(operand)?,
                 finder(literal_prefix(operand).unwrap_or_default()),
@@ -76,14 +83,16 @@ impl FromStr for Condition {
         Ok(Condition {
             field,
             test,
-            is_negated: operator.starts_with('!'),
+            is_negated: operator.starts_with('!') || operator == "<>",
         })
     }
 }
 
 fn split(text: &str) -> Option<(Field, &str, &str)> {
-    let (name, rest) = text.split_at(text.find(['=', '~', '!'])?);
-    let operators = ["!=~", "=~", "==", "!=", "!~", "=", "~"];
+    let (name, rest) = text.split_at(text.find(['=', '~', '!', '<', '>'])?);
+    let operators = [
+        "!=~", "=~", "==", "!=", "!~", "<>", "<=", ">=", "=", "~", "<", ">",
+    ];
     let operator = operators.into_iter().find(|it| rest.starts_with(it))?;
     Some((field(name.trim())?, operator, &rest[operator.len()..]))
 }
@@ -181,6 +190,7 @@ impl Test {
             Test::Equals(_) => self.is_equal_to(bytes),
             Test::Contains(text) => text.find(bytes).is_some(),
             Test::Matches(regex, _) => regex.is_match(bytes),
+            Test::Within(bound) => bound.admits(bytes),
         }
     }
 
@@ -195,13 +205,16 @@ impl Test {
         }
         match self {
             Test::Equals(text) => shortest(text.needle()) == shortest(json.as_bytes()),
+            Test::Within(bound) if !bound.is_number() => false,
             _ => self.passes(json.as_bytes()),
         }
     }
 
     /// Rules most records out without parsing them.
     fn may_pass_within(&self, json: &[u8]) -> bool {
-        let (Test::Equals(text) | Test::Contains(text) | Test::Matches(_, text)) = self;
+        let (Test::Equals(text) | Test::Contains(text) | Test::Matches(_, text)) = self else {
+            return true;
+        };
         let is_number = shortest(text.needle()) != text.needle();
         is_number || text.find(json).is_some() || memchr::memchr(b'\\', json).is_some()
     }
@@ -281,6 +294,30 @@ mod tests {
             );
         }
         assert!(matches("key=null", None, ""));
+    }
+
+    #[test]
+    fn numbers_are_ordered_as_numbers_and_texts_as_texts() {
+        for (condition, expected) in [
+            ("value.total>9", true),
+            ("value.total >= 12.5", true),
+            ("value.total>12.5", false),
+            ("value.total<1e2", true),
+            ("value.total<=-1", false),
+            ("value.total<>12", true),
+            ("value.id>9223372036854775806", true),
+            ("value.items.sku>b", true),
+            ("value.city>1", false),
+            ("value.note>a", false),
+            ("value.missing<1", false),
+            ("key>=2026-01-31", true),
+            ("key<2026-01-31", false),
+        ] {
+            let key = Some("2026-02-01T08:00:00Z");
+            assert_eq!(matches(condition, key, ORDER), expected, "{condition}");
+        }
+        assert!(matches("<key>7</key>", None, "<a><key>7</key></a>"));
+        assert!("value.total>12,5".parse::<Condition>().is_err());
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Finds and shows records: decoding by schemas, filters, the JSON form, and searches that merge partitions by time.
 
+mod bound;
 mod decoding;
 mod filter;
 mod json;
@@ -12,5 +13,8 @@ pub use decoding::{Decoding, Notice, Record};
 pub use filter::{Condition, Filter};
 pub use json::JsonRecord;
 pub use merge::Order;
-pub use ranges::{offsets_at, position, readable_ranges, Ranges, Unavailable};
+pub use ranges::{
+    check_not_timestamp, held_by_transactions, offsets_at, position, readable_ranges, Ranges,
+    Unavailable,
+};
 pub use search::{Budget, Found, Search};

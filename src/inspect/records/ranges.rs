@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::units::{duration_ms, time};
-use klamm_client::{Admin, ClientError, StartAt, TopicPartition};
+use klamm_client::{Admin, ClientError, Isolation, StartAt, TopicPartition};
 use klamm_model::{Offset, Timestamp};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
+
+/// The milliseconds since 1970 with 13 digits: from 2001 to 2286.
+const PLAUSIBLE_TIMESTAMPS: Range<i64> = 1_000_000_000_000..10_000_000_000_000;
 
 /// Offsets of each partition.
 pub type Ranges = BTreeMap<TopicPartition, Range<Offset>>;
@@ -34,6 +37,26 @@ pub async fn readable_ranges(
         }
     }
     (ranges, unavailable)
+}
+
+/// Of these ends of the committed records, those at which an open transaction still holds back later records.
+pub async fn held_by_transactions(
+    admin: &Admin,
+    mut ends: BTreeMap<TopicPartition, Offset>,
+) -> BTreeMap<TopicPartition, Offset> {
+    let latest = |ends: &BTreeMap<TopicPartition, Offset>| {
+        ends.keys()
+            .map(|it| (it.clone(), LATEST_TIMESTAMP))
+            .collect()
+    };
+    let uncommitted = admin.clone().with_isolation(Isolation::ReadUncommitted);
+    let written = uncommitted.find_offsets(latest(&ends)).await;
+    ends.retain(|it, end| matches!(written.get(it), Some(Ok(written)) if written > end));
+    // The later records may simply be newer than the ends.
+    let committed = admin.clone().with_isolation(Isolation::ReadCommitted);
+    let stable = committed.find_offsets(latest(&ends)).await;
+    ends.retain(|it, end| matches!(stable.get(it), Some(Ok(stable)) if stable == end));
+    ends
 }
 
 /// The offset of a position in each partition, limited to its range. A time means the first record at or after it.
@@ -86,6 +109,21 @@ pub fn position(text: &str) -> Result<StartAt, String> {
     })
 }
 
+/// Fails if an offset looks like a record's timestamp, while the partitions' offsets don't.
+pub fn check_not_timestamp(
+    offset: Offset,
+    mut actual: impl Iterator<Item = Offset>,
+) -> Result<(), String> {
+    let is_mistaken = PLAUSIBLE_TIMESTAMPS.contains(&offset.0)
+        && actual.all(|it| it.0 < PLAUSIBLE_TIMESTAMPS.start);
+    match jiff::Timestamp::from_millisecond(offset.0) {
+        Ok(time) if is_mistaken => Err(format!(
+            "{offset} is an offset far beyond the end; if you mean a time, write {time}"
+        )),
+        _ => Ok(()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -101,6 +139,15 @@ mod tests {
         for wrong in ["-1", "yesterday", "2026-13-01T00:00:00Z", ""] {
             assert!(position(wrong).is_err(), "{wrong:?}");
         }
+    }
+
+    #[test]
+    fn a_timestamp_is_told_from_an_offset_by_the_partitions_offsets() {
+        let check = |offset, end| check_not_timestamp(Offset(offset), [Offset(end)].into_iter());
+        let error = check(1_769_860_800_500, 7).unwrap_err();
+        assert!(error.ends_with("write 2026-01-31T12:00:00.5Z"), "{error}");
+        assert_eq!(check(1_769_860_800_500, 1_769_860_800_400), Ok(()));
+        assert_eq!(check(i64::MAX, 7), Ok(()));
     }
 
     #[test]

@@ -54,6 +54,9 @@ pub struct Selection {
     /// Don't decode keys and values by their schemas.
     #[serde(default)]
     raw: bool,
+    /// Include the records of open and aborted transactions.
+    #[serde(default)]
+    uncommitted: bool,
     /// At most 500; by default 50.
     limit: Option<usize>,
     /// From the previous answer. It replaces `from` and `until`.
@@ -83,8 +86,16 @@ pub struct Found<T> {
     is_complete: bool,
     /// Those partitions, and why records weren't decoded.
     notes: Vec<String>,
+    /// Where the selection ends early, because the later records aren't committed yet. Later pages may not repeat them.
+    open_transactions: Vec<OpenTransaction>,
     /// The command that prints all selected records.
     command: String,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct OpenTransaction {
+    partition: i32,
+    offset: Int64,
 }
 
 pub async fn search(call: &Call, selection: Selection) -> Result<Found<Shown>> {
@@ -183,6 +194,9 @@ pub struct RecordAt {
     /// Don't decode its key and its value by their schemas.
     #[serde(default)]
     raw: bool,
+    /// It may belong to an open or aborted transaction, or follow an open one.
+    #[serde(default)]
+    uncommitted: bool,
 }
 
 pub async fn describe(call: &Call, input: RecordAt) -> Result<Shown> {
@@ -195,6 +209,7 @@ pub async fn describe(call: &Call, input: RecordAt) -> Result<Shown> {
         filters: Vec::new(),
         oldest_first: true,
         raw: input.raw,
+        uncommitted: input.uncommitted,
         limit: None,
         cursor: None,
     };

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::mpsc;
 
-use super::{Cursor, Found, Selection};
+use super::{Cursor, Found, OpenTransaction, Selection};
 use crate::call::Call;
 use crate::error::{ApiError, Result};
-use klamm_client::{Admin, Isolation};
+use klamm_client::{Admin, Isolation, StartAt};
 use klamm_inspect::commands::Command;
 use klamm_inspect::records::{
-    offsets_at, position, readable_ranges, Budget, Decoding, Filter, Order, Ranges, Record, Search,
-    Unavailable,
+    check_not_timestamp, held_by_transactions, offsets_at, position, readable_ranges, Budget,
+    Decoding, Filter, Order, Ranges, Record, Search, Unavailable,
 };
 use klamm_model::{Offset, Operation, Resource};
 use klamm_serdes::AvroJson;
@@ -42,7 +42,13 @@ impl<'a> Reader<'a> {
         Ok(Reader {
             call,
             selection,
-            admin: call.admin.clone().with_isolation(Isolation::ReadCommitted),
+            admin: call
+                .admin
+                .clone()
+                .with_isolation(match selection.uncommitted {
+                    true => Isolation::ReadUncommitted,
+                    false => Isolation::ReadCommitted,
+                }),
             topic_id: topic.id.to_string(),
             partitions: match selection.partition {
                 Some(only) if topic.partition(only).is_none() => {
@@ -104,6 +110,10 @@ impl<'a> Reader<'a> {
         }
         let offsets = async |text: &Option<String>, default| {
             let at = position(text.as_deref().unwrap_or(default)).map_err(ApiError::invalid)?;
+            if let StartAt::Offset(offset) = at {
+                let ends = readable.values().map(|it| it.end);
+                check_not_timestamp(offset, ends).map_err(ApiError::invalid)?;
+            }
             Ok::<_, ApiError>(offsets_at(&self.admin, readable, at).await?)
         };
         let starts = offsets(&self.selection.from, "beginning").await?;
@@ -122,6 +132,7 @@ impl<'a> Reader<'a> {
         (order, limit, budget): (Order, usize, Budget),
         show: impl Fn(&Record<'_>) -> T,
     ) -> Result<Found<T>> {
+        let open_transactions = self.open_transactions(&readable, &ranges).await;
         let (notice, notices) = mpsc::channel();
         let mut decoding = match self.selection.raw {
             true => Decoding::default(),
@@ -167,8 +178,29 @@ impl<'a> Reader<'a> {
                 .take(5)
                 .chain(BTreeSet::from_iter(notices.try_iter().take(5)))
                 .collect(),
+            open_transactions,
             command: self.command().to_string(),
         })
+    }
+
+    async fn open_transactions(
+        &self,
+        readable: &Ranges,
+        selected: &Ranges,
+    ) -> Vec<OpenTransaction> {
+        if self.selection.uncommitted {
+            return Vec::new();
+        }
+        let ends = readable.iter().map(|(it, range)| (it.clone(), range.end));
+        let reached = ends.filter(|(it, end)| selected.get(it).is_some_and(|it| it.end == *end));
+        let held = held_by_transactions(&self.admin, reached.collect()).await;
+        let held = held
+            .into_iter()
+            .map(|((_, partition), offset)| OpenTransaction {
+                partition,
+                offset: offset.into(),
+            });
+        held.collect()
     }
 
     fn cursor_of(&self, ranges: Ranges) -> Cursor {
@@ -188,6 +220,10 @@ impl<'a> Reader<'a> {
             .options("--from", &selection.from)
             .options("--until", &selection.until)
             .options("--filter", &selection.filters)
+            .options(
+                "--isolation",
+                selection.uncommitted.then_some("uncommitted"),
+            )
             .options("--output", ["json"]);
         if selection.raw {
             command.flag("--raw")

@@ -4,7 +4,7 @@ import { watch } from '../api.js';
 import { chart } from '../chart.js';
 import { openChange } from '../dialog.js';
 import { h } from '../dom.js';
-import { duration, integer, rate, rounded, UNKNOWN } from '../format.js';
+import { duration, integer, rate, rounded, UNKNOWN, withTimeZone } from '../format.js';
 import { count, go, link, parameter } from '../location.js';
 import { pager, table } from '../table.js';
 import { action, empty, figures, heading, loaded, name, panel, rangeSeconds, rangeSwitch, sentence, status } from '../widgets.js';
@@ -53,7 +53,7 @@ function charts(points) {
 function offsets({ partitions, members: all }) {
   if (partitions.total === 0) return null;
   const most = Math.max(1, ...partitions.items.map((it) => Number(it.lag)));
-  const reader = (/** @type {Schemas['Progress']} */ it) => all.find((member) => member.id === it.member)?.client_id ?? UNKNOWN;
+  const reader = (/** @type {Schemas['Progress']} */ it) => all.find((member) => member.id === it.member)?.instance_id ?? it.member ?? UNKNOWN;
   return [panel('Offsets', null, table('Offsets', partitions.items, [
     { title: 'Partition', cell: (it) => name(`${it.topic}-${it.partition}`), kind: 'wide' },
     { title: 'Member', cell: (it) => name(reader(it)), kind: 'wide extra' },
@@ -85,7 +85,7 @@ function resetButton({ name: group, topics, rights, members: all }) {
       { name: 'to', label: 'To', value: 'beginning', required: true, hint: '`beginning`, `end`, an offset, `+10`, `-10`, an age such as `1h`, or a time.' },
       { name: 'topic', label: 'Topic', options: [ALL_TOPICS, ...topics] },
     ],
-    input: (it) => ({ name: group, to: it.to, topic: it.topic === ALL_TOPICS ? null : it.topic }),
+    input: (it) => ({ name: group, to: withTimeZone(it.to), topic: it.topic === ALL_TOPICS ? null : it.topic }),
     preview: (answer) => h('div.panel.preview', null, table('Preview', answer.offsets.slice(0, 1000), [
       { title: 'Partition', cell: (it) => name(`${it.topic}-${it.partition}`), kind: 'wide' },
       { title: 'From', cell: (it) => integer(it.from), kind: 'number' },

@@ -42,9 +42,9 @@ function health({ problems, nodes, topics, partitions }) {
 }
 
 /** @param {Schemas['TrafficHistory']} history @param {boolean} hasCpu */
-export function trafficCharts({ points, events: marks, missing }, hasCpu) {
+export function trafficCharts({ points, events: marks, missing, partial_nodes: partial }, hasCpu) {
   const common = { times: points.map((it) => it.time), seconds: rangeSeconds(), marks };
-  const ids = [...new Set(points.flatMap((it) => Object.keys(it.cores)))];
+  const ids = [...new Set(points.flatMap((it) => Object.keys(it.cores)))].sort((a, b) => Number(a) - Number(b));
   const cores = ids.map((id) => ({ name: `Node ${id}`, values: points.map((it) => it.cores[id] ?? null) }));
   const bytes = [{ name: 'In', values: points.map((it) => it.bytes_in) }, { name: 'Out', values: points.map((it) => it.bytes_out) }];
   return [
@@ -53,6 +53,7 @@ export function trafficCharts({ points, events: marks, missing }, hasCpu) {
       chart({ ...common, title: 'Records written', format: rate, series: [{ name: 'In', values: points.map((it) => it.records_in) }] }),
       chart({ ...common, title: 'Bytes', format: sizeRate, base: 1024, series: bytes }),
       hasCpu && chart({ ...common, title: 'CPU', format: (it) => `${Math.round(100 * it)} %`, series: cores.slice(0, 5) })),
+    partial.length > 0 && h('p.muted', null, `The charts lack any earlier traffic of node${partial.length > 1 ? 's' : ''} ${partial.join(', ')}: a node keeps its history only while it runs.`),
   ];
 }
 

@@ -1,6 +1,6 @@
 // One record in the drawer, and the form that writes one.
 
-import { watch } from '../api.js';
+import { ApiError, asApiError, get, watch } from '../api.js';
 import { assignments, openChange, optionalCount } from '../dialog.js';
 import { h } from '../dom.js';
 import { integer, line, size, timestamp } from '../format.js';
@@ -15,10 +15,10 @@ const FORMS = { text: 'text', decoded: 'decoded by its schema', base64: 'not UTF
 export function recordDrawer(topic) {
   const [, partition, offset] = /^(\d{1,9}):(\d{1,19})$/.exec(parameter('open')) ?? [];
   if (!offset) return null;
-  const place = { topic: topic.summary.name, partition: Number(partition), offset };
+  const place = { topic: topic.summary.name, partition: Number(partition), offset, uncommitted: Boolean(parameter('uncommitted')) };
   const record = watch('/record', { ...place, raw: Boolean(parameter('raw')) }, 60_000);
   return drawer(`Partition ${partition}, offset ${integer(offset)}`, loaded(record, (it) => [
-    facts([['Time', h('span.mono', null, timestamp(it.timestamp))], ['Timestamp', h('span.mono', null, it.timestamp)]]),
+    facts([['Local time', h('span.mono', null, timestamp(it.timestamp))], ['Timestamp', h('span.mono', null, it.timestamp)]]),
     part('Key', it.key, 'The record has no key.'),
     part('Value', it.value, 'The record has no value: it is a tombstone.'),
     it.header_count > 0 && [h('h3', null, 'Headers'), facts(it.headers.map(({ name, value }) => [header(name), h('span.mono', null, value ? header(value) : 'none')]))],
@@ -65,7 +65,7 @@ function resendButton({ summary: { name }, rights }, raw) {
 
 /** @param {Schemas['TopicDetails']} topic */
 export function produceButton({ summary: { name }, rights }) {
-  const produce = () => openChange({
+  const produce = (/** @type {string[]} */ subjects) => openChange({
     title: `Write a record to ${name}`,
     path: '/record/produce',
     fields: [
@@ -73,8 +73,8 @@ export function produceButton({ summary: { name }, rights }) {
       { name: 'partition', label: 'Partition', placeholder: 'by the key' },
       { name: 'value', label: 'Value', kind: 'area' },
       { name: 'headers', label: 'Headers', kind: 'area', placeholder: 'name=value', hint: 'One per line.' },
-      { name: 'keySchema', label: 'Encode the key with its schema', kind: 'check' },
-      { name: 'valueSchema', label: 'Encode the value with its schema', kind: 'check' },
+      { name: 'keySchema', label: 'Encode the key with its schema', kind: 'check', value: subjects.includes(`${name}-key`) ? '1' : '' },
+      { name: 'valueSchema', label: 'Encode the value with its schema', kind: 'check', value: subjects.includes(`${name}-value`) ? '1' : '' },
       { name: 'tombstone', label: 'No value (tombstone)', kind: 'check' },
     ],
     input: (it) => ({
@@ -89,5 +89,11 @@ export function produceButton({ summary: { name }, rights }) {
     submit: 'Write',
     done: reloadRecords,
   });
-  return action('Write a record', produce, { needs: 'write', on: 'this topic', rights, kind: 'primary' });
+  return action('Write a record', () => subjectsOf(name).then(produce), { needs: 'write', on: 'this topic', rights, kind: 'primary' });
+}
+
+/** None if the registry can't tell. @param {string} topic */
+async function subjectsOf(topic) {
+  const page = await get('/subjects', { search: `${topic}-`, limit: 1000 }).catch(asApiError);
+  return page instanceof ApiError ? [] : page.items.map((it) => it.name);
 }

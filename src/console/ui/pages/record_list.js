@@ -2,12 +2,15 @@
 
 import { ApiError, asApiError, post } from '../api.js';
 import { redraw } from '../dom.js';
+import { integer } from '../format.js';
 import { isHeld } from '../table.js';
 
 const LIVE_RECORDS_MAX = 200;
 const FOLLOW_PAUSE_MS = 100;
 /** After an error, and while more records arrive than anyone can read. */
 const LONG_PAUSE_MS = 1000;
+/** The live view doesn't mention transactions that end sooner. */
+const BRIEF_TRANSACTION_MS = 3000;
 
 export class RecordList {
   /** @type {Schemas['Record'][]} */
@@ -23,6 +26,10 @@ export class RecordList {
   scannedBytes = 0;
   /** Whether more records arrive than are shown. */
   isSkipping = false;
+  /** Those of the last update of the live view. @type {string[]} */
+  liveNotes = [];
+  /** When each place of an open transaction was first seen. @type {Map<string, number>} */
+  #openSince = new Map();
   #stop = new AbortController();
 
   /** @param {Input<'/records/search'>} selection @param {boolean} isLive */
@@ -46,6 +53,7 @@ export class RecordList {
     this.isLoading = false;
     this.error = answer instanceof ApiError ? answer : null;
     if (!(answer instanceof ApiError)) {
+      if (!this.found) this.#noteTransactions(answer, 0);
       this.found = answer;
       this.records.push(...answer.records);
       answer.notes.forEach((it) => this.notes.add(it));
@@ -64,12 +72,24 @@ export class RecordList {
       this.error = answer instanceof ApiError ? answer : null;
       if (!(answer instanceof ApiError)) {
         cursor = answer.newer;
+        this.liveNotes = answer.notes;
+        this.#noteTransactions(answer, Date.now());
         this.isSkipping = answer.cursor !== null;
         // Older records would look as if they came right before these.
         this.records = [...answer.records, ...(this.isSkipping && answer.records.length ? [] : this.records)].slice(0, LIVE_RECORDS_MAX);
       }
       redraw();
     }
+  }
+
+  /** The places at which they hold back records. */
+  get openTransactions() {
+    return [...this.#openSince].filter(([, since]) => Date.now() - since >= BRIEF_TRANSACTION_MS).map(([place]) => place);
+  }
+
+  /** @param {Schemas['FoundOfRecord']} answer @param {number} time */
+  #noteTransactions(answer, time) {
+    this.#openSince = new Map(transactionPlaces(answer).map((place) => [place, this.#openSince.get(place) ?? time]));
   }
 
   /** Resolves to false once the list isn't shown any more. @param {number} ms @returns {Promise<boolean>} */
@@ -80,6 +100,11 @@ export class RecordList {
   stop() {
     this.#stop.abort();
   }
+}
+
+/** @param {{ open_transactions: Schemas['OpenTransaction'][] }} found */
+export function transactionPlaces(found) {
+  return found.open_transactions.map((it) => `offset ${integer(it.offset)} of partition ${it.partition}`);
 }
 
 /** @type {{ key: string, list: RecordList, isUsed: boolean } | null} */

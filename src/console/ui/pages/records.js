@@ -3,13 +3,13 @@
 import { ApiError, asApiError, post } from '../api.js';
 import { errorBox, isOpen, openDialog, closeDialog } from '../dialog.js';
 import { h, redraw, valueOf } from '../dom.js';
-import { counted, integer, line, size, timestamp } from '../format.js';
+import { counted, integer, line, size, timestamp, withTimeZone } from '../format.js';
 import { coloured } from '../json.js';
 import { changed, count, go, parameter, parameters, replace } from '../location.js';
 import { table } from '../table.js';
-import { button, command, empty, failure, sentence, status, toggle } from '../widgets.js';
+import { button, command, empty, failure, sentence, status, toast, toggle } from '../widgets.js';
 import { produceButton } from './record.js';
-import { recordList, reloadRecords } from './record_list.js';
+import { recordList, reloadRecords, transactionPlaces } from './record_list.js';
 
 /** What fits in a row. */
 const PREVIEW_LENGTH = 240;
@@ -23,11 +23,12 @@ export function recordsTab(topic) {
   const selection = {
     topic: topic.summary.name,
     partition: parameter('partition') ? count('partition') : null,
-    from: from || null,
-    until: (!isLive && parameter('until')) || null,
+    from: withTimeZone(from) || null,
+    until: (!isLive && withTimeZone(parameter('until'))) || null,
     oldest_first: Boolean(from),
     filters: parameters('filter'),
     raw: Boolean(parameter('raw')),
+    uncommitted: Boolean(parameter('uncommitted')),
   };
   if (!topic.rights.includes('read')) return empty('You don’t have access to this', 'This needs the right to read this topic.');
   const list = recordList(selection, isLive);
@@ -48,7 +49,7 @@ function toolbar(topic, list, isLive) {
     key: name + parameter(name),
     'aria-label': label,
     placeholder: label,
-    title: 'An offset, an age such as 15m, or a time such as 2026-01-31T12:00:00Z',
+    title: 'An offset, an age such as 15m, or a time such as 2026-01-31 12:00',
     defaultValue: parameter(name),
     disabled: isLive,
     onchange: (/** @type {Event} */ event) => replace({ [name]: valueOf(event).trim() }),
@@ -88,7 +89,8 @@ function results(topic, list, isLive) {
   const searched = parameters('filter').length > 0 && `Searched ${counted(list.scannedRecords, 'record')} (${size(list.scannedBytes)} read)${found.cursor ? ' so far' : ''}.`;
   const live = list.isSkipping ? 'Live. More records arrive than are shown.' : 'Live. It pauses under the pointer.';
   return [
-    [...list.notes].map((it) => h('p.note', null, it)),
+    [...new Set([...list.notes, ...list.liveNotes])].map((it) => h('p.note', null, it)),
+    transactionsNote(list),
     errorBox(error),
     h('div.panel.records', null, records.length ? rows : nothingFound(topic, list, isLive)),
     h('div.pager', null, isLive ? status('good', live) : [
@@ -104,8 +106,22 @@ function nothingFound(topic, { selection, found }, isLive) {
   if (!selection.filters?.length && !selection.from && !selection.until && selection.partition === null) {
     return empty('No records yet', 'This topic has no committed records.', produceButton(topic), command(`echo hello | klamm produce ${selection.topic}`));
   }
-  const syntax = 'A filter is any text, or `key`, `value`, `value.some.path` or `header.name` with `=` (equals), `~` (contains) or `=~` (regular expression).';
+  if (!selection.filters?.length) return empty('No records here', 'This range has no committed records.');
+  const syntax = 'A filter is any text, or `key`, `value`, `value.some.path` or `header.name` with `=` (equals), `~` (contains), `=~` (regular expression), `<` or `>`.';
   return empty(found?.cursor ? 'No match so far' : 'No record matches', syntax);
+}
+
+/** @param {import('./record_list.js').RecordList} list */
+function transactionsNote({ selection, openTransactions }) {
+  if (selection.uncommitted) {
+    return h('p.note', null, 'This includes open and aborted transactions. ', h('a', { href: changed({ uncommitted: null }) }, 'Show only committed records'));
+  }
+  return openTransactions.length > 0 && h('p.note', null, stopsAt(openTransactions), ' ', h('a', { href: changed({ uncommitted: '1' }) }, 'Show uncommitted records'));
+}
+
+/** @param {string[]} places */
+function stopsAt([first, ...others]) {
+  return `Reading stops at an open transaction, at ${first}${others.length ? ` and in ${counted(others.length, 'other partition')}` : ''}.`;
 }
 
 /** @param {Schemas['Content'] | null} content @param {string} absent */
@@ -116,7 +132,7 @@ function preview(content, absent) {
 }
 
 /** @param {import('./record_list.js').RecordList} list */
-function openExport({ selection, found }) {
+function openExport({ selection, found, openTransactions }) {
   /** @type {{ count: number | null, error: ApiError | null }} */
   const state = { count: null, error: null };
   const start = async () => {
@@ -130,6 +146,7 @@ function openExport({ selection, found }) {
   const form = 'All records that pass the filters, as JSON Lines. `klamm produce --input json` reads them back; with Raw, byte for byte.';
   const view = () => [
     h('p', null, sentence(form)),
+    openTransactions.length > 0 && h('p.note', null, stopsAt(openTransactions)),
     errorBox(state.error),
     found && h('div.equivalent', null, h('small', null, 'The same on the command line'), command(`${found.command} > ${selection.topic}.jsonl`)),
     h('div.buttons', null, button('Cancel', closeDialog),
@@ -152,6 +169,7 @@ async function exportLines(selection, progress, isWanted) {
     /** @type {Output<'/records/export'>} */
     const page = await post('/records/export', { ...selection, cursor });
     if (!page.is_complete) throw new ApiError(503, page.notes.join(' '));
+    if (!cursor && page.open_transactions.length) toast(stopsAt(transactionPlaces(page)));
     pages.push(page.records.map((it) => `${it}\n`).join(''));
     [cursor, count, length] = [page.cursor, count + page.records.length, length + pages[pages.length - 1].length];
     if (length > EXPORT_LENGTH_MAX) throw new ApiError(413, `The export is larger than ${size(EXPORT_LENGTH_MAX)}. Use the command instead.`);

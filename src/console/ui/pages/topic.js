@@ -11,7 +11,7 @@ import { groupTable } from './groups.js';
 import { trafficCharts } from './overview.js';
 import { produceButton, recordDrawer } from './record.js';
 import { recordsTab } from './records.js';
-import { topicState } from './topics.js';
+import { recordCount, topicState } from './topics.js';
 
 /** @type {[string, string, (topic: Schemas['TopicDetails']) => Child][]} */
 const TABS = [
@@ -39,7 +39,7 @@ export function topicPage() {
 /** @param {Schemas['TopicSummary']} topic */
 function summary(topic) {
   return figures([
-    ['Records', integer(topic.records)],
+    ['Records', recordCount(topic)],
     ['Size', size(topic.size_bytes)],
     ['Written', rate(topic.traffic.records_in)],
     ['Read', sizeRate(topic.traffic.bytes_out)],

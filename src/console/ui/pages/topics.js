@@ -33,12 +33,17 @@ function list(topics) {
     { title: 'State', cell: topicState, kind: 'extra' },
     { title: 'Partitions', cell: (it) => integer(it.partitions), kind: 'number extra', sort: 'partitions' },
     { title: 'Replicas', cell: (it) => it.replication_factor, kind: 'number extra' },
-    { title: 'Records', cell: (it) => integer(it.records), kind: 'number', sort: 'records' },
+    { title: 'Records', cell: recordCount, kind: 'number', sort: 'records' },
     { title: 'Size', cell: (it) => size(it.size_bytes), kind: 'number', sort: 'size' },
     { title: 'Records/s', cell: (it) => rounded(it.traffic.records_in), kind: 'number extra' },
     { title: 'In', cell: (it) => sizeRate(it.traffic.bytes_in), kind: 'number extra', sort: 'traffic' },
     { title: 'Out', cell: (it) => sizeRate(it.traffic.bytes_out), kind: 'number extra' },
   ], { key: (it) => it.name, href: (it) => link('topic', { name: it.name }) });
+}
+
+/** @param {Schemas['TopicSummary']} topic */
+export function recordCount({ records }) {
+  return h('span', { title: 'Counted by offsets, so including compacted records and the markers of transactions' }, integer(records));
 }
 
 /** @param {Schemas['TopicSummary']} topic */
