@@ -282,6 +282,27 @@ async fn the_leaders_of_many_topics_are_looked_up_together_also_for_a_retry() {
 }
 
 #[tokio::test]
+async fn missing_topics_and_leaders_are_not_waited_for_partition_by_partition() {
+    let broker = FakeBroker::start(1).await;
+    let admin = client(&broker).await.admin();
+    let wanted = |topic: &str, count| {
+        (0..count)
+            .map(|it| ((topic.into(), it), LATEST_TIMESTAMP))
+            .collect()
+    };
+    broker.state().logs[0].leaderless = true;
+    broker.state().metadata_requests = 0;
+    let found = admin.find_online_offsets(wanted(TOPIC, 1)).await;
+    assert_eq!(found.values().filter(|it| it.is_err()).count(), 1);
+    assert!(broker.state().metadata_requests <= 2);
+
+    let found = admin.find_offsets(wanted("deleted", 30)).await;
+    assert_eq!(found.values().filter(|it| it.is_err()).count(), 30);
+    // Half a second has room for fewer than 60 retries, with two requests each.
+    assert!(broker.state().metadata_requests < 200);
+}
+
+#[tokio::test]
 async fn responses_match_their_requests_in_any_order() {
     let broker = FakeBroker::start(1).await;
     let client = client(&broker).await;

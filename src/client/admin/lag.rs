@@ -132,6 +132,7 @@ impl Admin {
                 }
                 match next.ok()?? {
                     Next::Nothing if has_missed_records => None,
+                    Next::Record(Timestamp::NONE) => None,
                     next => Some((key, next)),
                 }
             });

@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, Instant};
 
 use super::{check_partition, garbled, Admin};
-use crate::cluster::{Boxed, TOPIC_PROPAGATION};
+use crate::cluster::{leader_in, Boxed, TOPIC_PROPAGATION};
 use crate::{ClientError, TopicPartition};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm_protocol::list_offsets::{
@@ -64,8 +64,30 @@ impl Admin {
     /// Like [`Admin::find_offsets`], with a limit for how long a partition may lack a leader.
     pub(crate) fn find_offsets_within(
         &self,
-        mut wanted: BTreeMap<TopicPartition, Timestamp>,
+        wanted: BTreeMap<TopicPartition, Timestamp>,
         leader_timeout: Duration,
+    ) -> Boxed<'_, FoundOffsets> {
+        self.find_offsets_retrying(wanted, move |error, _| retry_limit(error, leader_timeout))
+    }
+
+    /// Like [`Admin::find_offsets`], for live views: it doesn't wait for the election of a leader.
+    #[doc(hidden)]
+    pub async fn find_online_offsets(
+        &self,
+        wanted: BTreeMap<TopicPartition, Timestamp>,
+    ) -> FoundOffsets {
+        let limit = |error: &ClientError, is_retry| match error.code() {
+            Some(ErrorCode::LeaderNotAvailable) if is_retry => Duration::ZERO,
+            _ => retry_limit(error, LEADER_TIMEOUT),
+        };
+        self.find_offsets_retrying(wanted, limit).await
+    }
+
+    /// `limit` says how long to retry after an error, given whether the attempt was itself a retry.
+    fn find_offsets_retrying(
+        &self,
+        mut wanted: BTreeMap<TopicPartition, Timestamp>,
+        limit: impl Fn(&ClientError, bool) -> Duration + Send + Sync + 'static,
     ) -> Boxed<'_, FoundOffsets> {
         Box::pin(async move {
             let mut unknown = topic_names(&wanted);
@@ -78,7 +100,7 @@ impl Admin {
                 found.extend(self.ask_leaders(&wanted).await);
                 let since = Instant::now();
                 wanted.retain(|key, _| match found.get(key) {
-                    Some(Err(error)) => since - began < retry_limit(error, leader_timeout),
+                    Some(Err(error)) => since - began < limit(error, failures > 0),
                     _ => false,
                 });
                 if wanted.is_empty() {
@@ -90,7 +112,7 @@ impl Admin {
                 self.client.prefetch_topics(&outdated).await;
                 for topic in outdated {
                     // If this fails, the next attempt fails too and reports the reason.
-                    let _ = self.client.topic_since(topic, since).await;
+                    let _ = self.client.request_topic(topic, since, None).await;
                 }
             }
         })
@@ -99,13 +121,18 @@ impl Admin {
     async fn ask_leaders(&self, wanted: &BTreeMap<TopicPartition, Timestamp>) -> FoundOffsets {
         let mut found = FoundOffsets::new();
         let mut by_leader: BTreeMap<BrokerId, PartitionTimestamps> = BTreeMap::new();
-        for (key, timestamp) in wanted {
-            match self.client.leader(&key.0, key.1).await {
-                Ok(leader) => {
-                    let partitions = by_leader.entry(leader).or_default();
-                    partitions.push((key.clone(), *timestamp));
+        let wanted = Vec::from_iter(wanted.clone());
+        for of_topic in wanted.chunk_by(is_same_topic) {
+            let ((name, _), _) = &of_topic[0];
+            let topic = match self.client.known_topic(name) {
+                Some(known) => Ok(known),
+                None => self.client.request_topic(name, Instant::now(), None).await,
+            };
+            for (key, timestamp) in of_topic.iter().cloned() {
+                match topic.clone().and_then(|it| leader_in(&it, key.1)) {
+                    Ok(leader) => by_leader.entry(leader).or_default().push((key, timestamp)),
+                    Err(error) => drop(found.insert(key, Err(error))),
                 }
-                Err(error) => drop(found.insert(key.clone(), Err(error))),
             }
         }
         let mut answers = JoinSet::new();
@@ -140,6 +167,13 @@ impl Admin {
     }
 }
 
+fn is_same_topic(
+    (a, _): &(TopicPartition, Timestamp),
+    (b, _): &(TopicPartition, Timestamp),
+) -> bool {
+    a.0 == b.0
+}
+
 fn topic_names(wanted: &BTreeMap<TopicPartition, Timestamp>) -> Vec<&str> {
     let mut names = Vec::from_iter(wanted.keys().map(|(topic, _)| &**topic));
     names.dedup();
@@ -157,7 +191,7 @@ fn retry_limit(error: &ClientError, leader_timeout: Duration) -> Duration {
 
 /// Partitions of the same topic must be adjacent.
 fn topics(partitions: &[(TopicPartition, Timestamp)]) -> Vec<ListOffsetsTopic> {
-    let of_topics = partitions.chunk_by(|(a, _), (b, _)| a.0 == b.0);
+    let of_topics = partitions.chunk_by(is_same_topic);
     let topics = of_topics.map(|of_topic| ListOffsetsTopic {
         name: of_topic[0].0 .0.to_string(),
         partitions: of_topic

@@ -166,7 +166,8 @@ impl Client {
         })
     }
 
-    async fn request_topic(
+    /// One attempt to get a topic's metadata that is no older than `since`.
+    pub(crate) async fn request_topic(
         &self,
         name: &str,
         since: Instant,
