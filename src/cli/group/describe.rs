@@ -9,7 +9,7 @@ use crate::error::CliError;
 use crate::output::{or_dash, DetailedOutput, Table, Text};
 use klamm_client::{Admin, PartitionLag};
 use klamm_inspect::brokers;
-use klamm_inspect::diagnosis::{diagnose, Cause, Diagnosis};
+use klamm_inspect::diagnosis::{diagnose, Diagnosis};
 use klamm_inspect::names::closest;
 
 /// Shorter times are shown with tenths of a second.
@@ -139,7 +139,7 @@ fn text(group: &Described) -> Text {
 }
 
 fn explanation(diagnosis: &Diagnosis) -> Text {
-    if matches!(diagnosis.cause, Cause::KeepingUp | Cause::NoCommits) {
+    if diagnosis.evidence.is_empty() {
         return Text::default();
     }
     let mut text = Text::from(&*diagnosis.summary);

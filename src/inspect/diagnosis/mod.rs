@@ -1,5 +1,6 @@
 //! Answers "why is this group lagging?". This file collects the evidence, and `rules` judges it.
 
+mod offsets;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -11,8 +12,9 @@ use serde::Serialize;
 use crate::usage::Usage;
 use klamm_admin::transactions::find_unstable;
 use klamm_client::{Admin, GroupMembers, PartitionLag, TopicPartition};
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Offset};
 use klamm_protocol::describe_group_history::{LagSample, LaggingPartition};
+use klamm_protocol::list_offsets::EARLIEST_TIMESTAMP;
 
 /// How far back the rules look.
 const WINDOW_SECONDS: i32 = 120;
@@ -23,6 +25,8 @@ pub enum Cause {
     /// It isn't lagging.
     KeepingUp,
     NoCommits,
+    OffsetOutOfRange,
+    DeletedTopic,
     OfflinePartition,
     NoMembers,
     Rebalancing,
@@ -51,6 +55,8 @@ pub struct Diagnosis {
 struct Evidence<'a> {
     group: &'a GroupMembers,
     partitions: &'a [PartitionLag],
+    /// The first offsets of the partitions in which it lags or has no commit.
+    starts: BTreeMap<TopicPartition, Offset>,
     /// The oldest first.
     samples: Vec<LagSample>,
     sampled: Vec<LaggingPartition>,
@@ -69,6 +75,7 @@ pub async fn diagnose(
     let mut evidence = Evidence {
         group,
         partitions,
+        starts: starts(admin, partitions).await,
         samples: Vec::new(),
         sampled: Vec::new(),
         unstable: BTreeMap::new(),
@@ -95,4 +102,18 @@ pub async fn diagnose(
         }
     }
     evidence.diagnosis()
+}
+
+async fn starts(admin: &Admin, partitions: &[PartitionLag]) -> BTreeMap<TopicPartition, Offset> {
+    let unfinished = partitions
+        .iter()
+        .filter(|it| it.end.is_ok() && it.records() != Some(0));
+    let wanted = unfinished.map(|it| ((it.topic.clone(), it.partition), EARLIEST_TIMESTAMP));
+    let found = admin
+        .find_online_offsets(wanted.collect())
+        .await
+        .into_iter();
+    found
+        .filter_map(|(it, start)| Some((it, start.ok()?)))
+        .collect()
 }

@@ -28,6 +28,7 @@ const EVIDENCE_LINES_MAX: usize = 5;
 impl Evidence<'_> {
     pub(super) fn diagnosis(&self) -> Diagnosis {
         let rules = [
+            Self::deleted_topic,
             Self::offline_partition,
             Self::no_commits,
             Self::keeping_up,
@@ -41,7 +42,15 @@ impl Evidence<'_> {
             Self::by_rates,
         ];
         let found = rules.iter().find_map(|rule| rule(self));
-        found.unwrap_or_else(|| self.unknown())
+        let mut found = found.unwrap_or_else(|| self.unknown());
+        // Whatever the cause, missed records are worth knowing about.
+        let missed = self
+            .offset_out_of_range()
+            .filter(|it| it.cause != found.cause);
+        found
+            .evidence
+            .extend(missed.into_iter().flat_map(|it| it.evidence));
+        found
     }
 
     fn offline_partition(&self) -> Option<Diagnosis> {
@@ -60,25 +69,20 @@ impl Evidence<'_> {
         })
     }
 
-    fn no_commits(&self) -> Option<Diagnosis> {
-        let has_none = self.partitions.iter().all(|it| it.committed.is_none());
-        has_none.then(|| Diagnosis {
-            cause: Cause::NoCommits,
-            summary: "The group has no committed offsets, so its lag is unknown.".into(),
-            evidence: Vec::new(),
-            remedy: None,
-        })
-    }
-
     fn keeping_up(&self) -> Option<Diagnosis> {
-        let is_fresh = |it: &PartitionLag| it.behind.is_some_and(|age| age < USUAL_DELAY);
         let is_reading = !self.group.members.is_empty() || self.is_committing();
-        (self.lagging().all(|it| is_reading && is_fresh(it))).then(|| Diagnosis {
+        if self.lagging().any(|it| !is_reading || self.is_late(it)) {
+            return None;
+        }
+        let doubt = self
+            .offset_out_of_range()
+            .or_else(|| self.missing_commits());
+        Some(doubt.unwrap_or_else(|| Diagnosis {
             cause: Cause::KeepingUp,
             summary: "The group is keeping up.".into(),
             evidence: Vec::new(),
             remedy: None,
-        })
+        }))
     }
 
     /// Consumers that choose their own partitions commit without being members.
@@ -260,9 +264,22 @@ impl Evidence<'_> {
         self.partitions.iter().filter(|it| it.records() > Some(0))
     }
 
-    /// The partitions whose lag isn't just the usual delay of commits.
     fn late(&self) -> impl Iterator<Item = &PartitionLag> {
-        (self.lagging()).filter(|it| it.behind.is_none_or(|age| age >= USUAL_DELAY))
+        self.lagging().filter(|it| self.is_late(it))
+    }
+
+    /// Whether records have waited there for longer than the usual delay of commits.
+    fn is_late(&self, partition: &PartitionLag) -> bool {
+        self.has_records(partition) != Some(false)
+            && self.delay(partition).is_none_or(|it| it >= USUAL_DELAY)
+    }
+
+    /// How long the next record has waited. If its timestamp is in the future or missing, the samples have to tell.
+    fn delay(&self, partition: &PartitionLag) -> Option<Duration> {
+        let by_timestamp = partition.behind.filter(|it| it.as_millis() > 0);
+        let sample = self.sampled(partition).and(self.samples.last());
+        let by_sample = sample.map(|it| Duration::from_millis(it.behind_ms));
+        by_timestamp.or(by_sample).or(partition.behind)
     }
 
     fn lag(&self) -> u64 {
@@ -272,7 +289,7 @@ impl Evidence<'_> {
 
     fn total(&self) -> String {
         let records = plural(thousands(self.lag()), "record");
-        match self.lagging().filter_map(|it| it.behind).max() {
+        match self.lagging().filter_map(|it| self.delay(it)).max() {
             Some(oldest) => format!(
                 "It is {records} behind, the oldest written {} ago.",
                 age(oldest.as_millis() as i64)
@@ -309,7 +326,7 @@ impl Evidence<'_> {
     }
 }
 
-fn name(partition: &PartitionLag) -> String {
+pub(super) fn name(partition: &PartitionLag) -> String {
     format!("{}-{}", partition.topic, partition.partition)
 }
 
@@ -329,7 +346,7 @@ fn rate(per_second: f64) -> String {
     }
 }
 
-fn first_lines(mut lines: Vec<String>) -> Vec<String> {
+pub(super) fn first_lines(mut lines: Vec<String>) -> Vec<String> {
     if lines.len() > EVIDENCE_LINES_MAX {
         let more = lines.len() - EVIDENCE_LINES_MAX;
         lines.truncate(EVIDENCE_LINES_MAX);

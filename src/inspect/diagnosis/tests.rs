@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use super::*;
 use klamm_client::{ClientError, GroupMember};
-use klamm_model::Offset;
+use klamm_model::ErrorCode;
 
 struct Case {
     group: GroupMembers,
     partitions: Vec<PartitionLag>,
+    starts: BTreeMap<TopicPartition, Offset>,
     samples: Vec<LagSample>,
     sampled: Vec<LaggingPartition>,
     unstable: BTreeMap<TopicPartition, (i64, Option<String>)>,
@@ -53,11 +54,21 @@ impl Case {
                 members: vec![member("a"), member("b")],
             },
             partitions: (0..4).map(partition).collect(),
+            starts: BTreeMap::new(),
             samples: vec![sample; 6],
             sampled: (0..4).map(sampled).collect(),
             unstable: BTreeMap::new(),
             throttled_clients: BTreeSet::new(),
         }
+    }
+
+    /// The group is at the end of all partitions but the first, which gets these offsets.
+    fn only_first(&mut self, committed: Option<i64>, start: i64) {
+        self.partitions
+            .iter_mut()
+            .for_each(|it| it.committed = Some(Offset(1000)));
+        self.partitions[0].committed = committed.map(Offset);
+        self.starts.insert(("orders".into(), 0), Offset(start));
     }
 
     fn consuming(&mut self, rate: f64) {
@@ -72,6 +83,7 @@ fn diagnosed(change: impl FnOnce(&mut Case)) -> (Cause, String) {
     let evidence = Evidence {
         group: &case.group,
         partitions: &case.partitions,
+        starts: case.starts,
         samples: case.samples,
         sampled: case.sampled,
         unstable: case.unstable,
@@ -183,5 +195,38 @@ fn rates_tell_a_hot_partition_from_slow_and_fast_consumers() {
     );
     assert_cause(Cause::CatchingUp, "about 10 s more", |it| {
         it.consuming(80.0)
+    });
+}
+
+#[test]
+fn offsets_that_are_missing_or_outside_the_log_are_named() {
+    for (committed, start, cause, mentions) in [
+        (None, 0, Cause::NoCommits, "orders-0 has records"),
+        (None, 1000, Cause::KeepingUp, "keeping up"),
+        (Some(5000), 0, Cause::OffsetOutOfRange, "ends at 1000"),
+        (Some(10), 1000, Cause::OffsetOutOfRange, "before 1000"),
+        (Some(10), 990, Cause::StalledMember, "before 990"),
+    ] {
+        assert_cause(cause, mentions, |case| {
+            case.only_first(committed, start);
+            case.sampled[0].stalled_ms = 30_000;
+        });
+    }
+    assert_cause(Cause::DeletedTopic, "orders has been deleted", |case| {
+        case.partitions[0].end = Err(ClientError::Topic {
+            topic: "orders".into(),
+            code: ErrorCode::UnknownTopicOrPartition,
+            message: String::new(),
+        });
+    });
+}
+
+#[test]
+fn a_timestamp_in_the_future_hides_no_stall() {
+    assert_cause(Cause::StalledMember, "hasn't moved for 30 s", |case| {
+        case.only_first(Some(0), 0);
+        case.partitions[0].behind = Some(Duration::from_nanos(1));
+        case.sampled[0].stalled_ms = 30_000;
+        case.samples.last_mut().unwrap().behind_ms = 30_000;
     });
 }
