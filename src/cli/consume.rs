@@ -67,7 +67,7 @@ pub struct Args {
     /// Print only records that pass this filter; repeat the option to require several
     ///
     /// A filter is a field, an operator and a text, such as key=42 or 'value.customer.city~Berlin'. The fields are key,
-    /// value, a path into their JSON, and header.NAME. The operators are = (equals), ~ (contains) and =~ (matches a
+    /// value, a path into their JSON, header.NAME and timestamp. The operators are = (equals), ~ (contains) and =~ (matches a
     /// regular expression); a ! before one negates it. <, <=, > and >= compare numbers or texts. Any other text is looked
     /// for in keys, values and headers.
     #[arg(long = "filter", value_name = "FILTER")]

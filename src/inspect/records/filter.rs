@@ -12,6 +12,7 @@ use serde_json::value::RawValue;
 
 use super::bound::Bound;
 use super::{json_parts, Record};
+use crate::units::time;
 
 /// The memory of a compiled regular expression.
 const REGEX_BYTES_MAX: usize = 1 << 20;
@@ -42,6 +43,8 @@ enum Field {
     Key(Vec<String>),
     Value(Vec<String>),
     Header(String),
+    /// As milliseconds since 1970.
+    Timestamp,
 }
 
 #[derive(Clone, Debug)]
@@ -67,7 +70,12 @@ impl FromStr for Condition {
                 is_negated: false,
             });
         };
-        let operand = unquoted(operand.trim());
+        let operand = &*match unquoted(operand.trim()) {
+            text if field == Field::Timestamp && text.parse::<i64>().is_err() => {
+                time(text)?.0.to_string()
+            }
+            text => text.to_owned(),
+        };
         let test = match operator.trim_start_matches('!') {
             "=" | "==" | "<>" => Test::Equals(finder(operand)),
             "~" => Test::Contains(finder(operand)),
@@ -104,6 +112,7 @@ fn field(name: &str) -> Option<Field> {
     match &*part.to_ascii_lowercase() {
         "key" => Some(Field::Key(steps)),
         "value" => Some(Field::Value(steps)),
+        "timestamp" if path.is_empty() => Some(Field::Timestamp),
         "header" | "headers" => Some(Field::Header(path.strip_prefix('.')?.to_owned())),
         _ => None,
     }
@@ -149,6 +158,7 @@ impl Condition {
             }
             Field::Key(path) => self.finds(record.key(), record.decoded_key.is_some(), path),
             Field::Value(path) => self.finds(record.value(), record.decoded_value.is_some(), path),
+            Field::Timestamp => passes(Some(record.view.timestamp.0.to_string().as_bytes())),
             Field::Header(name) => headers.any(|it| it.0 == name.as_bytes() && passes(it.1)),
         };
         is_found != self.is_negated
@@ -312,6 +322,9 @@ mod tests {
             ("value.missing<1", false),
             ("key>=2026-01-31", true),
             ("key<2026-01-31", false),
+            ("timestamp<1", true),
+            ("timestamp>=1970-01-01T01:00:00+01:00", true),
+            ("timestamp>1970-01-01T00:00:00Z", false),
         ] {
             let key = Some("2026-02-01T08:00:00Z");
             assert_eq!(matches(condition, key, ORDER), expected, "{condition}");

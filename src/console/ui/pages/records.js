@@ -106,7 +106,7 @@ function nothingFound(topic, { selection, found }, isLive) {
   if (!selection.filters?.length && !selection.from && !selection.until && selection.partition === null) {
     return empty('No records yet', 'This topic has no committed records.', produceButton(topic), command(`echo hello | klamm produce ${selection.topic}`));
   }
-  if (!selection.filters?.length) return empty('No records here', 'This range has no committed records.');
+  if (!selection.filters?.length) return empty('No records here', `This range has no committed records.${selection.until ? ' If timestamps are out of order, use a filter such as `timestamp<2026-01-31T12:00:00Z`.' : ''}`);
   const syntax = 'A filter is any text, or `key`, `value`, `value.some.path` or `header.name` with `=` (equals), `~` (contains), `=~` (regular expression), `<` or `>`.';
   return empty(found?.cursor ? 'No match so far' : 'No record matches', syntax);
 }
