@@ -80,14 +80,14 @@ async fn show(args: &Args) -> Result<(), CliError> {
     }
 }
 
-async fn most_lagging(admin: &Admin, brokers: &[BrokerId]) -> Vec<Group> {
-    let (mut groups, _) = groups::list(admin, brokers).await;
-    groups::estimate_lags(admin, &mut groups).await;
-    groups.sort_by_key(|it| Reverse(it.lag));
+async fn most_lagging(admin: &Admin, brokers: &[BrokerId]) -> (Vec<Group>, Missing) {
+    let (mut groups, mut missing) = groups::list(admin, brokers).await;
+    missing.extend(groups::estimate_lags(admin, &mut groups).await);
+    groups::sort_by_lag(&mut groups);
     groups.truncate(ROWS_MAX.into());
-    groups::add_lags(admin, &mut groups).await;
-    groups.sort_by_key(|it| Reverse(it.lag));
-    groups
+    missing.extend(groups::add_lags(admin, &mut groups).await);
+    groups::sort_by_lag(&mut groups);
+    (groups, missing)
 }
 
 impl View {
@@ -104,7 +104,7 @@ impl View {
         };
         let inspected = if has_actors { brokers } else { &[] };
         let actors = brokers::ask(inspected, |broker| admin.inspect_actors(broker, &request));
-        let (usage, groups, by_broker) =
+        let (usage, (groups, missing), by_broker) =
             tokio::join!(Usage::of(admin, brokers, None), lags, actors);
 
         let mut topics =
@@ -123,7 +123,7 @@ impl View {
         actors.sort_by_key(|(.., it)| Reverse((it.mailbox_depth, it.rate as u64)));
         View {
             brokers: brokers.len(),
-            missing: down.chain(usage.missing).collect(),
+            missing: down.chain(missing).chain(usage.missing).collect(),
             topics,
             groups,
             actors,

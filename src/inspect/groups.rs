@@ -1,5 +1,6 @@
 //! All groups with their lags, in a few requests to each broker.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use futures_util::stream::{self, StreamExt};
@@ -45,9 +46,14 @@ pub async fn list(admin: &Admin, brokers: &[BrokerId]) -> (Vec<Group>, Missing) 
     (groups, answers.missing)
 }
 
+/// The largest first. A group whose lag an offline partition hides comes before all, since it can't read there.
+pub fn sort_by_lag(groups: &mut [Group]) {
+    groups.sort_by_key(|it| Reverse((it.lag.is_none() && !it.topics.is_empty(), it.lag)));
+}
+
 /// Adds topics and lags that are good enough to choose which groups to show. With many groups they come from the coordinators'
 /// last samples, so the chosen ones still need [`add_lags`].
-pub async fn estimate_lags(admin: &Admin, groups: &mut [Group]) {
+pub async fn estimate_lags(admin: &Admin, groups: &mut [Group]) -> Missing {
     if groups.len() <= LOOKUPS_MAX {
         return add_lags(admin, groups).await;
     }
@@ -56,33 +62,38 @@ pub async fn estimate_lags(admin: &Admin, groups: &mut [Group]) {
         admin.list_lags(broker)
     })
     .await;
-    let samples = answers.given.into_values().flatten();
-    let mut samples: HashMap<_, _> = samples
-        .map(|it| (it.group_id, (it.topics, it.lag)))
-        .collect();
+    // A group's former coordinator may still have a sample of it.
+    let samples = answers
+        .given
+        .iter()
+        .flat_map(|(broker, groups)| groups.iter().map(|it| ((*broker, &*it.group_id), it)));
+    let samples: HashMap<_, _> = samples.collect();
     let mut unsampled = Vec::new();
     for group in groups {
-        match samples.remove(&group.listed.group_id) {
-            Some((topics, lag)) => (group.topics, group.lag) = (topics, Some(lag)),
+        match samples.get(&(group.coordinator, &group.listed.group_id)) {
+            Some(sample) => (group.topics, group.lag) = (sample.topics.clone(), Some(sample.lag)),
             None => unsampled.push(group),
         }
     }
-    look_up(admin, unsampled).await;
+    look_up(admin, unsampled).await
 }
 
-/// Adds the current topics and lags, as far as they can be found out.
-pub async fn add_lags(admin: &Admin, groups: &mut [Group]) {
+/// Adds the current topics and lags, as far as they can be found out. Returns the coordinators that didn't answer.
+pub async fn add_lags(admin: &Admin, groups: &mut [Group]) -> Missing {
     let remaining = Vec::from_iter(groups.iter_mut().filter(|it| !it.is_looked_up));
-    look_up(admin, remaining).await;
+    look_up(admin, remaining).await
 }
 
-async fn look_up(admin: &Admin, groups: Vec<&mut Group>) {
-    let mut committed = committed_offsets(admin, &groups).await;
+async fn look_up(admin: &Admin, groups: Vec<&mut Group>) -> Missing {
+    let (mut committed, missing) = committed_offsets(admin, &groups).await;
     let places = committed.values().flat_map(GroupOffsets::keys);
     let wanted = BTreeSet::from_iter(places).into_iter();
     let wanted =
         wanted.map(|(topic, partition)| ((topic.as_str().into(), *partition), LATEST_TIMESTAMP));
-    let ends = admin.find_offsets(wanted.collect()).await.into_iter();
+    let ends = admin
+        .find_online_offsets(wanted.collect())
+        .await
+        .into_iter();
     let ends = ends.filter_map(|(key, end)| Some(((key.0.to_string(), key.1), end.ok()?)));
     let ends = GroupOffsets::from_iter(ends);
     let markers = last_markers(admin, &committed, &ends).await;
@@ -97,9 +108,13 @@ async fn look_up(admin: &Admin, groups: Vec<&mut Group>) {
         group.topics.dedup();
         group.is_looked_up = true;
     }
+    missing
 }
 
-async fn committed_offsets(admin: &Admin, groups: &[&mut Group]) -> BTreeMap<String, GroupOffsets> {
+async fn committed_offsets(
+    admin: &Admin,
+    groups: &[&mut Group],
+) -> (BTreeMap<String, GroupOffsets>, Missing) {
     let coordinators = BTreeSet::from_iter(groups.iter().map(|it| it.coordinator));
     let of_broker = async |broker| {
         let own = groups.iter().filter(|it| it.coordinator == broker);
@@ -111,7 +126,10 @@ async fn committed_offsets(admin: &Admin, groups: &[&mut Group]) -> BTreeMap<Str
         Ok::<_, ClientError>(offsets)
     };
     let answers = ask(&Vec::from_iter(coordinators), of_broker).await;
-    answers.given.into_values().flatten().collect()
+    (
+        answers.given.into_values().flatten().collect(),
+        answers.missing,
+    )
 }
 
 /// Many clients commit the offset after their last record. If a transaction's marker follows, they would seem to lag by one

@@ -146,6 +146,36 @@ test('an export continues past large records, and past what a quota allows in ti
   assert.deepEqual([records.length > 0, cursor.ranges[0][1]], [true, String(records.length)]);
 });
 
+test('an export reads many partitions with large records, and notices a deletion between its pages', async (t) => {
+  const node = await startNode(t);
+  await node.run(`klamm topic create t --partitions 20; head -c 700000 /dev/zero | tr '\\0' '\\1' >value
+    for partition in $(seq 0 19); do klamm produce t value --partition $partition --compression zstd; done`);
+  const first = await node.api('/records/export', { topic: 't' });
+  const next = () => node.api('/records/export', { topic: 't', cursor: first.cursor });
+  const second = await next();
+  assert.deepEqual([first.records.length + second.records.length, second.cursor, second.is_complete], [20, null, true]);
+  await node.run('klamm topic delete-records t --before end --execute');
+  const late = await next();
+  assert.deepEqual([late.records, late.is_complete], [[], false]);
+  assert.match(late.notes[0], /were deleted before they could be read/);
+});
+
+test('a group is told of deleted records, and comes first while its lag is unknown', async (t) => {
+  const nodes = await startCluster(t);
+  const [node] = nodes;
+  await eventually(() => node.run('klamm cluster status --check'));
+  await node.run(`klamm topic create safe; klamm topic create fragile --replicas 3; seq 9 | klamm produce safe
+    for topic in safe fragile; do klamm group reset of-$topic --topic $topic --to-earliest --execute; done
+    klamm topic delete-records safe --before 5 --execute`);
+  assert.match((await node.api('/group?name=of-safe')).diagnosis.evidence.at(-1), /at offset 0, but the records before 5 have been deleted/);
+  await assert.rejects(node.run('klamm consume safe --from 0'), /--from beginning/);
+  assert.equal((await node.request('/api/v1/group/reset', { body: { name: 'of-safe', to: '+1h' } })).status, 400);
+  await nodes[2].kill();
+  await eventually(async () => {
+    assert.deepEqual((await node.api('/groups?by_lag=true')).items.map((it) => [it.name, it.lag]), [['of-fragile', null], ['of-safe', '9']]);
+  });
+});
+
 test("the marker after a group's last record is no lag", async (t) => {
   const node = await startNode(t);
   await node.run(`klamm topic create t; echo a | klamm produce t --transaction; klamm consume t >/dev/null

@@ -129,6 +129,10 @@ impl Reading<'_> {
                 {
                     continue;
                 }
+                Err(CliError::Client(error @ ClientError::OffsetOutOfRange { .. })) => {
+                    let remedy = "--from beginning starts at the oldest record that is left";
+                    return Err(CliError::failed(format!("{error}; {remedy}")));
+                }
                 polled => polled?.unwrap_or_default(),
             };
             for batch in &polled {

@@ -1,6 +1,5 @@
 //! Lists, describes, resets and deletes consumer groups.
 
-use std::cmp::Reverse;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -31,7 +30,8 @@ pub struct ListGroups {
     search: String,
     /// Only groups that have committed offsets in this topic. With more than 500 groups, as of the last sample of the lags.
     topic: Option<String>,
-    /// The largest lag first, instead of by name. With more than 500 groups, the last sample decides which page each is on.
+    /// Instead of by name: first those with an offline partition, then the largest lags.
+    /// With more than 500 groups, the last sample decides which page each is on.
     by_lag: bool,
     /// The number of groups to skip.
     offset: usize,
@@ -56,22 +56,22 @@ pub struct GroupSummary {
 }
 
 pub async fn list(call: &Call, input: ListGroups) -> Result<Page<GroupSummary>> {
-    let (mut all, missing) = groups::list(&call.admin, &call.active_nodes()).await;
+    let (mut all, mut missing) = groups::list(&call.admin, &call.active_nodes()).await;
     let is_found = containing(&input.search);
     all.retain(|group| is_found(&group.listed.group_id));
     if input.by_lag || input.topic.is_some() {
-        groups::estimate_lags(&call.admin, &mut all).await;
+        missing.extend(groups::estimate_lags(&call.admin, &mut all).await);
     }
     if let Some(topic) = &input.topic {
         all.retain(|group| group.topics.contains(topic));
     }
     if input.by_lag {
-        all.sort_by_key(|group| Reverse(group.lag));
+        groups::sort_by_lag(&mut all);
     }
     let mut page = Page::of(all, input.offset, input.limit);
-    groups::add_lags(&call.admin, &mut page.items).await;
+    missing.extend(groups::add_lags(&call.admin, &mut page.items).await);
     if input.by_lag {
-        page.items.sort_by_key(|group| Reverse(group.lag));
+        groups::sort_by_lag(&mut page.items);
     }
     let delays = page.items.iter().map(|group| behind_seconds(call, group));
     let mut delays = join_all(delays).await.into_iter();
@@ -126,7 +126,8 @@ pub struct GroupDetails {
 /// Why the group lags.
 #[derive(Serialize, JsonSchema)]
 struct Diagnosis {
-    /// `keeping_up`, `no_commits`, `offline_partition`, `no_members`, `rebalancing`, `open_transaction`, `quota`,
+    /// `keeping_up`, `no_commits`, `offset_out_of_range`, `deleted_topic`, `offline_partition`, `no_members`,
+    /// `rebalancing`, `open_transaction`, `quota`,
     /// `unassigned_partition`, `stalled_member`, `hot_partition`, `slow_consumers`, `catching_up` or `unknown`.
     #[schemars(with = "String")]
     cause: Cause,
@@ -282,7 +283,9 @@ fn target(text: &str, command: Command) -> Result<(Target, Command)> {
         StartAt::Time(at) if time(text).is_ok() => {
             (Target::Time(at), command.options("--to-datetime", [text]))
         }
-        StartAt::Time(at) if duration_ms(text).is_ok_and(|ms| ms >= 0) => {
+        StartAt::Time(at)
+            if !text.starts_with('+') && duration_ms(text).is_ok_and(|ms| ms >= 0) =>
+        {
             (Target::Time(at), command.options("--by-duration", [text]))
         }
         StartAt::Time(_) => {

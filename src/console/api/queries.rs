@@ -17,6 +17,7 @@ use klamm_model::{ErrorCode, Offset, Operation, Resource, TopicId, SQL_PREFIX};
 
 /// Whoever may write these topics could fill them with anything.
 const JOURNAL_BUDGET: Budget = Budget {
+    match_bytes: usize::MAX,
     bytes: 64 << 20,
     time: std::time::Duration::from_secs(10),
 };

@@ -1,6 +1,6 @@
 //! Searches partitions for the first or the last records that pass a filter.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -19,19 +19,37 @@ const READ_BYTES: usize = 1 << 20;
 const BYTES_BETWEEN_YIELDS: usize = 32 << 10;
 /// After a read without records, which is how a broker enforces a quota.
 const EMPTY_READ_PAUSE: Duration = Duration::from_millis(50);
+/// Counted for a match and for each of its headers, besides their contents.
+const OVERHEAD_BYTES: usize = 100;
 
-/// A search ends early when it has used either.
+/// A search ends early when it has used any of them.
 #[derive(Clone, Copy)]
 pub struct Budget {
+    /// Of the batches as they are stored.
     pub bytes: u64,
+    /// Of the matches, decompressed and decoded. It applies only if the oldest come first.
+    pub match_bytes: usize,
     pub time: Duration,
 }
 
 impl Budget {
     pub const UNLIMITED: Budget = Budget {
         bytes: u64::MAX,
+        match_bytes: usize::MAX,
         time: Duration::from_secs(u32::MAX as u64),
     };
+
+    /// Returns how many bytes are left for further matches.
+    fn spend(&mut self, record: &Record<'_>) -> usize {
+        let size = |name: Option<&[u8]>, value: Option<&[u8]>| {
+            OVERHEAD_BYTES + name.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len)
+        };
+        let headers = record.view.headers.raw();
+        let headers: usize = headers.map(|(name, value)| size(Some(name), value)).sum();
+        let spent = size(record.key(), record.value()) + headers;
+        self.match_bytes = self.match_bytes.saturating_sub(spent);
+        self.match_bytes
+    }
 }
 
 pub struct Search<'a> {
@@ -51,6 +69,8 @@ pub struct Found<T> {
     pub scanned_records: u64,
     pub scanned_bytes: u64,
     pub unavailable: Unavailable,
+    /// The partitions in which records were deleted before the search got to them.
+    pub truncated: BTreeSet<TopicPartition>,
 }
 
 /// What a window has had so far. It outlasts a scan that the deadline interrupts.
@@ -59,6 +79,7 @@ struct Progress<T> {
     records: u64,
     /// The window's records before this offset have been examined.
     examined_to: Offset,
+    is_truncated: bool,
 }
 
 impl<T> Progress<T> {
@@ -72,6 +93,7 @@ impl<T> Progress<T> {
             },
             records: 0,
             examined_to: window.offsets.start,
+            is_truncated: false,
         }
     }
 }
@@ -82,8 +104,10 @@ impl Search<'_> {
         let deadline = Instant::now() + self.budget.time;
         let mut merge = Merge::new(ranges, self.order, self.limit);
         let (mut records, mut bytes, mut unavailable) = (0, 0, Unavailable::new());
+        let mut truncated = BTreeSet::new();
         while let Some(window) = merge.next_window() {
-            if bytes >= self.budget.bytes || Instant::now() >= deadline {
+            let is_spent = bytes >= self.budget.bytes || self.budget.match_bytes == 0;
+            if is_spent || Instant::now() >= deadline {
                 break;
             }
             let mut progress = Progress::at_start_of(&window);
@@ -103,6 +127,7 @@ impl Search<'_> {
             records += progress.records;
             bytes += progress.scanned.bytes as u64;
             merge.add(&window, progress.scanned);
+            truncated.extend(progress.is_truncated.then_some(window.partition));
         }
         let (found, rest) = merge.finish();
         Found {
@@ -111,6 +136,7 @@ impl Search<'_> {
             scanned_records: records,
             scanned_bytes: bytes,
             unavailable,
+            truncated,
         }
     }
 
@@ -125,6 +151,7 @@ impl Search<'_> {
             let excerpt = match self.admin.excerpt(&window.partition, from, bytes_max).await {
                 Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                     from = self.start_after(&window.partition, from, error).await?;
+                    progress.is_truncated = true;
                     continue;
                 }
                 excerpt => excerpt?,
@@ -208,8 +235,9 @@ impl Search<'_> {
                     timestamp: view.timestamp,
                     shown: show(&record),
                 });
+                let is_full = scanned.matches.len() == window.matches_max;
                 match self.order {
-                    Order::OldestFirst if scanned.matches.len() == window.matches_max => {
+                    Order::OldestFirst if self.budget.spend(&record) == 0 || is_full => {
                         scanned.offsets.end = view.offset + 1;
                         return Ok(());
                     }

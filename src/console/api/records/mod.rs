@@ -3,7 +3,6 @@
 mod reader;
 mod shown;
 
-use std::cell::Cell;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -19,18 +18,17 @@ use shown::{Shown, ALONE, IN_LIST};
 
 const SEARCH_BUDGET: Budget = Budget {
     bytes: 256 << 20,
+    match_bytes: 256 << 20,
     time: Duration::from_secs(10),
 };
 /// For new records and for exports, whose answers should come soon and be small.
 const SMALL_BUDGET: Budget = Budget {
     bytes: 8 << 20,
+    match_bytes: 8 << 20,
     time: Duration::from_secs(10),
 };
 const RECORDS: usize = 50;
 const RECORDS_MAX: usize = 500;
-const EXPORT_RECORDS_MAX: usize = 50_000;
-/// An answer takes about this much memory at most, however well its records were compressed.
-const EXPORT_BYTES_MAX: usize = 64 << 20;
 const FOLLOW_TIMEOUT: Duration = Duration::from_secs(10);
 /// Between two looks for new records. With many partitions it is several times what a look takes.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(100);
@@ -82,7 +80,7 @@ pub struct Found<T> {
     newer: Cursor,
     scanned_records: u64,
     scanned_bytes: u64,
-    /// False if a partition couldn't be read, or the filters lacked a schema. Later pages don't repeat it.
+    /// False if a partition couldn't be read or has lost records meanwhile, or if the filters lacked a schema. Later pages don't repeat it.
     is_complete: bool,
     /// Those partitions, and why records weren't decoded.
     notes: Vec<String>,
@@ -159,30 +157,11 @@ pub async fn export(call: &Call, selection: Selection) -> Result<Found<String>> 
     let reader = Reader::new(call, &selection)?;
     let (readable, unavailable) = reader.readable().await?;
     let ranges = reader.selected(&readable).await?;
-    let mut limit = EXPORT_RECORDS_MAX;
-    while limit > 0 {
-        let (bytes, fitting) = (Cell::new(0), Cell::new(0));
-        let line = |record: &Record<'_>| {
-            if bytes.get() > EXPORT_BYTES_MAX {
-                return String::new();
-            }
-            let line = JsonRecord::new(record).to_string();
-            bytes.set(bytes.get() + line.len());
-            fitting.set(fitting.get() + 1);
-            line
-        };
-        let scan = (Order::OldestFirst, limit, SMALL_BUDGET);
-        let partitions = (readable.clone(), unavailable.clone());
-        let found = reader.find(partitions, ranges.clone(), scan, line).await?;
-        if bytes.get() <= EXPORT_BYTES_MAX {
-            return Ok(found);
-        }
-        limit = limit.min(fitting.get()) / 2;
-    }
-    Err(ApiError::invalid(format!(
-        "These records are too large for the console; use {}",
-        reader.command()
-    )))
+    let scan = (Order::OldestFirst, usize::MAX, SMALL_BUDGET);
+    let line = |record: &Record<'_>| JsonRecord::new(record).to_string();
+    reader
+        .find((readable, unavailable), ranges, scan, line)
+        .await
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -161,6 +161,10 @@ impl<'a> Reader<'a> {
         let errors = unavailable
             .iter()
             .map(|((_, partition), error)| format!("Partition {partition} is left out: {error}"));
+        let truncated = found.truncated.iter().map(|(_, partition)| {
+            format!("Records of partition {partition} were deleted before they could be read.")
+        });
+        let gaps = Vec::from_iter(errors.chain(truncated).take(5));
         let rest = Ranges::from_iter(found.rest.into_iter().filter(|(_, it)| !it.is_empty()));
         Ok(Found {
             records: found.records,
@@ -173,9 +177,9 @@ impl<'a> Reader<'a> {
             ),
             scanned_records: found.scanned_records,
             scanned_bytes: found.scanned_bytes,
-            is_complete: unavailable.is_empty() && !may_miss_records,
-            notes: errors
-                .take(5)
+            is_complete: gaps.is_empty() && !may_miss_records,
+            notes: gaps
+                .into_iter()
                 .chain(BTreeSet::from_iter(notices.try_iter().take(5)))
                 .collect(),
             open_transactions,
@@ -213,7 +217,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub fn command(&self) -> Command {
+    fn command(&self) -> Command {
         let selection = self.selection;
         let command = (Command::new("consume").operand(&selection.topic))
             .options("--partition", selection.partition)
