@@ -12,7 +12,8 @@ from functools import partial
 
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-from playwright.sync_api import Browser, Page, sync_playwright
+from playwright.sync_api import Browser, BrowserContext, Page, sync_playwright
+from tabs import record, replay
 
 from node import Node, background, start_node
 
@@ -20,6 +21,8 @@ ROUNDS = 7
 LISTED = 10_000
 SEARCHED_BYTES = 200_000_000
 CPU_SECONDS = 10
+PAIRS = 40
+REPLAY_SECONDS = 4
 FILTERS = (
     "Quito",
     "key=order-0",
@@ -128,23 +131,59 @@ def stage_search(node: Node, _: Browser) -> None:
             row(f"search, {size} B: {label}, MB/s", (len(lines) / 1000 / ms for ms in warm(partial(milliseconds, job))))
 
 
-def stage_tabs(node: Node, browser: Browser) -> None:
+def load(node: Node, options: str) -> list[str]:
+    return node.command(f"perf produce --topic busy --partitions 6 --records 1000000000 --warm-up 0 {options}")
+
+
+def open_tabs(node: Node, browser: Browser) -> BrowserContext:
+    window = browser.new_context()
+    for address in TABS:
+        window.new_page().goto(f"{node.url}/console/{address}")
+    window.pages[0].wait_for_timeout(2000)
+    return window
+
+
+def create_busy_topic(node: Node) -> None:
     node.run("topic create busy --partitions 6")
     node.run("group reset reader --topic busy --to-earliest --execute")
+
+
+def stage_tabs(node: Node, browser: Browser) -> None:
+    create_busy_topic(node)
     row("an idle node with its history: CPU, % of a core", [node.cpu_percent(CPU_SECONDS)], 2)
-    load = "perf produce --topic busy --partitions 6 --record-size 1000 --rate 10000 --records 100000000 --warm-up 0"
     without, with_tabs = [], []
-    with background(node.command(load)):
+    with background(load(node, "--record-size 1000 --rate 10000")):
         for _ in range(3):
             time.sleep(2)
             without.append(node.cpu_percent(CPU_SECONDS))
-            with browser.new_context() as window:
-                for address in TABS:
-                    window.new_page().goto(f"{node.url}/console/{address}")
-                time.sleep(2)
+            with open_tabs(node, browser):
                 with_tabs.append(node.cpu_percent(CPU_SECONDS))
     row("a node that takes 10 MB/s: CPU, % of a core", without, 1)
     row("the same with ten open tabs", with_tabs, 1)
+
+
+def stage_throughput(node: Node, browser: Browser) -> None:
+    create_busy_topic(node)
+    with background(load(node, "--rate 10000")), open_tabs(node, browser) as window:
+        requests = record(window, node, REPLAY_SECONDS)
+
+    def records_per_second(has_tabs: bool) -> float:
+        ends = partial(node.api, "records/search", {"topic": "busy", "limit": 0})
+        began, before = time.monotonic(), ends()["newer"]
+        replay(requests if has_tabs else [], node, before)
+        time.sleep(max(0, began + REPLAY_SECONDS - time.monotonic()))
+        seconds, after = time.monotonic() - began, ends()["newer"]
+        return sum(int(new[2]) - int(old[2]) for old, new in zip(before["ranges"], after["ranges"], strict=True)) / seconds
+
+    with background(load(node, "--batch-records 1 --record-size 10 --acks 1 --producers 2 --in-flight 64")):
+        records_per_second(has_tabs=True)
+        orders = [(False, True), (True, False)] * (PAIRS // 2)
+        pairs = [{has_tabs: records_per_second(has_tabs) for has_tabs in order} for order in orders]
+    row("a saturated node: thousand requests/s", (it[False] / 1000 for it in pairs))
+    losses = [100 * (it[False] - it[True]) / statistics.mean(it.values()) for it in pairs]
+    error = 2 * statistics.stdev(losses) / PAIRS**0.5
+    label = f"lost to ten tabs, which send {len(requests) / REPLAY_SECONDS:.0f} requests/s, %"
+    print(f"| {label} | {statistics.mean(losses):.1f} ± {error:.1f} |", flush=True)
 
 
 def stage_lists(node: Node, browser: Browser) -> None:
@@ -156,16 +195,24 @@ def stage_lists(node: Node, browser: Browser) -> None:
             created.result()
         for name in names:
             admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(name, [TopicPartition(name, 0, 0)])])[name].result()
-    for path in ("topics", "topics?sort=size", "groups", "groups?by_lag=true"):
-        assert node.api(path)["total"] == LISTED
+        producer = Producer(config)
+        for number, name in enumerate(names):
+            for _ in range(number % 10):
+                producer.produce(name, "unread")
+        producer.flush()
+    # Until the lags have been sampled.
+    time.sleep(35)
+    for path in ("topics", "topics?sort=size", "groups", "groups?by_lag=true", "groups?topic=name-9"):
+        assert node.api(path)["total"] == (1 if "topic=" in path else LISTED)
         row(f"10,000 topics and groups: `{path}`, ms", warm(partial(milliseconds, partial(node.api, path))))
+    row("`klamm group list`, with all current lags, ms", warm(lambda: milliseconds(lambda: node.run("group list --details"))))
     row("librdkafka lists only the topics, ms", warm(lambda: milliseconds(admin.list_topics)))
     row("librdkafka lists only the groups, ms", warm(lambda: milliseconds(lambda: admin.list_consumer_groups().result())))
     row("the page of groups with an empty cache, ms", warm(lambda: load_ms(browser, f"{node.url}/console/groups", "name-0")))
     row("that node idle, with its history: CPU, % of a core", [node.cpu_percent(6 * CPU_SECONDS)], 2)
 
 
-STAGES = {"page": stage_page, "search": stage_search, "tabs": stage_tabs, "lists": stage_lists}
+STAGES = {"page": stage_page, "search": stage_search, "tabs": stage_tabs, "throughput": stage_throughput, "lists": stage_lists}
 
 if __name__ == "__main__":
     print("| | Median and range |\n|---|---|")

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures the console on one node, and prints a table in Markdown. It needs Python, Chromium and kcat.
 #
-#   benches/console/run.sh [page] [search] [tabs] [lists]     these stages, or all
+#   benches/console/run.sh [page] [search] [tabs] [throughput] [lists]     these stages, or all
 #
 #   KLAMM_BINARY    Klamm's binary, instead of a new release build
 set -euo pipefail
