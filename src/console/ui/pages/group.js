@@ -28,7 +28,7 @@ export function groupPage() {
 
 /** @param {Schemas['Diagnosis']} diagnosis */
 function diagnosis({ cause, summary, evidence, remedy }) {
-  if (cause === 'keeping_up') return h('div.callout.good', null, status('good', 'No lag'), h('p', null, summary));
+  if (cause === 'keeping_up') return h('div.callout.good', null, status('good', 'Healthy'), h('p', null, summary));
   if (cause === 'no_commits') return h('div.callout', null, status('idle', 'Unknown'), h('p', null, [summary, ...evidence, remedy].join(' ')));
   return h('section.callout.diagnosis.warning', null,
     h('h2', null, status('warning', 'Why is this group lagging?')),
