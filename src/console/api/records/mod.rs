@@ -29,6 +29,8 @@ const SMALL_BUDGET: Budget = Budget {
 };
 const RECORDS: usize = 50;
 const RECORDS_MAX: usize = 500;
+/// The budget ends a page only after a whole record, which may have been compressed very well.
+const EXPORT_LINE_BYTES_MAX: usize = 64 << 20;
 const FOLLOW_TIMEOUT: Duration = Duration::from_secs(10);
 /// Between two looks for new records. With many partitions it is several times what a look takes.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(100);
@@ -159,9 +161,17 @@ pub async fn export(call: &Call, selection: Selection) -> Result<Found<String>> 
     let ranges = reader.selected(&readable).await?;
     let scan = (Order::OldestFirst, usize::MAX, SMALL_BUDGET);
     let line = |record: &Record<'_>| JsonRecord::new(record).to_string();
-    reader
+    let found = reader
         .find((readable, unavailable), ranges, scan, line)
-        .await
+        .await?;
+    let is_too_large = |line: &String| line.len() > EXPORT_LINE_BYTES_MAX;
+    if found.records.iter().any(is_too_large) {
+        return Err(ApiError::invalid(format!(
+            "These records are too large for the console; use {}",
+            found.command
+        )));
+    }
+    Ok(found)
 }
 
 #[derive(Deserialize, JsonSchema)]
