@@ -26,10 +26,15 @@ pub fn find(rows: &[Row], line: Option<u64>) -> Result<usize, String> {
     check_names(&rows[index]).map(|()| index)
 }
 
-/// In a table of nothing but text, any row looks like a header. So the supposed title may be the real one: of a single column
-/// whose cells contain the guessed separator, or with too few names.
-pub fn check_title(title: &Row, header: &Row, guessed: Option<char>) -> Result<(), String> {
-    let otherwise = match guessed.filter(|_| title.cells.len() == 1) {
+/// In a table of nothing but text, any row looks like a header. So a supposed title may be the real header: it may lack some
+/// names, or name a single column whose cells contain the guessed separator. `index` is the supposed header's, and isn't 0.
+pub fn check_titles(rows: &[Row], index: usize, guessed: Option<char>) -> Result<(), String> {
+    let (titles, header) = (&rows[..index], &rows[index]);
+    let single = titles
+        .iter()
+        .find(|it| guessed.is_some() && it.cells.len() == 1);
+    let title = single.unwrap_or(&titles[index - 1]);
+    let otherwise = match single.and(guessed) {
         Some(',') => "add --separator ';' for a single column",
         Some(_) => "add --separator , for a single column",
         None if are_apart(title, header) => return Ok(()),

@@ -126,7 +126,7 @@ impl Table {
         let (columns, header) = Columns::of(&rows, separator, &self.options)?;
         if header > 0 && columns.are_all_text() {
             let guessed = self.options.separator.is_none().then_some(separator);
-            header::check_title(&rows[header - 1], &rows[header], guessed)?;
+            header::check_titles(&rows, header, guessed)?;
         }
         for title in &rows[..header] {
             warn(&format!(

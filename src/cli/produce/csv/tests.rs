@@ -148,6 +148,8 @@ fn a_header_is_not_taken_for_a_title_nor_a_value_for_a_header() {
     let expected =
         ["red;blue", "green;pink", "a;b", "c;d"].map(|it| format!(r#"{{"tags":"{it}"}}"#));
     assert_eq!(values_with(options, lists).unwrap(), expected);
+    let error = values("tags\nred;\n\na;b\nc;d\ne;f").unwrap_err();
+    assert!(error.starts_with("line 1 may be the header"), "{error}");
     assert_eq!(values("word\nhello\nword").unwrap().len(), 2);
     assert_eq!(values(format!("Orders\n{GERMAN}")).unwrap(), RECORDS);
 }
