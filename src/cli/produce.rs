@@ -179,7 +179,6 @@ fn header(text: &str) -> Result<(String, String), String> {
 impl Args {
     /// Refuses options that have no effect with this input.
     fn check(&self) -> Result<(), CliError> {
-        let is_table = matches!(self.input, Input::Csv | Input::Tsv);
         let has_table_options = self.key_column.is_some()
             || self.separator.is_some()
             || self.header_line.is_some()
@@ -195,7 +194,7 @@ impl Args {
             () if self.key_separator.is_some() && self.input != Input::Lines => {
                 "--key-separator is for plain lines; a table has --key-column"
             }
-            () if has_table_options && !is_table => {
+            () if has_table_options && !self.is_table() => {
                 "the options for columns need --input csv or --input tsv"
             }
             () if self.repartition && self.input != Input::Json => {
@@ -206,6 +205,10 @@ impl Args {
             }
             () => return Ok(()),
         })))
+    }
+
+    fn is_table(&self) -> bool {
+        matches!(self.input, Input::Csv | Input::Tsv)
     }
 
     /// The input file, or `None` for stdin.

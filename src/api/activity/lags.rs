@@ -85,7 +85,7 @@ impl LagHistory {
         }
     }
 
-    /// Of the groups whose lag was known in the last sample.
+    /// The totals from the last sample. A group whose lag was unknown has none.
     pub(super) fn totals(&self) -> Arc<[GroupTotal]> {
         self.totals.clone()
     }

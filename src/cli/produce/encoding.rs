@@ -6,7 +6,7 @@ use bytes::Bytes;
 use klamm_serdes::{Encoder, RecordPart};
 
 use super::entry::{Content, Entry};
-use super::{Args, Input};
+use super::Args;
 use crate::error::CliError;
 use crate::schema::read_schema;
 
@@ -25,7 +25,7 @@ impl Encoding {
             default_key: args.key.clone().map(|key| Content::Text(key.into())),
             key: encoder(args, &args.key_schema, &args.key_subject, "key").await?,
             value: encoder(args, &args.value_schema, &args.value_subject, "value").await?,
-            is_table: matches!(args.input, Input::Csv | Input::Tsv),
+            is_table: args.is_table(),
         })
     }
 

@@ -39,7 +39,7 @@ pub async fn readable_ranges(
     (ranges, unavailable)
 }
 
-/// Of these ends of the committed records, those at which an open transaction still holds back later records.
+/// Takes the last stable offsets of partitions, and returns those at which a transaction is still open.
 pub async fn held_by_transactions(
     admin: &Admin,
     mut ends: BTreeMap<TopicPartition, Offset>,

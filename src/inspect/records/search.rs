@@ -25,9 +25,9 @@ const OVERHEAD_BYTES: usize = 100;
 /// A search ends early when it has used any of them.
 #[derive(Clone, Copy)]
 pub struct Budget {
-    /// Of the batches as they are stored.
+    /// How much to read, counting batches as they are stored.
     pub bytes: u64,
-    /// Of the matches, decompressed and decoded. It applies only if the oldest come first.
+    /// The total size of the matches, decompressed and decoded. It applies only if the oldest come first.
     pub match_bytes: usize,
     pub time: Duration,
 }
@@ -235,17 +235,19 @@ impl Search<'_> {
                     timestamp: view.timestamp,
                     shown: show(&record),
                 });
-                let is_full = scanned.matches.len() == window.matches_max;
                 match self.order {
-                    Order::OldestFirst if self.budget.spend(&record) == 0 || is_full => {
-                        scanned.offsets.end = view.offset + 1;
-                        return Ok(());
+                    Order::OldestFirst => {
+                        let bytes_left = self.budget.spend(&record);
+                        if bytes_left == 0 || scanned.matches.len() == window.matches_max {
+                            scanned.offsets.end = view.offset + 1;
+                            return Ok(());
+                        }
                     }
                     Order::NewestFirst if scanned.matches.len() > window.matches_max => {
                         let dropped = scanned.matches.pop_front();
                         scanned.offsets.start = dropped.map_or(view.offset, |it| it.offset + 1);
                     }
-                    _ => {}
+                    Order::NewestFirst => {}
                 }
             }
         }
