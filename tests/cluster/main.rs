@@ -3,10 +3,12 @@
 //! `KLAMM_ROUNDS` sets how many nodes are killed in a row, and `KLAMM_SEED` repeats which.
 #![cfg(feature = "cli")]
 
+mod accidents;
 mod balance;
 mod clocks;
 mod comes_back;
 mod command_line;
+mod damaged_metadata;
 mod encrypted_links;
 mod full_disk;
 mod groups;
@@ -21,10 +23,12 @@ mod placement;
 mod portable;
 mod quarantine;
 mod readers;
+mod repair;
 mod rolling_updates;
 mod schemas;
 mod services;
 mod settings;
+mod shorter_logs;
 mod sleep;
 mod stops;
 mod throttles;

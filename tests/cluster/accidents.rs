@@ -1,0 +1,1 @@
+//! Mistakes of operators, which must not cost the cluster.

@@ -1,0 +1,1 @@
+//! Damage to a node's copy of the metadata.

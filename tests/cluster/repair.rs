@@ -1,0 +1,1 @@
+//! Damaged logs are repaired from other replicas.

@@ -1,0 +1,1 @@
+//! A replica that has lost records must not win.
