@@ -31,6 +31,7 @@
 //! | 11 | the topics `_klamm_connect` and `_klamm_connect_offsets`; the topic configs of mirrors |
 //! | 12 | `SetVoters`, `ReserveNodeId`; `BootstrapCluster` turns balancing on |
 //! | 13 | `SetGroupConfigs`; broker configs for the cleaner and for the defaults of topics |
+//! | 14 | logs are compared before a replica from outside the ISR is elected |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,7 +51,7 @@ use klamm_model::{
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 13;
+pub const METADATA_VERSION: u16 = 14;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
@@ -74,6 +75,8 @@ pub const VERSION_OF_VOTER_CHANGES: u16 = 12;
 pub(super) const VERSION_OF_BALANCING: u16 = 12;
 /// The first version with configs of groups, and with broker configs that override the config file.
 pub(super) const VERSION_OF_DYNAMIC_DEFAULTS: u16 = 13;
+/// The first version whose brokers report where their logs end.
+pub const VERSION_OF_RECOVERY: u16 = 14;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

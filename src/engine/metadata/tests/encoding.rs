@@ -256,11 +256,11 @@ fn the_bytes_of_every_command_are_as_they_were() {
 }
 
 #[test]
-fn the_latest_version_is_the_one_that_brought_the_latest_command() {
+fn no_command_needs_a_later_version_than_this_build_supports() {
     let needed = every_command()
         .into_iter()
         .map(|(_, command)| command.needs());
-    assert_eq!(needed.max(), Some(METADATA_VERSION));
+    assert!(needed.max() <= Some(METADATA_VERSION));
 }
 
 /// Such as builds whose registrations didn't include the supported metadata version.
