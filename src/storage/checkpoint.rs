@@ -6,9 +6,8 @@
 //! lies *behind* what is really synced, and recovery scans from there on. This means:
 //!
 //! - Below the recovery point, a wrong checksum is corruption, and nothing is cut.
-//! - Above it, recovery can't tell a torn write from synced data that was damaged later, and cuts
-//!   both. A bit flip *together with* a crash can therefore go unnoticed on this replica if it hits
-//!   records newer than the last checkpoint. The other replicas still have them.
+//! - Above it, recovery cuts what may be a torn write, and keeps a copy in the
+//!   [quarantine](crate::quarantine). Other damage is corruption there too.
 //! - A new log start offset is durable with a checkpoint, which DeleteRecords waits for.
 //!
 //! The file is a few lines of text with a checksum at the end, and is replaced as a whole. The line

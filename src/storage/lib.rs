@@ -8,6 +8,7 @@
 //! - [`data_dir`]: the layout of the data directory, its lock and its identity;
 //! - [`meta`]: the key-value store for the cluster's metadata and the Raft log, based on sled;
 //! - [`log_marker`]: the marker files that show whether a missing log existed before;
+//! - [`quarantine`]: copies of what was cut from logs in doubt;
 //! - [`replica_table`]: the summaries of closed logs, which spare a start from opening them;
 //! - [`syncer`]: the threads that sync logs to disk;
 //! - [`journal`]: lets the small appends of many logs share one sync;
@@ -22,6 +23,7 @@ pub mod lease;
 pub mod log;
 pub mod log_marker;
 pub mod meta;
+pub mod quarantine;
 pub mod replica_table;
 pub mod syncer;
 

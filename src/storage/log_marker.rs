@@ -13,6 +13,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::fs::{parent_of, FileSystem};
+use super::quarantine::Quarantine;
 
 /// The marker file of one log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +43,12 @@ impl LogMarker {
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(e) => Err(e),
         }
+    }
+
+    /// The quarantine of the marker's data directory. Without a marker, it is in the log's own directory.
+    pub(crate) fn quarantine<'a>(&self, fs: &'a dyn FileSystem, log: &Path) -> Quarantine<'a> {
+        let markers = self.file.as_deref().map(parent_of);
+        Quarantine::of(fs, markers.map_or(log, parent_of))
     }
 
     /// Whether the file has still to be written. `false` for [`Self::none`].

@@ -198,6 +198,24 @@ pub fn read_if_there(fs: &dyn FileSystem, path: &Path) -> io::Result<Option<Vec<
     }
 }
 
+/// Copies a range of one file to `position` in another, without a sync.
+pub(crate) fn copy_range(
+    from: &dyn File,
+    range: Range<u64>,
+    to: &dyn File,
+    position: u64,
+) -> io::Result<()> {
+    const CHUNK_BYTES: usize = 1 << 20;
+    for start in range.clone().step_by(CHUNK_BYTES) {
+        let mut chunk = vec![0; CHUNK_BYTES.min((range.end - start) as usize)];
+        if from.read_at(&mut chunk, start)? < chunk.len() {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        to.write_vectored_at(&[IoSlice::new(&chunk)], position + start - range.start)?;
+    }
+    Ok(())
+}
+
 /// Replaces a file atomically: after a crash it has either the old or the new content.
 ///
 /// The new content is written to a temporary file and synced. The file is then renamed, and its

@@ -51,11 +51,13 @@ mod replicate;
 mod reset;
 mod retention;
 mod roll;
+mod salvage;
 mod scan;
 mod segment;
 mod summary;
 mod sync;
 mod timestamps;
+mod torn;
 mod transactions;
 mod truncate;
 

@@ -2,9 +2,9 @@
 //!
 //! Segments below the recovery point are trusted once their last batches lead to the next segment.
 //! Their checksums are compared when they are read. From the recovery point on, each batch is
-//! checked. The first invalid one ends the log: no sync had covered it, so it is cut off with
-//! everything after it. An invalid batch *below* the recovery point was synced once. That is
-//! corruption: nothing is cut, and the log doesn't open.
+//! checked. If the first invalid one may be a torn write (`torn`), it ends the log: it is moved to
+//! the quarantine with everything after it. Any other invalid batch is corruption, as are all
+//! *below* the recovery point: nothing is cut, and the log doesn't open.
 //!
 //! After a failed sync of the last run, the page cache may hold data that isn't on disk. So
 //! everything above the recovery point is first dropped from the cache and read again
@@ -15,6 +15,7 @@
 //! end, so the same code has nothing to scan.
 
 mod cleanup;
+mod cut;
 mod segments;
 
 use std::cell::{Cell, RefCell};
@@ -28,6 +29,7 @@ use super::epochs::LeaderEpochs;
 use super::producer_snapshots::load_producers;
 use super::producer_state::ProducerState;
 use super::reset::remove_all_segments;
+use super::scan::ends_too_early;
 use super::segment::{
     bases_of, segment_path, sync_dir, ActiveSegment, OffsetPosition, SealedSegment, LOG_SUFFIX,
 };
@@ -214,7 +216,7 @@ impl Recovery {
             base = later.remove(0);
             sealed.push_back(segment);
         }
-        let mut scanned = self.scan_segment(base, self.recovery_point)?;
+        let mut scanned = self.scan_segment(base, self.recovery_point, &later)?;
         loop {
             if scanned.ended == Ended::Whole {
                 self.remove_merged(&mut later, scanned.end)?;
@@ -223,12 +225,11 @@ impl Recovery {
                 break;
             };
             if scanned.ended == Ended::Cut || base != scanned.end {
-                self.check_may_cut(
-                    base,
-                    0,
-                    scanned.end,
-                    "the previous segment doesn't end where this one begins",
-                )?;
+                if scanned.ended == Ended::Whole {
+                    let (offset, position) = (scanned.end, scanned.active.size);
+                    let end = OffsetPosition { offset, position };
+                    self.prepare_cut(scanned.active.base, end, &later, &ends_too_early(base))?;
+                }
                 for base in later.iter().rev() {
                     log::warn!(
                         "removing segment {base} of {}, which doesn't continue the log",
@@ -239,7 +240,7 @@ impl Recovery {
                 break;
             }
             later.remove(0);
-            let next = self.scan_segment(base, base)?;
+            let next = self.scan_segment(base, base, &later)?;
             let before = std::mem::replace(&mut scanned, next);
             let (segment, files) = before.active.seal(base);
             self.unsynced_files.extend(files);
@@ -291,23 +292,6 @@ impl Recovery {
             end: start,
             ended: Ended::Whole,
         })
-    }
-
-    fn check_may_cut(
-        &self,
-        segment: Offset,
-        position: u64,
-        offset: Offset,
-        reason: &str,
-    ) -> Result<(), LogError> {
-        match &self.tail {
-            Tail::MayBeCut => Ok(()),
-            Tail::MustBeWhole(why) => {
-                let reason =
-                    format!("{reason}. The log isn't repaired, since {CHECKPOINT_FILE} {why}");
-                Err(self.corrupt(segment, position, offset, reason))
-            }
-        }
     }
 
     fn corrupt(&self, segment: Offset, position: u64, offset: Offset, reason: String) -> LogError {

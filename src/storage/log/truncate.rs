@@ -1,6 +1,7 @@
 //! Truncates the end of a log, when a follower has records that its leader doesn't have.
 
 use std::io::IoSlice;
+use std::path::PathBuf;
 
 use super::compaction::CancelOnDrop;
 use super::indexer::Indexer;
@@ -11,7 +12,8 @@ use super::segment::{
 };
 use super::{Log, LogError};
 use crate::fs::{free_in_background, RemovedFile};
-use klamm_model::Offset;
+use crate::quarantine::Piece;
+use klamm_model::{Offset, Timestamp};
 use klamm_record::{EmptyBatch, ProducerStamp};
 
 /// The place where a segment is truncated.
@@ -48,6 +50,50 @@ impl Log {
             self.failure = Some(format!("it couldn't be truncated to offset {offset}: {e}"));
         }
         cut
+    }
+
+    /// Copies all batches from the one with `offset` on to the [quarantine](crate::quarantine), with a warning, and
+    /// waits for the disk. Returns the copy's directory, or `None` if there are no such batches.
+    ///
+    /// It fails if the copy would take more than half of the free space. The log doesn't change in any case.
+    pub fn quarantine_from(&self, offset: Offset) -> Result<Option<PathBuf>, LogError> {
+        let offset = offset.max(self.start_offset);
+        if offset >= self.end_offset {
+            return Ok(None);
+        }
+        let sealed = self.sealed.iter().filter(|it| it.next > offset);
+        let segments = sealed.map(|it| (it.base, it.size));
+        let mut pieces = Vec::new();
+        for (base, size) in segments.chain([(self.active.base, self.active.size)]) {
+            let OffsetPosition { offset, position } =
+                self.find_batch(base, size, offset.max(base))?;
+            pieces.push(Piece {
+                file: segment_path(&self.dir, base, LOG_SUFFIX),
+                bytes: position..size,
+                offset,
+            });
+        }
+        let quarantine = self.marker.quarantine(&*self.fs, &self.dir);
+        let saved = quarantine.save(&self.dir, &pieces, Timestamp::now());
+        saved.map_err(LogError::storage("quarantine the end of", &self.dir))
+    }
+
+    /// The start of the batch with `offset` in a segment of this size. If damage hides it, an earlier place.
+    fn find_batch(
+        &self,
+        segment: Offset,
+        size: u64,
+        offset: Offset,
+    ) -> Result<OffsetPosition, LogError> {
+        let (file, start) = (self.segment_file(segment)?, self.start_for(offset));
+        let mut found = OffsetPosition::of_segment(segment);
+        let mut scanner = start.scanner(&*file, size.max(start.position), Check::Headers);
+        let scanned = scanner.scan_to(offset + 1, |position, header| {
+            let offset = header.base_offset;
+            found = OffsetPosition { offset, position };
+        });
+        scanned.map_err(LogError::storage("read", &self.dir))?;
+        Ok(found)
     }
 
     /// Truncates everything but the producers. After an error, the log and its files differ.
@@ -87,6 +133,8 @@ impl Log {
             .map_err(LogError::storage("truncate", &path))?;
         self.remove_snapshots_beyond(end)?;
         if let Some(rest) = cut.rest {
+            // A crash must not mix it with the old batch, which would look like damage.
+            file.sync_data().map_err(LogError::storage("sync", &path))?;
             file.write_vectored_at(&[IoSlice::new(&rest.encode())], position)
                 .map_err(LogError::storage("write", &path))?;
         }

@@ -45,6 +45,7 @@ impl Recovery {
         &mut self,
         base: Offset,
         from: Offset,
+        later: &[Offset],
     ) -> Result<ScannedSegment, LogError> {
         let path = segment_path(&self.dir, base, LOG_SUFFIX);
         let failed = |e| LogError::storage("read", &path)(e);
@@ -63,6 +64,12 @@ impl Recovery {
         let (ended, position) = loop {
             match scanner.next().map_err(failed)? {
                 Step::Batch { position, header } => {
+                    // The checksum doesn't cover the epoch.
+                    let (epoch, before) = (header.leader_epoch, self.epochs.latest());
+                    if let Some(before) = before.filter(|before| epoch < *before) {
+                        let reason = format!("the leader epoch falls from {before} to {epoch}");
+                        return Err(self.corrupt(base, position, header.base_offset, reason));
+                    }
                     indexer.add(position, &header, self.config.index_interval_bytes);
                     self.epochs.assign(header.leader_epoch, header.base_offset);
                 }
@@ -76,7 +83,7 @@ impl Recovery {
                 }
                 Step::Bad { position, reason } => {
                     let offset = scanner.expected();
-                    self.check_may_cut(base, position, offset, &reason)?;
+                    self.prepare_cut(base, scanner.here(), later, &reason)?;
                     log::warn!(
                         "truncating {} at byte {position} (offset {offset}), which removes {}: {reason}",
                         path.display(),

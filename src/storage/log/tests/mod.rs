@@ -24,6 +24,7 @@ mod recovery;
 mod retention;
 mod sync;
 mod timestamps;
+mod torn;
 
 pub(super) const DIR: &str = "/data/logs/t-0";
 pub(super) const NOW: Timestamp = Timestamp(1_700_000_000_000);

@@ -43,7 +43,7 @@ fn a_torn_tail_past_the_synced_point_is_cut() {
     let end = log.end_offset();
     append(&mut log, &[batch(3, 100), batch(3, 100)]);
     let file = fs.open(&log.active.path).unwrap();
-    let rubbish = [0x55; 20];
+    let rubbish = [0x55; 600];
     file.write_vectored_at(&[IoSlice::new(&rubbish)], size + 80)
         .unwrap();
     let log = open(&fs, config()).unwrap();
