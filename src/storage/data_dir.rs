@@ -3,6 +3,8 @@
 //! ```text
 //! <data>/lock              held while a broker runs
 //! <data>/meta.properties   the node and the cluster that the data belongs to
+//! <data>/meta.backup       the same with a checksum
+//! <data>/peers             the addresses of the other nodes
 //! <data>/clean-shutdown    exists between a clean shutdown and the next start
 //! <data>/registration      the last run's broker epoch, see [`Registration`]
 //! <data>/replica-table     the summaries of closed logs, see [`super::replica_table`]
@@ -10,14 +12,18 @@
 //! <data>/logs/<topic id>-<partition>/
 //! <data>/witnesses/<topic id>-<partition>        marker files, see [`super::log_marker`]
 //! <data>/quarantine/<topic id>-<partition>.<n>   corrupt logs that were replaced from other replicas
+//! <data>/quarantine/metadata.<n>                 damaged metadata that was copied again from other nodes
 //! <data>/metadata/
+//! <data>/metadata-mark     shows whether `metadata` was replaced by an earlier copy
 //! ```
 //!
 //! At start the clean-shutdown file is read and removed, and the removal is synced, before anything
 //! else is written. So a broker that is killed at any later moment counts as uncleanly stopped, and
 //! so does one whose clean-shutdown file can't be read.
 
+mod checked;
 mod error;
+mod identity;
 mod layout;
 mod registration;
 
@@ -29,16 +35,18 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::fs::{
-    create_dir_durably, parent_of, read_all, read_if_there, replace_file, FileSystem, Lock,
-    TEMPORARY_SUFFIX,
+    create_dir_durably, read_if_there, replace_file, FileSystem, Lock, TEMPORARY_SUFFIX,
 };
 use super::journal::{Journal, JournaledFs};
 use super::log::Shutdown;
 use super::log_marker::{LogLocation, LogMarker};
-use klamm_model::{BrokerId, ClusterId, Incarnation, PartitionId};
+use super::meta::{MetaError, MetaStore};
+use klamm_model::{Incarnation, PartitionId};
 
+pub use checked::CheckedFile;
 pub(crate) use error::storage;
 pub use error::DataDirError;
+pub use identity::Identity;
 pub(crate) use layout::Layout;
 pub use registration::Registration;
 
@@ -54,19 +62,10 @@ const QUARANTINE_DIR: &str = "quarantine";
 /// How many corrupt logs are kept for each partition. More of them mean that the disk is failing.
 const QUARANTINED_LOGS_MAX: usize = 3;
 const METADATA_DIR: &str = "metadata";
+const METADATA_MARK_FILE: &str = "metadata-mark";
+const PEERS_FILE: &str = "peers";
 /// The suffix of a log's directory while it is being removed.
 const DELETED_SUFFIX: &str = ".deleted";
-/// In the identity file of a directory that was created by a build with authentication.
-const AUTHENTICATION_KEY: &str = "knows.authentication";
-
-/// The node and the cluster that a data directory belongs to.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
-    /// The node's id, unique in the cluster.
-    pub node_id: BrokerId,
-    /// The cluster's id, made when the cluster was.
-    pub cluster_id: ClusterId,
-}
 
 /// An open data directory, locked until it is dropped.
 #[derive(Debug)]
@@ -75,6 +74,7 @@ pub struct DataDir {
     path: PathBuf,
     journal: Arc<Journal>,
     identity: Option<Identity>,
+    branch: Option<String>,
     /// The incarnation that wrote the clean-shutdown file.
     closed_by: Option<Incarnation>,
     registration: Option<Registration>,
@@ -91,13 +91,14 @@ impl DataDir {
         let lock_path = path.join(LOCK_FILE);
         let lock = fs.lock(&lock_path).map_err(storage("lock", &lock_path))?;
         let lock = lock.ok_or_else(|| DataDirError::InUse(path.to_owned()))?;
-        let identity = Self::read_identity(&*fs, path)?;
+        let (identity, branch) = identity::read(&*fs, path)?.unzip();
         let journal = Journal::open(fs, path)?;
         let mut dir = DataDir {
             fs: Arc::new(JournaledFs(journal.clone())),
             path: path.to_owned(),
             journal,
             identity,
+            branch: branch.flatten(),
             closed_by: None,
             registration: None,
             _lock: lock,
@@ -106,12 +107,6 @@ impl DataDir {
         dir.registration = Registration::read(&*dir.fs, path)?;
         dir.clean_up()?;
         Ok(dir)
-    }
-
-    /// Whether a build without authentication has created the directory at `path`. It needn't be open.
-    pub fn predates_authentication(fs: &dyn FileSystem, path: &Path) -> bool {
-        read_all(fs, &path.join(IDENTITY_FILE))
-            .is_ok_and(|it| value_of(&String::from_utf8_lossy(&it), AUTHENTICATION_KEY).is_none())
     }
 
     /// The directory's path, as given to [`Self::open`].
@@ -150,54 +145,6 @@ impl DataDir {
     /// Saves this run's broker epoch, and whether it syncs records before it acknowledges them.
     pub fn save_registration(&self, broker_epoch: i64, syncs: bool) -> Result<(), DataDirError> {
         Registration::save(&*self.fs, &self.path, broker_epoch, syncs)
-    }
-
-    /// `None` for a new directory.
-    pub fn identity(&self) -> Option<&Identity> {
-        self.identity.as_ref()
-    }
-
-    /// Fails if the directory belongs to another node.
-    pub fn check_node(&self, node_id: BrokerId) -> Result<(), DataDirError> {
-        match &self.identity {
-            Some(mine) if mine.node_id != node_id => Err(DataDirError::Identity {
-                file: self.path.join(IDENTITY_FILE),
-                reason: format!(
-                    "the data belongs to node {} of cluster {}, but this is node {node_id}",
-                    mine.node_id, mine.cluster_id
-                ),
-            }),
-            _ => Ok(()),
-        }
-    }
-
-    /// Writes `identity` to a new directory. Fails if the directory has another one.
-    pub fn claim(&mut self, identity: &Identity) -> Result<(), DataDirError> {
-        let file = self.path.join(IDENTITY_FILE);
-        match &self.identity {
-            Some(mine) if mine == identity => Ok(()),
-            Some(mine) => Err(DataDirError::Identity {
-                file,
-                reason: format!(
-                    "the data belongs to node {} of cluster {}, but this is node {} of cluster {}",
-                    mine.node_id, mine.cluster_id, identity.node_id, identity.cluster_id
-                ),
-            }),
-            None => {
-                let text = format!(
-                    "version={}\nnode.id={}\ncluster.id={}\n{AUTHENTICATION_KEY}=true\n",
-                    Layout::Plain.version(),
-                    identity.node_id,
-                    identity.cluster_id
-                );
-                // An earlier run may have created the directory and been killed before the sync.
-                let parent = parent_of(&self.path);
-                self.sync(parent)?;
-                replace_file(&*self.fs, &file, text.as_bytes()).map_err(storage("write", &file))?;
-                self.identity = Some(identity.clone());
-                Ok(())
-            }
-        }
     }
 
     /// The directory of a partition's log.
@@ -260,6 +207,39 @@ impl DataDir {
     /// The directory of the metadata store.
     pub fn metadata_dir(&self) -> PathBuf {
         self.path.join(METADATA_DIR)
+    }
+
+    /// Opens the metadata store. Fails if it is older than the rest of the directory.
+    pub fn open_metadata(&self) -> Result<MetaStore, MetaError> {
+        MetaStore::open(&self.metadata_dir())?.with_outer_mark(&self.path.join(METADATA_MARK_FILE))
+    }
+
+    /// Moves the metadata store to the quarantine, and returns its new path. If there are too many, it replaces the
+    /// last one.
+    pub fn quarantine_metadata(&self) -> Result<PathBuf, DataDirError> {
+        let quarantine = self.path.join(QUARANTINE_DIR);
+        create_dir_durably(&*self.fs, &quarantine).map_err(storage("create", &quarantine))?;
+        let (names, name) = (self.list(&quarantine)?, |n| format!("{METADATA_DIR}.{n}"));
+        let free = (0..QUARANTINED_LOGS_MAX).find(|n| !names.contains(&name(*n)));
+        let aside = quarantine.join(name(free.unwrap_or(QUARANTINED_LOGS_MAX - 1)));
+        if free.is_none() {
+            self.remove_all(&aside)?;
+        }
+        let dir = self.metadata_dir();
+        self.fs
+            .rename(&dir, &aside)
+            .map_err(storage("rename", &dir))?;
+        self.sync(&quarantine)?;
+        self.sync(&self.path)?;
+        Ok(aside)
+    }
+
+    /// The file with the addresses of the other nodes.
+    pub fn peers_file(&self) -> CheckedFile {
+        CheckedFile {
+            fs: self.fs.clone(),
+            path: self.path.join(PEERS_FILE),
+        }
     }
 
     /// Removes a partition's log, if there is one. The directory is renamed first, so a crash
@@ -345,30 +325,6 @@ impl DataDir {
             );
         }
         Ok(incarnation.map(Incarnation))
-    }
-
-    fn read_identity(fs: &dyn FileSystem, path: &Path) -> Result<Option<Identity>, DataDirError> {
-        let file = path.join(IDENTITY_FILE);
-        let Some(text) = read_text(fs, &file)? else {
-            return Ok(None);
-        };
-        let version = value_of(&text, "version");
-        let node_id = value_of(&text, "node.id").and_then(|v| v.parse().ok());
-        let cluster_id = value_of(&text, "cluster.id").filter(|v| !v.is_empty());
-        match (version, node_id, cluster_id) {
-            (Some(version), ..) if !Layout::is_supported(version) => Err(DataDirError::Identity {
-                file,
-                reason: format!("this build doesn't support layout version {version}"),
-            }),
-            (Some(_), Some(node_id), Some(cluster_id)) => Ok(Some(Identity {
-                node_id: BrokerId(node_id),
-                cluster_id: ClusterId(cluster_id.to_owned()),
-            })),
-            _ => Err(DataDirError::Identity {
-                file,
-                reason: "version, node.id or cluster.id is missing or invalid".into(),
-            }),
-        }
     }
 
     /// Removes the temporary files and half-removed logs that the last run left.

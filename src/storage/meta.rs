@@ -82,7 +82,7 @@ struct Shared {
 struct Flushes {
     tree: sled::Tree,
     begun: u64,
-    counter: FlushCounter,
+    counters: Vec<FlushCounter>,
 }
 
 /// A named set of keys in a store.
@@ -123,6 +123,29 @@ impl MetaStore {
         Ok(MetaStore {
             shared: Arc::new(shared),
         })
+    }
+
+    /// Also counts the flushes in a file outside the store's directory. Fails if that shows that the whole directory was
+    /// replaced by an earlier copy.
+    pub(crate) fn with_outer_mark(self, path: &Path) -> Result<MetaStore, MetaError> {
+        let (dir, held) = (&self.shared.dir, self.shared.flushes().begun);
+        let io_error = |error: io::Error| open_error(dir, error.into());
+        let counter = match FlushCounter::open(path).map_err(io_error)? {
+            LoadedCounter::Valid(counter) if counter.flushes() <= held => counter,
+            LoadedCounter::Valid(counter) if held > 0 => {
+                let reason = format!(
+                    "it is an earlier copy, which ends at flush {held} of {}; to accept the loss of all later changes, \
+                     delete {}",
+                    counter.flushes(),
+                    path.display()
+                );
+                let dir = dir.clone();
+                return Err(MetaError::Corrupt { dir, reason });
+            }
+            _ => FlushCounter::create(path).map_err(io_error)?,
+        };
+        self.shared.flushes().counters.push(counter);
+        Ok(self)
     }
 
     /// Opens the tree with this name, or creates one.
@@ -199,8 +222,11 @@ impl Shared {
         self.file
             .sync_data()
             .map_err(|error| self.fail(error.into()))?;
-        let marked = self.flushes().counter.raise(number);
-        marked.map_err(|error| self.fail(error.into()))?;
+        for counter in &mut self.flushes().counters {
+            counter
+                .raise(number)
+                .map_err(|error| self.fail(error.into()))?;
+        }
         self.check()
     }
 
@@ -246,7 +272,8 @@ fn open_flushes(dir: &Path, db: &sled::Db) -> Result<Flushes, MetaError> {
         Some(Ok(bytes)) => u64::from_be_bytes(bytes),
         Some(Err(_)) => return Err(corrupt("the number of its last flush is invalid".into())),
     };
-    let counter = match FlushCounter::open(dir).map_err(io_error)? {
+    let path = dir.join(FILE_NAME);
+    let counter = match FlushCounter::open(&path).map_err(io_error)? {
         LoadedCounter::Valid(counter) if counter.flushes() <= held => counter,
         LoadedCounter::Valid(counter) => {
             let flushes = counter.flushes();
@@ -254,7 +281,7 @@ fn open_flushes(dir: &Path, db: &sled::Db) -> Result<Flushes, MetaError> {
                 format!("the last acknowledged flush is {flushes}, but it ends at flush {held}");
             return Err(corrupt(reason));
         }
-        LoadedCounter::Missing if held == 0 => FlushCounter::create(dir).map_err(io_error)?,
+        LoadedCounter::Missing if held == 0 => FlushCounter::create(&path).map_err(io_error)?,
         LoadedCounter::Missing => {
             return Err(corrupt(format!("its file {FILE_NAME:?} is missing")))
         }
@@ -265,7 +292,7 @@ fn open_flushes(dir: &Path, db: &sled::Db) -> Result<Flushes, MetaError> {
     Ok(Flushes {
         tree,
         begun: held,
-        counter,
+        counters: vec![counter],
     })
 }
 

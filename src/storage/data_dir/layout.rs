@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use super::identity::with_value;
 use super::{read_text, value_of, DataDirError, IDENTITY_FILE};
 use crate::fs::{read_if_there, replace_file, FileSystem};
 
@@ -42,10 +43,7 @@ impl Layout {
         if value_of(&text, "version").is_none_or(|version| version == self.version()) {
             return Ok(());
         }
-        let others = text
-            .split_inclusive('\n')
-            .filter(|line| !line.starts_with("version="));
-        let text = format!("version={}\n{}", self.version(), String::from_iter(others));
+        let text = with_value(&text, "version", self.version());
         replace_file(fs, &path, text.as_bytes())
     }
 }

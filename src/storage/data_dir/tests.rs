@@ -1,8 +1,8 @@
 //! Tests of `data_dir`.
 
 use super::*;
-use crate::fs::{FaultyFs, RealFs};
-use klamm_model::TopicId;
+use crate::fs::{parent_of, read_all, FaultyFs, RealFs};
+use klamm_model::{BrokerId, ClusterId, TopicId};
 
 const DATA: &str = "/data";
 
@@ -72,6 +72,36 @@ fn an_identity_that_cannot_be_read_is_an_error_and_not_a_new_directory() {
     ] {
         replace_file(&fs, &file, text.as_bytes()).unwrap();
         assert!(matches!(open(&fs), Err(DataDirError::Identity { .. })));
+    }
+}
+
+#[test]
+fn the_identity_survives_any_flipped_bit_lost_tail_or_missing_file() {
+    let fs = FaultyFs::new(1);
+    let mut dir = open(&fs).unwrap();
+    dir.claim(&identity(1)).unwrap();
+    dir.set_branch("b").unwrap();
+    drop(dir);
+    let assert_whole = || {
+        let dir = open(&fs).unwrap();
+        assert_eq!(
+            (dir.identity(), dir.branch()),
+            (Some(&identity(1)), Some("b"))
+        );
+    };
+    for name in [IDENTITY_FILE, "meta.backup"] {
+        let file = Path::new(DATA).join(name);
+        let whole = read_all(&fs, &file).unwrap().to_vec();
+        for bit in 0..8 * whole.len() {
+            let mut flipped = whole.clone();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            for damaged in [&flipped[..], &whole[..bit / 8]] {
+                replace_file(&fs, &file, damaged).unwrap();
+                assert_whole();
+            }
+        }
+        fs.remove(&file).unwrap();
+        assert_whole();
     }
 }
 

@@ -1,6 +1,7 @@
 //! The errors of the metadata store.
 
 use std::io;
+use std::io::ErrorKind::{InvalidData, UnexpectedEof};
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
@@ -14,8 +15,8 @@ pub enum MetaError {
     #[error(
         "the metadata store in {} is corrupt ({reason}): this node's copy of the cluster's metadata \
          is lost, including which topics the log directories belong to. The records are untouched. \
-         If this is the only node, restore the directory from a backup. In a cluster, move the directory \
-         away and start the node: it copies the metadata from the other nodes",
+         If this is the only node, restore the directory from a backup. A node of a cluster copies the \
+         metadata from the other nodes when it starts",
         dir.display()
     )]
     Corrupt {
@@ -62,7 +63,9 @@ pub(super) fn open_error(dir: &Path, error: sled::Error) -> MetaError {
         sled::Error::Io(source) if source.to_string().contains("could not acquire lock") => {
             MetaError::InUse { dir }
         }
-        sled::Error::Io(source) => MetaError::Io { dir, source },
+        sled::Error::Io(source) if !matches!(source.kind(), UnexpectedEof | InvalidData) => {
+            MetaError::Io { dir, source }
+        }
         other => MetaError::Corrupt {
             dir,
             reason: other.to_string(),

@@ -40,11 +40,8 @@ pub enum LoadedCounter {
 }
 
 impl FlushCounter {
-    pub fn open(dir: &Path) -> io::Result<LoadedCounter> {
-        let opened = File::options()
-            .read(true)
-            .write(true)
-            .open(dir.join(FILE_NAME));
+    pub fn open(path: &Path) -> io::Result<LoadedCounter> {
+        let opened = File::options().read(true).write(true).open(path);
         let file = match opened {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -60,10 +57,12 @@ impl FlushCounter {
     }
 
     /// Creates the file with the number 0 and syncs it. The caller syncs the directory.
-    pub fn create(dir: &Path) -> io::Result<FlushCounter> {
+    pub fn create(path: &Path) -> io::Result<FlushCounter> {
         let mut options = File::options();
-        let file = options.read(true).write(true).create(true).truncate(false);
-        let file = file.open(dir.join(FILE_NAME))?;
+        let file = options.read(true).write(true).create(true).truncate(true);
+        let file = file.open(path)?;
+        // Both slots take their space now, since the disk may be full later.
+        file.write_all_at(&[0; SLOT_LEN], SLOT_STRIDE)?;
         write_slot(&file, 0)?;
         file.sync_all()?;
         Ok(FlushCounter { file, flushes: 0 })
