@@ -1,6 +1,6 @@
 //! How long three nodes take to recover: `cargo bench --bench recovery -- [refill] [partitions]`.
 //!
-//! `refill`: a node has lost its disk, and 1 GiB of records with it. It is readmitted and copies them while a
+//! `refill`: a node has lost its disk, and 1 GiB of records with it. It restarts and copies them while a
 //! writer goes on at a fixed rate, whose latency is compared with that before.
 //!
 //! `partitions`: 3,000 partitions are created, and a node that leads a third of them is killed with -9. The time is
@@ -56,27 +56,17 @@ async fn refill() {
     let victim = (1..).map(BrokerId).find(|id| *id != leader).unwrap();
     cluster.node(victim).kill();
     cluster.node(victim).wipe();
-    cluster.node(victim).launch();
-    let copy = cluster.new_copy_id(victim);
     let busy = PacedWriter::start(&client, "live");
     let begun = Instant::now();
-    readmit(&client.admin(), victim, &copy).await;
+    cluster.node(victim).restart();
     await_in_sync(&client.admin(), "filled").await;
     await_in_sync(&client.admin(), "live").await;
     println!(
-        "a wiped node is back in sync {:.1} s after it was readmitted, with {} MiB copied",
+        "a wiped node is back in sync {:.1} s after its start, with {} MiB copied",
         begun.elapsed().as_secs_f64(),
         REFILL_BYTES >> 20
     );
     busy.stop("meanwhile").await;
-}
-
-/// The one that was wiped may have been the active controller, and there may be none yet.
-async fn readmit(admin: &Admin, voter: BrokerId, copy: &str) {
-    while let Err(error) = admin.readmit_voter(voter, copy).await {
-        assert!(error.is_retriable(), "{error}");
-        sleep(Duration::from_millis(100)).await;
-    }
 }
 
 async fn fill(client: &Client) {

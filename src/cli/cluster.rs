@@ -8,6 +8,8 @@ mod join;
 mod offline;
 mod ok_to_stop;
 pub mod quorum;
+mod recover;
+mod relocate;
 mod remove;
 mod status;
 mod unregister;
@@ -48,7 +50,11 @@ pub enum Command {
     Uncordon(cordon::Args),
     /// Permanently remove a drained broker from the cluster's metadata
     Unregister(Unregister),
-    /// Let a voter that lost its metadata rejoin the quorum with a new, empty copy
+    /// On each stopped node: set new addresses for the whole cluster, or separate a copy from its original
+    Relocate(relocate::Args),
+    /// On a stopped node: continue with its metadata after a majority of the voters is lost for good
+    Recover(recover::Args),
+    /// Let a voter of a release before 0.4.0 rejoin the quorum after it has lost its metadata
     Readmit(Readmit),
 }
 
@@ -75,6 +81,8 @@ pub fn run(command: Command) -> Result<(), CliError> {
         Command::Cordon(args) => block_on(cordon::cordon(args)),
         Command::Uncordon(args) => block_on(cordon::uncordon(args)),
         Command::Unregister(args) => block_on(unregister::unregister(args)),
+        Command::Relocate(args) => relocate::relocate(&args),
+        Command::Recover(args) => recover::recover(&args),
         Command::Readmit(args) => block_on(readmit(args)),
     }
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use klamm_config::Config;
-use klamm_node::{self as node, Versions};
+use klamm_node::{self as node, NodeError, StoppedNode, Versions};
 
 use super::error::CliError;
 use super::output::start_logging;
@@ -35,6 +35,16 @@ impl ConfigFile {
         }
         Ok(config)
     }
+
+    /// Opens the data directory that the config names.
+    pub fn stopped_node(&self) -> Result<StoppedNode, CliError> {
+        start_logging("warn");
+        StoppedNode::open(self.load()?).map_err(failed)
+    }
+}
+
+pub fn failed(error: NodeError) -> CliError {
+    CliError::failed(error.to_string())
 }
 
 #[derive(Debug, Default, clap::Args)]
@@ -76,7 +86,7 @@ pub fn run(args: Args) -> Result<(), CliError> {
     // sled and async-raft log internals at `info`.
     start_logging("info,sled=warn,async_raft=warn");
     let config = args.file.load()?;
-    node::run(config, args.versions()).map_err(|error| CliError::failed(error.to_string()))
+    node::run(config, args.versions()).map_err(failed)
 }
 
 /// Like `klamm server --config FILE`.

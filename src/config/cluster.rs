@@ -202,20 +202,27 @@ impl Cluster {
         !self.nodes.0.is_empty()
     }
 
+    /// Whether the config names two nodes and no voters. The first founds the cluster once the second has none.
+    pub fn is_pair(&self) -> bool {
+        self.nodes.0.len() == 2 && self.voters.0.is_empty()
+    }
+
     /// `None` if `nodes` doesn't contain the id.
     pub fn node(&self, id: BrokerId) -> Option<&ClusterNode> {
         self.nodes.0.iter().find(|node| node.id == id)
     }
 
     /// The first voters of a new cluster. Unless the config names them, they are all nodes of a
-    /// cluster with one, three or five, and otherwise the three with the lowest ids.
+    /// cluster with one, three or five, the first of two, and otherwise the three with the lowest ids.
     pub fn voters(&self) -> Vec<BrokerId> {
         if !self.voters.0.is_empty() {
             return self.voters.0.clone();
         }
         let mut voters: Vec<BrokerId> = self.nodes.0.iter().map(|node| node.id).collect();
         voters.sort_unstable();
-        if !VOTER_COUNTS.contains(&voters.len()) {
+        if self.is_pair() {
+            voters.truncate(1);
+        } else if !VOTER_COUNTS.contains(&voters.len()) {
             voters.truncate(DEFAULT_VOTERS);
         }
         voters

@@ -32,7 +32,8 @@ pub enum NodeError {
     Raft(#[from] RaftError),
     /// The voters have elected no leader within a minute.
     #[error(
-        "timed out waiting for a metadata leader: a majority of the voters must be running and connected"
+        "timed out waiting for a metadata leader: a majority of the voters must be running and connected. If it is \
+         lost for good, see 'klamm cluster recover --help'"
     )]
     NoLeader,
     /// There is a leader, but this node has received no metadata from it within a minute.
@@ -69,6 +70,9 @@ pub enum NodeError {
     /// Raft has stopped after an error, mostly of the disk.
     #[error("this node can no longer store the metadata: {0}")]
     MetadataFault(String),
+    /// Going on would harm the cluster. The text says what to do.
+    #[error("{0}")]
+    Refused(String),
     /// A service has failed that the broker can't run without.
     #[error("{0}")]
     Service(String),

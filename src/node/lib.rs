@@ -3,6 +3,8 @@
 //! `start` shows the order of the start. A stop moves the leaderships to other brokers, waits for the requests in
 //! flight, closes the logs, and stops Raft and the services. Only if all logs are closed, it marks the data directory as clean.
 
+mod accidents;
+mod addresses;
 mod audit;
 mod broker_settings;
 mod capacity;
@@ -16,8 +18,10 @@ mod links;
 mod listeners;
 mod local_client;
 mod membership;
+mod metadata_start;
 mod process;
 mod registration;
+mod repair;
 mod security;
 mod settings;
 mod start;
@@ -45,9 +49,13 @@ use klamm_web::Web;
 
 pub use error::NodeError;
 pub use invitation::{request_invitation, Invitation};
+pub use klamm_engine::metadata::recover::Remains;
+pub use klamm_raft::OfflineCopy;
 pub use process::run;
+pub use repair::StoppedNode;
 pub use versions::Versions;
 
+use accidents::AccidentGuard;
 use links::Links;
 use listeners::BoundListener;
 use membership::{has_other_nodes, leave};
@@ -69,6 +77,7 @@ pub struct Node {
     services: Services,
     supervisor: SupervisorHandle,
     links: Option<Links>,
+    guard: AccidentGuard,
     listeners: Vec<BoundListener>,
     node_listener: Arc<NodeListener>,
     web: Web,
@@ -81,7 +90,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts to accept connections. Returns only if Raft fails.
+    /// Starts to accept connections. Returns only if Raft fails, or if this node must not go on.
     async fn serve(&self) -> Result<(), NodeError> {
         self.handle.set_serving();
         let _ready = self.web.serving();
@@ -96,7 +105,10 @@ impl Node {
             listener.start(&self.front, &self.context, &self.resources.arbiters);
         }
         systemd::ready();
-        Err(NodeError::MetadataFault(self.resources.raft.fault().await))
+        tokio::select! {
+            fault = self.resources.raft.fault() => Err(NodeError::MetadataFault(fault)),
+            verdict = self.guard.verdict() => Err(verdict),
+        }
     }
 
     /// Stops the broker, and marks the data directory as clean if all logs are closed.
@@ -104,7 +116,8 @@ impl Node {
         self.front.stop_all().await;
         self.context.security.audit.stopping();
         let is_flushed = audit::flush(&self.context.security.audit).await;
-        if has_other_nodes(&self.resources.raft, self.resources.node) {
+        // After a verdict, the registration may be that of another process.
+        if !self.guard.has_verdict() && has_other_nodes(&self.resources.raft, self.resources.node) {
             let NodeResources {
                 controller,
                 raft,

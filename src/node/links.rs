@@ -3,7 +3,6 @@
 //! A node without `cluster.nodes` accepts links too, so that others can join it while it runs. It needs them only once
 //! they have.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -12,22 +11,26 @@ use std::path::Path;
 use std::time::Duration;
 
 use actix::{Arbiter, ArbiterHandle};
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 use tokio::time::{sleep_until, Instant};
 
+use super::addresses::{in_metadata, Configured, Saved};
 use super::versions::Versions;
 use super::NodeError;
-use klamm_actors::peer::{Handlers, LinkState, PeerHandle, PeerSettings, Peers};
+use klamm_actors::peer::{Handlers, PeerSettings, Peers};
 use klamm_actors::service::{OnFailure, Services};
 use klamm_config::{Config, Secret, GENERATED_SECRET_FILE};
-use klamm_engine::metadata::voters::Voters;
-use klamm_engine::metadata::{Endpoint, MetadataImage, NODE_LISTENER};
-use klamm_model::{BrokerId, Incarnation};
+use klamm_engine::metadata::{Endpoint, NODE_LISTENER};
+use klamm_model::{ClusterId, Incarnation};
 use klamm_protocol::sasl::random_token;
-use klamm_raft::Raft;
-use klamm_storage::data_dir::DataDir;
+use klamm_raft::{Leadership, Raft};
+use klamm_storage::data_dir::{CheckedFile, DataDir};
 
 /// How long a seed is dialled at one address.
 const SEED_PATIENCE: Duration = Duration::from_secs(5);
+
+const BRANCH_SEPARATOR: &str = " branch ";
 
 /// The links to the other nodes.
 pub struct Links {
@@ -39,10 +42,14 @@ pub struct Links {
     pub endpoint: Endpoint,
     /// The listener's own address.
     pub bound: SocketAddr,
+    /// The addresses that the data directory had at the start.
+    pub saved: Saved,
+    peers_file: CheckedFile,
+    incarnation: Incarnation,
 }
 
 impl Links {
-    /// Starts to accept and open connections.
+    /// Starts to accept connections.
     pub fn start(
         config: &Config,
         versions: &Versions,
@@ -59,7 +66,7 @@ impl Links {
         let mut settings =
             PeerSettings::of(config, &secret, incarnation).map_err(io::Error::other)?;
         settings.versions = versions.links.clone();
-        settings.cluster_id = data_dir.identity().map(|mine| mine.cluster_id.clone());
+        settings.cluster_id = cluster_with_branch(data_dir);
         let address = config.listeners.peer.bind.address;
         let socket = Peers::bind(address).map_err(|source| NodeError::Bind {
             listener: "peer",
@@ -67,13 +74,7 @@ impl Links {
             source,
         })?;
         let bound = socket.local_address()?;
-        let (host, port) = config.peer_address(bound.port());
-        let listener = NODE_LISTENER.to_owned();
-        let endpoint = Endpoint {
-            listener,
-            host,
-            port,
-        };
+        let endpoint = endpoint(config, bound.port());
         settings.address = Some(endpoint.address());
         let control = Arbiter::with_tokio_rt(super::process::runtime);
         let handlers = Handlers::default();
@@ -85,16 +86,45 @@ impl Links {
             control.handle(),
             data,
         );
-        for (node, address) in Configured::of(config).addresses {
-            peers.introduce(node, address);
-        }
+        let peers_file = data_dir.peers_file();
         Ok(Links {
             peers,
             handlers,
             control,
             endpoint,
             bound,
+            saved: Saved::read(&peers_file)?,
+            peers_file,
+            incarnation,
         })
+    }
+
+    /// The branch of the nodes that a new one has connected to.
+    pub fn branch_of_peers(&self) -> Option<String> {
+        let cluster = self.peers.conflicts().cluster_of_peers()?;
+        Some(cluster.0.split_once(BRANCH_SEPARATOR)?.1.to_owned())
+    }
+
+    /// Refuses peers of other clusters and branches than those of the data directory from now on.
+    pub fn join(&self, data_dir: &DataDir) {
+        if let Some(cluster) = cluster_with_branch(data_dir) {
+            self.peers.join(cluster);
+        }
+    }
+
+    /// Starts the service that keeps the data directory's addresses equal to those in the returned channel.
+    fn start_saving(&self, services: &Services) -> watch::Sender<Saved> {
+        let ((sender, mut latest), file) =
+            (watch::channel(self.saved.clone()), self.peers_file.clone());
+        services.start("peers_file", OnFailure::Restart, async move || {
+            while latest.changed().await.is_ok() {
+                let (saved, file) = (latest.borrow_and_update().clone(), file.clone());
+                if let Ok(Err(error)) = spawn_blocking(move || saved.write(&file)).await {
+                    log::warn!("{error}; the next start tries again");
+                }
+            }
+        });
+        sender
     }
 
     /// Starts the service that opens links to nodes when they connect or register, and closes them when they are gone.
@@ -102,12 +132,26 @@ impl Links {
         let (peers, mut configured) = (self.peers.clone(), Configured::of(config));
         let (mut images, mut voters, mut announced) =
             (raft.image(), raft.voters(), peers.announced());
+        let (node, incarnation) = (config.node.id, self.incarnation);
+        let (saved, mut leadership) = (self.start_saving(services), raft.leadership());
         let mut next_check = Instant::now() + SEED_PATIENCE;
         services.start("link_addresses", OnFailure::Restart, async move || loop {
-            // Each overrides those before it. A node can't register a new address until it is reached there.
-            let mut addresses = of_voters(voters.borrow_and_update().as_deref());
-            addresses.extend(registered(&images.borrow_and_update()));
-            addresses.extend(announced.borrow_and_update().clone());
+            let image = images.borrow_and_update().clone();
+            // Without a leader the registrations may be out of date.
+            let is_led = *leadership.borrow_and_update() != Leadership::Follower { leader: None };
+            let registered = image
+                .brokers()
+                .filter(|_| is_led)
+                .map(|it| (it.id, it.incarnation));
+            peers.conflicts().set_registered(registered.collect());
+            let stored = in_metadata(&image, voters.borrow_and_update().as_deref());
+            let connected = announced.borrow_and_update().clone();
+            let mut next = saved.borrow().clone();
+            if image.has_registered(node, incarnation) {
+                next.defer_to(&stored);
+            }
+            let mut addresses = next.update(node, stored, connected);
+            saved.send_if_modified(|now| std::mem::replace(now, next) != *now);
             configured.apply(&mut addresses);
             for peer in peers
                 .all()
@@ -122,6 +166,7 @@ impl Links {
             tokio::select! {
                 Ok(()) = images.changed() => {}
                 Ok(()) = voters.changed() => {}
+                Ok(()) = leadership.changed() => {}
                 Ok(()) = announced.changed() => {}
                 () = sleep_until(next_check), if configured.are_seeds => {
                     next_check = Instant::now() + SEED_PATIENCE;
@@ -133,56 +178,24 @@ impl Links {
     }
 }
 
-type Addresses = BTreeMap<BrokerId, String>;
-
-/// The addresses in `cluster.nodes`. They override those that the nodes advertise, which may not work from here.
-struct Configured {
-    addresses: Addresses,
-    /// A list without this node only says where the others were when it joined.
-    are_seeds: bool,
-    /// The seeds that are dialled at the address that they advertise.
-    bypassed: BTreeSet<BrokerId>,
-}
-
-impl Configured {
-    fn of(config: &Config) -> Configured {
-        let nodes = config.cluster.nodes.0.iter();
-        let addresses = Addresses::from_iter(nodes.map(|node| (node.id, node.address())));
-        Configured {
-            are_seeds: !addresses.is_empty() && !addresses.contains_key(&config.node.id),
-            addresses,
-            bypassed: BTreeSet::new(),
-        }
-    }
-
-    fn apply(&self, addresses: &mut Addresses) {
-        for (node, address) in &self.addresses {
-            if !self.bypassed.contains(node) || !addresses.contains_key(node) {
-                addresses.insert(*node, address.clone());
-            }
-        }
-    }
-
-    /// A seed that is unreachable at one of its two addresses is tried at the other.
-    fn switch_unreachable(&mut self, peers: &Peers) {
-        let is_down = |peer: &PeerHandle| !matches!(*peer.control().borrow(), LinkState::Up { .. });
-        let down = BTreeSet::from_iter(peers.all().into_iter().filter(is_down).map(|it| it.node()));
-        self.bypassed = &self.bypassed ^ &down;
+/// Where the other nodes reach a peer listener that is bound to this port.
+pub fn endpoint(config: &Config, port: u16) -> Endpoint {
+    let (host, port) = config.peer_address(port);
+    let listener = NODE_LISTENER.to_owned();
+    Endpoint {
+        listener,
+        host,
+        port,
     }
 }
 
-fn of_voters(voters: Option<&Voters>) -> Addresses {
-    let voters = voters.into_iter().flatten();
-    voters
-        .filter_map(|(id, voter)| Some((*id, voter.address.clone()?)))
-        .collect()
-}
-
-fn registered(image: &MetadataImage) -> Addresses {
-    image
-        .brokers()
-        .filter_map(|it| Some((it.id, it.peer_address()?)))
-        .collect()
+/// The cluster's id in handshakes, so that all builds take another branch for another cluster.
+fn cluster_with_branch(data_dir: &DataDir) -> Option<ClusterId> {
+    let cluster = &data_dir.identity()?.cluster_id;
+    Some(match data_dir.branch() {
+        Some(branch) => ClusterId(format!("{cluster}{BRANCH_SEPARATOR}{branch}")),
+        None => cluster.clone(),
+    })
 }
 
 /// The secret of a node whose config has none. It is generated at the first start.

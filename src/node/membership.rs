@@ -27,7 +27,6 @@ use klamm_protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm_protocol::Segments;
 use klamm_raft::{Leadership, NoPeers, ProposeError, Raft, RaftRpc, RaftSettings, RaftTransport};
 use klamm_storage::data_dir::{DataDir, Identity, Registration};
-use klamm_storage::meta::MetaStore;
 
 /// The timeout for each step of the start that needs other nodes.
 pub const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -41,22 +40,30 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The quorum counts as lost after this many election timeouts without a leader.
 const ELECTIONS_BEFORE_QUORUM_LOSS: u64 = 5;
 
-/// Starts Raft. Without links, it can only be a single voter.
+/// Starts Raft. Without links, it can only be a single voter. `known` are other nodes of the cluster that this one
+/// already belongs to. If there are any, it founds no cluster, and a damaged copy of the metadata is replaced by theirs.
 pub fn start_raft(
     config: &Config,
     versions: &Versions,
     data_dir: &DataDir,
     links: Option<&Links>,
+    known: Vec<BrokerId>,
 ) -> Result<Raft, NodeError> {
-    let store = MetaStore::open(&data_dir.metadata_dir())?;
+    let (node, founders) = (config.node.id, founders(config));
+    let configured = config.cluster.nodes.0.iter().map(|node| node.id);
+    let seeds = BTreeSet::from_iter(configured.chain(known.iter().copied()));
+    let voters = match founders == [node] && !known.is_empty() {
+        true => known,
+        false => founders,
+    };
     let settings = RaftSettings {
         heartbeat: Duration::from_millis(config.metadata.heartbeat_ms),
         election_timeout_min: Duration::from_millis(config.metadata.election_timeout_min_ms),
         election_timeout_max: Duration::from_millis(config.metadata.election_timeout_max_ms),
         snapshot_every_bytes: config.metadata.snapshot_every_bytes,
         metadata_version_max: versions.metadata_max,
-        seeds: config.cluster.nodes.0.iter().map(|node| node.id).collect(),
-        ..RaftSettings::new(config.node.id, founders(config))
+        seeds: seeds.into_iter().collect(),
+        ..RaftSettings::new(node, voters)
     };
     let transport: Arc<dyn RaftTransport> = match links {
         // After this time the next request is sent anyway.
@@ -66,12 +73,28 @@ pub fn start_raft(
         )),
         None => Arc::new(NoPeers),
     };
-    let raft = Raft::start(settings, store, transport)?;
-    if let Some(links) = links {
-        let service = Arc::new(RaftService(raft.clone()));
-        links.handlers.serve(Kind::RAFT, service);
+    let start = || {
+        Raft::start(
+            settings.clone(),
+            data_dir.open_metadata()?,
+            transport.clone(),
+        )
+    };
+    match start() {
+        Err(error) if error.is_damage() && settings.voters != [node] => {
+            let aside = data_dir.quarantine_metadata()?;
+            log::error!("{error}. The damaged copy is now in {}", aside.display());
+            Ok(start()?)
+        }
+        started => Ok(started?),
     }
-    Ok(raft)
+}
+
+/// Starts to answer the Raft requests of other nodes.
+pub fn serve_raft(raft: &Raft, links: &Links) {
+    links
+        .handlers
+        .serve(Kind::RAFT, Arc::new(RaftService(raft.clone())));
 }
 
 /// Whether the metadata names other nodes than this one.
@@ -173,6 +196,7 @@ pub async fn join_cluster(
     versions: &Versions,
     data_dir: &mut DataDir,
     node_id: BrokerId,
+    links: Option<&Links>,
 ) -> Result<ClusterId, NodeError> {
     let deadline = Instant::now() + JOIN_TIMEOUT;
     let (mut images, mut leadership) = (raft.image(), raft.leadership());
@@ -196,10 +220,16 @@ pub async fn join_cluster(
             return Err(NodeError::NoCluster);
         }
     };
+    if let Some(branch) = links.and_then(Links::branch_of_peers) {
+        data_dir.set_branch(&branch)?;
+    }
     data_dir.claim(&Identity {
         node_id,
         cluster_id: cluster_id.clone(),
     })?;
+    if let Some(links) = links {
+        links.join(data_dir);
+    }
     Ok(cluster_id)
 }
 

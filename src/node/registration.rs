@@ -90,6 +90,9 @@ impl Registrar {
         leadership.mark_changed();
         while leadership.changed().await.is_ok() {
             let is_led = *leadership.borrow_and_update() != no_leader;
+            if is_led {
+                self.catch_up().await;
+            }
             // If there is another leader in the meantime, the outer loop continues with that one.
             while is_led && self.is_registered() && matches!(leadership.has_changed(), Ok(false)) {
                 match self.send().await {
@@ -103,6 +106,23 @@ impl Registrar {
                     }
                 }
             }
+        }
+    }
+
+    /// Waits for the latest metadata, in which another process may have replaced this one.
+    async fn catch_up(&self) {
+        let mut quorum = None;
+        loop {
+            if quorum.is_none() {
+                quorum = self.controller.quorum().await.ok();
+            }
+            if quorum
+                .as_ref()
+                .is_some_and(|it| self.raft.has_caught_up_with(it))
+            {
+                return;
+            }
+            sleep(REGISTER_RETRY_DELAY).await;
         }
     }
 

@@ -84,8 +84,13 @@ pub fn change_settings(config: &Config, defaults: BrokerDefaults) -> ChangeSetti
 
 pub fn internal_topic_settings(config: &Config) -> InternalTopicSettings {
     let (groups, transactions) = (&config.groups, &config.transactions);
+    let nodes = match config.cluster.node(config.node.id) {
+        // With two replicas, transactions would need both nodes.
+        Some(_) if config.cluster.is_pair() => 1,
+        _ => config.cluster.nodes.0.len().max(1),
+    };
     InternalTopicSettings {
-        nodes: i16::try_from(config.cluster.nodes.0.len().max(1)).unwrap_or(i16::MAX),
+        nodes: i16::try_from(nodes).unwrap_or(i16::MAX),
         offsets_partitions: groups.offsets_topic_num_partitions,
         offsets_replication_factor: groups.offsets_topic_replication_factor,
         transactions_partitions: transactions.state_log_num_partitions,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use actix::{Arbiter, ArbiterHandle};
 use tokio_util::sync::CancellationToken;
 
+use super::accidents::AccidentGuard;
 use super::broker_settings::{broker_defaults, warn_of_overrides};
 use super::cleaner::start_cleaner;
 use super::coordinators::start_coordinators;
@@ -15,13 +16,11 @@ use super::disk_watch::{DiskWatch, Probe};
 use super::invitation::InvitationService;
 use super::links::Links;
 use super::listeners::{node_listener, BoundListener};
-use super::membership::{
-    await_leader, await_unfenced, has_other_nodes, join_cluster, previous_run, start_raft,
-    unless_faulty, watch_quorum, write_directory_id,
-};
+use super::membership::{await_unfenced, previous_run, unless_faulty, watch_quorum};
+use super::metadata_start::MetadataStart;
 use super::process::runtime;
 use super::registration::{registration, Registrar};
-use super::security::{authorizer, protect_metadata, Security};
+use super::security::{authorizer, Security};
 use super::settings::{
     api_settings, balance_settings, change_settings, growth, internal_topic_settings,
     partition_settings,
@@ -66,10 +65,25 @@ impl Node {
         versions: Versions,
         services: Services,
     ) -> Result<Node, NodeError> {
+        let guard = AccidentGuard::new(&config);
+        guard.check_earlier_runs()?;
+        tokio::select! {
+            started = Node::start_guarded(config, versions, services, guard.clone()) => started,
+            verdict = guard.verdict() => Err(verdict),
+        }
+    }
+
+    async fn start_guarded(
+        config: Config,
+        versions: Versions,
+        services: Services,
+        guard: AccidentGuard,
+    ) -> Result<Node, NodeError> {
         let security = Security::start(&config, &services)?;
         let mut data_dir = DataDir::open(Arc::new(RealFs), &config.node.data_dir)?;
         data_dir.check_node(config.node.id)?;
-        let member = Member::join(config, versions, services, &security, &mut data_dir).await?;
+        let member =
+            Member::join(config, versions, services, &security, &guard, &mut data_dir).await?;
         let listeners = BoundListener::bind_all(&member.config.listeners, &security).await?;
         let defaults = broker_defaults(&member.config).map_err(NodeError::Defaults)?;
         let control = member.start_controller(&defaults, &data_dir);
@@ -104,6 +118,7 @@ impl Node {
             services: member.services,
             supervisor: control.supervisor,
             links: member.links,
+            guard,
             listeners,
             node_listener,
             web: member.web,
@@ -155,6 +170,7 @@ impl Member {
         versions: Versions,
         services: Services,
         security: &Security,
+        guard: &AccidentGuard,
         data_dir: &mut DataDir,
     ) -> Result<Member, NodeError> {
         let incarnation = Incarnation::random();
@@ -191,11 +207,14 @@ impl Member {
         );
         let lost_logs = data_dir.lost_logs()?;
         let previous_run = previous_run(data_dir, &config, lost_logs.clone());
-        let (raft, links) = start_metadata(&config, &versions, data_dir, links, &services)?;
-        await_leader(&raft).await?;
-        let joined = join_cluster(&raft, &versions, data_dir, config.node.id);
-        let cluster_id = unless_faulty(&raft, joined).await?;
-        write_directory_id(&raft, data_dir);
+        let start = MetadataStart {
+            config: &config,
+            versions: &versions,
+            services: &services,
+            guard,
+            incarnation,
+        };
+        let (raft, links, cluster_id) = start.run(data_dir, links).await?;
         Ok(Member {
             config,
             versions,
@@ -229,7 +248,6 @@ impl Member {
         let exit_guard = supervisor.controller_exit_guard();
         controller.start(raft.clone(), changes.clone(), exit_guard);
         if let Some(links) = &self.links {
-            links.peers.join(self.cluster_id.clone());
             let service = Arc::new(ChangeService::new(controller.clone(), raft.image()));
             links.handlers.serve(Kind::CONTROLLER, service);
             let service = Arc::new(QuorumService(raft.clone()));
@@ -468,35 +486,6 @@ impl Member {
             activity: Arc::default(),
             stopping,
         })
-    }
-}
-
-/// Starts Raft. A node whose links have failed to start continues only if it is alone: their port may belong to another
-/// single broker.
-fn start_metadata(
-    config: &Config,
-    versions: &Versions,
-    data_dir: &DataDir,
-    links: Result<Links, NodeError>,
-    services: &Services,
-) -> Result<(Raft, Option<Links>), NodeError> {
-    let links = if config.cluster.is_configured() {
-        Ok(links?)
-    } else {
-        links
-    };
-    let raft = start_raft(config, versions, data_dir, links.as_ref().ok())?;
-    protect_metadata(&data_dir.metadata_dir());
-    match links {
-        Ok(links) => {
-            links.follow(config, &raft, services);
-            Ok((raft, Some(links)))
-        }
-        Err(error) if has_other_nodes(&raft, config.node.id) => Err(error),
-        Err(error) => {
-            log::info!("no other nodes can join this one: {error}");
-            Ok((raft, None))
-        }
     }
 }
 

@@ -1,17 +1,15 @@
 //! Requests for async-raft, processed one at a time: the log must not change between the guard's
 //! check and async-raft's.
 
-use std::sync::Arc;
-
 use async_raft::NodeId;
 use tokio::sync::{mpsc, watch};
 
-use super::directory::Directory;
 use super::guard::{receive, vote};
 use super::handle::Core;
+use super::network::PeerClient;
+use super::rollback::diverged;
 use super::rpc::{Append, Appended, Reply, Request};
-use super::server::{reply_bytes, Answer};
-use super::storage::Storage;
+use super::server::{respond, Answer};
 use super::RaftError;
 
 /// A queued request.
@@ -22,8 +20,7 @@ pub(super) struct CoreRequest {
 
 pub(super) struct CoreQueue<'a> {
     pub core: Core,
-    pub storage: Arc<Storage>,
-    pub directory: Arc<Directory>,
+    pub client: &'a PeerClient,
     /// Receives the leader's id whenever its log starts above the end of this one.
     pub behind: &'a watch::Sender<Option<NodeId>>,
     pub requests: mpsc::Receiver<CoreRequest>,
@@ -37,10 +34,7 @@ impl CoreQueue<'_> {
                 // The sender has given up, and will ask again.
                 continue;
             }
-            let reply = self.answer(message).await;
-            let reply = reply.and_then(|reply| reply_bytes(&self.directory, reply));
-            // The sender may have given up.
-            let _ = answer.send(reply);
+            respond(self.client, answer, self.answer(message).await);
         }
     }
 
@@ -50,7 +44,7 @@ impl CoreQueue<'_> {
                 request, log_start, ..
             } => Ok(Reply::Appended(self.append(request, log_start).await?)),
             Request::Vote(request) => {
-                let request = vote::check(self.storage.log().last(), request);
+                let request = vote::check(self.client.storage.log().last(), request);
                 let answer = self.core.vote(request).await;
                 Ok(Reply::Voted(answer.map_err(|_| RaftError::Stopped)?))
             }
@@ -61,13 +55,17 @@ impl CoreQueue<'_> {
     async fn append(&self, request: Append, log_start: u64) -> Result<Appended, RaftError> {
         let (term, leader) = (request.term, request.leader_id);
         let asked_from = request.prev_log_index;
-        let applied = self.storage.state().applied();
-        match receive::check(self.storage.log(), applied, request) {
+        let applied = self.client.storage.state().applied();
+        if let Some(index) = receive::contradiction(self.client.storage.log(), applied, &request) {
+            self.client.storage.report(&diverged(index, leader));
+            return Err(RaftError::Stopped);
+        }
+        match receive::check(self.client.storage.log(), applied, request) {
             receive::Checked::Fits { request, commit } => {
                 let answer = self.pass(request).await?;
                 if answer.success && answer.term == term {
                     // async-raft applies entries too, but skips some when the leader changes.
-                    let applied = self.storage.apply_up_to(commit);
+                    let applied = self.client.storage.apply_up_to(commit);
                     applied.map_err(|_| RaftError::Stopped)?;
                 }
                 Ok(answer)

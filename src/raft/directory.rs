@@ -4,7 +4,7 @@
 //! or replaced disk has forgotten that, and could help to elect a leader that lacks committed
 //! entries. So each copy gets a random [`DirectoryId`], which is part of every message (KIP-853).
 //! Each voter stores the first id that it sees of every other one. A voter with another copy takes
-//! no part until the cluster readmits it (`docs/adr/0012-voter-identity.md`).
+//! no part until the cluster has replaced the lost one (`docs/adr/0012-voter-identity.md`).
 //!
 //! This concerns the founders of a cluster. Their list is stored too, since a founder with another
 //! list would count other majorities. Once the voters have changed, the log names each one's copy.
@@ -170,10 +170,9 @@ impl Directory {
             }
         };
         if !is_known && self.refused().insert((voter, id)) {
-            log::error!(
-                "voter {voter} has a different copy of the metadata than before and is excluded: its disk was \
-                 lost or replaced, or two nodes have the id {voter}. If its previous disk is permanently lost, run \
-                 'klamm cluster readmit {voter} {id}'"
+            log::warn!(
+                "voter {voter} has a different copy of the metadata than before, {id}, which has no vote yet: its disk \
+                 was lost, damaged or replaced"
             );
         }
         Ok(is_known)

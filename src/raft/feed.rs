@@ -12,12 +12,11 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, Instant};
 
-use super::directory::Directory;
 use super::log::LogPosition;
 use super::network::PeerClient;
 use super::observers::Observers;
 use super::rpc::{node_id, Envelope, Follow, Followed, Reply, Request};
-use super::server::reply_bytes;
+use super::server::respond;
 use super::state_copy::{CopyKind, CopyServer};
 use super::storage::Storage;
 use super::{Leadership, RaftError, RaftReply};
@@ -33,9 +32,8 @@ const ENTRIES_BYTES_MAX: u64 = 1 << 20;
 /// The state that requests are answered from.
 #[derive(Clone)]
 pub(super) struct Source {
-    id: NodeId,
+    client: Arc<PeerClient>,
     storage: Arc<Storage>,
-    directory: Arc<Directory>,
     leadership: watch::Receiver<Leadership>,
     observers: Arc<Observers>,
     copies: Arc<CopyServer>,
@@ -78,21 +76,20 @@ impl Feed {
         self.in_progress.spawn(async move {
             let reply = source.answer(envelope).await;
             let reply = reply.map_err(|_| RaftError::Stopped);
-            let _ = answer.send(reply.and_then(|reply| reply_bytes(&source.directory, reply)));
+            respond(&source.client, answer, reply);
         });
     }
 }
 
 impl Source {
     pub fn new(
-        client: &PeerClient,
+        client: &Arc<PeerClient>,
         leadership: watch::Receiver<Leadership>,
         observers: Arc<Observers>,
     ) -> Source {
         Source {
-            id: client.id,
+            client: client.clone(),
             storage: client.storage.clone(),
-            directory: client.directory.clone(),
             leadership,
             observers,
             copies: Arc::new(CopyServer::new(client.storage.clone())),
@@ -133,7 +130,7 @@ impl Source {
 
     fn leader(&self) -> Option<NodeId> {
         match *self.leadership.borrow() {
-            Leadership::Leader { .. } => Some(self.id),
+            Leadership::Leader { .. } => Some(self.client.id),
             Leadership::Follower { leader } => leader.and_then(|leader| node_id(leader).ok()),
         }
     }

@@ -5,6 +5,7 @@
 
 use std::collections::HashSet;
 use std::future::Future;
+use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, thread};
@@ -22,6 +23,7 @@ use super::network::{Network, PeerClient};
 use super::proposer::{Answer, ChangeKind, QueuedProposal, PROPOSAL_BYTES_MAX, QUEUED_MAX};
 use super::quorum::{Quorum, QuorumView};
 use super::roles::Node;
+use super::rollback::check_sole_voter;
 use super::rpc::{node_id, other_seeds, voters};
 use super::server::{IncomingRpc, INCOMING_MAX};
 use super::storage::{Storage, TREE};
@@ -105,12 +107,7 @@ impl Raft {
             (false, ..) => Role::Observer,
         };
         core_config(&settings)?;
-        let directory = Arc::new(Directory::open(store.tree(TREE)?, &voters, role)?);
-        let storage = Arc::new(Storage::open(
-            &store,
-            settings.snapshot_every_bytes,
-            settings.metadata_version_max,
-        )?);
+        let (directory, storage) = read(&store, &settings, &voters, role)?;
         drop(store);
         let view = QuorumView {
             node: settings.node,
@@ -125,6 +122,7 @@ impl Raft {
             transport,
             storage: storage.clone(),
         });
+        check_sole_voter(&client)?;
         let (raft, channels, has_stopped) = Raft::new(view.clone(), &storage);
         let stopping = channels.stopping.clone();
         let node = Node {
@@ -253,6 +251,12 @@ impl Raft {
         Some(self.view.directory.upgrade()?.id())
     }
 
+    /// Whether this node's image has all that was committed when the leader reported this status.
+    pub fn has_caught_up_with(&self, quorum: &Quorum) -> bool {
+        let storage = self.view.storage.upgrade();
+        storage.is_some_and(|it| it.state().applied() + 1 >= quorum.high_watermark)
+    }
+
     /// The current metadata image, now and later.
     pub fn image(&self) -> watch::Receiver<Arc<MetadataImage>> {
         self.images.clone()
@@ -297,6 +301,27 @@ impl Raft {
         // An error means that the thread has ended.
         let _ = stopped.wait_for(|stopped| *stopped == Stop::Now).await;
     }
+}
+
+/// Reads everything in the store.
+fn read(
+    store: &MetaStore,
+    settings: &RaftSettings,
+    voters: &HashSet<NodeId>,
+    role: Role,
+) -> Result<(Arc<Directory>, Arc<Storage>), RaftError> {
+    let read = || {
+        let directory = Directory::open(store.tree(TREE)?, voters, role)?;
+        let storage = Storage::open(
+            store,
+            settings.snapshot_every_bytes,
+            settings.metadata_version_max,
+        )?;
+        Ok((Arc::new(directory), Arc::new(storage)))
+    };
+    // Some damage makes sled panic.
+    catch_unwind(AssertUnwindSafe(read))
+        .unwrap_or_else(|_| Err(RaftError::Damaged("sled can't read it".into())))
 }
 
 /// Runs a node's tasks on a thread of their own. When the thread ends, the store is released.

@@ -8,7 +8,8 @@
 //! `docs/adr/0012-voter-identity.md`).
 //!
 //! The config may also be out of date. If any node reports that the cluster exists and that this
-//! copy isn't one of its voters, the node becomes an observer.
+//! copy isn't one of its voters, the node becomes an observer. The active controller then
+//! replaces a lost copy by the new one.
 //!
 //! Meanwhile this voter answers greetings, so that a new cluster can form, and rejects everything
 //! else.
@@ -17,12 +18,11 @@ use std::collections::HashSet;
 
 use async_raft::storage::HardState;
 use async_raft::NodeId;
-use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, Duration, Instant};
 
 use super::network::PeerClient;
-use super::rpc::{other_seeds, Greeted, Lead, Reply, Request};
+use super::rpc::{other_seeds, Greeted, Lead, Request};
 use super::server::{admit, answer_greeting, respond, IncomingRpc};
 use super::state_copy::{fetch, CopyKind, StateCopy};
 use super::{RaftError, RaftSettings};
@@ -47,9 +47,9 @@ enum Decision {
     Copy { term: u64 },
     /// Too few voters have answered.
     Wait { replies: usize, needed: usize },
-    /// A voter knows another copy of this voter's metadata.
+    /// A voter knows another copy of this voter's metadata, and its build doesn't replace that by itself.
     UnknownCopy,
-    /// The cluster has other voters.
+    /// The cluster has other voters, or another copy of this one.
     Observe,
     /// No founder has entries, but another node has.
     FoundersLost,
@@ -65,13 +65,19 @@ fn decision_with_seeds(others: usize, replies: &[Greeted], of_seeds: &[Greeted])
         return Decision::Observe;
     }
     let of_founders = replies.iter().filter(|it| !it.has_other_founders);
-    match decision(others, &Vec::from_iter(of_founders.copied())) {
+    match decision(others, &Vec::from_iter(of_founders.cloned())) {
         Decision::FormCluster if of_seeds.iter().any(|it| it.has_entries) => Decision::FoundersLost,
         decision => decision,
     }
 }
 
 fn decision(others: usize, replies: &[Greeted]) -> Decision {
+    if replies
+        .iter()
+        .any(|it| !it.is_recognised && it.has_entries && it.log.is_some())
+    {
+        return Decision::Observe;
+    }
     if replies.iter().any(|greeted| !greeted.is_recognised) {
         return Decision::UnknownCopy;
     }
@@ -165,7 +171,7 @@ impl<'a> Joining<'a> {
         let (node, id) = (self.client.id, self.client.directory.id());
         match decision {
             Decision::FormCluster => log::info!("the voters are forming a new cluster"),
-            Decision::Observe => log::info!("the cluster exists already, and has other voters: joining it without a vote"),
+            Decision::Observe => log::info!("the cluster exists already, and this copy of the metadata is new: joining it without a vote"),
             Decision::FoundersLost => log::error!(
                 "other nodes in cluster.nodes belong to a cluster, but its voters have no metadata: start them with \
                  their own disks. To found a new cluster instead, stop the other nodes and remove their data"
@@ -185,16 +191,9 @@ impl<'a> Joining<'a> {
     }
 
     async fn greet(&self, nodes: &HashSet<NodeId>) -> Vec<Greeted> {
-        let greetings = nodes.iter().map(|voter| {
-            let greeting = self.client.call(*voter, Request::Greet);
-            tokio::time::timeout(self.settings.election_timeout_min, greeting)
-        });
-        let answers = join_all(greetings).await;
-        let greeted = answers.into_iter().filter_map(|answer| match answer {
-            Ok(Ok(Reply::Greeted(greeted))) => Some(greeted),
-            _ => None,
-        });
-        greeted.collect()
+        self.client
+            .greet(nodes, self.settings.election_timeout_min)
+            .await
     }
 
     /// The leader's state. `None` if no voter leads, or if the state changed during the copy.
@@ -238,7 +237,10 @@ impl<'a> Joining<'a> {
 mod tests {
     use super::*;
 
-    fn greeted(is_recognised: bool, has_entries: bool, term: u64) -> Greeted {
+    const NEW: Greeted = greeted(true, false, 2);
+    const OLD: Greeted = greeted(true, true, 7);
+
+    const fn greeted(is_recognised: bool, has_entries: bool, term: u64) -> Greeted {
         Greeted {
             is_recognised,
             has_entries,
@@ -246,36 +248,35 @@ mod tests {
             lead: None,
             excluded_at: None,
             has_other_founders: false,
+            log: None,
         }
     }
 
     #[test]
     fn a_cluster_forms_once_no_other_voter_could_know_an_earlier_copy() {
-        let new = greeted(true, false, 0);
         let waits = |replies, needed| Decision::Wait { replies, needed };
         assert_eq!(decision(2, &[]), waits(0, 2));
-        assert_eq!(decision(2, &[new]), waits(1, 2));
-        assert_eq!(decision(2, &[new, new]), Decision::FormCluster);
-        assert_eq!(decision(4, &[new, new]), waits(2, 3));
-        assert_eq!(decision(4, &[new, new, new]), Decision::FormCluster);
+        assert_eq!(decision(2, &[NEW]), waits(1, 2));
+        assert_eq!(decision(2, &[NEW, NEW]), Decision::FormCluster);
+        assert_eq!(decision(4, &[NEW, NEW]), waits(2, 3));
+        assert_eq!(decision(4, &[NEW, NEW, NEW]), Decision::FormCluster);
         // A voter that started an election and can't win it alone.
         let candidate = greeted(true, false, 3);
-        assert_eq!(decision(2, &[new, candidate]), Decision::FormCluster);
+        assert_eq!(decision(2, &[NEW, candidate]), Decision::FormCluster);
     }
 
     #[test]
     fn existing_state_is_copied_once_all_voters_have_answered() {
-        let (new, old) = (greeted(true, false, 2), greeted(true, true, 7));
         let waits = |replies, needed| Decision::Wait { replies, needed };
-        assert_eq!(decision(2, &[old]), waits(1, 2));
-        assert_eq!(decision(2, &[old, new]), Decision::Copy { term: 7 });
-        assert_eq!(decision(4, &[old, old, old]), waits(3, 4));
+        assert_eq!(decision(2, &[OLD]), waits(1, 2));
+        assert_eq!(decision(2, &[OLD, NEW]), Decision::Copy { term: 7 });
+        assert_eq!(decision(4, &[OLD, OLD, OLD]), waits(3, 4));
     }
 
     #[test]
     fn one_voter_that_knows_another_copy_is_enough() {
-        let (old, knows) = (greeted(true, true, 7), greeted(false, true, 7));
-        assert_eq!(decision(2, &[old, knows]), Decision::UnknownCopy);
-        assert_eq!(decision(2, &[knows]), Decision::UnknownCopy);
+        const KNOWS: Greeted = greeted(false, true, 7);
+        assert_eq!(decision(2, &[OLD, KNOWS]), Decision::UnknownCopy);
+        assert_eq!(decision(2, &[KNOWS]), Decision::UnknownCopy);
     }
 }

@@ -31,6 +31,9 @@
 //! | `rpc` | the messages between nodes |
 //! | `directory` | identifies each voter's copy of the metadata |
 //! | `joining` | how a new copy of the metadata joins the quorum |
+//! | `progress` | detects that a copy was rolled back |
+//! | `rollback` | how such a copy gets its vote back |
+//! | `offline` | reads and replaces the copy of a stopped node |
 //! | `catch_up` | how a voter recovers that is too far behind for log entries |
 //! | `sources` | selects the voter that an observer follows |
 //! | `guard` | corrects async-raft's messages, in both directions |
@@ -69,11 +72,14 @@ mod membership;
 mod network;
 mod observer;
 mod observers;
+mod offline;
 mod pre_vote;
+mod progress;
 mod proposer;
 mod quorum;
 mod reconfiguration;
 mod roles;
+mod rollback;
 mod rpc;
 mod server;
 mod snapshot;
@@ -90,6 +96,7 @@ mod tests;
 
 pub use forwarded::{ChangeRequest, ChangeResponse};
 pub use handle::{Raft, RaftReply, RaftRpc};
+pub use offline::OfflineCopy;
 pub use quorum::{Quorum, QuorumReplica};
 pub use transport::{NoPeers, RaftTransport, RaftTransportError};
 
@@ -197,13 +204,23 @@ pub enum RaftError {
     /// The metadata on disk is readable but inconsistent.
     #[error(
         "this node's copy of the metadata is damaged: {0}. With a single node, restore the metadata directory from \
-         a backup. In a cluster, move that directory away and start the node, which then copies the metadata of \
-         the other voters"
+         a backup. A node of a cluster copies the metadata from the other nodes if its next start finds the damage; otherwise \
+         move that directory away"
     )]
     Damaged(String),
     /// The operating system refused a thread.
     #[error("can't start the Raft thread: {0}")]
     Thread(#[from] std::io::Error),
+}
+
+impl RaftError {
+    /// Whether this node needs a new copy of the metadata.
+    pub fn is_damage(&self) -> bool {
+        matches!(
+            self,
+            RaftError::Damaged(_) | RaftError::Store(MetaError::Corrupt { .. })
+        )
+    }
 }
 
 /// Why a proposal has failed.

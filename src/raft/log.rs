@@ -17,6 +17,7 @@ use async_raft::storage::HardState;
 use serde::{Deserialize, Serialize};
 
 use super::codec::{decode, encode, LogBatch};
+use super::progress::Progress;
 use super::RaftError;
 use klamm_engine::metadata::voters::Voters;
 use klamm_storage::meta::{MetaBatch, MetaError, MetaTree};
@@ -41,6 +42,11 @@ pub(super) struct LogPosition {
 }
 
 impl LogPosition {
+    /// Orders logs by their last entries, as votes do.
+    pub fn recency(self) -> (u64, u64) {
+        (self.term, self.index)
+    }
+
     pub fn of(entry: &Entry<LogBatch>) -> LogPosition {
         LogPosition {
             index: entry.index,
@@ -68,6 +74,7 @@ pub(super) struct RemovedKeys(Vec<Vec<u8>>);
 pub(super) struct Log {
     tree: MetaTree,
     inner: Mutex<Inner>,
+    progress: Progress,
 }
 
 /// Whether the store holds anything that a voter wrote by taking part.
@@ -115,6 +122,7 @@ impl Log {
             inner.add_part(index, part, value.len())?;
         }
         let log = Log {
+            progress: Progress::read(&tree)?,
             tree,
             inner: Mutex::new(inner),
         };
@@ -159,6 +167,10 @@ impl Log {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub fn progress(&self) -> &Progress {
+        &self.progress
+    }
+
     pub fn hard_state(&self) -> HardState {
         self.inner().hard_state.clone()
     }
@@ -193,8 +205,7 @@ impl Log {
     pub fn save_hard_state(&self, hard_state: &HardState) -> Result<(), RaftError> {
         let mut batch = MetaBatch::default();
         batch.put(KEY_HARD_STATE, encode(hard_state)?);
-        self.tree.apply(batch)?;
-        self.tree.flush()?;
+        self.progress.write(&self.tree, batch)?;
         self.inner().hard_state = hard_state.clone();
         Ok(())
     }
@@ -238,8 +249,7 @@ impl Log {
         self.remove_from(first, &mut batch);
         let mut added = put_entries(&mut batch, first, entries)?;
         batch.put(KEY_APPLIED, encode(&committed)?);
-        self.tree.apply(batch)?;
-        self.tree.flush()?;
+        self.progress.write(&self.tree, batch)?;
         let mut inner = self.inner();
         inner.drop_from(first);
         inner.bytes += bytes_of(added.values());
@@ -263,8 +273,7 @@ impl Log {
         batch.put(KEY_CUT, encode(&cut)?);
         batch.put(KEY_APPLIED, encode(&applied)?);
         batch.put(KEY_HARD_STATE, encode(hard_state)?);
-        self.tree.apply(batch)?;
-        self.tree.flush()?;
+        self.progress.write(&self.tree, batch)?;
         *self.inner() = Inner {
             bytes: bytes_of(added.values()),
             entries: added,
@@ -291,8 +300,7 @@ impl Log {
         self.check_removable(from, applied)?;
         let mut batch = MetaBatch::default();
         self.remove_from(from, &mut batch);
-        self.tree.apply(batch)?;
-        self.tree.flush()?;
+        self.progress.write(&self.tree, batch)?;
         self.inner().drop_from(from);
         Ok(())
     }

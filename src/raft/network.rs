@@ -1,6 +1,6 @@
 //! Requests to other voters.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{anyhow, Result};
@@ -10,13 +10,16 @@ use async_raft::raft::{
     VoteRequest, VoteResponse,
 };
 use async_raft::{NodeId, RaftNetwork};
+use futures_util::future::join_all;
 use tokio::time::{sleep, timeout, Duration, Instant};
 
 use super::codec::{decode, encode, LogBatch};
 use super::directory::Directory;
 use super::followers::Followers;
 use super::guard::send::{self, Answer, Checked, LeaderLog, Sent};
-use super::rpc::{broker_id, Answered, Envelope, Reply, Request};
+use super::membership::Membership;
+use super::progress::WriteCounts;
+use super::rpc::{broker_id, Answered, Envelope, Greeted, Reply, Request};
 use super::storage::Storage;
 use super::transport::RaftTransport;
 use super::RaftRpc;
@@ -39,6 +42,43 @@ pub(super) struct Exclusion {
 }
 
 impl PeerClient {
+    /// The counts for a message of this node.
+    pub fn write_counts(&self) -> WriteCounts {
+        self.storage
+            .log()
+            .progress()
+            .report(self.id, self.directory.id())
+    }
+
+    /// Takes in the counts of another node's message.
+    pub fn record_write_counts(&self, from: NodeId, counts: &WriteCounts) {
+        let progress = self.storage.log().progress();
+        let own = counts.get(&self.id);
+        if let Some((_, count)) = own.filter(|(copy, _)| *copy == self.directory.id()) {
+            progress.compare(from, *count);
+        }
+        let voters = Membership::of(self).others.into_iter();
+        let copies: HashMap<_, _> = voters
+            .map(|voter| (voter, self.storage.voting_copy(voter, &self.directory)))
+            .collect();
+        progress.merge(counts, |node, copy| {
+            copies
+                .get(&node)
+                .is_some_and(|known| known.is_none_or(|it| it == copy))
+        });
+    }
+
+    /// The answers that arrive in time.
+    pub async fn greet(&self, nodes: &HashSet<NodeId>, limit: Duration) -> Vec<Greeted> {
+        let greet = |node: &NodeId| timeout(limit, self.call(*node, Request::Greet));
+        let answers = join_all(nodes.iter().map(greet)).await;
+        let greeted = answers.into_iter().filter_map(|answer| match answer {
+            Ok(Ok(Reply::Greeted(greeted))) => Some(greeted),
+            _ => None,
+        });
+        greeted.collect()
+    }
+
     pub async fn call(&self, target: NodeId, message: Request) -> Result<Reply> {
         // After a failure of the store, memory may differ from the disk.
         self.storage.check()?;
@@ -49,11 +89,13 @@ impl PeerClient {
             from: self.id,
             directory: self.directory.id(),
             message,
+            writes: self.write_counts(),
         };
         let voter = broker_id(target).ok_or_else(|| anyhow!("{target} isn't a valid broker id"))?;
         let rpc = RaftRpc(encode(&envelope)?.into());
         let reply = self.transport.call(voter, rpc).await?;
         let answered: Answered = decode("a voter's answer", &reply.0)?;
+        self.record_write_counts(target, &answered.writes);
         let readmitted = self.storage.readmitted(target);
         let is_known = match to {
             Some(directory) => directory == answered.directory,
@@ -71,6 +113,11 @@ impl PeerClient {
             Reply::UnknownCopy => Err(anyhow!(
                 "voter {target} doesn't accept this voter's copy of the metadata"
             )),
+            Reply::Voted(_) | Reply::Appended(_)
+                if self.storage.log().progress().is_rolled_back() =>
+            {
+                Err(anyhow!("this voter's copy of the metadata was rolled back"))
+            }
             reply => Ok(reply),
         }
     }

@@ -6,11 +6,14 @@
 //! other voter. Proposals on this node are rejected with the leader's id.
 //!
 //! The role ends when an entry makes this node a voter, or when a leader or candidate addresses it as
-//! one: that entry may need this node's vote to be committed.
+//! one: that entry may need this node's vote to be committed. A voter whose copy was rolled back is an
+//! observer until it may vote again.
 
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_raft::storage::HardState;
 use async_raft::NodeId;
 use tokio::sync::{watch, Mutex};
 use tokio::time::{sleep, Instant};
@@ -20,12 +23,14 @@ use super::fetcher::{FetchError, Fetcher};
 use super::handle::{stop_requested, Channels};
 use super::membership::Membership;
 use super::network::PeerClient;
+use super::progress::VoteLimit;
 use super::proposer::reject_proposals;
 use super::roles::{Next, Node};
+use super::rollback::ask_all_voters;
 use super::rpc::{broker_id, node_id, other_seeds};
 use super::server::serve_without_core;
 use super::sources::{Retry, Sources};
-use super::Leadership;
+use super::{Leadership, RaftSettings};
 
 /// How often an unchanged failure is logged again.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -34,8 +39,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 pub(super) struct Observer {
     client: Arc<PeerClient>,
     seeds: Vec<NodeId>,
-    /// How long a voter may delay its answer, and the pause after all voters have failed.
-    heartbeat: Duration,
+    settings: RaftSettings,
     leadership: watch::Sender<Leadership>,
     /// Locked while the log changes.
     storing: Mutex<()>,
@@ -46,7 +50,7 @@ impl Observer {
         Observer {
             client: node.client.clone(),
             seeds: other_seeds(&node.settings).collect(),
-            heartbeat: node.settings.heartbeat,
+            settings: node.settings.clone(),
             leadership: node.channels.leadership.clone(),
             storing: Mutex::default(),
         }
@@ -68,11 +72,40 @@ impl Observer {
             () = stop_requested(channels.stopping.clone()) => Next::Stop,
             next = self.follow() => next,
             next = addressed => next,
+            recovered = self.recover_from_rollback() => match recovered {
+                Ok(()) => Next::Observe,
+                Err(fault) => {
+                    storage.report(&fault.to_string());
+                    Next::Stop
+                }
+            },
             () = reject_proposals(&mut channels.proposals, leadership.clone()) => Next::Stop,
             () = storage.write_snapshots() => Next::Stop,
         };
         self.publish(None);
         next
+    }
+
+    /// Returns when this copy was rolled back, and may take part again.
+    async fn recover_from_rollback(&self) -> anyhow::Result<()> {
+        let storage = &self.client.storage;
+        let log = storage.log();
+        log.progress().rolled_back().await;
+        let storing = self.storing.lock().await;
+        // So that a restart knows of it.
+        storage.write_hard_state(log.hard_state()).await?;
+        drop(storing);
+        let forgotten = ask_all_voters(&self.client, &self.settings).await?;
+        let _storing = self.storing.lock().await;
+        let own_vote = HardState {
+            current_term: forgotten.term.max(log.hard_state().current_term),
+            voted_for: Some(self.client.id),
+        };
+        storage.write_hard_state(own_vote).await?;
+        log.progress()
+            .set_limit_after_rollback(VoteLimit::AtLeast(forgotten.last));
+        log::info!("all other voters have answered: this node takes part again");
+        Ok(())
     }
 
     /// Returns when this node has a vote, or has failed.
@@ -81,7 +114,12 @@ impl Observer {
         loop {
             voters.mark_unchanged();
             let membership = Membership::of(&self.client);
-            if membership.has_vote {
+            let is_rolled_back = self.client.storage.log().progress().is_rolled_back();
+            if is_rolled_back && membership.is_alone() {
+                // The recovery reports it.
+                return pending().await;
+            }
+            if membership.has_vote && !is_rolled_back {
                 log::info!("this node is now a voter");
                 return Next::Vote(None);
             }
@@ -112,7 +150,10 @@ impl Observer {
                     "this node has no vote, and knows no other node: set cluster.nodes".into(),
                 );
             };
-            match fetcher.fetch(voter, self.leader(), self.heartbeat).await {
+            match fetcher
+                .fetch(voter, self.leader(), self.settings.heartbeat)
+                .await
+            {
                 Ok(leader) => {
                     if leader.is_some() && source != Some(voter) {
                         log::info!("copying the metadata from voter {voter}");
@@ -138,7 +179,7 @@ impl Observer {
                     if all_failed {
                         (source, has_paused) = (None, true);
                         self.publish(None);
-                        sleep(self.heartbeat).await;
+                        sleep(self.settings.heartbeat).await;
                     }
                 }
                 Err(FetchError::Local(fault)) => return Err(fault),

@@ -167,6 +167,9 @@ impl PreVote<'_> {
             let Ok(refuse_for) = timeout(reply_timeout, self.await_majority()).await else {
                 return PreVoteOutcome::Lost;
             };
+            if !self.may_stand() {
+                return PreVoteOutcome::Lost;
+            }
             sleep(refuse_for).await;
             PreVoteOutcome::Won
         };
@@ -174,6 +177,12 @@ impl PreVote<'_> {
             outcome = won => outcome,
             () = self.leader_contact.next_leader_message() => PreVoteOutcome::Lost,
         }
+    }
+
+    /// False while this voter may lack entries that it has acknowledged.
+    pub fn may_stand(&self) -> bool {
+        let log = self.client.storage.log();
+        log.progress().may_vote_for(log.last())
     }
 
     /// Waits until a majority, this voter included, has no leader. Returns how long some of them

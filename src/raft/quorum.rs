@@ -95,9 +95,7 @@ impl QuorumView {
         let other = |(voter, known): (NodeId, Follower)| {
             Some(QuorumReplica {
                 id: broker_id(voter)?,
-                directory: (storage.directory_of(voter))
-                    .or(storage.readmitted(voter))
-                    .or(directory.known(voter)),
+                directory: storage.voting_copy(voter, &directory),
                 log_end: known.acknowledged.map(|index| index + 1),
                 heard_ms_ago: ago(known.last_contact),
                 caught_up_ms_ago: ago(known.caught_up),

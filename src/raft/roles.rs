@@ -11,6 +11,7 @@ use super::membership::Membership;
 use super::network::PeerClient;
 use super::observer::Observer;
 use super::quorum::QuorumView;
+use super::rollback::start_cautiously;
 use super::server::IncomingRpc;
 use super::voter::Voter;
 use super::RaftSettings;
@@ -34,7 +35,16 @@ pub(super) enum Next {
 
 impl Node {
     /// Runs until Raft is stopped or fails.
-    pub async fn run(mut self) {
+    pub async fn run(self) {
+        let (client, settings) = (self.client.clone(), self.settings.clone());
+        tokio::select! {
+            biased;
+            () = start_cautiously(&client, &settings) => {}
+            () = self.take_roles() => {}
+        }
+    }
+
+    async fn take_roles(mut self) {
         let mut next = self.join().await;
         loop {
             next = match next {

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::codec::LogBatch;
 use super::log::LogPosition;
+use super::progress::WriteCounts;
 use super::{RaftError, RaftSettings};
 use klamm_model::{BrokerId, ClusterId, DirectoryId};
 
@@ -28,6 +29,9 @@ pub(super) struct Envelope {
     /// The copy that the sender counts as a voter. `None` while the founders vote, and for requests that any node answers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<DirectoryId>,
+    /// Empty from earlier builds.
+    #[serde(default)]
+    pub writes: WriteCounts,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -98,6 +102,9 @@ impl Request {
 pub(super) struct Answered {
     pub directory: DirectoryId,
     pub reply: Reply,
+    /// Empty from earlier builds.
+    #[serde(default)]
+    pub writes: WriteCounts,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -125,7 +132,7 @@ pub(super) enum Reply {
 }
 
 /// The answer to a greeting.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Greeted {
     /// The voter knows no other copy of the sender's metadata.
     pub is_recognised: bool,
@@ -142,6 +149,17 @@ pub(super) struct Greeted {
     /// The two nodes aren't founders together, so this answer doesn't count towards founding a cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_other_founders: bool,
+    /// `None` from earlier builds.
+    #[serde(default)]
+    pub log: Option<LogSummary>,
+}
+
+/// Where a node's log ends, and who votes according to it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct LogSummary {
+    pub last: LogPosition,
+    /// Empty while the founders vote.
+    pub voters: Vec<NodeId>,
 }
 
 /// Tells a voter whether it may start an election.

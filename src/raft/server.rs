@@ -8,12 +8,14 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::codec::{decode, encode};
 use super::core_queue::{CoreQueue, CoreRequest};
-use super::directory::Directory;
 use super::feed::Feed;
 use super::handle::Core;
+use super::log::LogPosition;
 use super::network::PeerClient;
 use super::pre_vote::LeaderContact;
-use super::rpc::{broker_id, node_id, Answered, Envelope, Greeted, Lead, Reply, Request};
+use super::rpc::{
+    broker_id, node_id, Answered, Envelope, Greeted, Lead, LogSummary, Reply, Request,
+};
 use super::{Leadership, RaftError, RaftReply, RaftRpc};
 use klamm_model::BrokerId;
 
@@ -50,8 +52,7 @@ impl Server<'_> {
         let (core_requests, requests) = mpsc::channel(INCOMING_MAX);
         let core_queue = CoreQueue {
             core: self.core.clone(),
-            storage: self.client.storage.clone(),
-            directory: self.client.directory.clone(),
+            client: self.client,
             behind: self.behind,
             requests,
         };
@@ -151,6 +152,7 @@ pub(super) fn admit(
         .storage
         .check()
         .map_err(|_| Err(RaftError::Stopped))?;
+    client.record_write_counts(envelope.from, &envelope.writes);
     let is_for_all = envelope.message.is_for_all() || matches!(envelope.message, Request::Greet);
     let is_admitted = match envelope.to {
         Some(directory) => directory == client.directory.id(),
@@ -160,9 +162,24 @@ pub(super) fn admit(
         }
         None => return Err(Err(RaftError::NoVote)),
     };
-    is_admitted
-        .then_some(envelope)
-        .ok_or(Ok(Reply::UnknownCopy))
+    match is_admitted {
+        true if is_withheld(client, &envelope.message) => Err(Ok(Reply::NotNow)),
+        true => Ok(envelope),
+        false => Err(Ok(Reply::UnknownCopy)),
+    }
+}
+
+/// Whether this node must not grant the request, since it may have forgotten a promise.
+fn is_withheld(client: &PeerClient, message: &Request) -> bool {
+    let progress = client.storage.log().progress();
+    match message {
+        Request::Vote(vote) => !progress.may_vote_for(LogPosition {
+            index: vote.last_log_index,
+            term: vote.last_log_term,
+        }),
+        Request::Append { .. } => progress.is_rolled_back(),
+        _ => false,
+    }
 }
 
 fn decode_envelope(
@@ -186,12 +203,13 @@ fn decode_envelope(
 
 pub(super) fn respond(client: &PeerClient, answer: Answer, reply: Result<Reply, RaftError>) {
     // The sender may have given up.
-    let _ = answer.send(reply.and_then(|reply| reply_bytes(&client.directory, reply)));
+    let _ = answer.send(reply.and_then(|reply| reply_bytes(client, reply)));
 }
 
-pub(super) fn reply_bytes(directory: &Directory, reply: Reply) -> Result<RaftReply, RaftError> {
+fn reply_bytes(client: &PeerClient, reply: Reply) -> Result<RaftReply, RaftError> {
     let answered = Answered {
-        directory: directory.id(),
+        directory: client.directory.id(),
+        writes: client.write_counts(),
         reply,
     };
     encode(&answered).map(|bytes| RaftReply(bytes.into()))
@@ -213,13 +231,22 @@ pub(super) fn answer_greeting(
     let (log, excluded_at) = (client.storage.log(), excluded_at(client, envelope));
     let is_founder = envelope.to.is_none() && excluded_at.is_none();
     let has_other_founders = !client.directory.is_fellow_founder(envelope.from);
+    let voters = client.storage.voters().borrow().clone();
+    let voters = voters.iter().flat_map(|voters| voters.keys());
     Ok(Reply::Greeted(Greeted {
         // Earlier builds go by this alone.
         is_recognised: is_founder && !has_other_founders && recognises(client, envelope)?,
         has_other_founders,
         has_entries: log.last().index > 0,
         term: log.hard_state().current_term,
-        lead: Some(lead),
+        lead: Some(Lead {
+            is_led: lead.is_led || log.progress().abstains(),
+            ..lead
+        }),
+        log: Some(LogSummary {
+            last: log.last(),
+            voters: voters.filter_map(|id| node_id(*id).ok()).collect(),
+        }),
         excluded_at,
     }))
 }

@@ -24,6 +24,7 @@ use tokio::time::{sleep, Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::codec::encode;
+use super::directory::Directory;
 use super::log::{Log, LogPosition};
 use super::pre_vote::PreVoteRequests;
 use super::rpc::{broker_id, LogEntry};
@@ -286,6 +287,12 @@ impl Storage {
         .await
     }
 
+    /// Saves term and vote, even if they are unchanged.
+    pub async fn write_hard_state(&self, hard_state: HardState) -> anyhow::Result<()> {
+        let save = move |parts: &Parts| parts.log.save_hard_state(&hard_state);
+        self.write(SMALL_WRITE_BYTES, save).await
+    }
+
     /// Waits before the next check for room. Fails on shutdown.
     async fn await_room(&self) -> anyhow::Result<()> {
         self.log_room(false);
@@ -468,6 +475,13 @@ impl Storage {
     pub fn directory_of(&self, voter: NodeId) -> Option<DirectoryId> {
         let voters = self.voters.borrow();
         Some(voters.as_ref()?.get(&broker_id(voter)?)?.directory)
+    }
+
+    /// The same, also for a founder if its copy is known.
+    pub fn voting_copy(&self, voter: NodeId, own: &Directory) -> Option<DirectoryId> {
+        self.directory_of(voter)
+            .or(self.readmitted(voter))
+            .or(own.known(voter))
     }
 
     /// The copy of the metadata with which a founder was readmitted, if it was.

@@ -79,6 +79,9 @@ impl Campaign<'_> {
         let (others, former_term) = (self.pre_vote.others, log.hard_state().current_term);
         sleep(delay).await;
         sleep(self.pre_vote.await_majority().await).await;
+        while !self.pre_vote.may_stand() {
+            sleep(self.network.heartbeat / 3).await;
+        }
         // This is refused, but only after any vote that is being saved.
         self.core.vote(VoteRequest::new(0, id, 0, 0)).await.ok()?;
         let state = log.hard_state();

@@ -25,6 +25,7 @@ use super::pre_vote::{LeaderContact, PreVote};
 use super::proposer::Proposer;
 use super::reconfiguration::{learn_of, Outcome, VoterChange};
 use super::roles::{Next, Node};
+use super::rollback::check_sole_voter;
 use super::rpc::Append;
 use super::server::{IncomingRpc, Server};
 use super::state_copy::StateCopy;
@@ -73,7 +74,7 @@ enum Exit {
     LeaderExited(BrokerId),
     /// This voter has the votes to succeed it.
     Won(Victory),
-    /// async-raft needs its usual timeout again, or other voters.
+    /// async-raft needs its usual timeout again or other voters, or this copy was rolled back.
     Outdated,
     /// This leader is asked to change the voters.
     Change(Box<VoterChange>),
@@ -107,6 +108,9 @@ impl<'a> Voter<'a> {
     pub async fn run(mut self, mut request: Option<IncomingRpc>) -> Next {
         let mut start = Start::Usual;
         loop {
+            if self.storage.log().progress().is_rolled_back() {
+                return Next::Observe;
+            }
             let core = match self.start_core(start).await {
                 Ok(core) => core,
                 Err(error) => {
@@ -253,6 +257,7 @@ impl<'a> Voter<'a> {
             () = stop_requested(channels.stopping.clone()) => {}
             // It still answers the request that has deposed this voter.
             () = server.run(request) => {}
+            () = storage.log().progress().rolled_back() => return Exit::Outdated,
             // Before the pre-vote, so that async-raft never stands under other voters than those in the log.
             _ = voters_change => return Exit::Outdated,
             Some(exclusion) = exclusion => return Exit::Excluded(exclusion),
@@ -291,6 +296,7 @@ impl<'a> Voter<'a> {
 
     /// Starts async-raft's part in the quorum.
     async fn start_core(&self, start: Start) -> anyhow::Result<Core> {
+        check_sole_voter(&self.node.client)?;
         self.prepare_storage().await?;
         let mut settings = self.node.settings.clone();
         if let Start::AfterVictory(_) = start {

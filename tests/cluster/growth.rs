@@ -28,13 +28,13 @@ use crate::upgrade::upgrade;
 /// How many records of each writer are acknowledged from one event to the next.
 const RECORDS_BETWEEN: usize = 30;
 
-fn json_of(cluster: &Cluster, arguments: &[&str]) -> Value {
+pub fn json_of(cluster: &Cluster, arguments: &[&str]) -> Value {
     let printed = succeeds(cluster, &[arguments, &["--output", "json"]].concat());
     serde_json::from_str(&printed).unwrap_or_else(|_| panic!("{printed}"))
 }
 
 /// Waits until the cluster is healthy, and has these voters.
-fn await_voters(cluster: &Cluster, expected: &[i64]) {
+pub fn await_voters(cluster: &Cluster, expected: &[i64]) {
     eventually(&format!("the voters are {expected:?}"), || {
         let status = json_of(cluster, &["cluster", "status"]);
         let voters = status["quorum"]["voters"].as_array().into_iter().flatten();

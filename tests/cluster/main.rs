@@ -190,7 +190,7 @@ async fn without_a_majority_nothing_is_acknowledged_and_reads_go_on() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_has_lost_its_disk_comes_back_when_it_is_readmitted() {
+async fn a_node_that_has_lost_its_disk_comes_back_by_itself() {
     let mut cluster = Cluster::start();
     let client = cluster.client().await;
     cluster.create(&client, "orders").await;
@@ -199,15 +199,21 @@ async fn a_node_that_has_lost_its_disk_comes_back_when_it_is_readmitted() {
     let victim = cluster.leader(&client, "orders").await;
     cluster.node(victim).kill();
     cluster.node(victim).wipe();
-    cluster.node(victim).launch();
-    let copy = cluster.new_copy_id(victim);
     writers.await_more(RECORDS_BETWEEN).await;
     // Somebody took it for gone for good.
     client.admin().unregister_broker(victim).await.unwrap();
-    client.admin().readmit_voter(victim, &copy).await.unwrap();
-    cluster.node(victim).await_listening();
+    cluster.node(victim).restart();
     cluster.await_in_sync("orders").await;
     writers.await_more(RECORDS_BETWEEN).await;
+    damaged_metadata::await_healed(&cluster);
+    // Scripts for earlier releases still readmit it.
+    let status = growth::json_of(&cluster, &["cluster", "status"]);
+    let copy = &status["quorum"]["voters"][victim.0 as usize - 1]["directory"];
+    client
+        .admin()
+        .readmit_voter(victim, copy.as_str().unwrap())
+        .await
+        .unwrap();
     // It counts again: the others are enough only together with it.
     let other = (1..=3).map(BrokerId).find(|id| *id != victim).unwrap();
     cluster.node(other).kill();

@@ -327,7 +327,7 @@ const NODES_AND_VOTERS: &[Case] = &[
         "this node, 1",
     ),
     (
-        "[cluster]\nnodes = \"1@a:1,2@a:2\"",
+        "[cluster]\nnodes = \"1@a:1,2@a:2\"\nvoters = \"1,2\"",
         "cluster.voters",
         "1, 3 or 5 of the 2 nodes",
     ),

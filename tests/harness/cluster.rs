@@ -267,16 +267,6 @@ impl Cluster {
         connect(&self.nodes[index(id)].address).await.unwrap()
     }
 
-    /// The id of a node's new copy of the metadata. A voter that has lost its disk logs it in the command that
-    /// readmits it.
-    pub fn new_copy_id(&self, id: BrokerId) -> String {
-        let command = format!("klamm cluster readmit {id} ");
-        let line = self.nodes[index(id)].wait_for_log(&command);
-        let (_, rest) = line.split_once(&command).expect("the line contains it");
-        // A UUID in text.
-        rest.chars().take(36).collect()
-    }
-
     /// The replicas of the only partition, on the voters, have the same bytes.
     pub fn assert_replicas_equal(&self) {
         assert_equal("the only partition", &NODES.map(|id| self.log(id)));

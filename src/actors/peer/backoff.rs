@@ -15,6 +15,10 @@ const REJECTED_MIN: Duration = Duration::from_millis(500);
 /// Each pause is up to a quarter longer, at random, so that links which broke together don't dial at the same time.
 const JITTER: u32 = 4;
 
+/// The longest pause of a control link while nothing listens at the peer's address. A node that starts there with an
+/// empty disk must learn of its cluster before it founds another.
+pub const REDIAL_INTERVAL_MAX: Duration = Duration::from_millis(100);
+
 /// The outcome of an attempt to connect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Attempt {

@@ -25,7 +25,7 @@ use super::tls::TlsRecords;
 use super::traffic::Traffic;
 use crate::socket::send_at_once;
 use crate::status::{ActorStatus, Kind, Registration};
-use klamm_protocol::peer::{FrameReader, FrameWriter, Outgoing, Refusal, RefusalCode};
+use klamm_protocol::peer::{FrameReader, FrameWriter, Hello, Outgoing, Refusal, RefusalCode};
 
 /// Handshakes at the same time. One more ends the oldest: a peer's takes a moment, so a slow one isn't a peer's.
 const HANDSHAKES_MAX: usize = 64;
@@ -77,8 +77,11 @@ async fn admit(
     let identity = hub.identity();
     let handshake = async {
         let stream = hub.settings.tls.accept(socket).await.map_err(io_error)?;
-        let accepted = accept(stream, &identity, |peer| match hub.is_closing() {
+        let on_hello = |hello: &Hello| hub.record_claim(hello);
+        let accepted = accept(stream, &identity, on_hello, |peer| match hub.is_closing() {
             true => Err(stopping()),
+            // It learns of its rival after the handshake, when it can trust that.
+            false if hub.has_registered_rival(peer) => Ok(()),
             false => hub.check(peer),
         });
         accepted.await
@@ -88,7 +91,8 @@ async fn admit(
     let established = match opened.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?? {
         Opened::Link(established) => *established,
         Opened::Nothing => return Ok(()),
-        Opened::Client(socket) => {
+        Opened::Client(peer, socket) => {
+            hub.check(&peer).map_err(HandshakeError::Refused)?;
             // Usual while this node starts or stops, and the other one tries again.
             if let Err(error) = hub.handlers.accept_client(socket) {
                 log::debug!("another node can't connect as a client: {error}");
@@ -105,8 +109,9 @@ async fn admit(
     let traffic = Arc::new(Traffic::default());
     let limits = hub.settings.session_limits(established.frame_bytes_max);
     let session = Session::new(established.peer, established.lane, limits, traffic.clone());
-    let unique = hub.check_unique(&established);
-    if let Err(refusal) = unique.and_then(|()| hub.add_session(Side::Acceptor, &session)) {
+    let unique = hub.check_unique(&established).await;
+    let checked = unique.and_then(|()| hub.check_cluster(&established));
+    if let Err(refusal) = checked.and_then(|()| hub.add_session(Side::Acceptor, &session)) {
         return Err(refuse(established.connection, refusal).await);
     }
     if let Some(address) = &established.address {

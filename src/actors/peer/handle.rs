@@ -18,7 +18,7 @@ use super::handlers::Handlers;
 use super::hub::{Hub, Links};
 use super::session::{PushError, Session};
 use super::state::{Down, LinkState};
-use super::PeerSettings;
+use super::{Conflicts, PeerSettings};
 use crate::service::{OnFailure, Services};
 use klamm_model::{BrokerId, ClusterId};
 use klamm_protocol::peer::{CallError, Kind};
@@ -127,6 +127,11 @@ impl Peers {
     /// This node belongs to this cluster: refuses peers of others from now on. Open connections stay.
     pub fn join(&self, cluster_id: ClusterId) {
         self.hub.join(cluster_id);
+    }
+
+    /// What the handshakes have revealed of mistakes.
+    pub fn conflicts(&self) -> &Conflicts {
+        &self.hub.conflicts
     }
 
     /// `None` if the node wasn't introduced.

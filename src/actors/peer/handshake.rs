@@ -80,8 +80,8 @@ pub struct Established {
     pub frame_bytes_max: Option<usize>,
     /// The address of a peer that has opened the connection, if it has sent one.
     pub address: Option<String>,
-    /// Whether such a peer belongs to no cluster yet.
-    pub is_empty: bool,
+    /// `None` if the peer belongs to no cluster yet.
+    pub cluster_id: Option<ClusterId>,
     pub connection: Connection,
 }
 
@@ -89,13 +89,14 @@ pub struct Established {
 pub enum Opened {
     Link(Box<Established>),
     /// A connection on [`Lane::Client`].
-    Client(ClientSocket),
+    Client(PeerIdentity, ClientSocket),
     /// Nothing yet: a visitor was told to use TLS.
     Nothing,
 }
 
 /// What the side that connects knows after the handshake.
 struct Dialed {
+    cluster_id: Option<ClusterId>,
     peer: PeerIdentity,
     frame_bytes_max: Option<usize>,
     keys: SessionKeys,
@@ -111,6 +112,7 @@ pub async fn dial(
 ) -> Result<Established, HandshakeError> {
     let mut wire = Wire::new(socket);
     let Dialed {
+        cluster_id,
         peer,
         frame_bytes_max,
         keys,
@@ -120,7 +122,7 @@ pub async fn dial(
         lane,
         frame_bytes_max,
         address: None,
-        is_empty: false,
+        cluster_id,
         connection: wire.into_connection(keys.of_dialer, keys.of_acceptor, me.frame_bytes_max)?,
     })
 }
@@ -177,6 +179,7 @@ async fn greet(
     let frame_bytes_max = decode_welcome(&wire.read().await?)?;
     wire.write(&ready()).await?;
     Ok(Dialed {
+        cluster_id: challenge.cluster_id,
         peer,
         frame_bytes_max,
         keys: transcript.session_keys(),
@@ -197,10 +200,12 @@ fn check_challenge(challenge: &Challenge, me: &LocalIdentity, to: BrokerId) -> R
     Ok(())
 }
 
-/// The handshake of the side that was connected to. `admit` checks the peer's incarnation.
+/// The handshake of the side that was connected to. `on_hello` sees the hello before any check, and `admit` checks the
+/// peer's incarnation.
 pub async fn accept(
     socket: Stream,
     me: &LocalIdentity,
+    on_hello: impl Fn(&Hello),
     admit: impl Fn(&PeerIdentity) -> Result<(), Refusal>,
 ) -> Result<Opened, HandshakeError> {
     let mut wire = Wire::new(socket);
@@ -212,6 +217,7 @@ pub async fn accept(
         Ok(hello) => hello,
         Err(error) => return Err(wire.refuse(malformed(&error)).await),
     };
+    on_hello(&hello);
     if hello.node.0 < 0 && me.tls != TlsMode::Off && !wire.socket.is_tls() {
         wire.refuse(tls_mismatch(me.node, hello.node)).await;
         return Ok(Opened::Nothing);
@@ -243,13 +249,13 @@ pub async fn accept(
     if hello.lane == Lane::Client {
         wire.write(&ready()).await?;
         let socket = wire.into_client_socket(peer, keys.of_acceptor, keys.of_dialer)?;
-        return Ok(Opened::Client(socket));
+        return Ok(Opened::Client(peer, socket));
     }
     Ok(Opened::Link(Box::new(Established {
         peer,
         lane: hello.lane,
         address: hello.address,
-        is_empty: hello.cluster_id.is_none(),
+        cluster_id: hello.cluster_id,
         // The dialer doesn't send its limit. It isn't needed: this side only sends answers, which have no limit.
         frame_bytes_max: Some(me.frame_bytes_max),
         connection: wire.into_connection(keys.of_acceptor, keys.of_dialer, me.frame_bytes_max)?,

@@ -5,8 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use actix::ArbiterHandle;
 use tokio::sync::{watch, Notify};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use super::conflicts::{Claim, Conflicts, DUPLICATE};
 use super::handlers::Handlers;
 use super::handshake::{Established, LocalIdentity};
 use super::link::Link;
@@ -16,8 +18,9 @@ use super::session::Session;
 use super::{PeerIdentity, PeerSettings};
 use crate::service::Services;
 use crate::status::locked;
-use klamm_model::{BrokerId, ClusterId};
-use klamm_protocol::peer::{Lane, Refusal, RefusalCode};
+use klamm_model::{BrokerId, ClusterId, Incarnation};
+use klamm_protocol::peer::{Hello, Kind, Lane, Refusal, RefusalCode};
+use klamm_protocol::Segments;
 
 /// This node's links to another one.
 #[derive(Clone)]
@@ -35,6 +38,7 @@ pub struct Hub {
     pub control_arbiter: ArbiterHandle,
     pub data_arbiters: Vec<ArbiterHandle>,
     pub liveness: LivenessCheck,
+    pub conflicts: Conflicts,
     cluster_id: Mutex<Option<ClusterId>>,
     roster: Mutex<Roster>,
     links: Mutex<BTreeMap<BrokerId, Links>>,
@@ -64,6 +68,7 @@ impl Hub {
             control_arbiter,
             data_arbiters,
             liveness: LivenessCheck::default(),
+            conflicts: Conflicts::default(),
             roster: Mutex::default(),
             links: Mutex::default(),
             announced: watch::Sender::default(),
@@ -159,22 +164,70 @@ impl Hub {
         locked(&self.roster).check(peer.node, peer.incarnation)
     }
 
-    /// A node that has restarted replaces its former process at once. One with an empty disk or another address may have
-    /// been given the id by mistake, so it has to wait until that process is gone.
-    pub fn check_unique(&self, dialer: &Established) -> Result<(), Refusal> {
-        let node = dialer.peer.node;
-        let Some(address) = self.announced.borrow().get(&node).cloned() else {
-            return Ok(());
-        };
-        let is_restart =
-            !dialer.is_empty && dialer.address.as_ref().is_none_or(|it| *it == address);
-        match locked(&self.roster).connected(node) {
-            Some(present) if present != dialer.peer.incarnation && !is_restart => Err(Refusal::new(
-                RefusalCode::Superseded,
-                format!("node {node} is already running at {address}; each node needs its own node.id"),
-            )),
+    /// Records a hello that takes this node for a member of another cluster.
+    pub fn record_claim(&self, hello: &Hello) {
+        let is_claim =
+            hello.to == self.settings.node && hello.cluster_id != *locked(&self.cluster_id);
+        if let Some(cluster_id) = hello.cluster_id.clone().filter(|_| is_claim) {
+            let node = hello.node;
+            self.conflicts
+                .claim
+                .send_replace(Some(Claim { node, cluster_id }));
+        }
+    }
+
+    /// The handshake has compared the clusters only if this node has one.
+    pub fn check_cluster(&self, peer: &Established) -> Result<(), Refusal> {
+        match (&*locked(&self.cluster_id), &peer.cluster_id) {
+            (None, Some(theirs)) => self.conflicts.check_first_cluster(theirs),
             _ => Ok(()),
         }
+    }
+
+    /// Another process that is connected with the peer's node id.
+    fn rival(&self, peer: &PeerIdentity) -> Option<Incarnation> {
+        locked(&self.roster)
+            .connected(peer.node)
+            .filter(|it| *it != peer.incarnation)
+    }
+
+    pub fn has_registered_rival(&self, peer: &PeerIdentity) -> bool {
+        self.rival(peer)
+            .is_some_and(|it| self.conflicts.is_registered(peer.node, it))
+    }
+
+    /// A process with the id of one that still answers is a duplicate. Otherwise a node that has restarted replaces its
+    /// former process at once. One with an empty disk or another address has to wait until that process is gone.
+    pub async fn check_unique(&self, dialer: &Established) -> Result<(), Refusal> {
+        let (node, is_empty) = (dialer.peer.node, dialer.cluster_id.is_none());
+        let address = self.announced.borrow().get(&node).cloned();
+        let Some((address, rival)) = address.zip(self.rival(&dialer.peer)) else {
+            return Ok(());
+        };
+        let message =
+            format!("node {node} is already running at {address}; each node needs its own node.id");
+        if (is_empty || self.conflicts.is_registered(node, rival))
+            && self.answers(node, rival).await
+        {
+            return Err(Refusal::new(DUPLICATE, message));
+        }
+        match !is_empty && dialer.address.as_ref().is_none_or(|it| *it == address) {
+            true => Ok(()),
+            false => Err(Refusal::new(RefusalCode::Superseded, message)),
+        }
+    }
+
+    /// Whether this process answers a ping. Its connections may have outlived it.
+    async fn answers(&self, node: BrokerId, incarnation: Incarnation) -> bool {
+        let session = self.links(node).and_then(|it| it.control.session());
+        let Some(session) = session.filter(|it| it.peer().incarnation == incarnation) else {
+            return false;
+        };
+        let Ok(mut ping) = session.call(Kind::PING, Segments::default()) else {
+            return false;
+        };
+        let answer = timeout(self.settings.timing.silent_after / 2, ping.answer()).await;
+        matches!(answer, Ok(Some(_)))
     }
 
     /// Registers the session, and closes those that it replaces.

@@ -15,7 +15,8 @@ use tokio::sync::{watch, Notify};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::backoff::{Attempt, Backoff};
+use super::backoff::{Attempt, Backoff, REDIAL_INTERVAL_MAX};
+use super::conflicts::DUPLICATE;
 use super::drive::{drive, Ended};
 use super::gauges::LinkGauges;
 use super::handshake::{dial, io_error, tls_mismatch, Established, HandshakeError};
@@ -195,7 +196,17 @@ impl Link {
                     }
                 }
             };
-            let pause = backoff.after(attempt, random());
+            let mut pause = backoff.after(attempt, random());
+            let is_vacant = matches!(
+                *self.state.borrow(),
+                LinkState::Down {
+                    why: Down::Refused,
+                    ..
+                }
+            );
+            if is_vacant && self.lane == Lane::Control {
+                pause = pause.min(REDIAL_INTERVAL_MAX);
+            }
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
                 () = self.dial_now.notified() => backoff.reset(),
@@ -251,7 +262,8 @@ impl Link {
         let limits = hub.settings.session_limits(established.frame_bytes_max);
         let traffic = self.gauges.traffic.clone();
         let session = Session::new(established.peer, self.lane, limits, traffic);
-        if let Err(refusal) = hub.add_session(Side::Dialer, &session) {
+        let checked = hub.check_cluster(&established);
+        if let Err(refusal) = checked.and_then(|()| hub.add_session(Side::Dialer, &session)) {
             self.down(Down::Rejected(refusal.code), &refusal);
             return Attempt::Rejected;
         }
@@ -272,6 +284,13 @@ impl Link {
         self.up(&session, is_tls);
         let timing = hub.settings.timing;
         guard.ended = Some(drive(established.connection, &session, &hub.handlers, timing).await);
+        if let Some(Ended::Goodbye(refusal)) = &guard.ended {
+            if refusal.code == DUPLICATE {
+                hub.conflicts
+                    .duplicate
+                    .send_replace(Some(refusal.message.clone()));
+            }
+        }
         drop(guard);
         match since.elapsed() >= HELD_MIN {
             true => Attempt::Held,

@@ -22,6 +22,7 @@
 //! | `state` | [`LinkState`]: whether a link is up, and if not, why |
 //! | `liveness` | lets callers share a round of pings |
 //! | `roster` | the nodes of the cluster, and the present incarnation of each |
+//! | `conflicts` | [`Conflicts`]: duplicate node ids, and peers of other clusters |
 //! | `handlers` | the handlers of requests and messages |
 //! | `gauges`, `traffic` | the numbers that links publish |
 //! | `raft_transport` | Raft's messages to other voters |
@@ -32,6 +33,7 @@
 mod backoff;
 mod checksummed;
 mod client_lane;
+mod conflicts;
 mod connection;
 mod drive;
 mod gauges;
@@ -60,8 +62,10 @@ use klamm_model::{BrokerId, ClusterId, Incarnation};
 use klamm_protocol::peer::{PeerSecret, VERSIONS};
 use klamm_transport::{Resolver, TlsError};
 
+pub use backoff::REDIAL_INTERVAL_MAX;
 pub use checksummed::Checksummed;
 pub use client_lane::{ClientLaneError, ClientSocket};
+pub use conflicts::{Claim, Conflicts};
 pub use drive::Timing;
 pub use handle::{PeerError, PeerHandle, PeerSocket, Peers};
 pub use handlers::{ClientService, Handlers, PeerReceiver, PeerService};

@@ -19,6 +19,11 @@ async fn readmit(cluster: &Cluster, session: &Session, request: &Request) -> Dec
         invalid(message)
     })?;
     let quorum = cluster.controller.quorum().await?;
+    let mut copies = quorum.voters.iter().chain(&quorum.observers);
+    if copies.any(|it| it.id == request.voter && it.directory == Some(DirectoryId(directory))) {
+        // The copy takes part, and the controller gives it the vote. Only earlier builds wait for this request.
+        return Ok(Vec::new());
+    }
     if !quorum.voters.iter().any(|voter| voter.id == request.voter) {
         return Err(invalid(format!("Node {} isn't a voter.", request.voter)));
     }

@@ -19,7 +19,7 @@ const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub struct Growth {
     /// The number of voters. Further ones, which an operator has added, stay.
     pub voters: usize,
-    /// Whether the operator has set that number. Otherwise nothing changes in a cluster that could still be downgraded.
+    /// Whether the operator has set that number. Otherwise a cluster that could still be downgraded only replaces lost copies.
     pub is_requested: bool,
     /// Their `nodes` is ignored.
     pub internal_topics: InternalTopicSettings,
@@ -28,10 +28,13 @@ pub struct Growth {
 impl Growth {
     /// The changes to make now, in order.
     pub fn due(&self, image: &MetadataImage, quorum: &QuorumStatus) -> Vec<Change> {
+        if let Some(removal) = lost_copy(image, quorum) {
+            return vec![removal];
+        }
         if !self.is_requested && image.metadata_version() < VERSION_OF_VOTER_CHANGES {
             return Vec::new();
         }
-        match lost_copy(image, quorum).or_else(|| self.promotion(image, quorum)) {
+        match self.promotion(image, quorum) {
             Some(change) => vec![change],
             None => self.replication(image),
         }

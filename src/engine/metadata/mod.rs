@@ -52,6 +52,7 @@ mod proposal;
 mod protection;
 pub mod readmit_voter;
 pub mod reassign;
+pub mod recover;
 pub mod register_broker;
 mod replay;
 mod replay_access;

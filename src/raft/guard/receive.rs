@@ -72,6 +72,13 @@ pub(crate) fn check(log: &Log, applied: u64, mut request: Append) -> Checked {
     Checked::Fits { request, commit }
 }
 
+/// An index at which this node and the leader have committed different entries. Only a rollback can cause that.
+pub(crate) fn contradiction(log: &Log, applied: u64, request: &Append) -> Option<u64> {
+    let entries = request.entries.iter().map(LogPosition::of);
+    let mut committed = entries.filter(|it| it.index <= applied.min(request.leader_commit));
+    committed.find(|it| !has(log, *it)).map(|it| it.index)
+}
+
 /// Entries below the cut were committed, so they are the same on all voters.
 fn has(log: &Log, position: LogPosition) -> bool {
     position.index < log.cut_position().index || log.term(position.index) == Some(position.term)

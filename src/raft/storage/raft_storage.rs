@@ -61,9 +61,7 @@ impl RaftStorage<LogBatch, Applied> for Storage {
                 "the pre-vote failed: there may be a leader"
             ));
         }
-        let hard_state = hard_state.clone();
-        let save = move |parts: &Parts| parts.log.save_hard_state(&hard_state);
-        self.write(SMALL_WRITE_BYTES, save).await
+        self.write_hard_state(hard_state.clone()).await
     }
 
     async fn get_log_entries(&self, start: u64, stop: u64) -> anyhow::Result<Vec<Entry<LogBatch>>> {

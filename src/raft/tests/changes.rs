@@ -31,11 +31,11 @@ pub(super) fn toggle(quorum: &Quorum, id: BrokerId) -> Option<MetadataCommand> {
 }
 
 impl Cluster {
-    async fn add_voter(&self, id: i32) {
+    pub(super) async fn add_voter(&self, id: i32) {
         self.set_vote(BrokerId(id), true).await;
     }
 
-    async fn remove_voter(&self, id: i32) {
+    pub(super) async fn remove_voter(&self, id: i32) {
         self.set_vote(BrokerId(id), false).await;
     }
 
@@ -66,7 +66,7 @@ fn voter_ids(image: &MetadataImage) -> Vec<i32> {
     image.voters().unwrap().keys().map(|id| id.0).collect()
 }
 
-fn has_topic(image: &MetadataImage, number: u128) -> bool {
+pub(super) fn has_topic(image: &MetadataImage, number: u128) -> bool {
     image
         .topic(TopicId(uuid::Uuid::from_u128(number + 1)))
         .is_some()

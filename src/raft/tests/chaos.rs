@@ -2,7 +2,7 @@
 //! once, and messages are delayed, lost and repeated. There are three voters, or five in each fifth
 //! round, and one observer. In each third round the log is so short that a node that was away
 //! copies the state. A second test has five nodes, which are made voters and observers at random
-//! during the faults.
+//! during the faults. In a third, the disk of one voter is also damaged and rolled back.
 //!
 //! `KLAMM_ROUNDS=50 cargo test -p klamm-raft chaos` runs more rounds. `KLAMM_SEED=17` repeats the
 //! faults of a round, but not their exact timing.
@@ -12,13 +12,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout, Instant};
 use uuid::Uuid;
 
 use super::changes::toggle;
 use super::cluster::{voters, Cluster, NetworkFaults, SharedRandom};
-use super::create;
+use super::damage::damage;
+use super::{copy, create};
 use crate::{ProposeError, Raft, RaftSettings};
 use klamm_engine::metadata::{MetadataCommand, MetadataImage};
 use klamm_model::{BrokerId, Incarnation, TopicId};
@@ -40,7 +42,7 @@ async fn random_faults_lose_no_acknowledged_write_and_all_nodes_agree() {
     for seed in seeds() {
         let founders = if seed.is_multiple_of(5) { 5 } else { 3 };
         let cluster = Cluster::with_observers(settings(founders, seed), &[OBSERVER], seed);
-        let written = round(Arc::new(cluster), seed).await;
+        let written = round(Arc::new(cluster), seed, None).await;
         println!("KLAMM_SEED={seed}: {written}");
     }
 }
@@ -57,9 +59,65 @@ async fn neither_do_changes_of_the_voters_during_the_faults() {
         let cluster = Arc::new(Cluster::with_observers(settings, &observers, seed));
         let changes = Arc::new(AtomicU64::new(0));
         let changer = tokio::spawn(change_voters(cluster.clone(), changes.clone(), seed));
-        let written = round(cluster, seed).await;
+        let written = round(cluster, seed, None).await;
         changer.await.unwrap();
         println!("KLAMM_SEED={seed}: {written}, {changes:?} changes of the voters");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn neither_does_a_voter_whose_disk_is_damaged_and_rolled_back() {
+    for seed in seeds() {
+        let founders = if seed.is_multiple_of(5) { 5 } else { 3 };
+        let cluster = Cluster::with_observers(settings(founders, seed), &[OBSERVER], seed);
+        let voter = BrokerId(1);
+        let earlier = cluster.outdated_copy(voter).await;
+        let written = round(Arc::new(cluster), seed, Some(BadDisk { voter, earlier })).await;
+        println!("KLAMM_SEED={seed}: {written}");
+    }
+}
+
+struct BadDisk {
+    voter: BrokerId,
+    earlier: TempDir,
+}
+
+impl BadDisk {
+    /// Restarts the voter with damage. Like a broker, it gives up a copy in which it finds some.
+    async fn fail(&self, cluster: &Cluster, random: &SharedRandom) {
+        // The worst moment: it has entries that a minority lacks, and the other nodes with them are gone.
+        cluster.converge().await;
+        let (leader, voters) = (cluster.leader().await, cluster.voters());
+        let others = voters.iter().filter(|id| **id != self.voter);
+        let behind = Vec::from_iter(
+            others
+                .clone()
+                .filter(|id| **id != leader)
+                .take(voters.len() / 2),
+        );
+        behind.iter().for_each(|id| cluster.cut_off(**id));
+        sleep(Duration::from_millis(300)).await;
+        cluster.kill(self.voter).await;
+        for id in others.filter(|id| !behind.contains(id)) {
+            cluster.kill(*id).await;
+        }
+        cluster.heal();
+        match random.below(10) {
+            0 => cluster.wipe(self.voter),
+            1..=3 => drop(damage(
+                &cluster.dir(self.voter),
+                self.earlier.path(),
+                random,
+            )),
+            _ => cluster.replace_dir(self.voter, copy(self.earlier.path())),
+        }
+        if let Err(error) = cluster.try_start(self.voter).await {
+            assert!(error.is_damage(), "{error}");
+            cluster.wipe(self.voter);
+            cluster.start(self.voter).await;
+        }
+        // A leader would lack those entries.
+        let _ = timeout(ROUND / 2, cluster.leader()).await;
     }
 }
 
@@ -108,7 +166,7 @@ struct WriteOutcome {
     stop: AtomicBool,
 }
 
-async fn round(cluster: Arc<Cluster>, seed: u64) -> String {
+async fn round(cluster: Arc<Cluster>, seed: u64, bad_disk: Option<BadDisk>) -> String {
     cluster.start_all().await;
     cluster.leader().await;
     let written = Arc::new(WriteOutcome::default());
@@ -117,7 +175,7 @@ async fn round(cluster: Arc<Cluster>, seed: u64) -> String {
         let random = SharedRandom::new(seed << 8 | writer as u64);
         writers.spawn(write(cluster.clone(), written.clone(), writer, random));
     }
-    let faults = inject_faults(&cluster, &SharedRandom::new(seed)).await;
+    let faults = inject_faults(&cluster, &SharedRandom::new(seed), bad_disk).await;
     written.stop.store(true, Ordering::Relaxed);
     cluster.heal();
     while let Some(ended) = writers.join_next().await {
@@ -226,12 +284,19 @@ fn register(id: BrokerId, number: u128) -> MetadataCommand {
 }
 
 /// Injects faults for one round, and returns a summary.
-async fn inject_faults(cluster: &Cluster, random: &SharedRandom) -> String {
+async fn inject_faults(
+    cluster: &Cluster,
+    random: &SharedRandom,
+    bad_disk: Option<BadDisk>,
+) -> String {
     let end = Instant::now() + ROUND;
     let (mut kills, mut cuts, mut restarts) = (0, 0, 0);
     let nodes = cluster.nodes().to_vec();
     let any = |random: &SharedRandom| nodes[random.below(nodes.len() as u64) as usize];
     while Instant::now() < end {
+        if let Some(disk) = bad_disk.as_ref().filter(|_| random.percent(25)) {
+            disk.fail(cluster, random).await;
+        }
         match random.below(12) {
             0 | 1 => {
                 cluster.kill(any(random)).await;

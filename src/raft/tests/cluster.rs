@@ -19,7 +19,8 @@ use super::{copy, create};
 use crate::codec::decode;
 use crate::rpc::{Envelope, Request};
 use crate::{
-    Leadership, Raft, RaftReply, RaftRpc, RaftSettings, RaftTransport, RaftTransportError,
+    Leadership, Raft, RaftError, RaftReply, RaftRpc, RaftSettings, RaftTransport,
+    RaftTransportError,
 };
 use klamm_engine::metadata::{MetadataCommand, MetadataImage};
 use klamm_model::BrokerId;
@@ -269,6 +270,10 @@ impl Cluster {
     }
 
     pub async fn start(&self, id: BrokerId) {
+        self.try_start(id).await.unwrap();
+    }
+
+    pub async fn try_start(&self, id: BrokerId) -> Result<(), RaftError> {
         let dir = self.dir(id);
         let settings = RaftSettings {
             node: id,
@@ -281,15 +286,13 @@ impl Cluster {
             net: self.net.clone(),
             oracle: self.oracle.clone(),
         });
-        let started = spawn_blocking(move || {
-            let store = MetaStore::open(&dir).unwrap();
-            Raft::start(settings, store, wire).unwrap()
-        });
-        let raft = started.await.unwrap();
+        let started = spawn_blocking(move || Raft::start(settings, MetaStore::open(&dir)?, wire));
+        let raft = started.await.unwrap()?;
         let watcher = watch_node(id, &raft, is_alive.clone(), self.oracle.clone());
         self.watchers.lock().unwrap().push(watcher);
         let running_node = RunningNode { raft, is_alive };
         self.net.nodes.lock().unwrap().insert(id, running_node);
+        Ok(())
     }
 
     pub async fn start_all(&self) {

@@ -136,6 +136,7 @@ impl RaftTransport for Lagging {
                 has_entries: true,
                 term: 1,
                 lead: None,
+                log: None,
             }),
             Request::Append { request, .. } if voter == BrokerId(2) => {
                 sleep(Duration::from_millis(30)).await;
@@ -148,6 +149,7 @@ impl RaftTransport for Lagging {
         };
         let answered = Answered {
             directory: self.directory,
+            writes: Default::default(),
             reply,
         };
         Ok(RaftReply(encode(&answered).unwrap().into()))
@@ -172,6 +174,7 @@ async fn a_follower_that_has_caught_up_gets_new_entries_without_another_write() 
     // The third voter was the leader until now, and reports everything as committed.
     let sent = Envelope {
         to: None,
+        writes: Default::default(),
         from: 3,
         directory: DirectoryId::random(),
         message: Request::Append {

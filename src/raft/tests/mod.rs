@@ -23,6 +23,7 @@ mod away;
 mod changes;
 mod chaos;
 mod cluster;
+mod damage;
 mod faults;
 mod guard;
 mod log;

@@ -204,6 +204,7 @@ async fn an_observer_gives_founders_no_vote() {
         directory: klamm_model::DirectoryId::random(),
         message: crate::rpc::Request::Vote(async_raft::raft::VoteRequest::new(9, 1, 9, 9)),
         to: None,
+        writes: Default::default(),
     };
     let asked = crate::RaftRpc(crate::codec::encode(&envelope).unwrap().into());
     let answer = cluster.node(FOURTH).handle(BrokerId(1), asked).await;

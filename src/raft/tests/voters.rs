@@ -217,6 +217,7 @@ async fn messages_that_are_not_from_a_voter_are_refused() {
     let enveloped = |from: u64, message: Request| {
         let envelope = crate::rpc::Envelope {
             to: None,
+            writes: Default::default(),
             from,
             directory: klamm_model::DirectoryId::random(),
             message,

@@ -3,31 +3,19 @@
 use std::time::Duration;
 
 use tempfile::TempDir;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-use super::cluster::{three_voters, Cluster, TIMEOUT};
+use super::cluster::{three_voters, Cluster};
 use super::create;
-use crate::directory::{Directory, Role};
-use crate::storage::TREE;
-use crate::{Leadership, RaftSettings};
-use klamm_engine::metadata::MetadataCommand;
-use klamm_model::{BrokerId, DirectoryId, TopicId};
-use klamm_storage::meta::MetaStore;
+use crate::RaftSettings;
+use klamm_model::{BrokerId, TopicId};
 
 fn topic(number: u128) -> TopicId {
     TopicId(uuid::Uuid::from_u128(number + 1))
 }
 
-/// The id of the copy on the disk of a stopped voter.
-fn copy_of(cluster: &Cluster, id: BrokerId) -> DirectoryId {
-    let store = MetaStore::open(&cluster.dir(id)).unwrap();
-    let voters = [1, 2, 3].into();
-    let directory = Directory::open(store.tree(TREE).unwrap(), &voters, Role::Founder);
-    directory.unwrap().id()
-}
-
 /// The leader, a follower and the third voter.
-async fn followers(cluster: &Cluster) -> (BrokerId, BrokerId, BrokerId) {
+pub(super) async fn followers(cluster: &Cluster) -> (BrokerId, BrokerId, BrokerId) {
     let leader = cluster.leader().await;
     let mut others = cluster.voters().iter().filter(|id| **id != leader);
     let (first, second) = (*others.next().unwrap(), *others.next().unwrap());
@@ -62,7 +50,7 @@ async fn a_wiped_voter_does_not_help_to_elect_a_leader_that_lacks_acknowledged_e
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_wiped_voter_returns_when_it_is_readmitted() {
+async fn a_wiped_voter_observes_until_its_new_copy_replaces_the_lost_one() {
     let settings = RaftSettings {
         snapshot_every_bytes: 10_000,
         ..three_voters()
@@ -77,23 +65,11 @@ async fn a_wiped_voter_returns_when_it_is_readmitted() {
     let (_, wiped, other) = followers(&cluster).await;
     cluster.kill(wiped).await;
     cluster.wipe(wiped);
-    let copy = copy_of(&cluster, wiped);
     cluster.start(wiped).await;
     cluster.write(vec![create(500)]).await;
-    let returned = cluster.node(wiped);
-    let follows = |now: &Leadership| matches!(now, Leadership::Follower { leader: Some(_) });
-    let mut leadership = returned.leadership();
-    let joined = timeout(Duration::from_secs(3), leadership.wait_for(follows)).await;
-    assert!(joined.is_err(), "nobody has let it in");
-    drop(joined);
-
-    let readmit = MetadataCommand::ReadmitVoter {
-        voter: wiped,
-        directory: copy,
-    };
-    cluster.write(vec![readmit]).await;
-    let joined = timeout(TIMEOUT, leadership.wait_for(follows)).await;
-    joined.expect("it is let in").unwrap();
+    cluster.converge().await;
+    cluster.remove_voter(wiped.0).await;
+    cluster.add_voter(wiped.0).await;
     let image = cluster.converge().await;
     assert!(image.topic(topic(500)).is_some());
     // Now its vote counts: the other two are enough without the third.

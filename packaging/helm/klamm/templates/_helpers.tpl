@@ -23,8 +23,8 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "klamm.config" -}}
 {{- $domain := include "klamm.domain" . }}
 {{- $nodes := list }}
-{{- /* These found the cluster. Further pods join them, so adding some restarts no others. */}}
-{{- range until (ge (int .Values.replicas) 3 | ternary 3 1) }}
+{{- /* These found the cluster; of two, the first does once it has asked the second. Further pods join them, so adding some restarts no others. */}}
+{{- range until (.Values.replicas | int | min 3 | max 1 | int) }}
   {{- $nodes = append $nodes (printf "%d@%s-%d.%s:7170" . (include "klamm.name" $) . $domain) }}
 {{- end }}
 {{- $tls := empty .Values.tls.existingSecret | ternary "off" "required" | quote }}

@@ -1,0 +1,25 @@
+//! `klamm cluster relocate`: tells a stopped node the new addresses of all nodes.
+
+use crate::error::CliError;
+use crate::output::print;
+use crate::server::{failed, ConfigFile};
+use klamm_config::ClusterNodes;
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// The new peer addresses of all nodes, as 1@host:7170,2@host:7170,3@host:7170. Use the same
+    /// list on each node
+    #[arg(value_parser = |list: &str| ClusterNodes::try_from(list.to_owned()))]
+    nodes: ClusterNodes,
+    #[command(flatten)]
+    file: ConfigFile,
+}
+
+pub fn relocate(args: &Args) -> Result<(), CliError> {
+    let node = args.file.stopped_node()?;
+    let id = node.id();
+    node.relocate(&args.nodes).map_err(failed)?;
+    print(&format!(
+        "relocated node {id}: it now connects only to nodes that were relocated with the same list"
+    ))
+}
