@@ -1,5 +1,9 @@
 //! The part of a start that ends when the node has the metadata of its cluster.
 
+use std::time::Duration;
+
+use tokio::time::timeout;
+
 use super::accidents::AccidentGuard;
 use super::addresses::Saved;
 use super::links::Links;
@@ -12,9 +16,12 @@ use super::settings::founders;
 use super::{NodeError, Versions};
 use klamm_actors::service::Services;
 use klamm_config::Config;
-use klamm_model::{ClusterId, Incarnation};
+use klamm_model::{BrokerId, ClusterId, Incarnation};
 use klamm_raft::Raft;
 use klamm_storage::data_dir::DataDir;
+
+/// How long a node with damaged metadata waits for peers that it doesn't know of.
+const CALLERS_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub struct MetadataStart<'a> {
     pub config: &'a Config,
@@ -51,7 +58,14 @@ impl MetadataStart<'_> {
             known = guard.find_former_peers(config, &links.peers).await?;
         }
         let founds = may_found && known.is_empty();
-        let raft = start_raft(config, versions, data_dir, links.as_ref().ok(), known)?;
+        let start = |known| start_raft(config, versions, data_dir, links.as_ref().ok(), known);
+        let raft = match (start(known), &links) {
+            // The data directory may be older than the node's peers.
+            (Err(NodeError::Raft(error)), Ok(links)) if error.is_damage() => {
+                start(await_callers(links).await.ok_or(error)?)?
+            }
+            (started, _) => started?,
+        };
         protect_metadata(&data_dir.metadata_dir());
         let links = match links {
             Ok(links) => {
@@ -76,4 +90,12 @@ impl MetadataStart<'_> {
         }
         Ok((raft, links, cluster_id))
     }
+}
+
+/// The nodes that have connected to this one, if any do so soon.
+async fn await_callers(links: &Links) -> Option<Vec<BrokerId>> {
+    let mut announced = links.peers.announced();
+    let callers = timeout(CALLERS_TIMEOUT, announced.wait_for(|it| !it.is_empty()));
+    let callers = callers.await.ok()?.ok()?;
+    Some(callers.keys().copied().collect())
 }

@@ -11,7 +11,8 @@ use tempfile::TempDir;
 
 use crate::command_line::succeeds;
 use crate::damaged_metadata::{
-    assert_first_node_votes, assert_has_the_order, await_healed, copy_of, grown, with_orders, FIRST,
+    assert_first_node_votes, assert_has_the_order, await_healed, copy_of, grown, with_orders,
+    write_an_order, FIRST,
 };
 use crate::growth::{await_voters, json_of};
 
@@ -227,6 +228,8 @@ fn the_last_voter_is_recovered_and_locks_the_others_out() {
     let follow = ["cluster", "recover", "--follow", branch];
     Settings::of(&mut cluster, observer).run(&follow).unwrap();
     cluster.restart(&[FIRST, observer]);
+    succeeds(&cluster, &["config", "set", "min.insync.replicas=1"]);
+    write_an_order(&cluster);
     assert_has_the_order(&cluster);
     succeeds(&cluster, &["topic", "delete", "single"]);
 

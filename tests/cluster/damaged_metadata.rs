@@ -29,13 +29,17 @@ pub fn with_orders(cluster: Cluster) -> Cluster {
         &cluster,
         &["topic", "create", "orders", "--replication-factor", "3"],
     );
+    write_an_order(&cluster);
+    cluster
+}
+
+pub fn write_an_order(cluster: &Cluster) {
     let file = NamedTempFile::new().unwrap();
     fs::write(&file, "an order\n").unwrap();
     succeeds(
-        &cluster,
+        cluster,
         &["produce", "orders", file.path().to_str().unwrap()],
     );
-    cluster
 }
 
 pub fn assert_has_the_order(cluster: &Cluster) {
@@ -139,6 +143,8 @@ fn a_node_that_was_restored_to_the_time_when_it_was_alone_stops_and_then_rejoins
     first.launch();
     first.wait_for_log("in which it is the only voter");
     assert!(!first.wait().success());
+    // It may have had no time to save its peers.
+    let _ = fs::remove_file(first.data_dir().join("peers"));
     first.restart();
     assert_first_node_votes(&mut cluster);
 }

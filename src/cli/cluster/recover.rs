@@ -58,7 +58,9 @@ pub fn recover(args: &Args) -> Result<(), CliError> {
         print(&format!("Stop {others}, and before the next start run there: klamm cluster recover --follow {branch}"))?;
     }
     print(&format!(
-        "Then start {} with empty disks. Until their replicas are in sync, min.insync.replicas may refuse writes.",
+        "Then start {} with empty disks. Partitions with fewer than min.insync.replicas in sync refuse writes with \
+         acks=all, and may refuse reads. To use them before that, run `klamm config set min.insync.replicas=1`, and \
+         alter topics that have a value of their own.",
         named("node", &lost)
     ))
 }
