@@ -6,10 +6,10 @@
 
 use std::time::Duration;
 
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 
 use super::refusals::{lacks_refusal, refused};
+use super::response_memory::{ResponseBudget, ResponseHold};
 use super::*;
 use klamm_model::Resource;
 use klamm_protocol::api::Needs;
@@ -22,28 +22,42 @@ const PREPARATION_MAX: Duration = Duration::from_millis(50);
 pub struct Answer {
     /// The response, which isn't encoded yet.
     pub response: Response,
-    /// Must be dropped when the response is written. `None` if the connection has ended, or for an error.
-    pub permit: Option<OwnedSemaphorePermit>,
+    /// Must be dropped when the response is written.
+    pub hold: ResponseHold,
 }
 
 /// Answers any request except Produce.
-pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Answer {
+pub async fn answer(
+    context: &ApiContext,
+    request: Request,
+    session: &Session,
+    budget: &ResponseBudget,
+) -> Answer {
     if let Request::Fetch(request) = request {
-        // Its permit depends on the size of the records.
-        return records::fetch::answer(&context.replicas, request, session).await;
+        // What it holds depends on the size of the records.
+        return records::fetch::answer(&context.replicas, request, session, &budget.records).await;
     }
-    let permit = session.limits.acquire_response().await;
+    let mut hold = ResponseHold {
+        permit: session.limits.acquire_response().await,
+        lease: budget.lease_for(&context.cluster, &request).await,
+        ..Default::default()
+    };
     // Without the box, each Fetch and each request that waits for a permit would have room for the largest handler.
     let mut handled = Box::pin(handle(context, request, session));
+    if hold.lease.is_some() {
+        // It keeps its permit, since it must not wait for its client while it has a lease.
+        let response = handled.await;
+        return Answer { response, hold };
+    }
     if let Ok(response) = timeout(PREPARATION_MAX, &mut handled).await {
-        return Answer { response, permit };
+        return Answer { response, hold };
     }
     // It waits for something else, such as another member of a group. That member may be this client's too, and needs a
     // permit for its request.
-    drop(permit);
+    hold.permit = None;
     let response = handled.await;
-    let permit = session.limits.acquire_response().await;
-    Answer { response, permit }
+    hold.permit = session.limits.acquire_response().await;
+    Answer { response, hold }
 }
 
 macro_rules! handlers {

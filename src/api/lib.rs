@@ -22,6 +22,7 @@ mod records;
 mod refusals;
 mod replicas;
 pub mod request_times;
+pub mod response_memory;
 mod session;
 mod topics;
 mod transactions;

@@ -222,6 +222,11 @@ impl ResponseLimits {
         permit.await.ok()
     }
 
+    /// The size of the records in all responses that aren't sent yet.
+    pub(crate) fn unsent_record_bytes(&self) -> usize {
+        self.record_bytes_max - self.record_bytes.available_permits()
+    }
+
     /// Waits until another response without records may be sent. `None` if the connection has ended.
     pub(crate) async fn acquire_response(&self) -> Option<OwnedSemaphorePermit> {
         self.responses.clone().acquire_owned().await.ok()

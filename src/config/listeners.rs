@@ -20,6 +20,8 @@ const FRAME_BYTES_MAX: usize = 1024 * 1024 * 1024;
 const IN_FLIGHT_BYTES_MAX: usize = i32::MAX as usize;
 /// 1 TiB, which is more memory than a broker has.
 const QUEUED_BYTES_MAX: usize = 1 << 40;
+/// With less, large responses would be sent one at a time.
+const RESPONSE_BYTES_MIN: usize = 4 << 20;
 
 /// The name of the listener on which nodes are clients of each other. It has no section.
 const RESERVED_NAME: &str = "node";
@@ -28,8 +30,10 @@ const RESERVED_NAME: &str = "node";
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Listeners {
     /// Kafka's `queued.max.request.bytes`: the memory for unanswered requests of all
-    /// connections. Above it only small requests are read.
+    /// connections. Above it only small requests are read. 0: follows the machine's memory.
     pub queued_max_request_bytes: usize,
+    /// The memory for unsent responses of all connections. 0: follows the machine's memory.
+    pub queued_max_response_bytes: usize,
     /// The MessagePack protocol.
     pub native: Listener,
     /// Kafka's protocol.
@@ -46,7 +50,8 @@ pub struct Listeners {
 impl Default for Listeners {
     fn default() -> Listeners {
         Listeners {
-            queued_max_request_bytes: 256 * 1024 * 1024,
+            queued_max_request_bytes: 0,
+            queued_max_response_bytes: 0,
             native: Listener::built_in(Protocol::Native, 7070),
             kafka: Listener::built_in(Protocol::Kafka, 9092),
             peer: PeerListener::default(),
@@ -76,6 +81,9 @@ impl<'de> Visitor<'de> for Listeners {
             match name.as_str() {
                 "queued_max_request_bytes" => {
                     self.queued_max_request_bytes = section.next_value()?
+                }
+                "queued_max_response_bytes" => {
+                    self.queued_max_response_bytes = section.next_value()?
                 }
                 "native" => self.native = section.next_value()?,
                 "kafka" => self.kafka = section.next_value()?,
@@ -245,10 +253,15 @@ pub(super) fn validate(listeners: &Listeners, log: &Log) -> Result<(), ConfigErr
         validate_listener(name, listener, log)?;
         let in_flight = listener.in_flight_bytes_max;
         key!(listeners.queued_max_request_bytes).require(
-            |it| it >= in_flight || !listener.enabled,
+            |it| it == 0 || it >= in_flight || !listener.enabled,
             format!("must be at least listeners.{name}.in_flight_bytes_max ({in_flight})"),
         )?;
     }
+    key!(listeners.queued_max_response_bytes).require(
+        |it| it == 0 || it >= RESPONSE_BYTES_MIN,
+        format!("must be 0 or at least {RESPONSE_BYTES_MIN}"),
+    )?;
+    key!(listeners.queued_max_response_bytes).at_most(QUEUED_BYTES_MAX)?;
     key!(listeners.queued_max_request_bytes).at_most(QUEUED_BYTES_MAX)
 }
 

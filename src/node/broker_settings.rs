@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use super::capacity::request_bytes_max;
 use super::listeners::KAFKA_LISTENER;
 use klamm_config::{
     Config, Listener, MigrationPolicy, Protocol, TimestampType, TlsMode, FRAME_OVERHEAD_BYTES,
@@ -224,7 +225,7 @@ const SETTINGS: &[Setting] = &[
     Setting {
         name: "queued.max.request.bytes",
         kind: ConfigKind::Long,
-        value: |c| text(c.listeners.queued_max_request_bytes),
+        value: |c| text(request_bytes_max(&c.listeners)),
         doc: "The maximum size of all unanswered requests together.",
     },
     Setting {

@@ -2,7 +2,7 @@
 
 use rustix::process::{getrlimit, Resource};
 
-use klamm_config::Config;
+use klamm_config::{Config, Listeners};
 use klamm_engine::metadata::MetadataLimits;
 use klamm_platform::platform;
 
@@ -12,6 +12,12 @@ const MEMORY_BYTES_PER_PARTITION: u64 = 16 << 10;
 const PARTITIONS_MAX_AT_LEAST: usize = 4_000;
 /// A replica that is awake takes tens of kilobytes, and has timers.
 const OPEN_LOGS_MAX: u64 = 50_000;
+/// Requests and responses each get this part of the memory, within the following limits.
+const BUDGET_DIVISOR: u64 = 8;
+const BUDGET_BYTES_MIN: u64 = 8 << 20;
+const REQUEST_BYTES_MAX: u64 = 256 << 20;
+/// Lower, since the page cache serves consumers just as well.
+const RESPONSE_BYTES_MAX: u64 = 64 << 20;
 
 /// The most partitions in the cluster. A node may get a replica of each.
 pub fn partitions_max(config: &Config) -> usize {
@@ -30,4 +36,31 @@ pub fn open_logs_max(config: &Config) -> usize {
     }
     let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     (descriptors / 2).min(OPEN_LOGS_MAX) as usize
+}
+
+/// The memory for unanswered requests. It has room for all those of one connection.
+pub fn request_bytes_max(listeners: &Listeners) -> usize {
+    if listeners.queued_max_request_bytes > 0 {
+        return listeners.queued_max_request_bytes;
+    }
+    let all = listeners.for_clients().map(|(_, it)| it);
+    let in_flight = all
+        .chain([&listeners.native])
+        .map(|it| it.in_flight_bytes_max);
+    in_flight.fold(
+        budget(platform().memory_bytes(), REQUEST_BYTES_MAX),
+        usize::max,
+    )
+}
+
+/// The memory for unsent responses.
+pub fn response_bytes_max(listeners: &Listeners) -> usize {
+    match listeners.queued_max_response_bytes {
+        0 => budget(platform().memory_bytes(), RESPONSE_BYTES_MAX),
+        configured => configured,
+    }
+}
+
+fn budget(memory_bytes: Option<u64>, bytes_max: u64) -> usize {
+    (memory_bytes.unwrap_or(u64::MAX) / BUDGET_DIVISOR).clamp(BUDGET_BYTES_MIN, bytes_max) as usize
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use actix::ArbiterHandle;
 
+use super::capacity::{request_bytes_max, response_bytes_max};
 use super::security::Security;
 use super::NodeError;
 use klamm_actors::service::{OnFailure, Services};
@@ -32,12 +33,12 @@ pub struct BoundListener {
 }
 
 impl BoundListener {
-    /// Binds the enabled listeners. They share a memory budget for requests.
+    /// Binds the enabled listeners. They share a memory budget.
     pub async fn bind_all(
         listeners: &config::Listeners,
         security: &Security,
     ) -> Result<Vec<BoundListener>, NodeError> {
-        let budget = Budget::new(listeners.queued_max_request_bytes);
+        let budget = Budget::new(request_bytes_max(listeners), response_bytes_max(listeners));
         let mut all = Vec::new();
         for (name, config) in listeners.for_clients() {
             // Each request refers to it, and it lives as long as the process.
@@ -134,7 +135,7 @@ pub fn node_listener(
         authentication: config::Authentication::NONE,
         ..settings(NODE_LISTENER, encoding, config)
     };
-    let budget = Budget::new(listeners.queued_max_request_bytes);
+    let budget = Budget::new(request_bytes_max(listeners), response_bytes_max(listeners));
     let limits = limits(encoding, config).connection;
     NodeListener::new(settings, limits, budget, context, arbiters)
 }

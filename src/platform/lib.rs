@@ -53,6 +53,9 @@ pub trait Platform: Sync {
     /// Makes a TCP socket send without pacing.
     fn disable_pacing(&self, socket: BorrowedFd<'_>) -> io::Result<()>;
 
+    /// Limits the bytes that a TCP socket has taken but not sent, where that is possible without limiting those in flight.
+    fn limit_unsent(&self, socket: BorrowedFd<'_>, bytes: u32) -> io::Result<()>;
+
     /// How many datagrams the kernel has dropped because a UDP socket's buffer was full. `None` if it doesn't tell.
     fn dropped_datagrams(&self, socket: BorrowedFd<'_>) -> Option<u64>;
 

@@ -99,6 +99,10 @@ impl Platform for Linux {
         Ok(set_tcp_congestion(socket, UNPACED)?)
     }
 
+    fn limit_unsent(&self, socket: BorrowedFd<'_>, bytes: u32) -> io::Result<()> {
+        socket2::SockRef::from(&socket).set_tcp_notsent_lowat(bytes)
+    }
+
     /// In the tables of sockets, the tenth column is the inode, and the thirteenth the number of drops.
     fn dropped_datagrams(&self, socket: BorrowedFd<'_>) -> Option<u64> {
         let inode = rustix::fs::fstat(socket).ok()?.st_ino.to_string();
@@ -148,13 +152,21 @@ impl Platform for Linux {
     }
 }
 
-/// The memory limits of a process's control group and of its ancestors. `groups` is its `/proc/<pid>/cgroup`. With version 1
-/// of control groups only the limit at the root is found, which is that of a container.
+/// The memory limits of a process's control group and of its ancestors, in versions 1 and 2. `groups` is its
+/// `/proc/<pid>/cgroup`. A container may see its own group as the root.
 fn memory_limits(groups: &str, root: &Path) -> impl Iterator<Item = u64> {
-    let group = groups.lines().find_map(|line| line.strip_prefix("0::/"));
-    let ancestors = Path::new(group.unwrap_or("")).ancestors();
-    let mut files = Vec::from_iter(ancestors.map(|it| root.join(it).join("memory.max")));
-    files.push(root.join("memory/memory.limit_in_bytes"));
+    let mut files = Vec::new();
+    for (controller, file) in [("memory", "memory.limit_in_bytes"), ("", "memory.max")] {
+        let group = groups.lines().find_map(|line| {
+            let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
+            controllers
+                .split(',')
+                .any(|it| it == controller)
+                .then_some(group)
+        });
+        let ancestors = Path::new(group.unwrap_or("")).ancestors();
+        files.extend(ancestors.map(|it| root.join(controller).join(it).join(file)));
+    }
     (files.into_iter()).filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok())
 }
 
@@ -190,6 +202,19 @@ mod tests {
         }
         let limits = memory_limits("0::/pods/klamm\n", root.path());
         assert_eq!(Vec::from_iter(limits), [1 << 20]);
+    }
+
+    #[test]
+    fn the_limit_of_a_nested_group_of_version_1_is_found() {
+        let root = tempfile::tempdir().unwrap();
+        let group = root.path().join("memory/system.slice/klamm");
+        fs::create_dir_all(&group).unwrap();
+        fs::write(group.join("memory.limit_in_bytes"), "1048576\n").unwrap();
+        let groups = "5:cpu,cpuacct:/\n4:memory:/system.slice/klamm\n0::/\n";
+        assert_eq!(
+            Vec::from_iter(memory_limits(groups, root.path())),
+            [1 << 20]
+        );
     }
 
     #[test]

@@ -73,6 +73,10 @@ impl Platform for Portable {
         Ok(())
     }
 
+    fn limit_unsent(&self, _: BorrowedFd<'_>, _: u32) -> io::Result<()> {
+        Ok(())
+    }
+
     /// A system may report no hard limit and still refuse large numbers, so they are halved until one is accepted.
     fn raise_open_files_limit(&self) -> io::Result<()> {
         let Rlimit { current, maximum } = getrlimit(Resource::Nofile);

@@ -12,6 +12,10 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 use super::reader::Ended;
+use klamm_api::response_memory::ResponseBudget;
+
+/// The size to which Linux lets a socket's send buffer grow by default. It counts for a container's memory.
+const LARGE_SEND_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 
 /// The memory that a connection may use without a reservation, so that small requests are served even if the budget is
 /// used up.
@@ -23,15 +27,20 @@ pub struct Budget {
     bytes_max: usize,
     /// The number of connections that wait for memory.
     waiting: AtomicUsize,
+    pub(super) responses: ResponseBudget,
+    /// A permit for each connection whose send buffer the kernel may fill.
+    pub(super) large_send_buffers: Semaphore,
 }
 
 impl Budget {
-    /// `bytes_max` is `listeners.queued_max_request_bytes`.
-    pub fn new(bytes_max: usize) -> Arc<Budget> {
+    /// The limits are `queued_max_request_bytes` and `queued_max_response_bytes` in `[listeners]`.
+    pub fn new(request_bytes_max: usize, response_bytes_max: usize) -> Arc<Budget> {
         Arc::new(Budget {
-            bytes: Semaphore::new(bytes_max),
-            bytes_max,
+            bytes: Semaphore::new(request_bytes_max),
+            bytes_max: request_bytes_max,
             waiting: AtomicUsize::new(0),
+            responses: ResponseBudget::new(response_bytes_max),
+            large_send_buffers: Semaphore::new(response_bytes_max / LARGE_SEND_BUFFER_BYTES),
         })
     }
 
@@ -141,7 +150,7 @@ mod tests {
 
     #[test]
     fn waiting_connections_are_served_in_order_and_counted_until_they_leave() {
-        let budget = Budget::new(100);
+        let budget = Budget::new(100, 100);
         let [first, large, small] = [0; 3].map(|_| Reservation::new(budget.clone()));
         assert_eq!(now(pin!(first.reserve(60))).unwrap().unwrap(), 60);
         assert!(budget.is_scarce() && !budget.has_waiters());
@@ -168,7 +177,7 @@ mod tests {
 
     #[test]
     fn a_closed_connection_returns_exactly_the_bytes_that_it_held() {
-        let budget = Budget::new(100);
+        let budget = Budget::new(100, 100);
         let reservation = Reservation::new(budget.clone());
         let all = now(pin!(reservation.reserve(1_000))).unwrap().unwrap();
         assert_eq!(all, 100, "the reservation is limited to the budget");

@@ -28,7 +28,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use actix::prelude::*;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 use tokio::task::AbortHandle;
 
 use super::budget::Reservation;
@@ -43,6 +43,7 @@ use klamm_actors::partition::AppendReplies;
 use klamm_actors::status::{gauge, ActorStatus, Gauges, Registration};
 use klamm_api::produce::{Appends, PendingProduce, RequestAppends};
 use klamm_api::request_times::answered;
+use klamm_api::response_memory::ResponseHold;
 use klamm_api::{self as api, ApiContext, Session};
 use klamm_protocol::{produce, Decoded, Encoding, Refused, Request, Response, Segments};
 use klamm_security::authentication::Login;
@@ -187,7 +188,7 @@ impl Connection {
         let outgoing = Outgoing {
             segments,
             charge: charge.in_flight,
-            permit: None,
+            hold: ResponseHold::default(),
         };
         let action = self.order.done(number, Some(outgoing));
         self.perform(action, actor);
@@ -278,6 +279,7 @@ impl Connection {
         let id = ticket.number;
         let connection = actor.address();
         let status = self.status.clone();
+        let budget = self.listener.budget.clone();
         let task = actix_rt::spawn(async move {
             let throttle: &Throttle = session.throttle();
             if must_wait {
@@ -285,7 +287,8 @@ impl Connection {
                 context.stopping.run_until_cancelled(may_start).await;
             }
             let charged = (is_throttled && throttle.is_timed()).then_some(throttle);
-            let answer = timed(charged, pin!(api::answer(&context, request, &session))).await;
+            let answer = pin!(api::answer(&context, request, &session, &budget.responses));
+            let answer = timed(charged, answer).await;
             status.message_sent();
             connection.do_send(Answered { id, answer });
         });
@@ -325,7 +328,7 @@ impl Connection {
         &mut self,
         ticket: Ticket,
         mut response: Response,
-        permit: Option<OwnedSemaphorePermit>,
+        hold: Option<ResponseHold>,
         actor: &mut Context<Self>,
     ) {
         if self.throttle.is_active() {
@@ -346,7 +349,7 @@ impl Connection {
         let outgoing = Outgoing {
             segments,
             charge: ticket.charge.in_flight,
-            permit,
+            hold: hold.unwrap_or_default(),
         };
         let action = self.order.done(ticket.number, Some(outgoing));
         self.perform(action, actor);

@@ -44,9 +44,9 @@ pub const TOKEN_FRAME_BYTES_MAX: usize = 16 * 1024;
 const UNAUTHENTICATED_TLS_BYTES_MAX: u64 = 20 * 1024;
 
 /// For each of these bytes that have arrived, `frame_timeout` is granted once more.
-const BYTES_PER_TIMEOUT: usize = 16 * 1024 * 1024;
+pub const BYTES_PER_TIMEOUT: usize = 16 * 1024 * 1024;
 /// The timeout of frames with reserved memory is divided by this while other connections wait for memory.
-const SCARCITY_DIVISOR: u32 = 10;
+pub const SCARCITY_DIVISOR: u32 = 10;
 
 /// The limits of a connection.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 mod tls;
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::os::fd::AsFd;
 use std::rc::Rc;
 
@@ -11,7 +11,8 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::{tcp, unix, TcpStream, UnixStream};
 
 use klamm_actors::peer::Checksummed;
-use klamm_protocol::{try_receive, Pieces};
+use klamm_platform::platform;
+use klamm_protocol::try_receive;
 use klamm_transport::rustls::Connection;
 
 use tls::Tls;
@@ -115,12 +116,37 @@ impl SocketReader {
 }
 
 impl SocketWriter {
-    /// After an error, `pieces` contains the rest that wasn't written.
-    pub async fn write_all(&mut self, pieces: &mut Pieces) -> io::Result<()> {
+    /// Waits until a write may succeed.
+    pub async fn writable(&self) -> io::Result<()> {
         match self {
-            SocketWriter::Plain(tcp) => pieces.write_all(tcp).await,
-            SocketWriter::Tls(tcp, tls) => tls.write_all(tcp.as_ref(), pieces).await,
-            SocketWriter::Local(socket) => pieces.write_all(socket).await,
+            SocketWriter::Plain(tcp) | SocketWriter::Tls(tcp, _) => tcp.writable().await,
+            SocketWriter::Local(socket) => socket.writable().await,
+        }
+    }
+
+    /// Returns how many bytes it has taken. Fails with `WouldBlock` if the socket is full.
+    pub fn try_write(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        match self {
+            SocketWriter::Plain(tcp) => tcp.try_write_vectored(slices),
+            SocketWriter::Tls(tcp, tls) => tls.try_write(tcp.as_ref(), slices),
+            SocketWriter::Local(socket) => socket.try_write_vectored(slices),
+        }
+    }
+
+    /// Whether it has taken bytes that only the next write sends. That write may be empty.
+    pub fn has_buffered_bytes(&self) -> bool {
+        matches!(self, SocketWriter::Tls(_, tls) if tls.has_unsent_records())
+    }
+
+    /// Limits what the kernel and TLS each keep while the client doesn't read.
+    pub fn limit_unsent(&self, bytes: usize) {
+        if let SocketWriter::Tls(_, tls) = self {
+            tls.limit_unsent(bytes);
+        }
+        if let SocketWriter::Plain(tcp) | SocketWriter::Tls(tcp, _) = self {
+            if let Err(error) = platform().limit_unsent(tcp.as_ref().as_fd(), bytes as u32) {
+                log::debug!("can't limit a socket's send buffer: {error}");
+            }
         }
     }
 

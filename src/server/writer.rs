@@ -1,25 +1,39 @@
 //! The writing half of a connection. It writes as many responses as possible with each system call.
 //!
+//! While the client doesn't read and other connections wait for memory, it evicts the records of its responses. If that
+//! isn't enough, it closes the connection after a while ([`response_memory`](klamm_api::response_memory)).
+//!
 //! It also closes the socket. If a socket is closed while it has unread data, or receives more, the kernel resets the
 //! connection, and the client may lose responses that it hasn't read. So after the last response the stream to the
 //! client ends, and further data from the client is read and dropped for a while. Without any response there is nothing
 //! to lose, and the socket is closed at once.
 
-use std::io;
+mod backlog;
+
+use std::io::{self, IoSlice};
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use thiserror::Error;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{sleep_until, Instant};
 
-use super::listener::ConnectionPermit;
+use super::listener::{ConnectionPermit, ListenerState};
+use super::reader::SCARCITY_DIVISOR;
 use super::socket::{SocketReader, SocketWriter};
-use klamm_protocol::{Pieces, Segments};
+use klamm_api::response_memory::ResponseHold;
+use klamm_protocol::Segments;
 
-/// The size from which no more responses are added to a write.
-const WRITE_BYTES_MAX: usize = 1024 * 1024;
+use backlog::Backlog;
+
+/// The most buffers in one system call.
+const SLICES_MAX: usize = 256;
+/// The most unsent bytes that the kernel, and TLS, keep for a connection without large buffers.
+const SMALL_BUFFER_BYTES: usize = 64 * 1024;
 
 /// For how long, and for how many bytes, a closed connection is still read from.
 const LINGER: Duration = Duration::from_secs(1);
@@ -31,8 +45,7 @@ pub struct Outgoing {
     pub segments: Segments,
     /// The request's share of `in_flight_bytes_max`, which is returned when the response is written.
     pub charge: u32,
-    /// The response's share of the session's limits, see [`Answer`](klamm_api::Answer).
-    pub permit: Option<OwnedSemaphorePermit>,
+    pub hold: ResponseHold,
 }
 
 /// The queue of responses. The shares of requests and responses limit it, so the channel doesn't have to.
@@ -45,16 +58,26 @@ pub async fn write_and_close(
     reader: Rc<SocketReader>,
     outbox: UnboundedReceiver<Outgoing>,
     in_flight: Arc<Semaphore>,
-    timeout: Duration,
+    listener: Arc<ListenerState>,
+    peer: SocketAddr,
     _permit: ConnectionPermit,
 ) {
-    let written = write_all(&mut socket, outbox, &in_flight, timeout).await;
+    let writer = Writer {
+        socket: &mut socket,
+        outbox,
+        backlog: Backlog::new(&listener.budget.responses),
+        buffers: Buffers::Undecided,
+        in_flight: &in_flight,
+        listener: &listener,
+    };
+    let written = writer.run().await;
     // Ends all waiting for this connection.
     in_flight.close();
     match written {
         Ok(Written::Something) => {}
         Ok(Written::Nothing) => return,
-        Err(error) => return log::debug!("can't write a response: {error}"),
+        Err(Failure::Socket(error)) => return log::debug!("can't write a response: {error}"),
+        Err(failure) => return listener.warnings.closed(peer, failure),
     }
     let closing = async {
         socket.shutdown().await?;
@@ -72,35 +95,111 @@ enum Written {
     Nothing,
 }
 
-async fn write_all(
-    socket: &mut SocketWriter,
-    mut outbox: UnboundedReceiver<Outgoing>,
-    in_flight: &Semaphore,
-    timeout: Duration,
-) -> io::Result<Written> {
-    let mut pieces = Pieces::default();
-    let mut written = Written::Nothing;
-    while let Some(first) = outbox.recv().await {
-        let mut charge = 0;
-        let mut permits = Vec::new();
-        let mut bytes = 0;
-        let mut next = Some(first);
+#[derive(Debug, Error)]
+enum Failure {
+    #[error(transparent)]
+    Socket(#[from] io::Error),
+    #[error("the client read a response too slowly while others waited for memory (queued_max_response_bytes)")]
+    MemoryScarce,
+    #[error("can't read the rest of a response's records: {0}")]
+    Records(io::Error),
+}
+
+/// How much the kernel and TLS may buffer. It is decided at the first large response.
+enum Buffers<'a> {
+    Undecided,
+    Small,
+    Large { _permit: SemaphorePermit<'a> },
+}
+
+struct Writer<'a> {
+    socket: &'a mut SocketWriter,
+    outbox: UnboundedReceiver<Outgoing>,
+    backlog: Backlog<'a>,
+    buffers: Buffers<'a>,
+    in_flight: &'a Semaphore,
+    listener: &'a ListenerState,
+}
+
+impl Writer<'_> {
+    async fn run(mut self) -> Result<Written, Failure> {
+        let mut written = Written::Nothing;
+        while let Some(first) = self.outbox.recv().await {
+            self.take_responses(first);
+            self.write_backlog().await?;
+            written = Written::Something;
+        }
+        Ok(written)
+    }
+
+    /// Moves this response and all that are ready to the backlog.
+    fn take_responses(&mut self, first: Outgoing) {
+        let (mut next, now, mut bytes) = (Some(first), Instant::now(), 0);
         while let Some(outgoing) = next {
-            charge += outgoing.charge as usize;
-            permits.extend(outgoing.permit);
             bytes += outgoing.segments.len();
-            pieces.push(outgoing.segments);
-            next = if bytes < WRITE_BYTES_MAX {
-                outbox.try_recv().ok()
-            } else {
-                None
+            self.backlog.push(outgoing, now);
+            next = self.outbox.try_recv().ok();
+        }
+        if bytes > SMALL_BUFFER_BYTES && matches!(self.buffers, Buffers::Undecided) {
+            self.buffers = match self.listener.budget.large_send_buffers.try_acquire() {
+                Ok(_permit) => Buffers::Large { _permit },
+                Err(_) => {
+                    self.socket.limit_unsent(SMALL_BUFFER_BYTES);
+                    Buffers::Small
+                }
             };
         }
-        tokio::time::timeout(timeout, socket.write_all(&mut pieces)).await??;
-        in_flight.add_permits(charge);
-        written = Written::Something;
     }
-    Ok(written)
+
+    async fn write_backlog(&mut self) -> Result<(), Failure> {
+        let timeout = self.listener.limits.idle_timeout;
+        // For the oldest response, from when the socket was first full.
+        let mut deadline = None;
+        while !self.backlog.is_empty() || self.socket.has_buffered_bytes() {
+            self.backlog.load_next().await.map_err(Failure::Records)?;
+            match self.try_write() {
+                Ok(written) => {
+                    let charges = self.backlog.advance(written);
+                    if charges > 0 {
+                        self.in_flight.add_permits(charges);
+                        deadline = None;
+                    }
+                    tokio::task::consume_budget().await;
+                }
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    let deadline = *deadline.get_or_insert_with(|| Instant::now() + timeout);
+                    // Without the box, each idle connection would have room for the timers.
+                    Box::pin(self.wait(deadline)).await?;
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(())
+    }
+
+    fn try_write(&self) -> io::Result<usize> {
+        let (mut slices, mut count) = ([IoSlice::new(&[]); SLICES_MAX], 0);
+        for (place, slice) in slices.iter_mut().zip(self.backlog.slices()) {
+            *place = slice;
+            count += 1;
+        }
+        self.socket.try_write(&slices[..count])
+    }
+
+    /// Handles the next event while the socket is full.
+    async fn wait(&mut self, deadline: Instant) -> Result<(), Failure> {
+        let budget = &self.listener.budget.responses;
+        let timeout = self.listener.limits.frame_timeout / SCARCITY_DIVISOR;
+        tokio::select! {
+            ready = self.socket.writable() => ready?,
+            Some(next) = self.outbox.recv() => self.take_responses(next),
+            () = self.backlog.eviction_due() => self.backlog.evict(),
+            () = self.backlog.overdue(&budget.records, timeout) => return Err(Failure::MemoryScarce),
+            () = self.backlog.overdue(&budget.other, timeout) => return Err(Failure::MemoryScarce),
+            () = sleep_until(deadline) => return Err(Failure::Socket(io::ErrorKind::TimedOut.into())),
+        }
+        Ok(())
+    }
 }
 
 /// Reads and drops data until the client ends its stream too.

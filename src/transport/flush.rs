@@ -12,10 +12,19 @@ use tokio::net::TcpStream;
 pub async fn flush_records(session: &RefCell<Connection>, socket: &TcpStream) -> io::Result<()> {
     while session.borrow().wants_write() {
         poll_fn(|context| socket.poll_write_ready(context)).await?;
-        match session.borrow_mut().write_tls(&mut NonBlocking(socket)) {
-            Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+        match try_flush_records(&mut session.borrow_mut(), socket) {
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
             _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// The same without waiting: fails with `WouldBlock` if records remain.
+pub fn try_flush_records(session: &mut Connection, socket: &TcpStream) -> io::Result<()> {
+    while session.wants_write() {
+        if session.write_tls(&mut NonBlocking(socket))? == 0 {
+            return Err(io::ErrorKind::WriteZero.into());
         }
     }
     Ok(())

@@ -33,7 +33,7 @@ pub use dns::{LookupError, Resolved, Resolver, LOOKUP_TIMEOUT};
 pub use error::TlsError;
 pub use explain::explain;
 pub use file::{PemFile, TlsFile};
-pub use flush::flush_records;
+pub use flush::{flush_records, try_flush_records};
 #[cfg(feature = "http")]
 pub use http::http_agent;
 #[cfg(feature = "issue")]

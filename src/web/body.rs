@@ -1,9 +1,13 @@
-//! Reads the bodies of requests, within a limit for each and a memory budget for all.
+//! Reads the bodies of requests, within a limit for each and a memory budget for all. Large responses have a
+//! budget too.
 
-use axum::body::{Body, HttpBody};
+use std::sync::Arc;
+
+use axum::body::{to_bytes, Body, Bytes, HttpBody};
 use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use crate::HttpError;
 
@@ -11,6 +15,8 @@ use crate::HttpError;
 const BODY_BYTES_MAX: usize = 16 << 20;
 /// For all requests that are being read or answered.
 const BUDGET_BYTES: usize = 4 * BODY_BYTES_MAX;
+/// For all responses that are being sent.
+const RESPONSE_BUDGET_BYTES: usize = 32 << 20;
 /// This much of each body isn't charged, so that large requests can't lock out the usual ones.
 pub const SMALL_BODY_BYTES: usize = 32 << 10;
 
@@ -49,6 +55,50 @@ impl BodyBudget {
     fn charge(&self, bytes: usize) -> Result<SemaphorePermit<'_>, HttpError> {
         let charged = self.0.try_acquire_many(bytes as u32);
         charged.map_err(|_| HttpError::unavailable("Too many large requests at once. Try again"))
+    }
+}
+
+/// The memory for large responses that their clients haven't read yet.
+pub(crate) struct ResponseBudget(Arc<Semaphore>);
+
+impl Default for ResponseBudget {
+    fn default() -> ResponseBudget {
+        ResponseBudget(Arc::new(Semaphore::new(RESPONSE_BUDGET_BYTES)))
+    }
+}
+
+impl ResponseBudget {
+    /// Charges a response until its last byte is sent, or replaces it by an error. No response takes more than a quarter of
+    /// the budget, so that four clients can get ones of any size.
+    pub async fn charge(&self, response: Response) -> Response {
+        let size = response.body().size_hint().exact().unwrap_or(0);
+        if size <= SMALL_BODY_BYTES as u64 {
+            return response;
+        }
+        let permit = (self.0.clone())
+            .try_acquire_many_owned(size.min(RESPONSE_BUDGET_BYTES as u64 / 4) as u32);
+        let Ok(_permit) = permit else {
+            let message = "Too many large responses at once. The request was carried out, but its response was dropped";
+            return HttpError::unavailable(message).into_response();
+        };
+        let (head, body) = response.into_parts();
+        match to_bytes(body, usize::MAX).await {
+            Ok(bytes) => {
+                Response::from_parts(head, Bytes::from_owner(Charged { bytes, _permit }).into())
+            }
+            Err(error) => HttpError::unavailable(error.to_string()).into_response(),
+        }
+    }
+}
+
+struct Charged {
+    bytes: Bytes,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Charged {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
     }
 }
 

@@ -21,6 +21,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 
 use crate::authentication::Remote;
+use crate::body::ResponseBudget;
 use crate::encryption::Encryption;
 use crate::routes::Dispatcher;
 use crate::HttpError;
@@ -36,6 +37,7 @@ const TOO_LATE: &str = "the request timed out, but a change may still take effec
 /// What all connections of the listener have in common.
 pub struct Shared {
     pub dispatcher: Dispatcher,
+    pub responses: ResponseBudget,
     pub encryption: Encryption,
     /// For the TLS handshake, for each request, for its headers and between requests.
     pub timeout: Duration,
@@ -122,6 +124,8 @@ async fn serve(
         .timer(TokioTimer::new())
         .header_read_timeout(shared.timeout)
         .max_buf_size(HEADERS_BYTES_MAX)
+        // Otherwise hyper may copy a response, which would end its charge.
+        .writev(true)
         .keep_alive(is_admitted)
         .serve_connection(TokioIo::new(stream), answer);
     served.await.map_err(io::Error::other)
@@ -154,7 +158,10 @@ impl Handler<HttpRequest> for HttpConnection {
         let shared = self.shared.clone();
         Box::pin(wrap_future(async move {
             let answer = timeout(shared.timeout, shared.dispatcher.answer(&remote, request)).await;
-            answer.unwrap_or_else(|_| HttpError::unavailable(TOO_LATE).into_response())
+            match answer {
+                Ok(response) => shared.responses.charge(response).await,
+                Err(_) => HttpError::unavailable(TOO_LATE).into_response(),
+            }
         }))
     }
 }

@@ -70,6 +70,7 @@ impl Web {
                     browsers: Browsers::new(config),
                     routes,
                 },
+                responses: Default::default(),
                 encryption: Encryption::new(http, server),
                 timeout: Duration::from_millis(http.timeout_ms),
                 actors: services.registry().clone(),

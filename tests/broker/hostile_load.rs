@@ -152,7 +152,7 @@ fn no_more_connections_than_allowed_are_served() {
 }
 
 /// How many connections this process and the broker can have, of those that are wanted.
-fn possible(connections: usize) -> usize {
+pub fn possible(connections: usize) -> usize {
     // File descriptors reserved for the broker and the other tests of this process.
     const OTHERS: u64 = 1_000;
     let mut limit = getrlimit(Resource::Nofile);

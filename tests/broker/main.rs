@@ -35,6 +35,7 @@ mod schemas;
 mod security;
 mod service;
 mod sleep;
+mod slow_readers;
 mod stop;
 mod transaction_offsets;
 

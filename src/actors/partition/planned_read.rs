@@ -1,12 +1,16 @@
 //! A read that a replica has planned. The requester carries it out, off the replica's thread.
 
+use std::io;
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
+use actix_rt::task::spawn_blocking;
 use bytes::Bytes;
 
 use super::replica::{CorruptionReporter, PartitionGauges};
 use klamm_model::{ErrorCode, Refusal};
-use klamm_storage::log::{LogError, ReadPlan};
+use klamm_storage::fs::File;
+use klamm_storage::log::{Extent, LogError, ReadPlan};
 
 pub use klamm_storage::log::{FirstBatch, ReadableBytes};
 
@@ -59,7 +63,7 @@ impl PlannedRead {
         }
         let extent = self.plan.extent();
         let measured = match extent.measure_cached() {
-            Ok(None) => match actix_rt::task::spawn_blocking(move || extent.measure()).await {
+            Ok(None) => match spawn_blocking(move || extent.measure()).await {
                 Ok(measured) => measured.ok(),
                 Err(panic) => {
                     log::error!("a log read panicked, which is a bug: {panic}");
@@ -81,12 +85,20 @@ impl PlannedRead {
         self.plan.reaches_end()
     }
 
+    /// Where the batches of this read can be read again.
+    pub fn source(&self) -> ReadSource {
+        ReadSource {
+            extent: self.plan.extent(),
+            start: None,
+        }
+    }
+
     /// Reads whole batches, of at most `bytes_max`. Data that isn't in the page cache is read on a blocking thread.
     pub async fn carry_out(self, bytes_max: usize, first: FirstBatch) -> Result<Bytes, Refusal> {
         let plan = self.plan.limited(bytes_max, first);
         let read = match plan.read_cached() {
             Ok(Some(bytes)) => Ok(bytes),
-            Ok(None) => match actix_rt::task::spawn_blocking(move || plan.read()).await {
+            Ok(None) => match spawn_blocking(move || plan.read()).await {
                 Ok(read) => read,
                 Err(panic) => {
                     log::error!("a log read panicked, which is a bug: {panic}");
@@ -102,6 +114,36 @@ impl PlannedRead {
             self.corruption.report_if_corrupt(&error);
             refusal(&error)
         })
+    }
+}
+
+/// The place of a read's batches in their segment, which it holds open.
+pub struct ReadSource {
+    extent: Extent,
+    /// The file and the position of the first batch, once they were needed.
+    start: Option<(Arc<dyn File>, u64)>,
+}
+
+impl ReadSource {
+    /// Reads a range of the batches again, without checking it. The log may have been truncated or damaged since.
+    pub async fn read(&mut self, range: Range<usize>) -> io::Result<Vec<u8>> {
+        let (file, start) = match &self.start {
+            Some(start) => start.clone(),
+            None => {
+                let extent = self.extent.clone();
+                let start = spawn_blocking(move || extent.locate()).await??;
+                self.start.insert(start).clone()
+            }
+        };
+        let (mut bytes, position) = (vec![0; range.len()], start + range.start as u64);
+        if file.read_at_cached(&mut bytes, position)? == Some(range.len()) {
+            return Ok(bytes);
+        }
+        let read = move || match file.read_at(&mut bytes, position)? == range.len() {
+            true => Ok(bytes),
+            false => Err(io::ErrorKind::UnexpectedEof.into()),
+        };
+        spawn_blocking(read).await?
     }
 }
 

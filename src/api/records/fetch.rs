@@ -3,6 +3,8 @@
 //! First each partition returns a plan: the segment and positions to read. This is repeated when a partition has new
 //! records, until there are enough, or until the timeout. Only then the records are read: from memory at once, and from
 //! disk on another thread. The caller's rights are checked before each plan, and again before the read.
+//!
+//! The memory for the records is leased between plan and read. While many consumers need some, each gets less.
 
 mod empty_batches;
 mod planning;
@@ -11,9 +13,12 @@ mod requested;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::current_leaders::CurrentLeaders;
+use crate::response_memory::{Pool, RecordSource, ResponseHold, UNLEASED_BYTES};
 use crate::{wait_time, Replicas, Session};
-use klamm_actors::partition::{FirstBatch, PlannedRead, ReadFrom, ReadReply};
+use klamm_actors::partition::{FirstBatch, ReadFrom, ReadReply};
 use klamm_engine::fetch_session::{
     FetchKey, PartitionFetch, PartitionResult, SessionRequest, NO_SESSION,
 };
@@ -24,10 +29,15 @@ use klamm_protocol::fetch::{
 use klamm_protocol::Records;
 
 use empty_batches::without_empty_batches;
-use planning::{first_batch_bytes, plans, wait};
+use planning::{planned_bytes, plans, wait};
 use requested::{resolve, RequestedPartition};
 
-pub async fn answer(replicas: &Replicas, mut request: Request, session: &Session) -> crate::Answer {
+pub async fn answer(
+    replicas: &Replicas,
+    mut request: Request,
+    session: &Session,
+    memory: &Arc<Pool>,
+) -> crate::Answer {
     let mut topics = Topics::of_overlong(&mut request);
     let checked = check(replicas, &request);
     let requested = session_request(&mut request);
@@ -52,7 +62,7 @@ pub async fn answer(replicas: &Replicas, mut request: Request, session: &Session
     let bytes_max = bytes_max.min(session.fetch_bytes_max);
     let bytes_max = quota.map_or(bytes_max, |quota| quota.bytes_max.min(bytes_max));
     let wanted = resolve(&replicas.cluster, session, session_id, fetching.wanted);
-    let found = wait(replicas, session, &request, &wanted, bytes_max).await;
+    let mut found = wait(replicas, session, &request, &wanted, bytes_max).await;
 
     let mut limit = RemainingLimit::new(bytes_max, FirstBatch::Always);
     let mut turn = None;
@@ -63,17 +73,31 @@ pub async fn answer(replicas: &Replicas, mut request: Request, session: &Session
             limit = RemainingLimit::new(0, FirstBatch::IfFits);
         }
     }
-    let planned = plans(&found).map(PlannedRead::bytes_max).sum::<usize>();
-    let planned = planned.min(bytes_max).max(first_batch_bytes(&found).await);
+    let mut planned = planned_bytes(&found, bytes_max).await;
     let Some(permit) = session.limits.acquire_records(planned).await else {
         // The connection has ended, so the response won't be sent.
         return without_records(topics.into_response(session_id));
     };
+    let mut hold = ResponseHold {
+        permit: Some(permit),
+        ..Default::default()
+    };
+    if planned > 0 && session.limits.unsent_record_bytes() > UNLEASED_BYTES {
+        let lease = hold.lease.insert(memory.lease());
+        let share = lease.fair_share();
+        if share < planned.min(limit.bytes_left) {
+            // Plans depend on their limit: they skip empty batches that would use it up.
+            (request.min_bytes, limit.bytes_left) = (0, share);
+            found = Box::pin(wait(replicas, session, &request, &wanted, share)).await;
+            planned = planned_bytes(&found, share).await;
+        }
+        lease.reserve(planned).await;
+    }
     let mut leaders = CurrentLeaders::new(&replicas.cluster, session);
     for (wanted, found) in wanted.iter().zip(found) {
         let found = found.and_then(|reply| wanted.readable(session).map(|_| reply));
         let mut data = match found {
-            Ok(reply) => read(wanted, reply, isolation, &mut limit).await,
+            Ok(reply) => read(wanted, reply, isolation, &mut limit, &mut hold).await,
             Err(refusal) => refused(wanted.key.partition, refusal.code),
         };
         let key = &wanted.key;
@@ -93,14 +117,14 @@ pub async fn answer(replicas: &Replicas, mut request: Request, session: &Session
     };
     crate::Answer {
         response: response.into(),
-        permit: Some(permit),
+        hold,
     }
 }
 
 fn without_records(response: Response) -> crate::Answer {
     crate::Answer {
         response: response.into(),
-        permit: None,
+        hold: ResponseHold::default(),
     }
 }
 
@@ -264,6 +288,7 @@ async fn read(
     reply: ReadReply,
     isolation: Isolation,
     limit: &mut RemainingLimit,
+    hold: &mut ResponseHold,
 ) -> PartitionData {
     let mut data = PartitionData {
         high_watermark: reply.high_watermark,
@@ -272,23 +297,36 @@ async fn read(
         log_start_offset: reply.log_start_offset,
         ..refused(wanted.key.partition, ErrorCode::None)
     };
-    let read = match reply.found {
+    let plan = match reply.found {
         Ok(ReadFrom::Replica(replica)) => {
             data.preferred_read_replica = replica;
             return data;
         }
         Ok(ReadFrom::Nowhere) => return data,
         Ok(_) if limit.bytes_left == 0 && limit.first == FirstBatch::IfFits => return data,
-        Ok(ReadFrom::Here(plan)) => plan.carry_out(limit.bytes_left, limit.first).await,
-        Err(refusal) => Err(refusal),
+        Ok(ReadFrom::Here(plan)) => plan,
+        Err(refusal) => {
+            data.error_code = refusal.code;
+            return data;
+        }
     };
-    match read {
+    let source = hold.lease.is_some().then(|| plan.source());
+    let buffer_bytes = plan.bytes_max().min(limit.bytes_left);
+    match plan.carry_out(limit.bytes_left, limit.first).await {
         Ok(bytes) => {
             let end = match isolation {
                 Isolation::ReadUncommitted => data.high_watermark,
                 Isolation::ReadCommitted => data.last_stable_offset,
             };
-            data.records = Records(without_empty_batches(bytes, end));
+            let (mut records, ranges) = without_empty_batches(bytes, end);
+            if records.len() < buffer_bytes / 4 {
+                // Only the records count for the limits, so they must not hold a much larger buffer.
+                records = Bytes::copy_from_slice(&records);
+            }
+            if let Some(read) = source.filter(|_| !records.is_empty()) {
+                hold.sources.add(&records, RecordSource { read, ranges });
+            }
+            data.records = Records(records);
         }
         Err(refusal) => data.error_code = refusal.code,
     }

@@ -74,10 +74,10 @@ impl Handler<Answered> for Connection {
     fn handle(&mut self, answered: Answered, actor: &mut Self::Context) {
         self.status.message_handled();
         if let Some(request) = self.requests.remove(&answered.id) {
-            let api::Answer { response, permit } = answered.answer;
+            let api::Answer { response, hold } = answered.answer;
             let is_timed = self.throttle.is_active() && self.throttle.is_timed();
             let encoding_since = is_timed.then(Instant::now);
-            self.respond(request.ticket, response, permit, actor);
+            self.respond(request.ticket, response, Some(hold), actor);
             if let Some(since) = encoding_since {
                 self.throttle.charge_time(since.elapsed());
             }

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::HashMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use super::answers::Replies;
 use super::close_silent::close_on_request;
 use super::{Connection, ConnectionGauges, Reading};
 use crate::budget::Reservation;
-use crate::listener::{Accepted, ConnectionPermit};
+use crate::listener::{Accepted, ConnectionPermit, ListenerState};
 use crate::reader::{arrivals, FrameLimit};
 use crate::request_order::RequestOrder;
 use crate::socket::{Socket, SocketReader, SocketWriter};
@@ -48,7 +48,8 @@ impl Connection {
             .socket
             .into_split()
             .map_err(|error| error.to_string())?;
-        let (reader, outbox) = start_writer(halves, &in_flight, &limits, accepted.permit);
+        let (reader, outbox) =
+            start_writer(halves, &in_flight, &listener, address, accepted.permit);
         let arrivals = arrivals(
             reader.clone(),
             limits,
@@ -125,7 +126,8 @@ fn admit(
 fn start_writer(
     (reader, writer): (SocketReader, SocketWriter),
     in_flight: &Arc<Semaphore>,
-    limits: &ConnectionLimits,
+    listener: &Arc<ListenerState>,
+    peer: SocketAddr,
     permit: ConnectionPermit,
 ) -> (Rc<SocketReader>, Outbox) {
     let (outbox, to_write) = mpsc::unbounded_channel();
@@ -135,7 +137,8 @@ fn start_writer(
         reader.clone(),
         to_write,
         in_flight.clone(),
-        limits.idle_timeout,
+        listener.clone(),
+        peer,
         permit,
     ));
     (reader, outbox)

@@ -5,14 +5,14 @@
 //! sent, such as a key update, go with the next response.
 
 use std::cell::{Cell, RefCell};
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, IoSlice, Write};
 
 use bytes::{Buf, BytesMut};
 use tokio::net::TcpStream;
 
-use klamm_protocol::{try_receive, Pieces};
-use klamm_transport::flush_records;
+use klamm_protocol::try_receive;
 use klamm_transport::rustls::Connection;
+use klamm_transport::{flush_records, try_flush_records};
 
 /// The largest record. A read takes this much more than the caller has room for, so that it can fill that room.
 const RECORD_BYTES: usize = 17 * 1024;
@@ -128,12 +128,19 @@ impl Tls {
         Ok(())
     }
 
-    pub async fn write_all(&self, socket: &TcpStream, pieces: &mut Pieces) -> io::Result<()> {
-        while !pieces.is_empty() {
-            pieces.write_some(&mut self.session.borrow_mut().writer())?;
-            flush_records(&self.session, socket).await?;
-        }
-        Ok(())
+    /// Sends the records of the last call, and then encrypts more.
+    pub fn try_write(&self, socket: &TcpStream, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        let mut session = self.session.borrow_mut();
+        try_flush_records(&mut session, socket)?;
+        session.writer().write_vectored(slices)
+    }
+
+    pub fn has_unsent_records(&self) -> bool {
+        self.session.borrow().wants_write()
+    }
+
+    pub fn limit_unsent(&self, bytes: usize) {
+        self.session.borrow_mut().set_buffer_limit(Some(bytes));
     }
 
     /// Tells the client that no more records follow.

@@ -5,14 +5,15 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 
-/// The smallest and the largest buffer that is kept. Sizes are powers of two.
-const BUFFER_BYTES_MIN: usize = 4 << 10;
-const BUFFER_BYTES_MAX: usize = 4 << 20;
+/// The smallest and the largest buffer that is kept. Sizes double, and are a little above powers of two: those are the
+/// usual limits of consumers, and a read may begin with batches to skip.
+const BUFFER_BYTES_MIN: usize = (4 << 10) + 64;
+const BUFFER_BYTES_MAX: usize = BUFFER_BYTES_MIN << 10;
 const CLASSES: usize = (BUFFER_BYTES_MAX / BUFFER_BYTES_MIN).ilog2() as usize + 1;
 
 /// The limit for all unused buffers together. By default a consumer fetches 1 MiB of each
 /// partition, and all of them at the same time.
-const FREE_BYTES_MAX: usize = 32 << 20;
+const FREE_BYTES_MAX: usize = 8 * BUFFER_BYTES_MAX;
 
 static FREE: Mutex<FreeBuffers> = Mutex::new(FreeBuffers::new());
 
@@ -56,8 +57,8 @@ pub(super) struct Buffer(Vec<u8>);
 
 /// The index of the smallest size that holds `bytes`. `None` if such buffers aren't kept.
 fn class_of(bytes: usize) -> Option<usize> {
-    let size = bytes.max(BUFFER_BYTES_MIN).next_power_of_two();
-    (size <= BUFFER_BYTES_MAX).then(|| (size / BUFFER_BYTES_MIN).ilog2() as usize)
+    let class = bytes.div_ceil(BUFFER_BYTES_MIN).next_power_of_two().ilog2() as usize;
+    (class < CLASSES).then_some(class)
 }
 
 impl Buffer {

@@ -1,30 +1,40 @@
 //! Turns the empty batches that compaction leaves into gaps, which is what Kafka's clients know (ADR 0016).
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use klamm_model::Offset;
 use klamm_record::BatchHeader;
 
-/// The batches that have records. If there are none up to `end`, the end of what the consumer may read, the last empty
-/// batch stays, as in Kafka: the consumer's position has to reach that offset.
-pub(super) fn without_empty_batches(batches: Bytes, end: Offset) -> Bytes {
-    let has_records = |(header, _): &(BatchHeader, &[u8])| header.record_count > 0;
-    if each_batch(&batches).all(|batch| has_records(&batch)) {
-        return batches;
+/// The batches that have records, and their ranges in `batches`. If there are none up to `end`, the end of what the
+/// consumer may read, the last empty batch stays, as in Kafka: the consumer's position has to reach that offset.
+pub(super) fn without_empty_batches(batches: Bytes, end: Offset) -> (Bytes, Vec<Range<usize>>) {
+    let mut kept: Vec<Range<usize>> = Vec::new();
+    for (_, range) in each_batch(&batches).filter(|(header, _)| header.record_count > 0) {
+        match kept.last_mut() {
+            Some(last) if last.end == range.start => last.end = range.end,
+            _ => kept.push(range),
+        }
     }
-    let kept = each_batch(&batches).filter(has_records);
-    let kept: Vec<&[u8]> = kept.map(|(_, bytes)| bytes).collect();
-    if !kept.is_empty() {
-        return kept.concat().into();
+    if kept.first() == Some(&(0..batches.len())) {
+        return (batches, kept);
     }
-    let last = each_batch(&batches).find(|(header, _)| header.next_offset() >= end);
-    last.map_or(Bytes::new(), |(_, bytes)| Bytes::copy_from_slice(bytes))
+    if kept.is_empty() {
+        let last = each_batch(&batches).find(|(header, _)| header.next_offset() >= end);
+        kept.extend(last.map(|(_, range)| range));
+    }
+    let parts = Vec::from_iter(kept.iter().map(|range| &batches[range.clone()]));
+    (parts.concat().into(), kept)
 }
 
-fn each_batch(mut batches: &[u8]) -> impl Iterator<Item = (BatchHeader, &[u8])> {
+fn each_batch(batches: &[u8]) -> impl Iterator<Item = (BatchHeader, Range<usize>)> + '_ {
+    let mut end = 0;
     std::iter::from_fn(move || {
-        let header = BatchHeader::decode(batches).ok()?;
-        Some((header, batches.split_off(..header.size())?))
+        let start = end;
+        let header = BatchHeader::decode(batches.get(start..)?).ok()?;
+        end += header.size();
+        (end <= batches.len()).then_some((header, start..end))
     })
 }
 
@@ -47,7 +57,10 @@ mod tests {
     #[test]
     fn an_empty_batch_is_served_only_at_the_end() {
         let both = Bytes::from([empty(0, 4), empty(4, 9)].concat());
-        assert_eq!(without_empty_batches(both.clone(), Offset(9)), empty(4, 9));
-        assert_eq!(without_empty_batches(both, Offset(10)), Bytes::new());
+        assert_eq!(
+            without_empty_batches(both.clone(), Offset(9)).0,
+            empty(4, 9)
+        );
+        assert_eq!(without_empty_batches(both, Offset(10)).0, Bytes::new());
     }
 }

@@ -218,10 +218,12 @@ pub(super) fn plans(found: &[PlanResult]) -> impl Iterator<Item = &PlannedRead> 
     found.iter().flatten().filter_map(plan)
 }
 
-/// The size of the first batch, which is returned whole even if it exceeds the requested size.
-pub(super) async fn first_batch_bytes(found: &[PlanResult]) -> usize {
-    match plans(found).find(|plan| !plan.is_empty()) {
+/// The most that the reads return together. The first batch is returned whole even if it exceeds `bytes_max`.
+pub(super) async fn planned_bytes(found: &[PlanResult], bytes_max: usize) -> usize {
+    let first_batch = match plans(found).find(|plan| !plan.is_empty()) {
         Some(plan) if plan.is_limited() => plan.measure().await.first_batch,
         _ => 0,
-    }
+    };
+    let all: usize = plans(found).map(PlannedRead::bytes_max).sum();
+    all.min(bytes_max).max(first_batch)
 }

@@ -54,6 +54,15 @@ impl ReadPlan {
 }
 
 impl Extent {
+    /// The segment's file, and the position of the first batch in it. Waits for the disk.
+    pub fn locate(&self) -> io::Result<(Arc<dyn File>, u64)> {
+        let file = self.file.clone().ok_or(io::ErrorKind::UnexpectedEof)?;
+        let read = |buffer: &mut [u8], position| file.read_at(buffer, position).map(Some);
+        let found = self.batch_with(self.from, self.from_near.position, &read)?;
+        let (position, _) = found.ok_or(io::ErrorKind::UnexpectedEof)?;
+        Ok((file, position))
+    }
+
     /// Reads the headers from the page cache. `None` if the disk is needed: then call
     /// [`Self::measure`] on a thread that may block.
     pub fn measure_cached(&self) -> io::Result<Option<ReadableBytes>> {

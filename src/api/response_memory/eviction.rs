@@ -1,0 +1,110 @@
+//! Replaces the unsent records of a response by their place in the log and their checksums.
+//!
+//! The batches were verified when they were first read. The checksums make sure that the client gets those very bytes,
+//! even if the log is truncated or damaged in between.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::ops::Range;
+use std::sync::LazyLock;
+
+use bytes::Bytes;
+use prometheus::{register_int_counter, IntCounter};
+
+use klamm_actors::partition::ReadSource;
+use klamm_record::checksum::crc32c;
+
+/// How much is read again at once. A slow client's connection holds one chunk.
+const CHUNK_BYTES: usize = 32 * 1024;
+
+static EVICTED_BYTES: LazyLock<Option<IntCounter>> = LazyLock::new(|| {
+    register_int_counter!(
+        "klamm_response_evicted_bytes_total",
+        "Records that were dropped from memory before a slow client had taken them, to be read from the log again"
+    )
+    .inspect_err(|error| log::error!("can't count evicted records: {error}"))
+    .ok()
+});
+
+/// Where the records of one partition come from.
+pub struct RecordSource {
+    pub(crate) read: ReadSource,
+    /// The ranges of that read which the response has, in order.
+    pub(crate) ranges: Vec<Range<usize>>,
+}
+
+/// The sources of a response's records, by the address at which each buffer ends. Encoding doesn't copy large buffers,
+/// and sending only moves their start.
+#[derive(Default)]
+pub struct RecordSources(BTreeMap<usize, RecordSource>);
+
+impl RecordSources {
+    pub(crate) fn add(&mut self, records: &Bytes, source: RecordSource) {
+        self.0.insert(end_address(records), source);
+    }
+
+    /// Whether there is nothing to evict.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// What can take the place of the unsent rest of a buffer. `None` if it isn't a buffer of records.
+    pub fn evict(&mut self, unsent: &Bytes) -> Option<EvictedRecords> {
+        let RecordSource { read, ranges } = self.0.remove(&end_address(unsent))?;
+        let mut evicted = EvictedRecords {
+            read,
+            ranges: VecDeque::new(),
+            checksums: unsent.chunks(CHUNK_BYTES).map(crc32c).collect(),
+        };
+        let mut missing = unsent.len();
+        for range in ranges.into_iter().rev() {
+            let len = range.len().min(missing);
+            if len > 0 {
+                evicted.ranges.push_front(range.end - len..range.end);
+            }
+            missing -= len;
+        }
+        if let Some(counter) = &*EVICTED_BYTES {
+            counter.inc_by(unsent.len() as u64);
+        }
+        Some(evicted)
+    }
+}
+
+fn end_address(bytes: &[u8]) -> usize {
+    bytes.as_ptr_range().end.addr()
+}
+
+/// Records that are still to be sent, and aren't in memory.
+pub struct EvictedRecords {
+    read: ReadSource,
+    ranges: VecDeque<Range<usize>>,
+    /// One for each chunk.
+    checksums: VecDeque<u32>,
+}
+
+impl EvictedRecords {
+    /// Whether all chunks were read.
+    pub fn is_empty(&self) -> bool {
+        self.checksums.is_empty()
+    }
+
+    /// Reads the next chunk. Fails if the log no longer has the same bytes.
+    pub async fn next_chunk(&mut self) -> io::Result<Bytes> {
+        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+        while chunk.len() < CHUNK_BYTES {
+            let Some(range) = self.ranges.pop_front() else {
+                break;
+            };
+            let end = range.end.min(range.start + CHUNK_BYTES - chunk.len());
+            if end < range.end {
+                self.ranges.push_front(end..range.end);
+            }
+            chunk.append(&mut self.read.read(range.start..end).await?);
+        }
+        match self.checksums.pop_front() == Some(crc32c(&chunk)) {
+            true => Ok(chunk.into()),
+            false => Err(io::Error::other("the log was truncated or damaged")),
+        }
+    }
+}
