@@ -62,7 +62,8 @@ struct Appending {
 }
 
 impl PartitionFollower {
-    pub fn new(keeper: LogKeeper, assignment: &Assignment, replica: ReplicaContext) -> Self {
+    pub fn new(mut keeper: LogKeeper, assignment: &Assignment, replica: ReplicaContext) -> Self {
+        keeper.set_flush_limits(assignment.config.flush);
         let high_watermark = keeper.log.high_watermark();
         let follower = PartitionFollower {
             id: replica.id,
@@ -213,8 +214,13 @@ impl PartitionFollower {
 
     fn acknowledge(&mut self) {
         if let Some(ack) = self.replica.ack(self.log_ends()) {
-            self.reply(FollowerReply::Ack(ack));
+            self.send_ack(ack);
         }
+    }
+
+    fn send_ack(&mut self, mut ack: replica::Ack) {
+        ack.written = self.keeper.flush_limits().written(ack.synced, ack.written);
+        self.reply(FollowerReply::Ack(ack));
     }
 
     fn log_ends(&self) -> LogEnds {
@@ -350,7 +356,7 @@ impl Handler<Synced> for PartitionFollower {
             return;
         }
         if let Some(ack) = self.replica.synced(self.log_ends()) {
-            self.reply(FollowerReply::Ack(ack));
+            self.send_ack(ack);
         }
         self.publish();
     }
@@ -391,7 +397,9 @@ impl Handler<ListProducers> for PartitionFollower {
 impl Handler<Update> for PartitionFollower {
     type Result = ();
 
-    fn handle(&mut self, Update { assignment, log }: Update, _: &mut Self::Context) {
+    fn handle(&mut self, Update { assignment, log }: Update, context: &mut Self::Context) {
+        self.keeper.set_flush_limits(assignment.config.flush);
+        self.keeper.sync_if_due(context);
         self.replica.assign(assignment.epoch());
         self.assignment = assignment;
         self.keeper.log.set_config(log);

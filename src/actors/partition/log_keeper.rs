@@ -2,8 +2,8 @@
 //!
 //! An append writes to the page cache and never waits for the disk. One sync at a time runs on another thread
 //! ([`Syncer`]) and covers everything that was appended before it began. If more was appended meanwhile, the next one
-//! follows. So the slower the disk, the more appends share a sync. With [`CommitRule::Written`] nobody waits for the
-//! disk, and only checkpoints cause a sync. A sync that can't begin, because the disk is full or no file descriptor is
+//! follows. So the slower the disk, the more appends share a sync. With [`CommitRule::Written`] only checkpoints and
+//! [`FlushLimits`] cause a sync. A sync that can't begin, because the disk is full or no file descriptor is
 //! free, is tried again with the next append or after [`SYNC_RETRY_DELAY`].
 //!
 //! A log that is dirty enough goes to the [`Cleaner`]. Its thread works on copies of the segments, and asks the log's
@@ -17,7 +17,7 @@ use actix::prelude::*;
 
 use crate::log_limiter::LogLimiter;
 use crate::status::ActorStatus;
-use klamm_engine::replica::CommitRule;
+use klamm_engine::replica::{CommitRule, FlushLimits};
 use klamm_model::{ErrorCode, LeaderEpoch, LogSummary, Now, Offset, Refusal, SettledClock};
 use klamm_storage::cleaner::{Cleaner, LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, Log, LogError, RemovalJob, Replacement, SyncPoint};
@@ -63,6 +63,8 @@ pub struct LogKeeper {
     workers: LogWorkers,
     sync: Sync,
     sync_retry: SyncRetry,
+    flush: FlushLimits,
+    flush_timer: FlushTimer,
     /// Whether the journal has taken the last sync.
     is_journaled: bool,
     was_cleaned_up: bool,
@@ -89,6 +91,17 @@ enum SyncRetry {
 enum Checkpoint {
     UpToDate,
     Due,
+    /// It is written when the running sync has ended.
+    AwaitsSync,
+}
+
+/// For `flush.ms`.
+#[derive(PartialEq)]
+enum FlushTimer {
+    Off,
+    Running,
+    /// Until the next sync begins.
+    Expired,
 }
 
 #[derive(PartialEq)]
@@ -178,6 +191,8 @@ impl LogKeeper {
             workers,
             sync: Sync::Idle,
             sync_retry: SyncRetry::Off,
+            flush: FlushLimits::NONE,
+            flush_timer: FlushTimer::Off,
             is_journaled: false,
             was_cleaned_up: false,
             checkpoint: Checkpoint::UpToDate,
@@ -188,7 +203,7 @@ impl LogKeeper {
 
     /// Syncs what isn't on disk yet, and schedules retention and compaction. To be called when the actor has started.
     pub fn started<A: LogActor>(&mut self, context: &mut Context<A>) {
-        self.sync_if_awaited(context);
+        self.sync_if_due(context);
         context.run_interval(self.settings.retention_interval, |actor, _| {
             Self::check_retention(actor)
         });
@@ -309,7 +324,7 @@ impl LogKeeper {
 
     /// To be called after each append.
     pub fn appended<A: LogActor>(&mut self, context: &mut Context<A>) {
-        self.sync_if_awaited(context);
+        self.sync_if_due(context);
         self.schedule_checkpoint(context);
     }
 
@@ -344,15 +359,13 @@ impl LogKeeper {
             let name = self.status.name();
             log::debug!("partition {name}: syncing the log works again");
         }
-        self.sync_if_awaited(context);
-        match self.settings.commit_rule {
-            CommitRule::Synced => self.schedule_checkpoint(context),
-            CommitRule::Written => {
-                self.write_checkpoint();
-                if self.log.synced_offset() < self.log.end_offset() {
-                    self.schedule_checkpoint(context);
-                }
-            }
+        self.sync_if_due(context);
+        let completes_checkpoint = self.checkpoint == Checkpoint::AwaitsSync;
+        if completes_checkpoint {
+            self.write_checkpoint();
+        }
+        if !completes_checkpoint || self.log.synced_offset() < self.log.end_offset() {
+            self.schedule_checkpoint(context);
         }
         Ok(self.log.synced_offset())
     }
@@ -381,16 +394,46 @@ impl LogKeeper {
         });
     }
 
-    /// Starts a sync if requests may wait for one. If one is running, the next follows it.
-    fn sync_if_awaited<A: LogActor>(&mut self, context: &mut Context<A>) {
-        if self.settings.commit_rule == CommitRule::Synced {
+    /// The topic's limits, unless every write is synced anyway.
+    pub fn flush_limits(&self) -> FlushLimits {
+        self.flush
+    }
+
+    /// In a running actor, [`Self::sync_if_due`] must follow.
+    pub fn set_flush_limits(&mut self, flush: FlushLimits) {
+        if self.settings.commit_rule == CommitRule::Written && flush != self.flush {
+            (self.flush, self.flush_timer) = (flush, FlushTimer::Off);
+        }
+    }
+
+    /// Starts a sync if requests may wait for one, or schedules it by `flush.ms`. If one is running, the next follows it.
+    pub fn sync_if_due<A: LogActor>(&mut self, context: &mut Context<A>) {
+        let (synced, end) = (self.log.synced_offset(), self.log.end_offset());
+        if self.settings.commit_rule == CommitRule::Synced
+            || self.flush.is_sync_due(synced, end)
+            || self.flush_timer == FlushTimer::Expired
+        {
             self.start_sync(context);
+        }
+        let delay = Duration::from_millis(self.flush.ms.unsigned_abs());
+        // Otherwise the sync has begun, or the checkpoint brings one in time.
+        let needs_timer = !delay.is_zero() && delay < 2 * self.settings.checkpoint_interval;
+        if needs_timer && synced < end && self.flush_timer == FlushTimer::Off {
+            self.flush_timer = FlushTimer::Running;
+            context.run_later(delay, |actor, context| {
+                let keeper = actor.keeper();
+                keeper.flush_timer = FlushTimer::Expired;
+                keeper.start_sync(context);
+            });
         }
     }
 
     fn start_sync<A: LogActor>(&mut self, context: &mut Context<A>) {
         if self.sync == Sync::InFlight {
             return;
+        }
+        if self.flush_timer == FlushTimer::Expired {
+            self.flush_timer = FlushTimer::Off;
         }
         let Some(job) = self.log.begin_sync() else {
             return;
@@ -406,7 +449,7 @@ impl LogKeeper {
     }
 
     fn schedule_checkpoint<A: LogActor>(&mut self, context: &mut Context<A>) {
-        if self.checkpoint == Checkpoint::Due {
+        if self.checkpoint != Checkpoint::UpToDate {
             return;
         }
         self.checkpoint = Checkpoint::Due;
@@ -424,6 +467,7 @@ impl LogKeeper {
         if self.settings.commit_rule == CommitRule::Written {
             self.start_sync(context);
             if self.sync == Sync::InFlight {
+                self.checkpoint = Checkpoint::AwaitsSync;
                 return;
             }
         }

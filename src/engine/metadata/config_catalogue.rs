@@ -130,7 +130,7 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         kind: ConfigKind::Long,
         default: "9223372036854775807",
         broker_synonym: "log.flush.interval.messages",
-        doc: "The number of records after which a log is synced. In Klamm, log.flush in the broker's config file decides when a log is synced.",
+        doc: "With log.flush = 'os' in the broker's config file: the number of unsynced records at which a replica syncs, and acks=all waits for that. By default every write is synced.",
         valid: Valid::AtLeast(1),
     },
     ConfigKey {
@@ -138,7 +138,7 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         kind: ConfigKind::Long,
         default: "9223372036854775807",
         broker_synonym: "log.flush.interval.ms",
-        doc: "The time after which a log is synced. In Klamm, log.flush in the broker's config file decides when a log is synced.",
+        doc: "With log.flush = 'os' in the broker's config file: how soon after a write a replica syncs. 0 is the same as flush.messages=1.",
         valid: Valid::AtLeast(0),
     },
     ConfigKey {
@@ -354,8 +354,6 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
 /// Configs without an effect. They are stored, so that tools can read back what they have set.
 const WITHOUT_EFFECT: &[&str] = &[
     "file.delete.delay.ms",
-    "flush.messages",
-    "flush.ms",
     "local.retention.bytes",
     "local.retention.ms",
     "log.cleaner.io.buffer.load.factor",
@@ -373,6 +371,7 @@ const WITHOUT_EFFECT: &[&str] = &[
 pub(super) fn is_new_to_earlier_builds(name: &str, value: &str) -> bool {
     match name {
         CLEANUP_POLICY => value.trim().is_empty(),
+        "flush.messages" | "flush.ms" => true,
         "compression.type" => value.trim() != "producer",
         _ => {
             name.starts_with("compression.")

@@ -14,6 +14,7 @@ use super::{
     BrokerDefaults, ConfigEntry, ConfigKey, ConfigOrigin, MetadataLimits, Refusal, Topic,
     TOPIC_CONFIG_KEYS,
 };
+use crate::replica::FlushLimits;
 use klamm_model::{ErrorCode, SchemaRules};
 
 pub use klamm_model::TimestampType;
@@ -85,6 +86,8 @@ pub struct TopicConfig {
     pub compression: Compression,
     /// `delete.retention.ms`: how long compaction keeps tombstones.
     pub delete_retention_ms: i64,
+    /// `flush.messages` and `flush.ms`.
+    pub flush: FlushLimits,
     /// `follower.replication.throttled.replicas`: replicas that receive data no faster than their broker's rate limit.
     pub follower_throttled: ThrottledReplicas,
     /// `index.interval.bytes`: bytes of the log between two entries of the offset index.
@@ -167,6 +170,10 @@ impl TopicConfig {
             cleanup_policy: CleanupPolicy::of(effective(CLEANUP_POLICY)),
             compression,
             delete_retention_ms: long("delete.retention.ms"),
+            flush: FlushLimits {
+                messages: long("flush.messages"),
+                ms: long("flush.ms"),
+            },
             follower_throttled: replicas(FOLLOWER_THROTTLED_REPLICAS),
             index_interval_bytes: int("index.interval.bytes"),
             leader_throttled: replicas(LEADER_THROTTLED_REPLICAS),

@@ -8,7 +8,7 @@ mod tests;
 use std::collections::VecDeque;
 
 use super::progress::Progress;
-use super::{check_epoch, Ack, Epochs, Membership, Mismatch, ReadableReplica};
+use super::{check_epoch, Ack, Epochs, FlushLimits, Membership, Mismatch, ReadableReplica};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, ReplicaSelector, Uptime};
 
 pub use isr::IsrProposal;
@@ -94,6 +94,7 @@ pub struct LeaderReplica<P> {
     node: BrokerId,
     epoch: LeaderEpoch,
     rule: CommitRule,
+    flush: FlushLimits,
     selector: ReplicaSelector,
     membership: Membership,
     /// The proposed ISR, unless it is known to be refused. The replicas that it adds count already.
@@ -119,6 +120,7 @@ impl<P> LeaderReplica<P> {
             node: start.node,
             epoch: start.epoch,
             rule: start.rule,
+            flush: FlushLimits::NONE,
             selector: start.selector,
             membership,
             proposed: None,
@@ -180,6 +182,11 @@ impl<P> LeaderReplica<P> {
         self.membership = membership;
         self.meet_followers(now);
         self.advance()
+    }
+
+    /// From now on, records whose sync is due by these limits aren't committed before it.
+    pub fn set_flush_limits(&mut self, flush: FlushLimits) {
+        self.flush = flush;
     }
 
     /// Adds new followers and removes those that have left. The others keep their progress.
@@ -328,7 +335,7 @@ impl<P> LeaderReplica<P> {
 
     /// The log can't be synced at present: removes and returns the producers that wait for a sync.
     pub fn sync_refused(&mut self) -> Vec<P> {
-        if self.rule == CommitRule::Written {
+        if self.rule == CommitRule::Written && !self.flush.is_sync_due(self.synced, self.log_end) {
             return Vec::new();
         }
         let synced = self.producers.partition_point(|p| p.until <= self.synced);
@@ -348,7 +355,7 @@ impl<P> LeaderReplica<P> {
         }
         let mut to = match self.rule {
             CommitRule::Synced => self.synced,
-            CommitRule::Written => self.log_end,
+            CommitRule::Written => self.flush.written(self.synced, self.log_end),
         };
         for follower in &self.followers {
             let counts = membership.in_sync.contains(&follower.id) || self.is_proposed(follower.id);

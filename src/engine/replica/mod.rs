@@ -35,6 +35,7 @@
 //! | a push of an older epoch is refused, and one of an epoch that isn't in this node's metadata yet waits | [`FollowerReplica`] |
 
 mod beyond_end;
+mod flush;
 mod follower;
 mod leader;
 mod nearest;
@@ -49,6 +50,7 @@ use serde::{Deserialize, Serialize};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 
 pub use beyond_end::{BeyondEndRead, ReadsBeyondEnd};
+pub use flush::FlushLimits;
 pub use follower::{FollowerReplica, PushOutcome, PushedBatch};
 pub use leader::{
     Acks, Commit, CommitRule, IsrProposal, LeaderReplica, LeaderStart, Pace, PushPlan, Released,

@@ -119,8 +119,14 @@ impl PartitionLeader {
             corruption: context.corruption,
             appends_fail_since: None,
         };
+        leader.set_flush_limits(assignment);
         leader.update_high_watermark();
         leader
+    }
+
+    fn set_flush_limits(&mut self, assignment: &Assignment) {
+        self.keeper.set_flush_limits(assignment.config.flush);
+        self.replica.set_flush_limits(self.keeper.flush_limits());
     }
 
     /// Answers those whom the high watermark has reached.
@@ -339,6 +345,8 @@ impl Handler<Update> for PartitionLeader {
             let released = self.replica.assign(membership(&assignment), Uptime::now());
             self.release(released);
         }
+        self.set_flush_limits(&assignment);
+        self.keeper.sync_if_due(context);
         self.answer_deletions();
         self.push_all(context);
     }

@@ -25,6 +25,7 @@ fn without_settings_kafkas_defaults_hold() {
         cleanup_policy: CleanupPolicy::Delete,
         compression: Compression::Producer,
         delete_retention_ms: 86_400_000,
+        flush: crate::replica::FlushLimits::NONE,
         follower_throttled: ThrottledReplicas::These(BTreeSet::new()),
         index_interval_bytes: 4_096,
         leader_throttled: ThrottledReplicas::These(BTreeSet::new()),
