@@ -184,19 +184,32 @@ fn the_metadata_is_not_changed_on_a_full_disk_until_there_is_room() {
 
 #[test]
 #[ignore = "mounts a file system, which needs root"]
-fn a_broker_starts_on_a_full_disk() {
+fn a_broker_restarts_on_a_disk_that_producers_have_filled_and_deletes_a_topic() {
     let disk = SmallDisk::mount(DISK_BYTES);
-    let setup = setup(&disk);
-    let broker = setup.start();
+    let setup = setup(&disk).with("log.journal_min_logs", 1);
+    let mut broker = setup.start();
     let mut wire = broker.connect();
-    wire.create_topic("orders", 1, &[("segment.bytes", "1048576")]);
+    wire.create_topic("orders", 1, &[]);
     let acknowledged = fill(&mut wire);
-    broker.kill();
-    let broker = setup.start();
-    let mut wire = broker.connect();
+    for end in [Broker::kill, Broker::stop, Broker::kill] {
+        for bytes in [VALUE_BYTES, 20_000, 1_000] {
+            let sent = batch(&[noise(bytes)]);
+            while wire
+                .produce("orders", 0, ACKS_ALL, sent.clone())
+                .error_code
+                .is_ok()
+            {}
+        }
+        end(broker);
+        broker = setup.start();
+        wire = broker.connect();
+    }
     check_readable(&mut wire, 0..acknowledged);
-    disk.grow();
-    append_when_there_is_space(&broker, &mut wire, acknowledged);
+    assert_eq!(wire.delete_topic("orders"), ErrorCode::None);
+    eventually("there is room for a topic", || {
+        wire.try_create_topic("orders", 1, &[]).error_code.is_ok()
+    });
+    append_when_there_is_space(&broker, &mut wire, 0);
 }
 
 #[test]

@@ -13,8 +13,9 @@ use tokio::time::{sleep, timeout_at, Instant};
 
 use crate::controller::ControllerHandle;
 use crate::peer::Handlers;
-use klamm_engine::balance::{BalanceSettings, Balancer, LoadReport, Move};
-use klamm_engine::metadata::change::Intent;
+use klamm_engine::balance::{BalanceSettings, Balancer, Cancellation, LoadReport, Move};
+use klamm_engine::metadata::change::{Change, Intent};
+use klamm_engine::metadata::reassign::ReplicationFactor;
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::{plural, BrokerId, PartitionId, Uptime};
 use klamm_protocol::peer::Kind;
@@ -108,6 +109,7 @@ impl Balancing {
             }
             if Instant::now() >= next_round {
                 self.plan(&image).await;
+                self.cancel_moves().await;
                 next_round = Instant::now() + interval;
             }
             earlier = image;
@@ -159,6 +161,33 @@ impl Balancing {
         let report = report
             .inspect_err(|error| log::debug!("broker {broker} doesn't report its load: {error}"));
         Some((broker, report.ok()?))
+    }
+
+    async fn cancel_moves(&self) {
+        let mut balancer = self.balancer.lock().await;
+        balancer.observe(&self.controller.latest_image(), Uptime::now());
+        let cancellations = balancer.cancellations(Uptime::now());
+        drop(balancer);
+        if cancellations.is_empty() {
+            return;
+        }
+        let change = Change::ReassignPartitions {
+            factor: ReplicationFactor::Stays,
+            partitions: cancellations
+                .iter()
+                .map(Cancellation::reassignment)
+                .collect(),
+        };
+        let decided = self.controller.change_locally(change, Intent::Apply).await;
+        let decided = cancellations.iter().zip(decided.unwrap_or_default());
+        for (it, _) in decided.filter(|(_, it)| it.is_ok()).take(LOGGED_MOVES_MAX) {
+            log::warn!(
+                "cancelled the move of partition {}, because the disk of broker {} is {} % full",
+                it.partition,
+                it.broker,
+                it.disk_percent
+            );
+        }
     }
 
     /// Moves that are refused are in the next plan again, if they are still wanted.

@@ -10,6 +10,9 @@ use klamm_engine::balance::{Disk, LoadReport, PartitionLoad};
 use klamm_engine::supervision::Role;
 use klamm_model::{PartitionId, Uptime};
 
+/// A disk with less room for records is reported as completely full, since the next push may not fit.
+const ROOM_BYTES_MIN: u64 = 2 << 20;
+
 /// The source of one node's reports.
 pub struct LoadReporter {
     partitions: Partitions,
@@ -43,7 +46,10 @@ impl LoadReporter {
     }
 
     fn collect(&self, has_everything: bool) -> Result<LoadReport, String> {
-        let space = self.log_dir.space().map_err(|error| error.to_string())?;
+        let mut space = self.log_dir.space().map_err(|error| error.to_string())?;
+        if space.room_for_records() < ROOM_BYTES_MIN {
+            space.usable_bytes = 0;
+        }
         let load = |replica: &PartitionHandle| {
             let is_wanted = has_everything || is_awake(replica);
             let leads = is_wanted && replica.role() == Some(Role::Leader);

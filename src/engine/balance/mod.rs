@@ -7,9 +7,11 @@
 //! | `layout` | the cluster as the planner sees it, changed by each planned step |
 //! | `planner` | the goals, by priority |
 //! | `plan` | the moves with their reasons, and what prevents others |
+//! | `cancellation` | which moves end because a disk fills up |
 //!
 //! A move is an ordinary reassignment. The balancer keeps nothing in the metadata, so the next controller starts afresh.
 
+mod cancellation;
 mod layout;
 mod loads;
 mod plan;
@@ -21,9 +23,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::metadata::change::Change;
 use crate::metadata::reassign::{Reassignment, ReplicationFactor};
-use crate::metadata::{MetadataImage, Partition, TopicDelta};
+use crate::metadata::{BrokerList, MetadataImage, Partition, TopicDelta};
 use klamm_model::{BrokerId, PartitionId, TopicPartition, Uptime};
 
+pub use cancellation::Cancellation;
 use loads::Loads;
 pub use loads::{Disk, LoadReport, PartitionLoad};
 pub use plan::{BrokerLoad, Hindrance, Measure, Move, Obstacle, Plan, Reason, Standing};
@@ -91,6 +94,8 @@ pub struct Balancer {
     down_since: BTreeMap<BrokerId, Uptime>,
     /// The partitions that are being reassigned.
     moving: BTreeSet<PartitionId>,
+    /// The targets of the moves that this balancer began, except for repairs.
+    optional_moves: BTreeMap<PartitionId, BrokerList>,
     /// The partitions that were reassigned lately.
     resting: BTreeMap<PartitionId, Rest>,
     /// What the last plan was still evening out.
@@ -108,6 +113,7 @@ impl Balancer {
             loads: Loads::default(),
             down_since: BTreeMap::new(),
             moving: BTreeSet::new(),
+            optional_moves: BTreeMap::new(),
             resting: BTreeMap::new(),
             uneven: BTreeSet::new(),
             queue: Vec::new(),
@@ -189,6 +195,7 @@ impl Balancer {
     pub fn reported(&mut self, reports: BTreeMap<BrokerId, LoadReport>, now: Uptime) {
         self.loads.add(reports, &self.image, now);
         self.resting.retain(|_, rest| now < rest.replicas_until);
+        self.optional_moves.retain(|id, _| self.moving.contains(id));
     }
 
     /// The moves that would meet all goals, as far as that is possible. Moves in progress count as complete.
@@ -250,7 +257,12 @@ impl Balancer {
             }
             has_turn
         };
-        let due = queue.extract_if(.., has_turn).collect();
+        let due = Vec::from_iter(queue.extract_if(.., has_turn));
+        let optional = due
+            .iter()
+            .filter(|it| !matches!(it.reason, Reason::Dead(_)));
+        self.optional_moves
+            .extend(optional.map(|it| (it.partition, it.to.clone())));
         self.queue = queue;
         due
     }

@@ -416,6 +416,32 @@ fn a_small_disk_is_relieved_and_not_filled_again() {
 }
 
 #[test]
+fn a_move_is_cancelled_when_its_disk_fills_up() {
+    let mut cluster = Cluster::new(&[None; 2], vec![(vec![1], 90 * MIB, 0); 8]);
+    cluster.plan_after(0);
+    let started = cluster.balancer.due().remove(0);
+    let change = PartitionChange {
+        replicas: Some([2, 1].map(BrokerId).into()),
+        adding_replicas: Some(started.to),
+        removing_replicas: Some(started.from),
+        ..PartitionChange::default()
+    };
+    cluster.change(started.partition, change);
+    let cancelled_with = |cluster: &mut Cluster, disk_mib| {
+        cluster.disk_bytes.insert(2, disk_mib * MIB);
+        cluster.plan_after(SETTINGS.interval_ms);
+        let cancellations = cluster.balancer.cancellations(cluster.now);
+        Vec::from_iter(cancellations.iter().map(|it| it.disk_percent))
+    };
+    assert!(cancelled_with(&mut cluster, 120).is_empty());
+    assert_eq!(cancelled_with(&mut cluster, 100), [90]);
+    // For the next controller it may be an operator's move.
+    cluster.balancer = Balancer::new(SETTINGS);
+    assert!(cancelled_with(&mut cluster, 100).is_empty());
+    assert_eq!(cancelled_with(&mut cluster, 90), [100]);
+}
+
+#[test]
 fn replicas_that_share_a_rack_are_separated() {
     let racks = ["a", "a", "b", "b"].map(Some);
     let mut cluster = Cluster::new(&racks, [(vec![1, 2], 0, 0), (vec![3, 4], 0, 0)]);

@@ -9,6 +9,7 @@ use uuid::Uuid;
 use super::format::FileId;
 use super::JOURNAL_DIR;
 use crate::data_dir::Layout;
+use crate::fs::reserve::check_room;
 use crate::fs::{parent_of, remove_if_there, File, FileSystem};
 
 /// A small commit extends the file with zeros to a multiple of this, which makes the next syncs cheaper (ADR 0015).
@@ -48,6 +49,9 @@ impl Writer {
         let mut commit = current.id.encode_commit(entries);
         let start = current.end;
         current.end += commit.len();
+        if current.end > current.len {
+            check_room(&*self.fs, &self.data_dir, commit.len() as u64)?;
+        }
         if current.end > current.len && commit.len() <= ZEROS_BYTES / 2 {
             current.len = current.end.next_multiple_of(ZEROS_BYTES);
             commit.resize(current.len - start, 0);

@@ -268,7 +268,7 @@ impl Log {
         }
         let active = &mut self.active;
         let segment_bytes = self.config.segment_bytes;
-        let written = active.write(&mut staged.slices(), staged.bytes, segment_bytes);
+        let written = active.write(&*self.fs, &mut staged.slices(), staged.bytes, segment_bytes);
         if let Err((source, not_cut)) = written {
             if let Some(e) = not_cut {
                 self.failure = Some(format!(

@@ -53,7 +53,7 @@ pub(super) enum SyncSize {
 }
 
 /// The state of the file's extension.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Preallocation {
     /// The end of the written zeros, and of the file.
     zeros_to: u64,
@@ -82,6 +82,11 @@ impl Preallocation {
     /// How large this log's syncs are. The next segment starts with this value.
     pub fn syncs(&self) -> SyncSize {
         self.syncs
+    }
+
+    /// Whether the space up to `end` is reserved.
+    pub fn has_reserved(&self, end: u64) -> bool {
+        end <= self.reserved_to
     }
 
     /// Decides how to extend the file for an append of `bytes` to a segment with `size`, which may

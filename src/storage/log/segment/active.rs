@@ -13,6 +13,7 @@ use super::super::LogError;
 use super::sealed::{IndexFiles, SealedSegment};
 use super::unsynced_tail::UnsyncedTail;
 use super::{segment_path, LargestTimestamp, OffsetPosition, LOG_SUFFIX};
+use crate::fs::reserve::check_room;
 use crate::fs::{File, FileSystem};
 use crate::journal::Appended;
 use klamm_model::{Offset, Timestamp};
@@ -77,12 +78,14 @@ impl ActiveSegment {
     /// set.
     pub fn write(
         &mut self,
+        fs: &dyn FileSystem,
         parts: &mut Vec<IoSlice<'_>>,
         bytes: u64,
         segment_bytes: u64,
     ) -> Result<(), (io::Error, Option<io::Error>)> {
+        let growth = self.grow(fs, bytes, segment_bytes).map_err(|e| (e, None))?;
         self.tail.record_write(self.size, parts, bytes);
-        match self.preallocation.grow(self.size, bytes, segment_bytes) {
+        match growth {
             Growth::None => {}
             // An error here can be ignored, since the write reports a full disk.
             Growth::Reserve { from, bytes } => {
@@ -101,6 +104,25 @@ impl ActiveSegment {
         }
         let written = self.file.write_vectored_at(parts, self.size);
         written.map_err(|e| (e, self.cut().err()))
+    }
+
+    /// Decides how to extend the file for an append. Close to the disk's reserve, nothing is allocated in advance.
+    fn grow(&mut self, fs: &dyn FileSystem, bytes: u64, segment_bytes: u64) -> io::Result<Growth> {
+        let before = self.preallocation.clone();
+        let growth = self.preallocation.grow(self.size, bytes, segment_bytes);
+        let wanted = match growth {
+            Growth::None => return Ok(growth),
+            Growth::Reserve { bytes, .. } => bytes,
+            Growth::Zeros(zeros) => bytes + zeros.len() as u64,
+        };
+        if check_room(fs, &self.path, wanted).is_ok() {
+            return Ok(growth);
+        }
+        self.preallocation = before;
+        if !self.preallocation.has_reserved(self.size + bytes) {
+            check_room(fs, &self.path, bytes)?;
+        }
+        Ok(Growth::None)
     }
 
     /// Truncates the file to its batches after a failed write.
