@@ -178,16 +178,28 @@ pub async fn resize(
     }
     let brokers = without_cordoned(bootstrap, admin, brokers::active(admin).await?).await;
     let planned = placement::resize(&placed, factor, &brokers)?;
-    start_moves(admin, &placement::changed(&placed, planned.clone())).await?;
-    let described = admin.describe_topic(topic).await?.partitions;
-    if let count @ 1.. = described.iter().filter(|it| it.leader.is_none()).count() {
+    move_and_wait(admin, &placed, &planned).await
+}
+
+/// Starts the moves from one placement of some partitions to another, and waits for them.
+pub async fn move_and_wait(
+    admin: &Admin,
+    placed: &[Placement],
+    planned: &[Placement],
+) -> Result<(), CliError> {
+    start_moves(admin, &placement::changed(placed, planned.to_vec())).await?;
+    let names = BTreeSet::from_iter(planned.iter().map(|it| &*it.topic));
+    let topics = admin.newest_topics().await?;
+    let topics = topics.iter().filter(|it| names.contains(&*it.name));
+    let described = topics.flat_map(|it| &it.partitions);
+    if let count @ 1.. = described.filter(|it| it.leader.is_none()).count() {
         warn(&format!(
             "there is no leader to copy {} from; start the brokers that have the replicas",
             partitions(count)
         ));
     }
     // Also those that an earlier command has started.
-    await_moves(admin, &planned).await
+    await_moves(admin, planned).await
 }
 
 async fn await_moves(admin: &Admin, plan: &[Placement]) -> Result<(), CliError> {

@@ -3,6 +3,7 @@
 mod delete_records;
 mod describe;
 mod list;
+mod replicate;
 
 use klamm_client::{ClientError, ConfigChange, NewTopic, Resource};
 use klamm_model::ErrorCode;
@@ -32,6 +33,7 @@ pub enum Command {
     #[command(visible_alias = "rm")]
     Delete(Delete),
     DeleteRecords(delete_records::Args),
+    Replicate(replicate::Args),
     /// Move partitions to other brokers
     #[command(subcommand)]
     Reassign(reassign::Command),
@@ -46,7 +48,7 @@ pub struct Create {
     /// Number of partitions [default: the broker's topics.num_partitions]
     #[arg(short, long, value_name = "N")]
     partitions: Option<i32>,
-    /// Number of replicas of each partition [default: the broker's topics.default_replication_factor]
+    /// Number of replicas of each partition [default: the cluster's default.replication.factor]
     #[arg(short, long, value_name = "N")]
     replication_factor: Option<i16>,
     /// The brokers of a partition, the preferred leader first, such as 1,2; repeat the option for
@@ -107,6 +109,7 @@ pub async fn run(command: Command) -> Result<(), CliError> {
         Command::Alter(args) => alter(args).await,
         Command::Delete(args) => delete(args).await,
         Command::DeleteRecords(args) => delete_records::run(args).await,
+        Command::Replicate(args) => replicate::run(args).await,
         Command::Reassign(command) => reassign::run(command).await,
         Command::Elect(args) => elect::run(args).await,
     }

@@ -10,7 +10,7 @@ use crate::error::{ApiError, Result};
 use crate::rest::LocalRest;
 use crate::server::Console;
 use klamm_client::{Admin, Client};
-use klamm_engine::metadata::{MetadataImage, Topic};
+use klamm_engine::metadata::{BrokerDefaults, MetadataImage, Topic};
 use klamm_model::{BrokerId, Operation, Resource};
 use klamm_security::Guard;
 use klamm_serdes::RegistryClient;
@@ -28,6 +28,8 @@ pub struct Call {
     pub image: Arc<MetadataImage>,
     pub controller: BrokerId,
     pub is_dry_run: bool,
+    /// This node's broker configs.
+    pub defaults: BrokerDefaults,
     guard: Guard,
 }
 
@@ -59,6 +61,7 @@ impl Call {
             image: cluster.image(),
             controller: cluster.controller.active_broker(),
             is_dry_run,
+            defaults: broker.context.replicas.defaults(),
             guard,
         }
     }

@@ -61,12 +61,6 @@ const SETTINGS: &[Setting] = &[
         doc: "The time without a request after which a connection is closed.",
     },
     Setting {
-        name: "default.replication.factor",
-        kind: ConfigKind::Int,
-        value: |c| text(c.topics.default_replication_factor),
-        doc: "The default number of replicas of a topic.",
-    },
-    Setting {
         name: "delete.topic.enable",
         kind: ConfigKind::Boolean,
         value: |_| text(true),
@@ -356,6 +350,10 @@ pub fn broker_defaults(config: &Config) -> Result<BrokerDefaults, Refusal> {
         (
             "min.insync.replicas",
             config.topics.min_insync_replicas.to_string(),
+        ),
+        (
+            "default.replication.factor",
+            config.topics.default_replication_factor.to_string(),
         ),
         ("log.cleaner.backoff.ms", log.cleaner_backoff_ms.to_string()),
         (

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::links::Links;
 use klamm_actors::controller::ControllerHandle;
 use klamm_actors::peer::{visit, PeerIdentity, PeerService};
-use klamm_config::{Config, Secret, Settings};
+use klamm_config::{without_defaults, Config, Secret, Settings};
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::{MetadataCommand, VERSION_OF_VOTER_CHANGES};
 use klamm_model::{BrokerId, ClusterId, ErrorCode, Refusal};
@@ -30,6 +30,12 @@ pub struct Invitation {
     pub seeds: BTreeMap<BrokerId, String>,
     /// That node's settings, without its secrets.
     pub settings: Settings,
+    /// Whether new topics get one replica by default.
+    #[serde(default)]
+    pub creates_unreplicated_topics: bool,
+    /// How many of the users' topics have a partition with one replica.
+    #[serde(default)]
+    pub unreplicated_topics: usize,
 }
 
 /// Asks the node at this address. Also returns the local and the remote address of the connection.
@@ -94,14 +100,31 @@ impl InvitationService {
         let voters = quorum.iter().flat_map(|it| &it.voters);
         let image = self.controller.latest_image();
         let voters = voters.filter_map(|it| Some((it.id, image.broker(it.id)?.peer_address()?)));
+        let configured = self.config.topics.default_replication_factor;
+        let unreplicated = image.topics().filter(|topic| {
+            let mut partitions = topic.partitions.numbered();
+            image.internal_topic(topic.name.as_str()).is_none()
+                && partitions.any(|(_, it)| it.replicas.len() == 1)
+        });
         Ok(Invitation {
             cluster_id: self.cluster_id.clone(),
             node_id: *id,
             host,
             seeds: voters.chain([(host, self.address.clone())]).collect(),
-            settings: (self.config.settings())
-                .map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error.to_string()))?,
+            settings: self.settings()?,
+            creates_unreplicated_topics: image.default_replication_factor().unwrap_or(configured)
+                == 1,
+            unreplicated_topics: unreplicated.count(),
         })
+    }
+
+    /// The listeners' addresses, and what isn't a default. A node of an earlier release would refuse keys that are new.
+    fn settings(&self) -> Result<Settings, Refusal> {
+        let all = (self.config.settings())
+            .map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error.to_string()))?;
+        let mut settings = without_defaults(all.clone());
+        settings.extend(all.into_iter().filter(|(key, _)| key.ends_with(".bind")));
+        Ok(settings)
     }
 }
 

@@ -5,10 +5,11 @@ use std::fs;
 use klamm::model::{BrokerId, ErrorCode};
 use klamm::protocol::consumer_group_heartbeat;
 use klamm_harness::batches::batch;
+use klamm_harness::http::get;
 use klamm_harness::raw_cluster::{RawCluster, Role};
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Cluster, NODES};
+use klamm_harness::{binary, eventually, Cluster, NODES};
 
 use crate::command_line::{fails, succeeds};
 
@@ -252,5 +253,105 @@ fn the_commands_show_where_brokers_differ_and_name_mistakes() {
     ] {
         let message = fails(&cluster, &["config", command, argument]);
         assert!(message.contains(expected), "{message}");
+    }
+}
+
+/// Up to where the replica of orders-0 on each node is synced.
+fn synced_offsets(wires: &mut [Wire]) -> Vec<i64> {
+    let actors = wires.iter_mut().flat_map(|wire| wire.actors(None));
+    let replicas = actors.filter(|it| it.name == "orders-0");
+    let synced = |detail: &str| {
+        let mut words = detail
+            .split([' ', ',', '='])
+            .skip_while(|it| *it != "synced");
+        words.nth(1)?.parse().ok()
+    };
+    replicas.filter_map(|it| synced(&it.detail)).collect()
+}
+
+#[test]
+fn flush_messages_and_flush_ms_sync_all_replicas_of_a_broker_that_leaves_it_to_the_os() {
+    let mut cluster = start(&[
+        ("KLAMM__LOG__FLUSH", "os"),
+        ("KLAMM__LOG__CHECKPOINT_INTERVAL_MS", "3600000"),
+        ("KLAMM__LOG__SLEEP_AFTER_MS", "3600000"),
+        // So that no request sees a replica between its acknowledgement and the update of its gauges.
+        ("KLAMM__ACTORS__ARBITERS", "1"),
+    ]);
+    klamm(
+        &cluster,
+        "topic create orders --replicas 1,2,3 --config flush.messages=3",
+    );
+    produce(&cluster, "orders", "first\n");
+    let mut wires = NODES.map(|node| connect(&mut cluster, node));
+    for end in 2..=31 {
+        wires[0].append("orders", &["more"]);
+        assert_eq!(synced_offsets(&mut wires), [end / 3 * 3; 3], "at {end}");
+    }
+    klamm(
+        &cluster,
+        "topic alter orders --default flush.messages --config flush.ms=50",
+    );
+    for end in 31..34 {
+        eventually("all have synced", || synced_offsets(&mut wires) == [end; 3]);
+        wires[0].append("orders", &["more"]);
+    }
+}
+
+#[test]
+fn a_grown_cluster_warns_of_single_replicas_until_topics_and_default_have_more() {
+    let secret = (
+        "KLAMM__CLUSTER__SECRET",
+        "a secret that only tests use, no cluster",
+    );
+    let mut cluster = Cluster::start_single(&[secret]);
+    klamm(&cluster, "topic create old --partitions 2");
+    produce(&cluster, "old", "kept\n");
+    fails(&cluster, &["topic", "replicate"]);
+    cluster.join();
+    cluster.join();
+    let http = cluster.node(BrokerId(1)).http;
+    let advice = |cluster: &Cluster| {
+        let dir = tempfile::tempdir().unwrap();
+        let mut join = binary::klamm();
+        join.args([
+            "cluster",
+            "join",
+            cluster.peer_address(BrokerId(1)),
+            "--no-start",
+        ]);
+        let joined = join.envs([secret]).current_dir(&dir).output().unwrap();
+        assert!(joined.status.success(), "{joined:?}");
+        let texts = [
+            String::from_utf8(joined.stderr).unwrap(),
+            get(http, "/api/v1/cluster").1,
+        ];
+        ["klamm topic replicate", "default.replication.factor=3"]
+            .map(|command| texts.iter().filter(|it| it.contains(command)).count())
+    };
+    assert_eq!(advice(&cluster), [2, 2]);
+    await_output(&cluster, "topic replicate", "at least 3 replicas");
+    assert_eq!(advice(&cluster), [0, 2]);
+    fails(
+        &cluster,
+        &[
+            "config",
+            "set",
+            "default.replication.factor=3",
+            "--broker",
+            "1",
+        ],
+    );
+    klamm(&cluster, "config set default.replication.factor=3");
+    klamm(&cluster, "topic create new");
+    assert_eq!(advice(&cluster), [0, 0]);
+    assert!(klamm(&cluster, "topic replicate -r 2").contains("no partition has to move"));
+    let mut wire = connect(&mut cluster, BrokerId(1));
+    for topic in ["old", "new"] {
+        assert!(wire
+            .topic(topic)
+            .partitions
+            .iter()
+            .all(|it| it.replica_nodes.len() == 3));
     }
 }

@@ -6,11 +6,12 @@ use std::env;
 use std::path::{absolute, Path, PathBuf};
 
 use klamm_config::{Config, ConfigError, Host, Listener, Secret, Settings, GENERATED_SECRET_FILE};
-use klamm_node::request_invitation;
+use klamm_model::plural;
+use klamm_node::{request_invitation, Invitation};
 
 use crate::connection::block_on;
 use crate::error::CliError;
-use crate::output::{inform, print};
+use crate::output::{inform, print, warn};
 use crate::{secret_file, server};
 use settings::NewNode;
 
@@ -112,6 +113,7 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
         seed: address,
         shares_machine: local.ip() == remote.ip() || remote.ip().to_canonical().is_loopback(),
     };
+    warn_of_single_replicas(&invitation);
     let settings = node.settings(invitation)?;
     let text = format!(
         "# Node {id} of the cluster {cluster}. Keep this file private: it gives access to the cluster.\n\n{}",
@@ -141,6 +143,22 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
         file.display()
     ));
     Ok(file)
+}
+
+/// More nodes don't make a topic safer by themselves.
+fn warn_of_single_replicas(invitation: &Invitation) {
+    if invitation.creates_unreplicated_topics {
+        warn(
+            "new topics still get one replica; once three nodes run, change that with \
+             `klamm config set default.replication.factor=3`",
+        );
+    }
+    if invitation.unreplicated_topics > 0 {
+        warn(&format!(
+            "there is only one replica of {}; once the new nodes run, add more with `klamm topic replicate`",
+            plural(invitation.unreplicated_topics, "topic")
+        ));
+    }
 }
 
 fn check_unused(dir: &Path) -> Result<(), CliError> {

@@ -106,6 +106,8 @@ struct Census {
     by_node: BTreeMap<BrokerId, (usize, usize)>,
     leaderless: Faulty,
     under_replicated: Faulty,
+    /// Without internal topics, which get more replicas by themselves.
+    unreplicated: Faulty,
     misplaced_leaders: usize,
     placements: Vec<Placement>,
 }
@@ -127,13 +129,17 @@ pub async fn describe(call: &Call, _: Nothing) -> Result<Cluster> {
     // While all nodes answer, a known controller that doesn't is only slow.
     let trusts_controller = !may_describe || usage.missing.is_empty();
     let has_quorum = quorum.is_some() || (call.controller != BrokerId::NONE && trusts_controller);
+    let mut problems = problems(
+        has_quorum,
+        &nodes,
+        census.leaderless,
+        census.under_replicated,
+    );
+    if nodes.len() > 1 {
+        problems.extend(single_replicas(call, census.unreplicated));
+    }
     Ok(Cluster {
-        problems: problems(
-            has_quorum,
-            &nodes,
-            census.leaderless,
-            census.under_replicated,
-        ),
+        problems,
         nodes,
         quorum,
         topics: census.topics,
@@ -183,6 +189,11 @@ impl Census {
             leaderless += answerable.saturating_sub(usage.leaders(name));
             census.leaderless.add(name, leaderless);
             census.under_replicated.add(name, under_replicated);
+            if !is_internal(call, name) {
+                let partitions = topic.partitions.numbered();
+                let single = partitions.filter(|(_, it)| it.replicas.len() == 1);
+                census.unreplicated.add(name, single.count());
+            }
         }
         census
     }
@@ -316,6 +327,25 @@ fn problems(
         );
     }
     problems
+}
+
+/// What a cluster that has grown from one node still has to change.
+fn single_replicas(call: &Call, unreplicated: Faulty) -> impl Iterator<Item = Problem> {
+    let existing = (unreplicated.partitions > 0).then(|| Problem {
+        is_outage: false,
+        text: format!("There is only one replica of {}.", unreplicated.extent()),
+        remedy: "Their records are lost with a single disk. `klamm topic replicate` adds replicas.",
+        topics: unreplicated.topics,
+    });
+    let factor = call.defaults.value("default.replication.factor");
+    let is_shown = factor == Some("1") && call.may(Operation::DescribeConfigs, Resource::CLUSTER);
+    let new = is_shown.then(|| Problem {
+        is_outage: false,
+        text: "New topics get only one replica.".into(),
+        remedy: "With three nodes or more, run `klamm config set default.replication.factor=3`.",
+        topics: Vec::new(),
+    });
+    existing.into_iter().chain(new)
 }
 
 pub async fn elect(call: &Call, _: Nothing) -> Result<Changed> {

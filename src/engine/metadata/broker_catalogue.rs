@@ -12,11 +12,16 @@ pub(super) const LEADER_THROTTLED_RATE: &str = "leader.replication.throttled.rat
 /// The broker config that keeps new partitions off a broker (KIP-1066).
 pub(super) const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 pub(super) const BALANCE_MODE: &str = "balance.mode";
+pub(super) const DEFAULT_REPLICATION_FACTOR: &str = "default.replication.factor";
 
 /// All dynamic broker configs, by name. They include the defaults of topics, under their broker synonyms.
 pub static BROKER_CONFIG_KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
     let of_topics = TOPIC_CONFIG_KEYS.iter().filter_map(ConfigKey::on_broker);
-    let own = PLACEMENT_KEYS.iter().chain(CLEANER_KEYS).cloned();
+    let own = PLACEMENT_KEYS
+        .iter()
+        .chain(NEW_TOPIC_KEYS)
+        .chain(CLEANER_KEYS)
+        .cloned();
     let mut keys = Vec::from_iter(own.chain(of_topics));
     keys.sort_by_key(|key| key.name);
     keys
@@ -57,6 +62,15 @@ pub(super) static PLACEMENT_KEYS: &[ConfigKey] = &[
         valid: Valid::AtLeast(0),
     },
 ];
+
+static NEW_TOPIC_KEYS: &[ConfigKey] = &[ConfigKey {
+    name: DEFAULT_REPLICATION_FACTOR,
+    kind: ConfigKind::Int,
+    default: "1",
+    broker_synonym: "",
+    doc: "The number of replicas of a new topic whose creator doesn't choose one. Only for all brokers together.",
+    valid: Valid::Between(1, 32_767),
+}];
 
 /// Their ranges are those of the config file.
 static CLEANER_KEYS: &[ConfigKey] = &[

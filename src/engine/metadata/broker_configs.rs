@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::alter_configs::{
     altered, depends_on_configs, difference, replaced, ConfigChange, Configs,
 };
-use super::broker_catalogue::{BALANCE_MODE, CORDONED_LOG_DIRS};
+use super::broker_catalogue::{BALANCE_MODE, CORDONED_LOG_DIRS, DEFAULT_REPLICATION_FACTOR};
 use super::config_catalogue::MIN_INSYNC_REPLICAS;
 use super::sweep::Sweep;
 use super::topic_config::{check_lags, check_message_bytes, check_one};
@@ -19,6 +19,7 @@ use klamm_model::{BrokerId, ErrorCode};
 /// records that its configs, as another broker describes them, would keep.
 const CLUSTER_WIDE: &[&str] = &[
     BALANCE_MODE,
+    DEFAULT_REPLICATION_FACTOR,
     "log.cleaner.delete.retention.ms",
     "log.cleaner.min.compaction.lag.ms",
     "log.cleanup.policy",
@@ -171,6 +172,14 @@ impl MetadataImage {
             Some("off") => false,
             _ => by_default && self.balances_by_default,
         }
+    }
+
+    /// The replication factor of new topics, if it was set at run time.
+    pub fn default_replication_factor(&self) -> Option<i16> {
+        self.dynamic_value(None, DEFAULT_REPLICATION_FACTOR)?
+            .trim()
+            .parse()
+            .ok()
     }
 
     /// The configs that are set for exactly this broker, or for all brokers.

@@ -31,13 +31,13 @@
 //! | 11 | the topics `_klamm_connect` and `_klamm_connect_offsets`; the topic configs of mirrors |
 //! | 12 | `SetVoters`, `ReserveNodeId`; `BootstrapCluster` turns balancing on |
 //! | 13 | `SetGroupConfigs`; broker configs for the cleaner and for the defaults of topics |
-//! | 14 | logs are compared before a replica from outside the ISR is elected |
+//! | 14 | logs are compared before a replica from outside the ISR is elected; the broker config `default.replication.factor` |
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::broker_catalogue::PLACEMENT_KEYS;
+use super::broker_catalogue::{DEFAULT_REPLICATION_FACTOR, PLACEMENT_KEYS};
 use super::config_catalogue::is_new_to_earlier_builds;
 use super::internal_topics::InternalTopic;
 use super::mirror_configs::is_mirror_config;
@@ -316,6 +316,7 @@ fn version_of_broker_configs(configs: &BTreeMap<String, String>) -> u16 {
     let is_of_placement = |name| PLACEMENT_KEYS.iter().any(|key| key.name == name);
     match configs.keys().all(is_of_placement) {
         true => VERSION_OF_BROKER_CONFIGS,
+        false if configs.contains_key(DEFAULT_REPLICATION_FACTOR) => VERSION_OF_RECOVERY,
         false => VERSION_OF_DYNAMIC_DEFAULTS,
     }
 }

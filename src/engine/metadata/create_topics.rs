@@ -34,7 +34,7 @@ pub struct NewTopic {
 pub struct NewTopicDefaults {
     /// Kafka's `num.partitions`.
     pub partitions: i32,
-    /// Kafka's `default.replication.factor`.
+    /// Kafka's `default.replication.factor`, unless it was set at run time.
     pub replication_factor: i16,
 }
 
@@ -192,7 +192,7 @@ fn place(
     defaults: NewTopicDefaults,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     let wanted = match topic.replication_factor {
-        -1 => defaults.replication_factor,
+        -1 => (image.default_replication_factor()).unwrap_or(defaults.replication_factor),
         wanted => wanted,
     };
     let factor = usize::try_from(wanted).ok().filter(|n| *n > 0);

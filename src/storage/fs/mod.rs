@@ -16,6 +16,7 @@ pub mod full_disk;
 #[cfg(any(test, feature = "chaos"))]
 mod random;
 mod real;
+pub(crate) mod reserve;
 #[cfg(feature = "chaos")]
 mod synced_mark;
 

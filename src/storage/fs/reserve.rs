@@ -30,7 +30,10 @@ pub(crate) fn check_room(fs: &dyn FileSystem, path: &Path, bytes: u64) -> io::Re
     match fs.space(path) {
         Ok(space) if space.room_for_records() < bytes => Err(io::Error::new(
             io::ErrorKind::StorageFull,
-            format!("No space left on device, except for the broker's reserve of {} MiB", space.reserve_mib()),
+            format!(
+                "No space left on device, except for the broker's reserve of {} MiB",
+                space.reserve_mib()
+            ),
         )),
         _ => Ok(()),
     }

@@ -177,6 +177,8 @@ mod tests {
         let invitation = Invitation {
             cluster_id: ClusterId("c".into()),
             node_id: BrokerId(4),
+            creates_unreplicated_topics: false,
+            unreplicated_topics: 0,
             host: BrokerId(2),
             seeds: [
                 (BrokerId(1), "one:7170".into()),
