@@ -151,6 +151,7 @@ fn a_broker_describes_its_settings_under_kafkas_names() {
     ] {
         assert_eq!(own[name].value.as_deref(), Some(expected), "{name}");
         let is_dynamic = [
+            "default.replication.factor",
             "log.retention.ms",
             "message.max.bytes",
             "min.insync.replicas",
