@@ -161,8 +161,9 @@ fn the_metadata_is_not_changed_on_a_full_disk_until_there_is_room() {
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
     wire.append("orders", &["a"]);
+    wire.create_topic("spare", 1, &[]);
     disk.fill();
-    // Some room was set aside before.
+    // The room that was set aside may be enough for some.
     let mut names = (0..10_000).map(|number| format!("t{number}"));
     let refused = names.find_map(|name| {
         let code = wire.try_create_topic(&name, 1, &[]).error_code;
@@ -176,7 +177,7 @@ fn the_metadata_is_not_changed_on_a_full_disk_until_there_is_room() {
     );
     assert_eq!(wire.read_all("orders", 0), [(0, b"a".to_vec())]);
     // Requests that can free space still succeed.
-    assert_eq!(wire.delete_topic("t0"), ErrorCode::None);
+    assert_eq!(wire.delete_topic("spare"), ErrorCode::None);
     disk.grow();
     wire.create_topic("later", 1, &[]);
     wire.append("later", &["b"]);
