@@ -3,6 +3,7 @@
 use klamm::model::ErrorCode;
 use klamm::protocol::{describe_cluster, fetch, produce};
 use klamm_harness::batches::{batch, records};
+use klamm_harness::http::{http_address, request_with};
 use klamm_harness::requests::{fetch_request, only_partition, produce_request, ACKS_ALL};
 use klamm_harness::rng::noise;
 use klamm_harness::wire::Wire;
@@ -150,4 +151,27 @@ fn small_fetches_of_large_batches_stay_within_the_in_flight_limit() {
         .collect();
     crate::hostile_load::pour(&wire, &requests);
     bystander.is_served_during("2,000 fetches of a byte, each of which gives a megabyte");
+}
+
+#[test]
+fn the_console_refuses_to_export_a_record_of_more_than_64_mib() {
+    let broker = Setup::new().start();
+    let mut wire = broker.connect();
+    wire.create_topic("t", 1, &[("max.message.bytes", "16000000")]);
+    // In JSON, each of these bytes takes six.
+    wire.append("t", &[vec![1; 11_500_000]]);
+    let (path, json) = ("/api/v1/records/export", ["Content-Type: application/json"]);
+    let answer = request_with(
+        http_address(&broker),
+        "POST",
+        path,
+        &json,
+        r#"{"topic":"t"}"#,
+    );
+    let (status, body) = answer.unwrap();
+    assert_eq!(status, 400, "{body:.200}");
+    assert!(
+        body.contains("too large for the console; use klamm consume"),
+        "{body}"
+    );
 }
