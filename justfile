@@ -179,6 +179,10 @@ example-errors:
 example-shop:
     examples/shop/run
 
+# Three nodes whose disks are damaged in three places repair each other.
+example-repair:
+    examples/repair/run
+
 # Random pairs of Avro schemas, judged by Apache Avro for Java too
 avro-java:
     cargo test -p klamm-schema avro::tests::java -- --ignored --nocapture

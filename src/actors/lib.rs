@@ -25,6 +25,7 @@ pub mod coordinator;
 pub mod exit_guard;
 pub mod group_coordinator;
 pub mod handle;
+pub mod integrity;
 pub mod latency;
 pub mod log_dir;
 mod log_limiter;

@@ -11,6 +11,7 @@ use crate::{Checkers, FetchSessions, InternalTopics, ProducerIds};
 use klamm_actors::balance::Balancing;
 use klamm_actors::controller::ControllerHandle;
 use klamm_actors::group_coordinator::GroupCoordinators;
+use klamm_actors::integrity::Integrity;
 use klamm_actors::log_dir::LogDir;
 use klamm_actors::partition::{PartitionHandle, Partitions};
 use klamm_actors::peer::Peers;
@@ -71,6 +72,8 @@ pub struct Replicas {
     pub partitions: Partitions,
     /// The data directory, for DescribeLogDirs.
     pub log_dir: LogDir,
+    /// Verifies the logs, and knows which are damaged.
+    pub integrity: Integrity,
     /// The threads that check compressed batches.
     pub checkers: Checkers,
     /// For topics that validate their records.

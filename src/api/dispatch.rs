@@ -116,6 +116,7 @@ handlers! {
     DescribeGroupHistory => activity::describe_group_history(activity),
     DescribeGroups => groups::describe_groups(coordinators),
     DescribeHistory => activity::describe_history,
+    DescribeIntegrity => cluster::describe_integrity(replicas),
     DescribeLogDirs => replicas::describe_log_dirs(replicas),
     DescribeProducers => records::describe_producers(replicas),
     DescribeQuorum => cluster::describe_quorum(cluster),
@@ -154,6 +155,7 @@ handlers! {
     TxnOffsetCommit => transactions::txn_offset_commit(coordinators),
     UnregisterBroker => cluster::unregister_broker(cluster),
     UpdateFeatures => cluster::update_features(cluster),
+    VerifyLog => cluster::verify_log(replicas),
     WriteTxnMarkers => transactions::write_txn_markers,
     #[cfg(feature = "chaos")]
     InjectFault => cluster::inject_fault(registry),

@@ -10,10 +10,11 @@ use klamm_protocol::api::Needs;
 use klamm_protocol::{
     add_raft_voter, alter_client_quotas, alter_partition_reassignments, alter_replica_log_dirs,
     alter_roles, alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
-    describe_balance, describe_client_quotas, describe_log_dirs, describe_quorum, describe_roles,
-    describe_traces, describe_user_scram_credentials, inspect_actors, list_config_resources,
-    list_denials, list_partition_reassignments, readmit_voter, remove_raft_voter, revoke_tokens,
-    unregister_broker, update_features, ApiKey, Request, Response,
+    describe_balance, describe_client_quotas, describe_integrity, describe_log_dirs,
+    describe_quorum, describe_roles, describe_traces, describe_user_scram_credentials,
+    inspect_actors, list_config_resources, list_denials, list_partition_reassignments,
+    readmit_voter, remove_raft_voter, revoke_tokens, unregister_broker, update_features,
+    verify_log, ApiKey, Request, Response,
 };
 
 /// The most parts of a response that repeat the message, which is much larger than a part of the request.
@@ -92,6 +93,8 @@ refusals! { |error|
     },
     ListDenials(_) => with_error!(error.next(), list_denials::Response),
     ListPartitionReassignments(_) => with_error!(error.next(), list_partition_reassignments::Response),
+    DescribeIntegrity(_) => with_error!(error.next(), describe_integrity::Response),
+    VerifyLog(_) => with_error!(error.next(), verify_log::Response),
     ReadmitVoter(_) => with_error!(error.next(), readmit_voter::Response),
     RemoveRaftVoter(_) => with_error!(error.next(), remove_raft_voter::Response),
     RevokeTokens(_) => with_error!(error.next(), revoke_tokens::Response),

@@ -13,6 +13,7 @@ mod relocate;
 mod remove;
 mod status;
 mod unregister;
+mod verify;
 mod voter;
 
 use super::connection::{block_on, Bootstrap};
@@ -42,6 +43,8 @@ pub enum Command {
     OkToStop(ok_to_stop::Args),
     /// Show how evenly the brokers are loaded and what the controller would move, or turn self-balancing on or off
     Balance(balance::Args),
+    /// Read all replicas from their disks and compare them; fails if any is damaged, differs or can't be checked
+    Verify(verify::Args),
     /// Cordon a broker and move all its replicas to others; fails if some can't be moved
     Drain(Drain),
     /// Keep new partitions off a broker
@@ -77,6 +80,7 @@ pub fn run(command: Command) -> Result<(), CliError> {
         Command::Voter(command) => block_on(voter::run(command)),
         Command::OkToStop(args) => block_on(ok_to_stop::ok_to_stop(args)),
         Command::Balance(args) => block_on(balance::balance(args)),
+        Command::Verify(args) => block_on(verify::verify(args)),
         Command::Drain(args) => block_on(drain::drain(args)),
         Command::Cordon(args) => block_on(cordon::cordon(args)),
         Command::Uncordon(args) => block_on(cordon::uncordon(args)),

@@ -7,6 +7,7 @@ mod chaos;
 mod cluster;
 mod configs;
 mod excerpt;
+mod integrity;
 mod lag;
 mod members;
 mod offsets;

@@ -64,6 +64,10 @@ section! {
         sleep_after_ms: u64 = 60_000,
         /// The most logs that are open at a time. 0 is half of the limit of open files.
         open_logs_max: usize = 0,
+        /// How fast all logs are read in the background, to find damage. 0 turns that off.
+        scrub_bytes_per_second: u64 = 8 * 1024 * 1024,
+        /// The pause after each pass over all logs.
+        scrub_interval_ms: u64 = DAY_MS / 4,
     }
 }
 
@@ -94,6 +98,7 @@ pub(super) fn validate(log: &Log) -> Result<(), ConfigError> {
     key!(log.journal_min_logs).between(0, JOURNAL_MIN_LOGS_MAX)?;
     key!(log.cleaner_threads).between(1, SYNC_THREADS_MAX)?;
     key!(log.cleaner_dedupe_buffer_bytes).at_least(DEDUPE_BUFFER_BYTES_MIN)?;
+    key!(log.scrub_interval_ms).between(1, 30 * DAY_MS)?;
     key!(log.sleep_after_ms).interval()?;
     key!(log.cleaner_backoff_ms).interval()
 }

@@ -13,6 +13,7 @@ mod cleaner;
 mod coordinators;
 mod disk_watch;
 mod error;
+mod integrity;
 mod invitation;
 mod links;
 mod listeners;

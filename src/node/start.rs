@@ -26,7 +26,7 @@ use super::settings::{
     partition_settings,
 };
 use super::stray_logs::remove_stray_logs;
-use super::{audit, local_client, Node, NodeError, Versions};
+use super::{audit, integrity, local_client, Node, NodeError, Versions};
 use klamm_actors::balance::{Balancing, LoadReporter};
 use klamm_actors::controller::{
     keep_growing, keep_sessions, ChangeService, ControllerHandle, QuorumService,
@@ -92,6 +92,7 @@ impl Node {
         let epoch =
             await_unfenced(&member.raft, &data_dir, &member.config, member.incarnation).await?;
         // Before any log is opened.
+        integrity::check_journal(&data_dir, &member.raft, node)?;
         let image = member.raft.image().borrow().clone();
         let logs = ReplicaTable::open(&data_dir, epoch.0, &member.lost_logs)?;
         remove_stray_logs(&image, &data_dir, &logs, node, member.incarnation);
@@ -342,6 +343,7 @@ impl Member {
             file_system: data_dir.file_system(),
             data_dir,
             logs,
+            findings: Default::default(),
             workers: LogWorkers {
                 syncer: syncs.clone(),
                 cleaner,
@@ -441,7 +443,7 @@ impl Member {
     /// Creates the context for requests. Also starts the coordinators, which belong to it.
     fn api_context(
         &self,
-        resources: &NodeResources,
+        resources: &Arc<NodeResources>,
         balancing: Balancing,
         authentication: AuthenticationSettings,
     ) -> Result<ApiContext, NodeError> {
@@ -461,12 +463,14 @@ impl Member {
             balancing,
             peers: self.peers(),
         });
+        let handlers = self.links.as_ref().map(|links| &links.handlers);
         Ok(ApiContext {
             replicas: Replicas {
                 cluster: cluster.clone(),
                 settings: api_settings(config, resources.defaults.clone()),
                 partitions: resources.partitions.clone(),
                 log_dir: LogDir::new(resources.file_system.clone(), &config.node.data_dir),
+                integrity: integrity::start(config, resources, &self.services, handlers),
                 checkers: Checkers::start(cores())?,
                 schemas: self.schemas.clone(),
                 fetch_sessions: Arc::default(),

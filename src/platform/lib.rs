@@ -30,6 +30,17 @@ pub trait Platform: Sync {
         position: u64,
     ) -> io::Result<Option<usize>>;
 
+    /// Reads from the disk, and leaves the page cache as it is. `None` if that isn't possible here. `position` is a
+    /// multiple of 4 KiB, and no other thread uses this descriptor.
+    fn read_direct(
+        &self,
+        _file: &File,
+        _buffer: &mut [u8],
+        _position: u64,
+    ) -> io::Result<Option<usize>> {
+        Ok(None)
+    }
+
     /// Makes sure that reads from `position` on return what is on disk. After a failed sync the page cache may hold
     /// data that never got there. The file must be open for writing and synced, and nobody else may write to it.
     fn reconcile_cache(&self, file: &File, position: u64) -> io::Result<()>;

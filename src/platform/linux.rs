@@ -12,10 +12,10 @@ use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
 use rustix::fs::{
-    fadvise, fallocate, major, minor, renameat_with, syncfs, Advice, FallocateFlags, RenameFlags,
-    CWD,
+    fadvise, fallocate, fcntl_getfl, fcntl_setfl, major, minor, renameat_with, syncfs, Advice,
+    FallocateFlags, OFlags, RenameFlags, CWD,
 };
-use rustix::io::{preadv2, retry_on_intr, Errno, ReadWriteFlags};
+use rustix::io::{pread, preadv2, retry_on_intr, Errno, ReadWriteFlags};
 use rustix::net::sockopt::set_tcp_congestion;
 use rustix::process::nice;
 
@@ -24,6 +24,8 @@ use super::Platform;
 
 /// The page cache keeps a file in pieces of up to this size, and drops only whole ones.
 const CACHED_PIECE_BYTES_MAX: u64 = 2 << 20;
+/// Direct I/O needs addresses, positions and sizes that are multiples of this.
+const DIRECT_ALIGNMENT: usize = 4 << 10;
 /// The fields of [a block device's statistics][1] that count completed reads, writes, discards and flushes.
 ///
 /// [1]: https://docs.kernel.org/block/stat.html
@@ -50,6 +52,28 @@ impl Platform for Linux {
             Err(Errno::AGAIN | Errno::OPNOTSUPP) => Ok(None),
             read => Ok(Some(read?)),
         }
+    }
+
+    fn read_direct(
+        &self,
+        file: &File,
+        buffer: &mut [u8],
+        position: u64,
+    ) -> io::Result<Option<usize>> {
+        let len = buffer.len().next_multiple_of(DIRECT_ALIGNMENT);
+        let mut memory = vec![0; len + DIRECT_ALIGNMENT];
+        let skipped = memory.as_ptr().align_offset(DIRECT_ALIGNMENT);
+        let aligned: &mut [u8] = &mut memory[skipped..skipped + len];
+        let flags = fcntl_getfl(file)?;
+        let read = fcntl_setfl(file, flags | OFlags::DIRECT)
+            .and_then(|()| retry_on_intr(|| pread(file, &mut *aligned, position)));
+        fcntl_setfl(file, flags)?;
+        if read == Err(Errno::INVAL) {
+            return Ok(None);
+        }
+        let read = read?.min(buffer.len());
+        buffer[..read].copy_from_slice(&aligned[..read]);
+        Ok(Some(read))
     }
 
     /// Drops the cache. Writing the same bytes again would not be enough: after a failed write, ext4 assumes that the

@@ -402,4 +402,8 @@ apis! {
         needs Rules("only for the nodes of the cluster");
     ListLags = 1016, list_lags, message_pack 0..=0,
         needs Rules("Describe Group for each that it lists, and Describe on all its topics");
+    DescribeIntegrity = 1017, describe_integrity, message_pack 0..=0,
+        needs Cluster(Describe);
+    VerifyLog = 1018, verify_log, message_pack 0..=0,
+        needs Cluster(Alter);
 }

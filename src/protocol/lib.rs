@@ -51,6 +51,7 @@ pub mod describe_configs;
 pub mod describe_group_history;
 pub mod describe_groups;
 pub mod describe_history;
+pub mod describe_integrity;
 pub mod describe_log_dirs;
 pub mod describe_producers;
 pub mod describe_quorum;
@@ -94,6 +95,7 @@ pub mod sync_group;
 pub mod txn_offset_commit;
 pub mod unregister_broker;
 pub mod update_features;
+pub mod verify_log;
 pub mod write_txn_markers;
 
 #[cfg(feature = "chaos")]

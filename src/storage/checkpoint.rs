@@ -99,7 +99,7 @@ pub enum LoadedCheckpoint {
 }
 
 impl LogCheckpoint {
-    fn encode(&self) -> String {
+    pub(crate) fn encode(&self) -> String {
         let mut text = format!(
             "{FIRST_LINE}\nstart-offset {}\nrecovery-point {}\nhigh-watermark {}\nproducers {}\n",
             self.start_offset,

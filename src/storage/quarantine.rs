@@ -52,10 +52,13 @@ pub struct Quarantine<'a> {
 impl<'a> Quarantine<'a> {
     /// Its directory is created with the first cut.
     pub fn of(fs: &'a dyn FileSystem, data_dir: &Path) -> Quarantine<'a> {
-        // An alert on an increase needs the zeros.
-        count(0, 0);
         let dir = data_dir.join(CUTS_DIR);
         Quarantine { fs, dir }
+    }
+
+    /// Makes the counters show before the first cut, so that an alert sees them increase.
+    pub fn register_metrics() {
+        count(0, 0);
     }
 
     /// Copies pieces of a log, and returns their directory. `None` if they are empty. It takes at most half of the free

@@ -1,4 +1,4 @@
-//! Logs with corrupt files. They are put aside, and copied again from a complete replica.
+//! Logs with corrupt files. They are repaired, or else put aside and copied again from a complete replica.
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -37,11 +37,14 @@ async fn write_all(client: &Client) {
 
 /// The oldest segment of the only partition.
 fn first_segment(dir: &Path) -> PathBuf {
+    segments(dir).min().unwrap()
+}
+
+fn segments(dir: &Path) -> impl Iterator<Item = PathBuf> {
     let names = fs::read_dir(dir)
         .unwrap()
         .map(|entry| entry.unwrap().path());
-    let segments = names.filter(|path| path.extension().is_some_and(|ext| ext == "log"));
-    segments.min().unwrap()
+    names.filter(|path| path.extension().is_some_and(|ext| ext == "log"))
 }
 
 /// Changes one byte in the middle of a record.
@@ -92,7 +95,7 @@ fn assert_whole(read: &[Vec<u8>]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_whose_sealed_segment_is_bad_at_its_start_is_filled_again() {
+async fn a_follower_whose_log_cannot_be_repaired_is_filled_again() {
     let mut cluster = Cluster::start_rack_aware();
     let client = cluster.client().await;
     filled(&cluster, &client).await;
@@ -100,7 +103,9 @@ async fn a_follower_whose_sealed_segment_is_bad_at_its_start_is_filled_again() {
     let victim = BrokerId(leader.0 % 3 + 1);
     let dir = cluster.node(victim).logs_of_partition(0).remove(0);
     cluster.node(victim).stop();
-    cut_last_batch(&first_segment(&dir));
+    // Nothing is left to tell which batch was the last one.
+    fs::remove_file(dir.join("checkpoint")).unwrap();
+    cut_last_batch(&segments(&dir).max().unwrap());
     let writers = Writers::start(&cluster, "orders", 1).await;
     writers.await_more(RECORDS_BETWEEN).await;
     cluster.node(victim).restart();
@@ -116,7 +121,7 @@ async fn a_follower_whose_sealed_segment_is_bad_at_its_start_is_filled_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_bad_byte_that_is_read_is_never_served_and_its_log_is_filled_again_wherever_it_is() {
+async fn a_bad_byte_that_is_read_is_never_served_and_is_repaired_wherever_it_is() {
     let mut cluster = Cluster::start_rack_aware();
     let client = cluster.client().await;
     filled(&cluster, &client).await;
@@ -130,19 +135,18 @@ async fn a_bad_byte_that_is_read_is_never_served_and_its_log_is_filled_again_whe
     cluster.await_in_sync("orders").await;
     assert_eq!(cluster.quarantined(follower), 0);
     assert_whole(&read_all(&client, Some(follower)).await);
-    cluster.await_quarantined(follower).await;
+    cluster.node(follower).wait_for_log("repaired 1 offset");
     cluster.await_in_sync("orders").await;
 
     let dir = cluster.node(leader).logs_of_partition(0).remove(0);
     flip_a_byte(&first_segment(&dir));
     assert_whole(&read_all(&client, None).await);
-    cluster.await_quarantined(leader).await;
+    cluster.node(leader).wait_for_log("repaired 1 offset");
     cluster.await_in_sync("orders").await;
     assert_whole(&read_all(&client, None).await);
     cluster.assert_replicas_equal();
     for node in [1, 2, 3].map(BrokerId) {
-        let expected = usize::from(node == leader || node == follower);
-        assert_eq!(cluster.quarantined(node), expected, "{node}");
+        assert_eq!(cluster.quarantined(node), 0, "{node}");
     }
 }
 
@@ -179,7 +183,7 @@ async fn an_unreadable_log_that_comes_back_first_hands_over_to_one_that_comes_ba
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_corrupt_log_that_comes_back_first_hands_over_to_one_that_comes_back_later() {
+async fn a_corrupt_log_that_comes_back_first_is_repaired_from_one_that_comes_back_later() {
     let (corrupt, intact) = (BrokerId(1), BrokerId(2));
     let mut cluster = Cluster::start();
     let client = cluster.client().await;
@@ -190,7 +194,7 @@ async fn a_corrupt_log_that_comes_back_first_hands_over_to_one_that_comes_back_l
         .node(corrupt)
         .wait_for_log("can't rebuild the corrupt log");
     cluster.node(intact).restart();
-    cluster.await_quarantined(corrupt).await;
+    cluster.node(corrupt).wait_for_log("repaired 1 offset");
     cluster.await_replicas("orders", &[1, 2]).await;
     assert_whole(&read_all(&client, None).await);
     assert!(cluster.log(corrupt) == cluster.log(intact));

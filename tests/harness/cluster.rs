@@ -292,7 +292,11 @@ impl Cluster {
     /// The number of corrupt logs that a node has put into quarantine.
     pub fn quarantined(&self, id: BrokerId) -> usize {
         let quarantine = self.nodes[index(id)].data_dir().join("quarantine");
-        std::fs::read_dir(quarantine).map_or(0, Iterator::count)
+        let entries = std::fs::read_dir(quarantine).into_iter().flatten();
+        entries
+            .flatten()
+            .filter(|it| it.file_name() != "cuts")
+            .count()
     }
 }
 

@@ -34,7 +34,7 @@ impl CorruptionReporter {
 
     /// Does nothing about any other error.
     pub fn report_if_corrupt(&self, error: &LogError) {
-        if let LogError::Corrupt { .. } = error {
+        if error.is_damage() {
             (self.0)(error.to_string());
         }
     }
@@ -161,6 +161,10 @@ impl PartitionGauges {
     /// The first record that can be read.
     pub fn log_start(&self) -> Offset {
         Offset(self.log_start.load(Relaxed))
+    }
+
+    pub(crate) fn log_end(&self) -> Offset {
+        Offset(self.log_end.load(Relaxed))
     }
 
     /// Consumers read up to here.

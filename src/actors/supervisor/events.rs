@@ -96,11 +96,18 @@ impl Handler<Opened> for Supervisor {
 
     fn handle(&mut self, Opened { id, restarts, log }: Opened, context: &mut Self::Context) {
         self.count_message();
+        if let Err(OpenError::Corrupt(reason)) = &log {
+            self.resources.findings.suspect(id, reason.clone());
+        }
         let (log, opened) = match log {
             Ok(log) => (Some(log), Ok(())),
             Err(reason) => (None, Err(reason)),
         };
-        let effects = self.core.opened(id, restarts, opened);
+        let mut effects = self.core.opened(id, restarts, opened);
+        // Before it can fall asleep again.
+        if self.resources.findings.is_damaged(id) {
+            effects.extend(self.core.damaged(id));
+        }
         self.carry_out(effects, log, context);
     }
 }
@@ -176,9 +183,8 @@ impl Handler<Corrupt> for Supervisor {
         let effect = self.core.corrupt(id, restarts);
         if effect.is_some() {
             let name = self.name(id);
-            log::error!(
-                "partition {name}: {reason}; rebuilding the log if another replica has all of it"
-            );
+            log::error!("partition {name}: {reason}; repairing the log from other replicas");
+            self.resources.findings.suspect(id, reason);
         }
         self.carry_out(effect, None, context);
     }

@@ -1,6 +1,6 @@
 //! [`SupervisorHandle`]: how the node starts and ends the supervisor.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use actix::prelude::*;
@@ -8,7 +8,9 @@ use tokio::sync::Semaphore;
 
 use super::events::{controller_exit_guard, Close};
 use super::sleep::Wake;
-use super::{NodeResources, Supervisor, MAILBOX_CAPACITY, OPENS_MAX, REMOVALS_MAX};
+use super::{
+    NodeResources, Supervisor, EXAMINATIONS_MAX, MAILBOX_CAPACITY, OPENS_MAX, REMOVALS_MAX,
+};
 use crate::exit_guard::ExitGuard;
 use crate::handle::Handle;
 use crate::partition::{Directory, HandleFactory, Partitions};
@@ -59,6 +61,8 @@ impl SupervisorHandle {
                 me: me.clone(),
                 handles: BTreeMap::new(),
                 opens: Arc::new(Semaphore::new(OPENS_MAX)),
+                examined: BTreeSet::new(),
+                examinations: Arc::new(Semaphore::new(EXAMINATIONS_MAX)),
                 next_arbiter: 0,
                 closing: None,
                 unclosed: None,

@@ -1,4 +1,4 @@
-//! The supervisor's work on logs: opens them, moves corrupt ones out of the way, and removes those of former
+//! The supervisor's work on logs: opens them, repairs or replaces corrupt ones, and removes those of former
 //! replicas. All of it blocks on the disk.
 
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use tokio::sync::Semaphore;
 use super::{NodeResources, Opening};
 use crate::partition::PartitionHandle;
 use klamm_engine::supervision::{Cleanup, IfLost, LastUser, OpenError};
-use klamm_model::{PartitionId, Timestamp};
+use klamm_model::{plural, Offset, PartitionId, Timestamp};
 use klamm_storage::data_dir::DataDirError;
 use klamm_storage::lease::Lease;
-use klamm_storage::log::{Log, LogConfig, LogError, Shutdown};
+use klamm_storage::log::{Expected, Log, LogConfig, LogError, Patch, Shutdown};
 use klamm_storage::replica_table::StoredLog;
 use klamm_storage::syncer::abort_if_fatal;
 
@@ -29,13 +29,14 @@ pub(super) fn open_log(
 ) -> Result<Log, OpenError> {
     let id = opening.id;
     let home = resources.data_dir.log_location(&id);
+    let expected = prepare(resources, id, name, left);
     let open = || {
         let (file_system, config) = (resources.file_system.clone(), config.clone());
-        let opened = Log::open(
+        let opened = Log::open_expecting(
             file_system,
             &home,
             config,
-            left,
+            expected,
             Timestamp::now(),
             lease.clone(),
         );
@@ -48,7 +49,9 @@ pub(super) fn open_log(
     let broken = |error| OpenError::Unavailable(text(error));
     let not_put_aside = |error| OpenError::QuarantineFailed(text(error));
     let summary = resources.logs.revoke(id).map_err(broken)?;
-    if opening.last_user == LastUser::CorruptReplica {
+    if opening.last_user == LastUser::CorruptReplica
+        && home.has_log(&*resources.file_system).unwrap_or(true)
+    {
         put_aside(resources, id, name).map_err(not_put_aside)?;
     }
     let opened = match (open(), opening.if_lost) {
@@ -60,16 +63,11 @@ pub(super) fn open_log(
             resources.data_dir.remove_log(&id).map_err(broken)?;
             open()
         }
-        (Err(error @ LogError::Corrupt { .. }), IfLost::BeginEmpty) => {
-            log::error!("partition {name}: {error}");
-            put_aside(resources, id, name).map_err(not_put_aside)?;
-            open()
-        }
         (opened, _) => opened,
     };
     let log = opened.map_err(|error| match error {
         LogError::DirMissing { .. } => OpenError::Missing(error.to_string()),
-        LogError::Corrupt { .. } => OpenError::Corrupt(error.to_string()),
+        error if error.is_damage() => OpenError::Corrupt(error.to_string()),
         error => OpenError::Unavailable(error.to_string()),
     })?;
     // Other replicas and clients have relied on the summary.
@@ -86,10 +84,45 @@ pub(super) fn open_log(
     )))
 }
 
+/// Applies the repair that was staged for the log, if any. Returns what is known of the log.
+fn prepare(resources: &NodeResources, id: PartitionId, name: &str, last: Shutdown) -> Expected {
+    let repair = resources.findings.take_repair(id);
+    apply(resources, id, name, repair.patches);
+    let image = resources.raft.image().borrow().clone();
+    Expected {
+        last,
+        start: match resources.logs.get(id) {
+            StoredLog::Summarized(summary) => summary.start,
+            StoredLog::Nothing | StoredLog::Unknown => Offset::ZERO,
+        },
+        epoch_max: resources.epoch_max(id),
+        has_replicas: !repair.may_cut
+            && image.partition(id).is_some_and(|it| it.replicas.len() > 1),
+    }
+}
+
+/// After an error the damage is found again.
+fn apply(resources: &NodeResources, id: PartitionId, name: &str, patches: Vec<Patch>) {
+    let applied = resources
+        .log_files(id)
+        .apply(patches)
+        .unwrap_or_else(|error| {
+            abort_if_fatal(&error);
+            log::error!("partition {name}: {error}");
+            Vec::new()
+        });
+    for offsets in applied {
+        resources.findings.record_repair(id);
+        let (count, first) = (plural(offsets.end - offsets.start, "offset"), offsets.start);
+        log::warn!("partition {name}: repaired {count} from offset {first} on with copies from other replicas");
+    }
+}
+
 /// Moves a corrupt log to the quarantine directory. Only if other replicas have all its records, and this one isn't
 /// in sync.
 fn put_aside(resources: &NodeResources, id: PartitionId, name: &str) -> Result<(), DataDirError> {
     let aside = resources.data_dir.quarantine(&id)?;
+    resources.findings.record_replacement(id);
     log::error!(
         "partition {name}: the corrupt log was moved to {}; a new one will be copied from the leader",
         aside.display()

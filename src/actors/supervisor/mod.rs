@@ -17,11 +17,12 @@ mod events;
 mod handle;
 mod logs;
 mod metadata_changes;
+mod repair;
 mod resources;
 mod sleep;
 mod takeover;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,6 +60,8 @@ const OPENS_MAX: usize = 4;
 /// Logs that are removed at the same time.
 const REMOVALS_MAX: usize = 4;
 
+/// Damaged logs that are read at the same time.
+const EXAMINATIONS_MAX: usize = 4;
 /// Most messages are sent regardless of it. Each replica causes a few at most.
 const MAILBOX_CAPACITY: usize = 256;
 
@@ -87,6 +90,9 @@ pub struct Supervisor {
     retention_clock: SettledClock,
     opens: Arc<Semaphore>,
     removals: Arc<Semaphore>,
+    /// The logs whose examination is waiting or under way.
+    examined: BTreeSet<PartitionId>,
+    examinations: Arc<Semaphore>,
     next_arbiter: usize,
     /// Gets the result when all logs are closed.
     closing: Option<oneshot::Sender<Result<(), Refusal>>>,
@@ -172,6 +178,7 @@ impl Supervisor {
                 Effect::RaiseEpoch { id, seen, after } => {
                     self.raise_epoch(id, seen, after, context)
                 }
+                Effect::Examine { id } => self.examine(id, context),
                 Effect::GiveUpLog { id, after } => self.give_up_log(id, after, context),
                 Effect::Close { id, cleanup } => self.close(id, cleanup),
                 Effect::CleanUp { id, cleanup } => self.settle(id, cleanup, context),
@@ -423,6 +430,7 @@ impl Actor for Supervisor {
             self.start_controller();
         }
         self.start_timers(context);
+        self.watch_findings(context);
         actix_rt::spawn(follow(self.resources.raft.image(), context.address()));
     }
 }

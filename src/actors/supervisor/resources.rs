@@ -6,6 +6,7 @@ use std::time::Duration;
 use actix::ArbiterHandle;
 
 use crate::controller::ControllerHandle;
+use crate::integrity::Findings;
 use crate::partition::{LogKeeperSettings, LogLeases, LogWorkers, Partitions};
 use crate::replication::Replicator;
 use crate::status::Registry;
@@ -51,6 +52,8 @@ pub struct NodeResources {
     pub data_dir: DataDir,
     /// Which logs exist, and the summaries of the closed ones.
     pub logs: ReplicaTable,
+    /// Which of them are damaged.
+    pub findings: Findings,
     /// Sync and compact the logs.
     pub workers: LogWorkers,
     /// The metadata.

@@ -5,6 +5,7 @@ pub mod api_versions;
 pub mod describe_actors;
 pub mod describe_balance;
 pub mod describe_cluster;
+pub mod describe_integrity;
 pub mod describe_quorum;
 pub mod features;
 #[cfg(feature = "chaos")]
@@ -15,3 +16,4 @@ pub mod readmit_voter;
 pub mod remove_raft_voter;
 pub mod unregister_broker;
 pub mod update_features;
+pub mod verify_log;

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::time::timeout;
 
+use super::integrity::{Integrity, Scrub};
 use super::topics::is_internal;
 use super::values::{ids, Nothing, Traffic};
 use crate::call::{Call, Changed};
@@ -63,6 +64,8 @@ struct Node {
     leaders: usize,
     traffic: Option<Traffic>,
     disk_percent: Option<u8>,
+    /// Null if it doesn't answer, and for a caller who may not describe the cluster.
+    scrub: Option<Scrub>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -119,12 +122,16 @@ pub async fn describe(call: &Call, _: Nothing) -> Result<Cluster> {
         asked?.await.ok()?.ok().map(Quorum::from)
     };
     let active = call.active_nodes();
-    let (usage, quorum) = tokio::join!(Usage::of(&call.admin, &active, None), quorum);
+    let (usage, quorum, integrity) = tokio::join!(
+        Usage::of(&call.admin, &active, None),
+        quorum,
+        Integrity::of(call)
+    );
     let census = Census::take(call, &usage);
     let nodes = Vec::from_iter(
         call.image
             .brokers()
-            .map(|it| Node::new(call, it, &census, &usage)),
+            .map(|it| Node::new(call, it, &census, &usage, &integrity)),
     );
     // While all nodes answer, a known controller that doesn't is only slow.
     let trusts_controller = !may_describe || usage.missing.is_empty();
@@ -132,6 +139,7 @@ pub async fn describe(call: &Call, _: Nothing) -> Result<Cluster> {
     let mut problems = problems(
         has_quorum,
         &nodes,
+        &integrity,
         census.leaderless,
         census.under_replicated,
     );
@@ -215,7 +223,13 @@ impl Faulty {
 }
 
 impl Node {
-    fn new(call: &Call, broker: &Broker, census: &Census, usage: &Usage) -> Node {
+    fn new(
+        call: &Call,
+        broker: &Broker,
+        census: &Census,
+        usage: &Usage,
+        integrity: &Integrity,
+    ) -> Node {
         let (replicas, leaders) = census.by_node.get(&broker.id).copied().unwrap_or_default();
         Node {
             id: broker.id.0,
@@ -235,6 +249,7 @@ impl Node {
             leaders,
             traffic: usage.brokers.get(&broker.id).map(|it| (*it).into()),
             disk_percent: usage.disk_percents.get(&broker.id).copied(),
+            scrub: integrity.scrub_of(broker.id),
         }
     }
 }
@@ -262,6 +277,7 @@ impl From<DescribedPartition> for Quorum {
 fn problems(
     has_quorum: bool,
     nodes: &[Node],
+    integrity: &Integrity,
     leaderless: Faulty,
     under_replicated: Faulty,
 ) -> Vec<Problem> {
@@ -293,6 +309,9 @@ fn problems(
             "Start the nodes that have their replicas, or look for offline actors.",
             leaderless.topics,
         );
+    }
+    for (text, remedy, topics) in integrity.problems() {
+        add(false, text, remedy, topics);
     }
     for node in nodes {
         if node.state != "up" {

@@ -8,6 +8,7 @@ mod cluster;
 mod connectors;
 mod groups;
 mod history;
+mod integrity;
 mod produce;
 mod queries;
 mod quotas;

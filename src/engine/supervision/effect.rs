@@ -31,12 +31,12 @@ pub enum LastUser {
     CorruptReplica,
 }
 
-/// What to do about a log that is missing although it should exist, or that is corrupt.
+/// What to do about a log that is missing although it should exist, or that is shorter than it was.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfLost {
     /// Return an error: [`OpenError::Missing`] or [`OpenError::Corrupt`].
     Refuse,
-    /// Put aside what is left of it, and create an empty log in its place.
+    /// Continue with what is left of it, or with an empty log.
     BeginEmpty,
 }
 
@@ -205,6 +205,12 @@ pub enum Effect {
         seen: LeaderEpoch,
         /// Zero at first; longer after each death that soon follows another, and after each refusal.
         after: Duration,
+    },
+    /// Find out what can be done about a damaged log, and report [`Supervision::examined`](super::Supervision::examined).
+    /// Repeated examinations are to be spaced out.
+    Examine {
+        /// The partition whose log is damaged.
+        id: PartitionId,
     },
     /// Ask the controller, after a delay, to stop counting on this partition's log. If it refuses, report
     /// [`Supervision::give_up_refused`](super::Supervision::give_up_refused).

@@ -39,6 +39,7 @@ mod close;
 mod comparison;
 mod effect;
 mod reconcile;
+mod repair;
 mod replica;
 mod sleep;
 #[cfg(test)]
@@ -57,6 +58,7 @@ use comparison::Comparisons;
 pub use comparison::{Answer, Answers, Question};
 pub use effect::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser, OpenError, Role};
 pub use reconcile::has_moved_away;
+pub use repair::Verdict;
 use replica::{LocalReplica, Phase, GIVE_UP_DELAY, RESTART_DELAY_MAX, RESTART_DELAY_MIN};
 pub use sleep::{Asleep, SleepOutcome, SleepSettings};
 use sleep::{Schedule, Sleeper};
@@ -146,7 +148,7 @@ impl Supervision {
         }
         let effect = match opened {
             Ok(()) => replica.start(id),
-            Err(OpenError::Missing(_) | OpenError::Corrupt(_)) if replica.may_begin_empty() => {
+            Err(OpenError::Missing(_)) if replica.may_begin_empty() => {
                 // The metadata have changed while the log was being opened.
                 replica.open(id, LastUser::LastRun, Duration::ZERO)
             }
@@ -157,12 +159,10 @@ impl Supervision {
             Err(OpenError::Corrupt(reason)) => {
                 replica.phase = Phase::Lost;
                 replica.is_corrupt = true;
-                let after = Duration::ZERO;
-                return vec![
-                    Effect::TakeOffline { id, reason },
-                    Effect::GiveUpLog { id, after },
-                    Effect::NotifyWaiters,
-                ];
+                let mut effects = vec![Effect::TakeOffline { id, reason }];
+                effects.extend(replica.step_down(id));
+                effects.extend([Effect::Examine { id }, Effect::NotifyWaiters]);
+                return effects;
             }
             Err(OpenError::Unavailable(reason)) if !is_ending => {
                 let mut effects = vec![Effect::TakeOffline { id, reason }];
@@ -200,13 +200,7 @@ impl Supervision {
                 replica.phase = Phase::Offline;
                 Vec::new()
             }
-            (None, Ok(())) => {
-                let last_user = match replica.is_corrupt && replica.may_begin_empty() {
-                    true => LastUser::CorruptReplica,
-                    false => LastUser::Replica,
-                };
-                vec![replica.open(id, last_user, Duration::ZERO)]
-            }
+            (None, Ok(())) => vec![replica.reopen(id)],
             (None, Err(age)) => replica.lose(id, age),
         };
         self.and_next(effects)
@@ -242,7 +236,7 @@ impl Supervision {
     }
 
     /// The replica with this `restarts` has found that its log is corrupt. It continues with the intact part until
-    /// other replicas have everything and nothing counts on this one.
+    /// the log is repaired or given up (`repair`).
     pub fn corrupt(&mut self, id: PartitionId, restarts: u64) -> Option<Effect> {
         let replica = self.replicas.get_mut(&id)?;
         let is_news = replica.restarts == restarts && !replica.is_corrupt;
@@ -250,11 +244,10 @@ impl Supervision {
             return None;
         }
         replica.is_corrupt = true;
-        let after = Duration::ZERO;
-        Some(Effect::GiveUpLog { id, after })
+        Some(Effect::Examine { id })
     }
 
-    /// The state of a corrupt log that is still to be given up.
+    /// The state of a corrupt log that is still to be repaired or given up.
     pub fn corrupt_log(&self, id: PartitionId) -> Option<CorruptLog> {
         let replica = self.replicas.get(&id)?;
         match replica.phase {
@@ -266,11 +259,14 @@ impl Supervision {
     }
 
     /// The metadata still count on a corrupt log, perhaps because no other replica has all of it. The controller is
-    /// asked again.
-    pub fn give_up_refused(&self, id: PartitionId) -> Option<Effect> {
+    /// asked again, after another examination if the log has files.
+    pub fn give_up_refused(&mut self, id: PartitionId) -> Option<Effect> {
+        self.corrupt_log(id)?;
+        if std::mem::take(&mut self.replicas.get_mut(&id)?.is_replaceable) {
+            return Some(Effect::Examine { id });
+        }
         let after = GIVE_UP_DELAY;
-        self.corrupt_log(id)
-            .map(|_| Effect::GiveUpLog { id, after })
+        Some(Effect::GiveUpLog { id, after })
     }
 
     /// The replica, if it is in this phase and hasn't been rebuilt since.

@@ -29,6 +29,10 @@ pub(super) struct LocalReplica {
     pub last_user: LastUser,
     /// Data of its log that was once on disk isn't intact any more.
     pub is_corrupt: bool,
+    /// The last examination of its corrupt log has found another replica that is whole.
+    pub is_replaceable: bool,
+    /// It has stopped leading for a repair. Its proposals may be undecided, so it can't lead again in the same epoch.
+    pub needs_epoch: bool,
     /// The latest leader epoch in which a replica of this run of the broker may have acknowledged something.
     pub acknowledges_in: Option<LeaderEpoch>,
     /// Set if the replica is no longer wanted while its log is being opened, closed or deleted.
@@ -63,6 +67,8 @@ impl LocalReplica {
             phase: Phase::Opening,
             last_user: LastUser::LastRun,
             is_corrupt: false,
+            is_replaceable: false,
+            needs_epoch: false,
             acknowledges_in: None,
             unwanted: None,
             restarts: 0,
@@ -118,12 +124,12 @@ impl LocalReplica {
         self.role = role;
         self.unwanted = None;
         match self.phase {
-            Phase::Running(_) if self.is_corrupt && self.may_begin_empty() => {
+            Phase::Running(_) if self.is_replaceable && self.may_begin_empty() => {
                 Some(self.release(id))
             }
             Phase::Running(present) if changed => Some(self.direct(id, present)),
             Phase::Lost if self.may_begin_empty() => {
-                Some(self.open(id, LastUser::LastRun, Duration::ZERO))
+                Some(self.open_or_replace(id, LastUser::LastRun))
             }
             Phase::LeaderDied(epoch) if self.assignment.epoch() > epoch => {
                 Some(self.open(id, LastUser::DeadReplica, Duration::ZERO))
@@ -163,6 +169,24 @@ impl LocalReplica {
         let epoch = self.assignment.epoch();
         let is_news = self.acknowledges_in.is_none_or(|known| known < epoch);
         self.if_lost == IfLost::BeginEmpty && is_news
+    }
+
+    /// Opens the log, or an empty one in its place if it is given up.
+    pub fn open_or_replace(&mut self, id: PartitionId, last_user: LastUser) -> Effect {
+        match self.is_replaceable && self.may_begin_empty() {
+            true => self.open(id, LastUser::CorruptReplica, Duration::ZERO),
+            false => self.open(id, last_user, Duration::ZERO),
+        }
+    }
+
+    /// Continues after the replica has closed its log.
+    pub fn reopen(&mut self, id: PartitionId) -> Effect {
+        if !std::mem::take(&mut self.needs_epoch) || self.role != Role::Leader {
+            return self.open_or_replace(id, LastUser::Replica);
+        }
+        let (seen, after) = (self.assignment.epoch(), Duration::ZERO);
+        self.phase = Phase::LeaderDied(seen);
+        Effect::RaiseEpoch { id, seen, after }
     }
 
     /// Opens a log again, after a delay, that could not be opened.
@@ -206,6 +230,7 @@ impl LocalReplica {
     pub fn start(&mut self, id: PartitionId) -> Effect {
         self.phase = Phase::Running(self.role);
         self.is_corrupt = false;
+        self.is_replaceable = false;
         self.failures = 0;
         self.last_used = None;
         self.acknowledges_in = Some(self.assignment.epoch());
@@ -222,13 +247,18 @@ impl LocalReplica {
         self.deaths = if age > CALM { 0 } else { self.deaths + 1 };
         self.restarts += 1;
         let after = restart_delay(self.deaths);
-        let next = match self.phase {
-            Phase::Running(Role::Leader) | Phase::FallingAsleep(Role::Leader) => {
+        let has_led = matches!(
+            self.phase,
+            Phase::Running(Role::Leader) | Phase::FallingAsleep(Role::Leader)
+        );
+        let needs_epoch = std::mem::take(&mut self.needs_epoch) && self.role == Role::Leader;
+        let next = match has_led || needs_epoch {
+            true => {
                 let seen = self.assignment.epoch();
                 self.phase = Phase::LeaderDied(seen);
                 Effect::RaiseEpoch { id, seen, after }
             }
-            _ => self.open(id, LastUser::DeadReplica, after),
+            false => self.open(id, LastUser::DeadReplica, after),
         };
         vec![Effect::MarkRestarting { id }, next]
     }

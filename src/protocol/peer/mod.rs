@@ -124,6 +124,10 @@ impl Kind {
     pub const REPORT_LOAD: Kind = Kind(10);
     /// Asks the active controller for its balancer's plan. On the data lane.
     pub const DESCRIBE_BALANCE: Kind = Kind(11);
+    /// Asks a replica to check a part of its log's files. On the data lane.
+    pub const SCAN_LOG: Kind = Kind(14);
+    /// Asks a replica for batches that are damaged in the sender's log. On the data lane.
+    pub const READ_LOG: Kind = Kind(15);
     /// Records for a follower. One-way.
     pub const PUSH: Kind = Kind(16);
     /// A follower's acknowledgement of records. One-way.
@@ -146,6 +150,8 @@ impl fmt::Display for Kind {
             Kind::COMPARE_LOGS => f.write_str("compare logs"),
             Kind::REPORT_LOAD => f.write_str("report load"),
             Kind::DESCRIBE_BALANCE => f.write_str("describe balance"),
+            Kind::SCAN_LOG => f.write_str("scan log"),
+            Kind::READ_LOG => f.write_str("read log"),
             Kind::PUSH => f.write_str("push"),
             Kind::ACK => f.write_str("ack"),
             Kind::CLIENT_BYTES => f.write_str("client bytes"),

@@ -14,6 +14,7 @@
 mod audit;
 mod broker;
 mod groups;
+mod integrity;
 mod node;
 mod selection;
 mod series;
@@ -115,6 +116,7 @@ impl Metrics {
         all.extend(groups::series(groups, self.detail));
         all.extend(broker::traffic(&context.replicas));
         all.extend(broker::totals(&context.replicas));
+        all.extend(integrity::series(context.replicas.integrity.totals()));
         all.push(self.threads.series());
         all.extend(node::series(&context.registry));
         all.extend(node::services(&context.registry));

@@ -8,6 +8,8 @@
 //! Each read and write names its position. Without a cursor, one thread can read a file while
 //! another appends to it.
 
+#[cfg(test)]
+mod damage;
 mod device;
 #[cfg(any(test, feature = "chaos"))]
 mod faulty;
@@ -28,6 +30,8 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
+#[cfg(test)]
+pub(crate) use damage::Damage;
 pub use device::BlockDevice;
 #[cfg(any(test, feature = "chaos"))]
 pub use faulty::{FaultyFs, Io};
@@ -50,6 +54,12 @@ pub trait File: fmt::Debug + Send + Sync {
     /// Reads only what is in the page cache, with one system call. That may be less than `buffer`
     /// holds. `None` if the first byte isn't cached.
     fn read_at_cached(&self, buffer: &mut [u8], position: u64) -> io::Result<Option<usize>>;
+
+    /// Like [`File::read_at`], but from the disk, as far as the system allows. It is for a file that one thread has
+    /// opened read-only, and a `position` that is a multiple of 4 KiB.
+    fn read_at_uncached(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+        self.read_at(buffer, position)
+    }
 
     /// Writes content and length to disk (`fdatasync`, or `F_FULLFSYNC` on macOS). Never retry after
     /// an error: see [`is_failed_sync`].

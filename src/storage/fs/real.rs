@@ -174,6 +174,14 @@ impl File for RealFile {
         platform().read_cached(&self.0, buffer, position)
     }
 
+    fn read_at_uncached(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+        if platform().read_direct(&self.0, buffer, position)? == Some(buffer.len()) {
+            return Ok(buffer.len());
+        }
+        self.evict(position..position + buffer.len() as u64);
+        self.read_at(buffer, position)
+    }
+
     fn sync_data(&self) -> io::Result<()> {
         self.0.sync_data().map_err(sync_failed)
     }

@@ -10,12 +10,14 @@
 //! ```
 //!
 //! A commit is written only after the previous one is synced. So an invalid commit is a torn write if it is the last
-//! one, and damage if the marker occurs again behind it. The marker is random, so that no record contains it.
+//! one, and damage if the marker occurs again behind it, or if a single bit is wrong.
+//! The marker is random, so that no record contains it.
 
 use std::fmt;
 
 use bytes::{Buf, BufMut};
 
+use crate::log::is_one_bit;
 use klamm_record::checksum::{crc32c, crc32c_append};
 
 const SUFFIX: &str = ".journal";
@@ -92,20 +94,53 @@ impl FileId {
         [&self.marker.to_be_bytes()[..], &crc, &length, entries].concat()
     }
 
-    /// The entries of this file's content, or the position of a damaged commit.
-    pub fn decode(self, content: &[u8]) -> Result<Vec<Entry<'_>>, usize> {
-        let (mut rest, mut entries) = (content, Vec::new());
-        while let Some((mut commit, later)) = self.split_commit(rest) {
-            while !commit.is_empty() {
-                entries.push(Entry::decode(&mut commit).ok_or(content.len() - rest.len())?);
-            }
-            rest = later;
-        }
+    /// The entries of all valid commits in this file's content, and the position of the first damaged one.
+    pub fn decode(self, content: &[u8]) -> (Vec<Entry<'_>>, Option<usize>) {
+        let (mut rest, mut entries, mut damage) = (content, Vec::new(), None);
         let marker = self.marker.to_be_bytes();
-        match rest.windows(marker.len()).skip(1).any(|it| it == marker) {
-            true => Err(content.len() - rest.len()),
-            false => Ok(entries),
+        loop {
+            let position = content.len() - rest.len();
+            if let Some((mut commit, later)) = self.split_commit(rest) {
+                while !commit.is_empty() {
+                    let Some(entry) = Entry::decode(&mut commit) else {
+                        return (entries, damage.or(Some(position)));
+                    };
+                    entries.push(entry);
+                }
+                rest = later;
+            } else if let Some(at) = rest
+                .windows(marker.len())
+                .skip(1)
+                .position(|it| it == marker)
+            {
+                (rest, damage) = (&rest[at + 1..], damage.or(Some(position)));
+            } else {
+                let is_damaged = self.has_flipped_bit(rest) == Some(true);
+                return (entries, damage.or(is_damaged.then_some(position)));
+            }
         }
+    }
+
+    /// Whether the invalid commit at the start is valid but for one bit, which no torn write explains.
+    fn has_flipped_bit(self, mut input: &[u8]) -> Option<bool> {
+        let (marker, crc) = (input.try_get_u64().ok()?, input.try_get_u32().ok()?);
+        let length = input.try_get_u32().ok()?;
+        let difference = |length: u32| {
+            let entries = input.get(..length as usize)?;
+            Some(crc ^ crc32c_append(crc32c(&length.to_be_bytes()), entries))
+        };
+        if marker != self.marker {
+            // A torn write may have lost just the first bytes.
+            return Some(marker >> 56 != 0 && difference(length)? == 0);
+        }
+        if (0..32).any(|bit| difference(length ^ (1 << bit)) == Some(0)) {
+            return Some(true);
+        }
+        let entries = input.get(..length as usize)?;
+        // The longer a torn commit, the more likely it is that some bit explains it by chance.
+        let lacks_sector = entries.chunks_exact(256).any(|it| it == [0; 256]);
+        let last = entries.iter().rposition(|byte| *byte != 0)?;
+        Some(!lacks_sector && is_one_bit(difference(length)?, 0..length.into(), last as u64))
     }
 
     /// The entries of the first commit, if it is valid, and the bytes after it.

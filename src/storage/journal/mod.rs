@@ -30,7 +30,7 @@ use crate::fs::{is_failed_sync, File, FileSystem};
 use crate::lock;
 
 pub use self::fs::JournaledFs;
-pub use self::replay::is_in_use;
+pub use self::replay::{accept_damage, check_damage, is_in_use};
 
 /// The journal's directory in the data directory.
 const JOURNAL_DIR: &str = "journal";

@@ -1,7 +1,10 @@
 //! Replays the journal after a crash. An interrupted replay can be repeated.
+//!
+//! The valid commits of a damaged journal are replayed too. The node then no longer vouches for its records, and either
+//! gets the rest from other nodes ([`accept_damage`]) or refuses to start ([`check_damage`]).
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind::{NotFound, UnexpectedEof};
+use std::io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 
@@ -9,11 +12,14 @@ use super::format::{Entry, FileId};
 use super::writer::remove_in_order;
 use super::JOURNAL_DIR;
 use crate::data_dir::{storage, DataDirError, Layout, Registration};
-use crate::fs::{parent_of, read_all, FileSystem};
+use crate::fs::{parent_of, read_all, File, FileSystem};
 use klamm_model::plural;
+use klamm_record::{Batch, BatchHeader};
 
 /// The extension of files that are kept for a recovery by hand. No replay reads them.
 const UNRESTORED: &str = "unrestored";
+/// The extension of files with a damaged commit, until the possible loss is accepted.
+const DAMAGED: &str = "damaged";
 
 /// The positions and bytes of one file's copies, ascending.
 type Copies<'a> = Vec<(u64, &'a [u8])>;
@@ -22,6 +28,42 @@ type Copies<'a> = Vec<(u64, &'a [u8])>;
 pub fn is_in_use(fs: &dyn FileSystem, data_dir: &Path) -> bool {
     let names = fs.list(&data_dir.join(JOURNAL_DIR)).unwrap_or_default();
     names.iter().any(|name| FileId::parse(name).is_some())
+}
+
+/// Fails if a replay has found damage. For a node that has the only copy of its records.
+pub fn check_damage(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirError> {
+    let Some((id, file)) = damaged_files(fs, data_dir)?.pop() else {
+        return Ok(());
+    };
+    let content = read_all(fs, &file).map_err(storage("read", &file))?;
+    let position = id.decode(&content).1.unwrap_or(0);
+    Err(DataDirError::JournalDamaged { file, position })
+}
+
+/// Continues without the commits that a replay has found damaged.
+pub fn accept_damage(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirError> {
+    let paths = Vec::from_iter(
+        damaged_files(fs, data_dir)?
+            .into_iter()
+            .map(|(_, path)| path),
+    );
+    set_aside_in_order(fs, &paths, &[]).map_err(storage("empty", &data_dir.join(JOURNAL_DIR)))
+}
+
+fn damaged_files(
+    fs: &dyn FileSystem,
+    data_dir: &Path,
+) -> Result<Vec<(FileId, PathBuf)>, DataDirError> {
+    let dir = data_dir.join(JOURNAL_DIR);
+    let names = match fs.list(&dir) {
+        Err(error) if error.kind() == NotFound => Vec::new(),
+        names => names.map_err(storage("list", &dir))?,
+    };
+    let id_of = |name: &str| FileId::parse(&format!("{}journal", name.strip_suffix(DAMAGED)?));
+    Ok(names
+        .iter()
+        .filter_map(|name| Some((id_of(name)?, dir.join(name))))
+        .collect())
 }
 
 /// Restores what the files have lost, syncs them, and removes the journal's files.
@@ -41,13 +83,16 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     let contents = contents.collect::<Result<Vec<_>, _>>()?;
 
     let mut files = BTreeMap::<&str, Copies<'_>>::new();
+    let mut damaged = Vec::new();
     for ((id, path), content) in ids.iter().zip(&paths).zip(&contents) {
-        let entries = id.decode(content).or_else(|position| {
-            // The operator can only continue without some of the copies.
-            Registration::record_loss(fs, data_dir)?;
-            let file = path.clone();
-            Err(DataDirError::JournalDamaged { file, position })
-        })?;
+        let (entries, damage) = id.decode(content);
+        if let Some(position) = damage {
+            log::error!(
+                "{} is damaged at byte {position}: after a power loss, logs may lack their last records",
+                path.display()
+            );
+            damaged.push(path);
+        }
         for entry in entries {
             match entry {
                 Entry::Copy {
@@ -62,13 +107,13 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
 
     // It only speeds up the syncs below.
     let _ = fs.write_back(data_dir);
-    let (mut restored, mut is_complete) = (0, true);
+    let (mut restored, mut is_complete) = (0, damaged.is_empty());
     for (name, copies) in &files {
         let path = data_dir.join(name);
         match restore(fs, &path, copies) {
             Ok(bytes) => restored += bytes,
             // The recovery of its log decides what becomes of it.
-            Err(error) if matches!(error.kind(), NotFound | UnexpectedEof) => {
+            Err(error) if matches!(error.kind(), InvalidData | NotFound | UnexpectedEof) => {
                 is_complete = false;
                 log::warn!(
                     "can't restore the last records of {} from the journal: {error}. They are kept in {}/*.{UNRESTORED}",
@@ -88,7 +133,7 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
         true => remove_in_order(fs, &paths),
         false => {
             Registration::record_loss(fs, data_dir)?;
-            set_aside_in_order(fs, &paths)
+            set_aside_in_order(fs, &paths, &damaged)
         }
     };
     emptied.map_err(storage("empty", &dir))
@@ -108,9 +153,18 @@ fn start_without(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirErro
     recorded.map_err(storage("write the layout of", data_dir))
 }
 
-fn set_aside_in_order(fs: &dyn FileSystem, paths: &[PathBuf]) -> io::Result<()> {
+fn set_aside_in_order(
+    fs: &dyn FileSystem,
+    paths: &[PathBuf],
+    damaged: &[&PathBuf],
+) -> io::Result<()> {
     for path in paths {
-        fs.rename(path, &path.with_extension(UNRESTORED))?;
+        let extension = if damaged.contains(&path) {
+            DAMAGED
+        } else {
+            UNRESTORED
+        };
+        fs.rename(path, &path.with_extension(extension))?;
         fs.sync_dir(parent_of(path))?;
     }
     Ok(())
@@ -142,10 +196,38 @@ fn restore(fs: &dyn FileSystem, path: &Path, copies: &Copies<'_>) -> io::Result<
             ));
         }
         if found[..read] != *bytes {
+            if has_other_batch(&*file, position, bytes, &found[..read])? {
+                file.sync_data()?;
+                return Err(io::Error::new(
+                    InvalidData,
+                    "it has other records in their place",
+                ));
+            }
             file.write_vectored_at(&[IoSlice::new(bytes)], position)?;
             restored += bytes.len();
         }
     }
     file.sync_data()?;
     Ok(restored)
+}
+
+/// Whether the file has a valid batch in the place of the copy's first one that differs from `found`. Then it was
+/// truncated and written again, and the journal has lost the entry that says so.
+fn has_other_batch(file: &dyn File, position: u64, copy: &[u8], found: &[u8]) -> io::Result<bool> {
+    let header_in = |bytes: &[u8], at: usize| BatchHeader::decode(bytes.get(at..)?).ok();
+    let mut at = 0;
+    while let Some((copied, there)) = header_in(copy, at).zip(header_in(found, at)) {
+        if copied == there {
+            at += copied.size();
+            continue;
+        }
+        let position = position + at as u64;
+        if copied.base_offset != there.base_offset || position + there.size() as u64 > file.len()? {
+            break;
+        }
+        let mut batch = vec![0; there.size()];
+        file.read_at(&mut batch, position)?;
+        return Ok(Batch::parse(batch.into()).is_ok());
+    }
+    Ok(false)
 }

@@ -25,6 +25,7 @@ fn path(number: usize) -> PathBuf {
 impl Rig {
     fn open(disk: FaultyFs) -> Result<Rig, DataDirError> {
         let dir = DataDir::open(Arc::new(disk.clone()), Path::new(DATA))?;
+        check_damage(&disk, Path::new(DATA))?;
         Ok(Rig {
             disk,
             fs: dir.file_system(),
@@ -245,8 +246,7 @@ fn a_broker_that_has_lost_copies_stops_vouching_for_its_records_until_it_registe
             let file = &rig.journal_files()[0];
             rig.disk.flip_bit(file, 30, 0);
             Rig::open(rig.disk.clone()).err().expect("it is damaged");
-            rig.disk.remove(file).unwrap();
-            rig.disk.sync_dir(&rig.journal.dir()).unwrap();
+            accept_damage(&rig.disk, Path::new(DATA)).unwrap();
         },
     ];
     let is_durable = |rig: &Rig| rig.dir.registration().unwrap().is_durable.unwrap();
@@ -302,5 +302,30 @@ fn commits_continue_while_another_thread_trims() {
         });
         let rig = rig.crash();
         assert!((0..4).all(|number| rig.read(&path(number)) == "x".repeat(25)));
+    }
+}
+
+#[test]
+fn damage_to_any_commit_is_reported_until_it_is_accepted_and_costs_no_other_commit() {
+    let rig = Rig::new(1, 2);
+    rig.commit(0, "text");
+    rig.commit(1, "text");
+    (0..2).for_each(|number| rig.put(number, ""));
+    let file = &rig.journal_files()[0];
+    let content = read_all(&rig.disk, file).unwrap();
+    let last = content.iter().rposition(|byte| *byte != 0).unwrap();
+    for position in 0..last {
+        let disk = rig.disk.restart();
+        disk.flip_bit(file, position as u64, 0);
+        for _ in 0..2 {
+            let error = Rig::open(disk.clone()).err();
+            assert!(
+                matches!(error, Some(DataDirError::JournalDamaged { .. })),
+                "byte {position}"
+            );
+        }
+        accept_damage(&disk, Path::new(DATA)).unwrap();
+        let intact = path(usize::from(position <= last / 2));
+        assert_eq!(Rig::open(disk).unwrap().read(&intact), "text");
     }
 }

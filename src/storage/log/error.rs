@@ -3,10 +3,11 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use rustix::io::Errno;
 use thiserror::Error;
 
 use super::producer_state::PRODUCERS_ADMITTED_MAX;
-use super::segment::OffsetPosition;
+use super::segment::{OffsetPosition, LOG_SUFFIX};
 use super::transactions::OPEN_TRANSACTIONS_MAX;
 use crate::fs::is_failed_sync;
 use crate::syncer::DiskError;
@@ -126,6 +127,22 @@ impl LogError {
     pub fn is_fatal(&self) -> bool {
         self.io_error()
             .is_some_and(|(_, error)| is_failed_sync(error))
+    }
+
+    /// Whether stored data is wrong, gone or unreadable, so that only another replica can help.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            LogError::Corrupt { .. } => true,
+            LogError::Storage {
+                operation: "open" | "read" | "access",
+                file,
+                source,
+            } => {
+                file.extension().is_some_and(|it| it == LOG_SUFFIX)
+                    && matches!(Errno::from_io_error(source), Some(Errno::IO | Errno::NOENT))
+            }
+            _ => false,
+        }
     }
 
     /// The error code for the client.

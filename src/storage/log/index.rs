@@ -31,8 +31,6 @@ pub(super) trait Entry: Copy {
     type Key: Ord + Copy;
 
     fn key(&self) -> Self::Key;
-    /// The base offset of the entry's batch.
-    fn relative_offset(&self) -> u32;
     fn encode(&self, bytes: &mut Vec<u8>);
     /// `bytes` must have the length `LEN`.
     fn decode(bytes: &[u8]) -> Self;
@@ -54,10 +52,6 @@ impl Entry for OffsetEntry {
     type Key = u32;
 
     fn key(&self) -> u32 {
-        self.relative_offset
-    }
-
-    fn relative_offset(&self) -> u32 {
         self.relative_offset
     }
 
@@ -86,6 +80,21 @@ pub(super) struct TimeEntry {
     pub relative_offset: u32,
 }
 
+impl TimeEntry {
+    /// Follows the largest timestamp in the index of a sealed segment, and so shows that no entries were lost. Releases
+    /// before 0.4.0 don't write it.
+    pub const END: TimeEntry = TimeEntry {
+        timestamp: Timestamp(i64::MAX),
+        relative_offset: u32::MAX,
+    };
+
+    /// The key under which to look for `at`. An entry for `at` itself can't be checked: if it is damaged, it may name a
+    /// later batch with the same timestamp.
+    pub fn key_before(at: Timestamp) -> Timestamp {
+        Timestamp(at.0.saturating_sub(1))
+    }
+}
+
 impl Entry for TimeEntry {
     const LEN: usize = 12;
     const SUFFIX: &'static str = "timeindex";
@@ -93,10 +102,6 @@ impl Entry for TimeEntry {
 
     fn key(&self) -> Timestamp {
         self.timestamp
-    }
-
-    fn relative_offset(&self) -> u32 {
-        self.relative_offset
     }
 
     fn encode(&self, bytes: &mut Vec<u8>) {

@@ -104,6 +104,7 @@ impl Indexer {
         // Makes space in memory for the last entry.
         let written = self.times.flush();
         self.push_largest();
+        self.times.push(TimeEntry::END);
         let files = [self.offsets.file_name(), self.times.file_name()];
         let finished = written.and_then(|()| Ok([self.offsets.finish()?, self.times.finish()?]));
         if finished.is_err() {

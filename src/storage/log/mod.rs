@@ -36,6 +36,7 @@ mod close;
 mod compaction;
 mod epochs;
 mod error;
+mod files;
 mod index;
 mod indexer;
 mod inspect;
@@ -75,13 +76,16 @@ pub use compaction::{
     Cleanup, Compaction, CompactionConfig, CompactionOutcome, ReplacedSegments, Replacement,
 };
 pub use error::{AppendError, LogError};
+pub use files::{Excerpt, Fingerprints, Gap, Known, LogFiles, Patch, Scan, Source, Survey};
 pub use inspect::{inspect, BadBytes, InspectedBatch};
 pub use producer_state::ActiveProducer;
 pub use read::{Extent, FirstBatch, ReadPlan, ReadableBytes};
+pub use recovery::Expected;
 pub use reset::{FirstSegment, ResetJob};
 pub use retention::RemovalJob;
 pub use sync::{SyncJob, SyncPoint};
 pub use timestamps::{TimeLookup, TimestampQuery, TimestampedOffset};
+pub(crate) use torn::is_one_bit;
 pub use transactions::{
     AbortedTransaction, AbortedTransactions, MarkerIs, PartitionTransactions, TransactionUndo,
     OPEN_TRANSACTIONS_MAX,

@@ -41,7 +41,33 @@ use crate::checkpoint::{
 use crate::fs::{File, FileSystem};
 use crate::lease::Lease;
 use crate::log_marker::{LogLocation, LogMarker};
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{LeaderEpoch, Offset, Timestamp};
+
+/// What the caller knows of a log that it opens.
+#[derive(Clone, Copy, Debug)]
+pub struct Expected {
+    /// How its last user ended.
+    pub last: Shutdown,
+    /// Its start, in case the checkpoint is lost.
+    pub start: Offset,
+    /// A later leader epoch above the recovery point is damage.
+    pub epoch_max: LeaderEpoch,
+    /// Whether other replicas are still to be asked for what it lacks. Then no valid batch is cut: a hole counts as
+    /// corruption, even if a power loss may have left it.
+    pub has_replicas: bool,
+}
+
+impl Expected {
+    /// Nothing but how its last user ended.
+    pub fn after(last: Shutdown) -> Expected {
+        Expected {
+            last,
+            start: Offset::ZERO,
+            epoch_max: LeaderEpoch(i32::MAX),
+            has_replicas: false,
+        }
+    }
+}
 
 /// The state of a recovery.
 struct Recovery {
@@ -52,7 +78,7 @@ struct Recovery {
     now: Timestamp,
     /// Everything below this offset was synced.
     recovery_point: Offset,
-    last: Shutdown,
+    expected: Expected,
     /// Whether invalid batches above the recovery point may be cut off.
     tail: Tail,
     epochs: LeaderEpochs,
@@ -88,6 +114,18 @@ impl Log {
         now: Timestamp,
         lease: Lease,
     ) -> Result<Log, LogError> {
+        Log::open_expecting(fs, location, config, Expected::after(last), now, lease)
+    }
+
+    /// [`Log::open`] for a caller that knows more.
+    pub fn open_expecting(
+        fs: Arc<dyn FileSystem>,
+        location: &LogLocation,
+        config: LogConfig,
+        expected: Expected,
+        now: Timestamp,
+        lease: Lease,
+    ) -> Result<Log, LogError> {
         let dir = &*location.dir;
         let marker = find_marker(&*fs, location)?;
         fs.create_dir_all(dir)
@@ -101,6 +139,12 @@ impl Log {
             _ => Offset::ZERO,
         };
         let (checkpoint, tail) = interpret_checkpoint(loaded, &segments, marker);
+        if let Tail::MustBeWhole(why) = &tail {
+            log::warn!(
+                "{} {why}: rebuilding it from the segments. Deleted records of the first one may be readable again",
+                dir.join(CHECKPOINT_FILE).display()
+            );
+        }
         let are_stale = |c: &LogCheckpoint| c.segments == Segments::Stale;
         if checkpoint.as_ref().is_some_and(are_stale) {
             remove_all_segments(&*fs, dir)?;
@@ -113,7 +157,7 @@ impl Log {
             config: bounded(config),
             now,
             recovery_point: first_of(&segments),
-            last,
+            expected,
             tail,
             epochs: LeaderEpochs::default(),
             checkpoint: None,
@@ -127,7 +171,7 @@ impl Log {
         recovery.remove_temporary_files(&names)?;
         recovery.remove_deleted_segments(&mut segments)?;
         let log = recovery.run(segments)?;
-        if last == Shutdown::Clean && log.end_offset != closed_at {
+        if expected.last == Shutdown::Clean && log.end_offset != closed_at {
             let dir = dir.display();
             log::warn!(
                 "{dir} ends at offset {}, but was closed at offset {closed_at}",
@@ -357,8 +401,9 @@ impl Recovery {
         end: Offset,
     ) -> Log {
         let first = sealed.front().map_or(active.base, |s| s.base);
-        let start = self.start_offset().max(first);
         let checkpoint = self.checkpoint.as_ref();
+        let start = checkpoint.map_or(self.expected.start.min(end), |c| c.start_offset);
+        let start = start.max(first);
         let high_watermark = checkpoint.map_or(start, |c| c.high_watermark);
         let clean_to = checkpoint.map_or(Offset::ZERO, |c| c.clean_to);
         self.epochs.truncate_end(end);

@@ -18,29 +18,32 @@ const BLOCK_BYTES: usize = 4 << 10;
 const MAGIC_AT: usize = 16;
 pub(super) const HEADER_BYTES: u64 = BatchHeader::LEN as u64;
 
-/// What becomes of a block that the disk can't read.
+/// Where bytes come from, and what becomes of a block that the disk can't read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unreadable {
-    Fails,
-    /// It reads as bytes that are neither a batch nor zeros.
-    IsDamage,
+pub(super) enum Reads {
+    /// Through the page cache. Such a block is an error.
+    Strict,
+    /// Through the page cache. Such a block reads as garbage.
+    Any,
+    /// Past the page cache. Such a block reads as garbage.
+    Disk,
 }
 
 /// Reads a segment's file at any position, through a buffer.
 pub(super) struct Salvager<'a> {
     file: &'a dyn File,
     pub len: u64,
-    unreadable: Unreadable,
+    reads: Reads,
     window: Vec<u8>,
     window_at: u64,
 }
 
 impl<'a> Salvager<'a> {
-    pub fn new(file: &'a dyn File, unreadable: Unreadable) -> io::Result<Salvager<'a>> {
+    pub fn new(file: &'a dyn File, reads: Reads) -> io::Result<Salvager<'a>> {
         Ok(Salvager {
             file,
             len: file.len()?,
-            unreadable,
+            reads,
             window: Vec::new(),
             window_at: 0,
         })
@@ -60,15 +63,19 @@ impl<'a> Salvager<'a> {
     fn load(&mut self, from: u64) -> io::Result<()> {
         self.window = vec![0; (self.len - from).min(WINDOW_BYTES) as usize];
         self.window_at = from;
-        let Err(error) = self.file.read_at(&mut self.window, from) else {
+        let read = |buffer: &mut [u8], position| match self.reads {
+            Reads::Strict | Reads::Any => self.file.read_at(buffer, position),
+            Reads::Disk => self.file.read_at_uncached(buffer, position),
+        };
+        let Err(error) = read(&mut self.window, from) else {
             return Ok(());
         };
-        if self.unreadable == Unreadable::Fails || Errno::from_io_error(&error) != Some(Errno::IO) {
+        if self.reads == Reads::Strict || Errno::from_io_error(&error) != Some(Errno::IO) {
             return Err(error);
         }
         let positions = (from..).step_by(BLOCK_BYTES);
         for (block, position) in self.window.chunks_mut(BLOCK_BYTES).zip(positions) {
-            if self.file.read_at(block, position).is_err() {
+            if read(block, position).is_err() {
                 block.fill(0xa5);
             }
         }
@@ -106,6 +113,15 @@ impl<'a> Salvager<'a> {
             }
         })?;
         Ok(end)
+    }
+
+    pub fn has_only_zeros_from(&mut self, position: u64) -> io::Result<bool> {
+        for from in (position..self.len).step_by(BLOCK_BYTES) {
+            if self.end_of_data(from..from + BLOCK_BYTES as u64)? > from {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// The checksum that a batch in this range should have.

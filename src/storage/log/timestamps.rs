@@ -118,7 +118,12 @@ impl Log {
     fn view_active(&self, query: TimestampQuery) -> ActiveView {
         let active = &self.active;
         let entry = match query {
-            TimestampQuery::AtOrAfter(at) => active.indexer.times.lookup(at).ok().flatten(),
+            TimestampQuery::AtOrAfter(at) => active
+                .indexer
+                .times
+                .lookup(TimeEntry::key_before(at))
+                .ok()
+                .flatten(),
             TimestampQuery::Largest => None,
         };
         let target = match query {

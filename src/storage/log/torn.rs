@@ -84,20 +84,26 @@ fn end_with_flipped_bit(file: &mut Salvager<'_>, bad: OffsetPosition) -> io::Res
     Ok(None)
 }
 
-/// Whether one bit explains a wrong checksum. A CRC is linear, so each bit changes it by a value that depends only on
-/// the bit's distance from the end.
+/// Whether one bit explains a wrong checksum.
 fn has_flipped_bit(file: &mut Salvager<'_>, batch: Range<u64>, stored: u32) -> io::Result<bool> {
     let difference = file.checksum(batch.clone())? ^ stored;
     // In the last byte and in trailing zeros, a torn write may be wrong by a single bit too.
     let written_to = file.end_of_data(batch.clone())?.min(batch.end - 1);
+    let covered = batch.start + BatchHeader::CRC_FROM as u64..batch.end;
+    Ok(is_one_bit(difference, covered, written_to))
+}
+
+/// Whether the `difference` between two checksums of these positions is due to one bit, in the checksum itself or below
+/// the position `limit`. A CRC is linear: each bit changes it by a value that depends only on its distance from the end.
+pub(crate) fn is_one_bit(difference: u32, positions: Range<u64>, limit: u64) -> bool {
     let mut change = 1;
-    for position in (batch.start + BatchHeader::CRC_FROM as u64..batch.end).rev() {
+    for position in positions.rev() {
         for _ in 0..8 {
             change = (change >> 1) ^ ((change & 1) * POLYNOMIAL);
             if change == difference {
-                return Ok(position < written_to);
+                return position < limit;
             }
         }
     }
-    Ok(difference.is_power_of_two())
+    difference.is_power_of_two()
 }

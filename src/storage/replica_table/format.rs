@@ -9,12 +9,18 @@ use uuid::Uuid;
 use klamm_model::{LeaderEpoch, LogSummary, Offset, PartitionId, Timestamp, TopicId};
 use klamm_record::checksum::crc32c;
 
-const MAGIC: &[u8] = b"klamm-replica-table 1\n";
+const MAGIC: &[u8] = b"klamm-replica-table 2\n";
+/// Release 0.3.0 writes the same records, but no seal.
+const UNSEALED_MAGIC: &[u8] = b"klamm-replica-table 1\n";
 pub(super) const RECORD_BYTES: usize = 77;
 
 /// `broker_epoch` identifies the run that writes the file.
 pub(super) fn header(broker_epoch: i64) -> Vec<u8> {
     [MAGIC, &broker_epoch.to_be_bytes()].concat()
+}
+
+pub(super) fn unsealed_header(broker_epoch: i64) -> Vec<u8> {
+    [UNSEALED_MAGIC, &broker_epoch.to_be_bytes()].concat()
 }
 
 /// Appends a record. One without a summary says that the log may change from now on.
@@ -37,13 +43,17 @@ pub(super) fn encode(out: &mut Vec<u8>, id: PartitionId, summary: Option<&LogSum
 }
 
 /// The summaries that hold after these records. `None` if any record is damaged, since it may have revoked a summary.
-pub(super) fn decode(records: &[u8]) -> Option<HashMap<PartitionId, LogSummary>> {
+/// The `doubtful` ones after them can only revoke.
+pub(super) fn decode(records: &[u8], doubtful: &[u8]) -> Option<HashMap<PartitionId, LogSummary>> {
     let mut summaries = HashMap::with_capacity(records.len() / RECORD_BYTES);
     for record in records.chunks(RECORD_BYTES) {
         match decode_record(record)? {
             (id, Some(summary)) => summaries.insert(id, summary),
             (id, None) => summaries.remove(&id),
         };
+    }
+    for record in doubtful.chunks(RECORD_BYTES) {
+        summaries.remove(&decode_record(record)?.0);
     }
     Some(summaries)
 }

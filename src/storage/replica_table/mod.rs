@@ -5,10 +5,12 @@
 //!
 //! - A summary is written after its log is closed, and revoked on disk before the log is opened or removed.
 //! - If the file can't be written, it is removed. That works on a full disk too.
+//! - A second file shows whether the table is the latest one (`seal`).
 //! - The file names the run that wrote it, and only the next run uses it. An earlier release may have run in between,
 //!   and changed logs without knowing of the table.
 
 mod format;
+mod seal;
 #[cfg(test)]
 mod tests;
 
@@ -17,6 +19,7 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use self::seal::Seal;
 use crate::data_dir::{storage, DataDir, DataDirError};
 use crate::fs::{
     is_failed_sync, parent_of, read_if_there, remove_if_there, replace_file, File, FileSystem,
@@ -64,7 +67,7 @@ enum TableFile {
     Absent,
     Open {
         file: Arc<dyn File>,
-        len: u64,
+        seal: Seal,
         len_max: u64,
     },
     /// It may have summaries that no longer hold.
@@ -157,12 +160,21 @@ impl ReplicaTable {
             current @ (TableFile::Absent | TableFile::Open { .. }) if records.is_empty() => {
                 Ok(current)
             }
-            TableFile::Open { file, len, len_max } if len < len_max => {
-                let appended = file.write_vectored_at(&[IoSlice::new(&records)], len);
-                let len = len + records.len() as u64;
+            TableFile::Open {
+                file,
+                seal,
+                len_max,
+            } if seal.len < len_max => {
+                let appended = file.write_vectored_at(&[IoSlice::new(&records)], seal.len);
+                let seal = seal.with(&records);
                 appended
                     .and_then(|()| file.sync_data())
-                    .map(|()| TableFile::Open { file, len, len_max })
+                    .and_then(|()| seal.write(&*self.fs, &self.path))
+                    .map(|()| TableFile::Open {
+                        file,
+                        seal,
+                        len_max,
+                    })
             }
             _ => self.rewrite(),
         };
@@ -192,16 +204,18 @@ impl ReplicaTable {
             return self.remove();
         }
         replace_file(&*self.fs, &self.path, &content)?;
-        let (file, len) = (self.fs.open(&self.path)?, content.len() as u64);
+        let seal = Seal::default().with(&content);
+        seal.write(&*self.fs, &self.path)?;
         Ok(TableFile::Open {
-            file,
-            len,
-            len_max: 2 * len + SLACK_BYTES,
+            file: self.fs.open(&self.path)?,
+            seal,
+            len_max: 2 * seal.len + SLACK_BYTES,
         })
     }
 
     fn remove(&self) -> io::Result<TableFile> {
         remove_if_there(&*self.fs, &self.path)?;
+        remove_if_there(&*self.fs, &Seal::path(&self.path))?;
         self.fs.sync_dir(parent_of(&self.path))?;
         Ok(TableFile::Absent)
     }
@@ -214,8 +228,15 @@ fn read(
     broker_epoch: i64,
 ) -> Option<HashMap<PartitionId, LogSummary>> {
     let content = read_if_there(fs, path).unwrap_or_else(|_| Some(Vec::new()))?;
-    let records = content.strip_prefix(&format::header(broker_epoch)[..]);
-    let summaries = records.and_then(format::decode);
+    let summaries = match content.strip_prefix(&format::unsealed_header(broker_epoch)[..]) {
+        Some(records) => format::decode(records, &[]),
+        None => Seal::split(fs, path, &content).and_then(|(sealed, rest)| {
+            format::decode(
+                sealed.strip_prefix(&format::header(broker_epoch)[..])?,
+                rest,
+            )
+        }),
+    };
     if summaries.is_none() {
         log::warn!(
             "{} is outdated or damaged, so all logs are opened",

@@ -146,3 +146,13 @@ fn the_file_stays_small_however_often_logs_are_opened() {
         StoredLog::Summarized(summary(1_999))
     );
 }
+
+#[test]
+fn the_table_of_a_release_without_seals_is_used() {
+    let fs = FaultyFs::new(1);
+    drop(start(&fs, 1));
+    let mut content = format::unsealed_header(1);
+    format::encode(&mut content, id(0), Some(&summary(10)));
+    replace_file(&fs, &Path::new(DATA).join(TABLE_FILE), &content).unwrap();
+    assert_eq!(open(&fs, 2).get(id(0)), StoredLog::Summarized(summary(10)));
+}

@@ -4,7 +4,7 @@ import { watch } from '../api.js';
 import { chart } from '../chart.js';
 import { openChange } from '../dialog.js';
 import { h } from '../dom.js';
-import { clock, counted, integer, rate, sizeRate, UNKNOWN } from '../format.js';
+import { clock, counted, duration, integer, rate, sizeRate, UNKNOWN } from '../format.js';
 import { link } from '../location.js';
 import { table } from '../table.js';
 import { action, command, empty, heading, loaded, missingNodes, panel, rangeSeconds, rangeSwitch, sentence, session, status } from '../widgets.js';
@@ -83,7 +83,15 @@ function nodes(cluster) {
     { title: 'In', cell: (it) => sizeRate(it.traffic?.bytes_in), kind: 'number extra' },
     { title: 'Out', cell: (it) => sizeRate(it.traffic?.bytes_out), kind: 'number extra' },
     { title: 'Disk', cell: (it) => (it.disk_percent === null ? UNKNOWN : `${it.disk_percent} %`), kind: 'number extra' },
+    { title: 'Scrubbed', cell: scrubbed, kind: 'number extra' },
   ], { key: (it) => String(it.id), href: (it) => link('actors', { node: it.id }) }));
+}
+
+/** @param {Schemas['Node']} node */
+function scrubbed({ scrub }) {
+  if (!scrub) return UNKNOWN;
+  const when = scrub.completed === null ? 'Not yet' : `${duration(Math.max(1, (Date.now() - scrub.completed) / 1000))} ago`;
+  return scrub.repaired > 0 ? `${when}, ${counted(scrub.repaired, 'repair')}` : when;
 }
 
 /** A grid for each topic, with a row for each node and a column for each partition. @param {Schemas['Cluster']} cluster */

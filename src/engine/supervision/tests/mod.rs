@@ -97,6 +97,10 @@ impl Script {
             }
             ["isr", partition, members] => self.members(partition, Some(members), None),
             ["eligible", partition, members] => self.members(partition, None, Some(members)),
+            ["damaged", partition] => self.supervisor.damaged(partition_id(partition)),
+            ["examined", partition, word] => self
+                .supervisor
+                .examined(partition_id(partition), verdict(word)),
             ["close"] => self.supervisor.close(),
             ["refused", partition, "epoch", seen, "after", after] => {
                 let seen = LeaderEpoch(seen.parse().unwrap());
@@ -241,6 +245,7 @@ impl Script {
                 format!("update {} {}", name(id), summary(assignment))
             }
             Effect::TakeOffline { id, reason } => format!("offline {}: {reason}", name(id)),
+            Effect::Examine { id } => format!("examine {}", name(id)),
             Effect::StepDown { id } => format!("step down from {}", name(id)),
             Effect::MarkRestarting { id } => format!("mark_restarting {}", name(id)),
             Effect::RaiseEpoch { id, seen, after } => {
@@ -324,6 +329,16 @@ fn found(words: &[&str]) -> ExistingReplica {
             restarts: 0,
         },
         _ => panic!("{words:?} can't be found"),
+    }
+}
+
+fn verdict(word: &str) -> Verdict {
+    match word {
+        "intact" => Verdict::Intact,
+        "repairable" => Verdict::Repairable,
+        "replaceable" => Verdict::Replaceable,
+        "needed" => Verdict::Needed,
+        _ => panic!("{word:?} is no verdict"),
     }
 }
 

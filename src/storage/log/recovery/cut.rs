@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::super::salvage::{Salvager, Unreadable};
+use super::super::salvage::{Reads, Salvager};
 use super::super::segment::{segment_path, OffsetPosition, LOG_SUFFIX};
 use super::super::torn::{classify, Invalid};
 use super::super::LogError;
@@ -33,6 +33,11 @@ impl Recovery {
         if invalid == Invalid::Damage {
             return Err(corrupt("A crash can't have caused this"));
         }
+        if invalid == Invalid::Hole && self.expected.has_replicas {
+            return Err(corrupt(
+                "Valid batches follow, so the other replicas are asked before anything is cut",
+            ));
+        }
         let quarantine = self.marker.quarantine(&*self.fs, &self.dir);
         match quarantine.save(&self.dir, &pieces, self.now) {
             Ok(_) => Ok(()),
@@ -60,7 +65,7 @@ impl Recovery {
         for (base, from) in [(segment, bad)].into_iter().chain(later) {
             let path = segment_path(&self.dir, base, LOG_SUFFIX);
             let file = self.fs.open_read_only(&path)?;
-            let mut file = Salvager::new(&*file, Unreadable::Fails)?;
+            let mut file = Salvager::new(&*file, Reads::Strict)?;
             if base == segment {
                 invalid = classify(&mut file, bad)?;
             } else if invalid == Invalid::Tail

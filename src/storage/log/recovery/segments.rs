@@ -8,7 +8,7 @@ use super::super::segment::{
 use super::super::{LogError, Shutdown};
 use super::Recovery;
 use crate::fs::File;
-use klamm_model::{plural, Offset};
+use klamm_model::{plural, LeaderEpoch, Offset};
 
 /// A scanned segment, ready for appends.
 pub(super) struct ScannedSegment {
@@ -53,7 +53,7 @@ impl Recovery {
         let size = file.len().map_err(failed)?;
         let (mut indexer, start) = self.find_recovery_point(&*file, base, from, size)?;
         if start.position < size {
-            if self.last == Shutdown::ActorFailed {
+            if self.expected.last == Shutdown::ActorFailed {
                 // The process still runs: if this sync fails, it must end, since others may rely on
                 // the data under its current incarnation.
                 file.sync_data().map_err(failed)?;
@@ -68,6 +68,10 @@ impl Recovery {
                     let (epoch, before) = (header.leader_epoch, self.epochs.latest());
                     if let Some(before) = before.filter(|before| epoch < *before) {
                         let reason = format!("the leader epoch falls from {before} to {epoch}");
+                        return Err(self.corrupt(base, position, header.base_offset, reason));
+                    }
+                    if !(LeaderEpoch::NONE..=self.expected.epoch_max).contains(&epoch) {
+                        let reason = format!("the partition never had leader epoch {epoch}");
                         return Err(self.corrupt(base, position, header.base_offset, reason));
                     }
                     indexer.add(position, &header, self.config.index_interval_bytes);

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 
 use super::super::index::{Entry, IndexFile, OffsetEntry, Soundness, TimeEntry};
 use super::super::indexer::Indexer;
-use super::super::scan::{Check, Step};
+use super::super::scan::Check;
 use super::super::LogError;
 use super::{relative, segment_path, LargestTimestamp, OffsetPosition, LOG_SUFFIX};
 use crate::fs::FileSystem;
@@ -154,7 +154,7 @@ impl SealedSegment {
         }
         let path = segment_path(dir, self.base, TimeEntry::SUFFIX);
         let found = IndexFile::open::<TimeEntry>(&**fs, &path)
-            .and_then(|index| index.lookup::<TimeEntry>(at));
+            .and_then(|index| index.lookup::<TimeEntry>(TimeEntry::key_before(at)));
         found.ok().flatten()
     }
 
@@ -185,26 +185,24 @@ impl SealedSegment {
     fn indexed_largest(&self, fs: &Arc<dyn FileSystem>, dir: &Path) -> Option<LargestTimestamp> {
         let path = segment_path(dir, self.base, TimeEntry::SUFFIX);
         let index = IndexFile::open::<TimeEntry>(&**fs, &path).ok()?;
-        let last = index.last::<TimeEntry>().ok()??;
+        let mut last = index.last::<TimeEntry>().ok()??;
+        let is_complete = last == TimeEntry::END;
+        if is_complete {
+            last = index.lookup(TimeEntry::key_before(last.timestamp)).ok()??;
+        }
         let offset = self.base + i64::from(last.relative_offset);
         let file = fs
             .open_read_only(&segment_path(dir, self.base, LOG_SUFFIX))
             .ok()?;
         let start = self.start_for(fs, dir, offset);
         let mut scanner = start.scanner(&*file, self.size, Check::Headers);
-        loop {
-            match scanner.next().ok()? {
-                Step::Batch { header, .. } if header.base_offset == offset => {
-                    let same = header.max_timestamp == last.timestamp;
-                    return same.then_some(LargestTimestamp {
-                        timestamp: last.timestamp,
-                        offset,
-                    });
-                }
-                Step::Batch { header, .. } if header.base_offset < offset => {}
-                _ => return None,
-            }
-        }
+        // An index that has lost its end would make retention delete the segment too early.
+        let (end, mut found) = (if is_complete { offset + 1 } else { self.next }, None);
+        let bad = scanner.scan_to(end, |_, header| {
+            found = LargestTimestamp::with(found, header)
+        });
+        let is_valid = matches!(bad, Ok(None));
+        found.filter(|it| is_valid && (it.timestamp, it.offset) == (last.timestamp, offset))
     }
 
     /// Checks both indexes on first use, and rebuilds them if they are missing or wrong. If the
@@ -236,9 +234,12 @@ impl SealedSegment {
 
     /// `None` if the disk prevents the check or the rebuild.
     fn check_indexes(&self, fs: &Arc<dyn FileSystem>, dir: &Path) -> Option<Indexes> {
-        let sound = self
-            .index_is_sound::<OffsetEntry>(fs, dir, |e| u64::from(e.position) < self.size)
-            && self.index_is_sound::<TimeEntry>(fs, dir, |_| true);
+        let limit = relative(self.base, self.next);
+        let offset_fits =
+            |e: &OffsetEntry| e.relative_offset < limit && u64::from(e.position) < self.size;
+        let time_fits = |e: &TimeEntry| e.relative_offset < limit || *e == TimeEntry::END;
+        let sound =
+            self.index_is_sound(fs, dir, offset_fits) && self.index_is_sound(fs, dir, time_fits);
         if sound {
             return Some(Indexes::Sound);
         }
@@ -264,9 +265,7 @@ impl SealedSegment {
         fits: impl Fn(&E) -> bool,
     ) -> bool {
         let path = segment_path(dir, self.base, E::SUFFIX);
-        let limit = relative(self.base, self.next);
-        let checked = IndexFile::open::<E>(&**fs, &path)
-            .and_then(|index| index.check::<E>(|e| e.relative_offset() < limit && fits(e)));
+        let checked = IndexFile::open::<E>(&**fs, &path).and_then(|index| index.check::<E>(fits));
         matches!(checked, Ok((_, Soundness::Sound)))
     }
 

@@ -85,6 +85,8 @@ probes! {
     DescribeActors => cluster::describe_actors,
     DescribeBalance => cluster::describe_balance,
     InjectFault => cluster::inject_fault,
+    DescribeIntegrity => cluster::describe_integrity,
+    VerifyLog => cluster::verify_log,
     ReadmitVoter => cluster::readmit_voter,
     ExplainAccess => cluster::explain_access,
     ListDenials => cluster::list_denials,

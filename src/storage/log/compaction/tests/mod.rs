@@ -17,6 +17,7 @@ mod cleaning;
 mod failures;
 mod log_changes;
 mod random;
+mod repair;
 mod retention;
 mod tombstones;
 mod transactions;

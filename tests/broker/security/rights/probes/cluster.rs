@@ -157,6 +157,14 @@ pub fn describe_actors(asker: &mut Asker, _: &World) {
     asker.list::<api::describe_actors::Api>(Default::default());
 }
 
+pub fn describe_integrity(asker: &mut Asker, _: &World) {
+    asker.ask::<api::describe_integrity::Api>("", Default::default());
+}
+
+pub fn verify_log(asker: &mut Asker, _: &World) {
+    asker.ask::<api::verify_log::Api>("", Default::default());
+}
+
 pub fn describe_balance(asker: &mut Asker, _: &World) {
     asker.ask::<api::describe_balance::Api>("", Default::default());
 }

@@ -3,6 +3,7 @@
 
 mod cases;
 mod random;
+mod repair;
 
 use std::collections::{HashMap, HashSet};
 

@@ -1,0 +1,50 @@
+//! DescribeIntegrity (Klamm's own): what scrubbing, verification and readers have found in this broker's logs.
+
+use klamm_kafka_derive::Kafka;
+use serde::{Deserialize, Serialize};
+
+use klamm_model::{BrokerId, ErrorCode};
+
+/// A replica's files are damaged. It is repaired as soon as another replica can help.
+pub const DAMAGED: &str = "damaged";
+/// Replicas have intact files, but different committed records.
+pub const DIVERGED: &str = "diverged";
+/// A replica couldn't be checked.
+pub const UNCHECKED: &str = "unchecked";
+
+/// Identifies this API as a type.
+pub struct Api;
+
+/// The body of the request.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Request {}
+
+/// The body of the response.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Response {
+    /// 0 if there is no error.
+    pub error_code: ErrorCode,
+    /// A human-readable error message.
+    pub error_message: Option<String>,
+    /// When the broker last finished scrubbing all logs; -1 if it hasn't since its start.
+    pub scrubbed_at_ms: i64,
+    /// Number of damaged ranges that it has copied from other replicas since its start.
+    pub repaired_ranges: u64,
+    /// What is wrong now; at most 1,000.
+    pub findings: Vec<Finding>,
+}
+
+/// Something that is wrong with a replica.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Finding {
+    /// The partition's topic.
+    pub topic: String,
+    /// The partition's number.
+    pub partition: i32,
+    /// The replica's broker.
+    pub broker_id: BrokerId,
+    /// `damaged`, `diverged` or `unchecked`.
+    pub kind: String,
+    /// The place or the reason.
+    pub text: String,
+}
