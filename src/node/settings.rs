@@ -79,6 +79,7 @@ pub fn change_settings(config: &Config, defaults: BrokerDefaults) -> ChangeSetti
             ..MetadataLimits::default()
         },
         quorum: Default::default(),
+        unreachable: Vec::new(),
     }
 }
 

@@ -29,7 +29,7 @@ use super::stray_logs::remove_stray_logs;
 use super::{audit, integrity, local_client, Node, NodeError, Versions};
 use klamm_actors::balance::{Balancing, LoadReporter};
 use klamm_actors::controller::{
-    keep_growing, keep_sessions, ChangeService, ControllerHandle, QuorumService,
+    keep_growing, keep_recovering, keep_sessions, ChangeService, ControllerHandle, QuorumService,
 };
 use klamm_actors::log_dir::LogDir;
 use klamm_actors::partition::{
@@ -242,8 +242,10 @@ impl Member {
     fn start_controller(&self, defaults: &BrokerDefaults, data_dir: &DataDir) -> Control {
         let (node, raft) = (self.config.node.id, &self.raft);
         let partitions = Partitions::default();
-        let controller = ControllerHandle::new(node, raft, self.peers(), self.services.registry());
-        let supervisor = SupervisorHandle::new(self.services.registry(), &partitions);
+        let registry = self.services.registry();
+        let supervisor = SupervisorHandle::new(registry, &partitions);
+        let controller =
+            ControllerHandle::new(node, raft, self.peers(), supervisor.clone(), registry);
         let changes = Arc::new(change_settings(&self.config, defaults.clone()));
         // Before the supervisor, so that this run doesn't start as leader of the previous run's partitions.
         let exit_guard = supervisor.controller_exit_guard();
@@ -261,6 +263,10 @@ impl Member {
                 links,
             );
             links.handlers.serve(Kind::JOIN, Arc::new(service));
+            let handle = controller.clone();
+            let recover = async move || keep_recovering(&handle).await;
+            self.services
+                .start("elections", OnFailure::Restart, recover);
             let (growth, controller) = (growth(&self.config), controller.clone());
             let grow = async move || keep_growing(growth, &controller).await;
             self.services.start("growth", OnFailure::Restart, grow);

@@ -1,1 +1,188 @@
 //! A replica that has lost records must not win.
+
+use std::fs;
+use std::path::Path;
+
+use klamm::client::{Client, Election, ProducerConfig, ProducerRecord};
+use klamm::model::BrokerId;
+use klamm_harness::damage::{Backup, Damage};
+use klamm_harness::wire::Wire;
+use klamm_harness::{eventually, Cluster, NODES};
+
+const FIRST: BrokerId = NODES[0];
+const SEGMENT: &str = "00000000000000000000.log";
+
+/// Node 1 leads the topic `orders`, and is preferred in elections.
+async fn start(settings: &[(&str, &str)]) -> (Cluster, Client) {
+    let cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), settings);
+    let client = cluster.client().await;
+    cluster.create_on(&client, "orders", &[1, 2, 3]).await;
+    write(&client, 0..20).await;
+    (cluster, client)
+}
+
+async fn write(client: &Client, numbers: std::ops::Range<i64>) {
+    let producer = client.producer(ProducerConfig::default());
+    for value in numbers.map(|number| number.to_string()) {
+        let record = ProducerRecord::to("orders").value(value.as_bytes());
+        producer.send(record).await.unwrap().await.unwrap();
+    }
+}
+
+async fn assert_heals(cluster: &mut Cluster, client: &Client, records: i64) {
+    write(client, records..records + 1).await;
+    cluster.await_in_sync("orders").await;
+    let expected = Vec::from_iter((0..=records).map(|n| (n, n.to_string().into_bytes())));
+    assert_eq!(cluster.read_all(client, "orders").await, expected);
+    cluster.stop();
+    cluster.assert_replicas_equal();
+}
+
+fn back_up_log(cluster: &mut Cluster, node: BrokerId) -> Backup {
+    Backup::of(&cluster.node(node).logs_of_partition(0)[0])
+}
+
+fn await_sleep(cluster: &mut Cluster) {
+    for node in NODES {
+        let wire = Wire::connect(cluster.node(node).address.parse().unwrap());
+        wire.unwrap().await_sleeping("orders", 1);
+    }
+}
+
+fn await_warning(cluster: &Cluster, text: &str) {
+    eventually(text, || {
+        cluster.nodes().iter().any(|it| it.log().contains(text))
+    });
+}
+
+async fn survives_after_a_crash(damage: impl FnOnce(&Path)) {
+    let (mut cluster, client) = start(&[]).await;
+    cluster.kill_all();
+    damage(&cluster.node(FIRST).logs_of_partition(0)[0].join(SEGMENT));
+    cluster.restart(&NODES);
+    assert_heals(&mut cluster, &client, 20).await;
+}
+
+#[tokio::test]
+async fn a_flipped_bit_erases_nothing() {
+    survives_after_a_crash(|segment| Damage::FlippedBit.apply(segment, 340).unwrap()).await;
+}
+
+#[tokio::test]
+async fn a_lost_tail_erases_nothing() {
+    survives_after_a_crash(|segment| Damage::LostTail.apply(segment, 340).unwrap()).await;
+}
+
+#[tokio::test]
+async fn one_whole_log_wins_against_two_earlier_copies() {
+    let (mut cluster, client) = start(&[]).await;
+    let backups = [NODES[0], NODES[1]].map(|node| back_up_log(&mut cluster, node));
+    write(&client, 20..40).await;
+    cluster.kill_all();
+    backups.iter().for_each(Backup::restore);
+    cluster.restart(&NODES);
+    assert_heals(&mut cluster, &client, 40).await;
+}
+
+#[tokio::test]
+async fn a_disk_that_is_restored_from_a_snapshot_erases_nothing() {
+    let (mut cluster, client) = start(&[]).await;
+    let snapshot = Backup::of(cluster.node(FIRST).data_dir());
+    write(&client, 20..40).await;
+    cluster.kill_all();
+    snapshot.restore();
+    cluster.restart(&NODES);
+    assert_heals(&mut cluster, &client, 40).await;
+}
+
+#[tokio::test]
+async fn a_partition_waits_for_its_second_in_sync_replica_and_says_so() {
+    let (mut cluster, client) = start(&[]).await;
+    let backup = back_up_log(&mut cluster, FIRST);
+    cluster.node(NODES[1]).stop();
+    write(&client, 20..40).await;
+    cluster.kill_all();
+    backup.restore();
+    cluster.restart(&NODES[..2]);
+    await_warning(
+        &cluster,
+        "orders-0 has no leader. It is waiting to compare the logs of these brokers: 3.",
+    );
+    assert_eq!(cluster.leader_of(&client, "orders", 0).await, None);
+    cluster.restart(&NODES[2..]);
+    assert_heals(&mut cluster, &client, 40).await;
+}
+
+/// Nodes 1 and 2 serve the first 20 records, and node 3, which is down, knows that 40 are committed.
+async fn with_the_good_replica_away() -> (Cluster, Client) {
+    let (mut cluster, client) = start(&[("KLAMM__LOG__SLEEP_AFTER_MS", "50")]).await;
+    await_sleep(&mut cluster);
+    let backups = [NODES[0], NODES[1]].map(|node| back_up_log(&mut cluster, node));
+    write(&client, 20..40).await;
+    await_sleep(&mut cluster);
+    cluster.kill_all();
+    for (node, backup) in NODES.into_iter().zip(backups) {
+        backup.restore();
+        fs::remove_file(cluster.node(node).data_dir().join("replica-table")).unwrap();
+    }
+    cluster.restart(&NODES[..2]);
+    cluster.leader(&client, "orders").await;
+    assert_eq!(cluster.read_all(&client, "orders").await.len(), 20);
+    (cluster, client)
+}
+
+async fn return_and_elect_uncleanly(cluster: &mut Cluster, client: &Client) {
+    cluster.restart(&NODES[2..]);
+    cluster
+        .node(NODES[2])
+        .wait_for_log("lacks committed records below offset 40");
+    await_warning(cluster, "broker 3 ends at offset 40");
+    let orders = [("orders".to_owned(), 0)];
+    let elected = client
+        .admin()
+        .elect_leaders(Election::Unclean, Some(&orders))
+        .await;
+    elected.unwrap().remove(0).result.unwrap();
+}
+
+#[tokio::test]
+async fn a_returning_replica_keeps_what_its_leader_lacks_and_wins_the_unclean_election() {
+    let (mut cluster, client) = with_the_good_replica_away().await;
+    return_and_elect_uncleanly(&mut cluster, &client).await;
+    assert_heals(&mut cluster, &client, 40).await;
+}
+
+#[tokio::test]
+async fn the_records_that_an_unclean_election_gives_up_are_in_the_quarantine() {
+    let (mut cluster, client) = with_the_good_replica_away().await;
+    write(&client, 20..25).await;
+    return_and_elect_uncleanly(&mut cluster, &client).await;
+    assert_heals(&mut cluster, &client, 25).await;
+    assert_eq!(NODES.map(|node| cluster.quarantined(node)), [0, 0, 1]);
+}
+
+#[tokio::test]
+async fn a_sleeping_leader_whose_directory_is_gone_hands_over() {
+    let (mut cluster, client) = start(&[("KLAMM__LOG__SLEEP_AFTER_MS", "50")]).await;
+    await_sleep(&mut cluster);
+    fs::remove_dir_all(&cluster.node(FIRST).logs_of_partition(0)[0]).unwrap();
+    assert_heals(&mut cluster, &client, 20).await;
+}
+
+#[tokio::test]
+async fn a_single_replica_leads_again_when_its_volume_is_back() {
+    let (mut cluster, owner) = (Cluster::start_nodes(4), BrokerId(4));
+    let client = cluster.client().await;
+    cluster.create_on(&client, "orders", &[owner.0]).await;
+    write(&client, 0..20).await;
+    cluster.node(owner).stop();
+    let volume = Backup::of(cluster.node(owner).data_dir());
+    cluster.node(owner).wipe();
+    cluster.node(owner).restart();
+    await_warning(&cluster, "orders-0 has no leader. No replica is known");
+    cluster.node(owner).stop();
+    volume.restore();
+    cluster.node(owner).restart();
+    cluster.leader(&client, "orders").await;
+    assert_eq!(cluster.read_all(&client, "orders").await.len(), 20);
+}

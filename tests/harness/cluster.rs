@@ -238,6 +238,14 @@ impl Cluster {
         }
     }
 
+    /// Kills all running nodes, so that none of them notices the end of another.
+    pub fn kill_all(&mut self) {
+        let mut running = Vec::from_iter(&mut self.nodes);
+        running.retain_mut(|node| node.is_running());
+        running.iter().for_each(|node| node.signal(Signal::STOP));
+        running.into_iter().for_each(|node| node.kill());
+    }
+
     /// Stops all nodes in good order, at the same time.
     pub fn stop(&mut self) {
         self.nodes.iter().for_each(|node| node.signal(Signal::TERM));

@@ -29,6 +29,7 @@ pub mod binary;
 pub mod broker;
 pub mod cluster;
 pub mod connect;
+pub mod damage;
 #[cfg(feature = "chaos")]
 mod faults;
 pub mod history;

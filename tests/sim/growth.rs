@@ -63,6 +63,7 @@ fn directory(node: &Node) -> DirectoryId {
 impl World {
     fn growing(seed: u64, broken: Broken) -> World {
         let mut world = World::new(seed, broken);
+        world.bad_disks.clear();
         world.metadata.commit(&[MetadataCommand::BootstrapCluster {
             cluster_id: ClusterId("simulated".into()),
             metadata_version: METADATA_VERSION,

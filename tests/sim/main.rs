@@ -7,6 +7,9 @@
 //! arrive late, and requests for an ISR or their answers are lost. Records are deleted, or in a third of all runs
 //! compacted, by each replica at its own times. In two fifths of all runs writes are rare, and replicas sleep.
 //!
+//! In a quarter of all runs one node has a bad disk ([`damage`]). It loses the end of its log or returns to an earlier
+//! copy without noticing, or can't open the log any more. Any node may fail at any time then, also all at once.
+//!
 //! Checked after each step:
 //!
 //! - A record that was once committed at an offset never changes, on whichever leader.
@@ -42,6 +45,9 @@
 //! | 15 no replica misses a tombstone or a marker | `AnyLogContinues`, `DeletionsGoEarly` |
 //! | 16 a sleeping follower joins the ISR only with its leader's log, and the leader doesn't wake up meanwhile | `AnyLogIsSame`, `WakesWhileProposing` |
 //! | 17 a replica that moves away stays until the move is complete | `DeletedWhileMoving` |
+//! | 18 when no replica has stayed up, the logs of two eligible leaders are compared as they are now | `OwnWordCounts`, `ReportOfAnyLife` |
+//! | 19 a follower keeps committed records that its leader lacks | `FollowsAnyLeader` |
+//! | 20 a leader whose log is gone hands over | `MissingLogLeads` |
 //!
 //! `KLAMM_SEEDS` sets the number of seeds, and `KLAMM_SEED` the first one.
 //!
@@ -50,6 +56,7 @@
 #![cfg(feature = "broker")]
 
 mod control;
+mod damage;
 mod growth;
 mod links;
 mod log;

@@ -57,6 +57,7 @@ impl Metadata {
                 defaults,
                 limits: MetadataLimits::default(),
                 quorum: Default::default(),
+                unreachable: Vec::new(),
             },
             broken,
         };

@@ -14,6 +14,7 @@ use klamm::engine::supervision::{
 };
 use klamm::model::{BrokerId, LeaderEpoch, Offset, PartitionId, ReplicaSelector, Uptime};
 
+use crate::damage::Backup;
 use crate::log::{Log, Sync};
 use crate::metadata::{id, incarnation, PARTITION};
 use crate::rules::Broken;
@@ -80,7 +81,8 @@ pub struct Node {
     /// The epoch in which its leader has died.
     pub raise: Option<LeaderEpoch>,
     has_clean_mark: bool,
-    registration: Option<BrokerEpoch>,
+    pub backup: Backup,
+    pub registration: Option<BrokerEpoch>,
     /// Its clock is so much ahead.
     pub clock_ms: i64,
     pub has_slow_disk: bool,
@@ -116,6 +118,7 @@ impl Node {
             restarts: 0,
             raise: None,
             has_clean_mark: false,
+            backup: Backup::default(),
             registration: None,
             clock_ms: 0,
             has_slow_disk: false,
@@ -270,7 +273,9 @@ impl Node {
         if !self.has_log && !begins_empty {
             return Err(OpenError::Missing("it was removed".into()));
         }
-        self.has_log = true;
+        if !self.has_log {
+            self.close(Cleanup::DeleteData);
+        }
         Ok(())
     }
 
@@ -286,6 +291,7 @@ impl Node {
                     leader: None,
                     has_answered: false,
                 });
+                self.update(assignment, now);
                 self.cut_by_high_watermark();
             }
         }
@@ -320,6 +326,9 @@ impl Node {
             }
             Work::Leader(leader) => leader.assign(membership, now),
             Work::Follower(follower) => {
+                if self.broken != Broken::FollowsAnyLeader {
+                    follower.replica.protect(assignment.protection);
+                }
                 if assignment.epoch() > follower.replica.epoch() {
                     follower.replica.assign(assignment.epoch());
                     follower.has_answered = false;

@@ -1,12 +1,13 @@
 //! Records on their way from the producer to the followers' disks, and the followers' acknowledgements.
 
+use klamm::engine::metadata::change::Change;
 use klamm::engine::replica::{Acks, Commit, CommitRule, Epochs, Push, PushOutcome};
 use klamm::engine::supervision::Role;
 use klamm::model::{LeaderEpoch, Offset, Uptime};
 
 use crate::links::Message;
 use crate::log::{headers, Log, Record};
-use crate::metadata::id;
+use crate::metadata::{id, PARTITION};
 use crate::node::{Follower, Work};
 use crate::rules::Broken;
 use crate::truth::Checked;
@@ -173,6 +174,7 @@ impl World {
                 truncate_at,
                 first_new,
                 log_start,
+                ..
             } => {
                 if let Some(at) = restart_at {
                     node.log.begin_anew(at.0);
@@ -218,6 +220,14 @@ impl World {
                 Some(Message::Mismatch(found))
             }
             PushOutcome::StaleEpoch | PushOutcome::UnknownEpoch => None,
+            PushOutcome::LeaderLacksRecords => {
+                let _ = self.metadata.decide(&Change::DeposeLeader {
+                    partition: PARTITION,
+                    follower: id(to),
+                    seen: pushed_epoch,
+                });
+                return Err(format!("{to} has committed records that {from} lacks"));
+            }
             PushOutcome::Malformed => return Err("a push is broken".into()),
         };
         if let Some(answer) = answer {

@@ -50,10 +50,18 @@ pub enum Broken {
     WakesWhileProposing,
     /// 17: a replica that is moving away is deleted before its successor is in sync. Only found while a cluster grows.
     DeletedWhileMoving,
+    /// 18: an eligible leader that has restarted is elected without a second one's answer.
+    OwnWordCounts,
+    /// 18: a broker's report of its log still counts after it has restarted.
+    ReportOfAnyLife,
+    /// 19: a follower truncates committed records. Only found with two bad disks.
+    FollowsAnyLeader,
+    /// 20: a leader whose log has gone during its run doesn't tell the controller.
+    MissingLogLeads,
 }
 
 impl Broken {
-    pub const ALL: [Broken; 22] = [
+    pub const ALL: [Broken; 25] = [
         Broken::TruncateByHighWatermark,
         Broken::OneLookUp,
         Broken::StalePushTaken,
@@ -76,5 +84,8 @@ impl Broken {
         Broken::DeletionsGoEarly,
         Broken::AnyLogIsSame,
         Broken::WakesWhileProposing,
+        Broken::OwnWordCounts,
+        Broken::ReportOfAnyLife,
+        Broken::MissingLogLeads,
     ];
 }

@@ -3,14 +3,16 @@
 use std::collections::VecDeque;
 
 use klamm::engine::metadata::change::Decided;
+use klamm::engine::metadata::recover_partition::LogReport;
 use klamm::engine::replica::CommitRule;
+use klamm::engine::supervision::Role;
 use klamm::model::{BrokerId, Uptime};
 
 use crate::control::Request;
 use crate::growth::Growing;
 use crate::links::Links;
 use crate::log::Log;
-use crate::metadata::Metadata;
+use crate::metadata::{id, Metadata};
 use crate::node::{End, Node, Ticket, Work};
 use crate::rules::Broken;
 use crate::truth::{Checked, Truth};
@@ -34,6 +36,10 @@ pub struct World {
     pub(crate) is_compacted: bool,
     /// Whether writes are rare, and idle replicas sleep.
     pub(crate) is_sleepy: bool,
+    /// If there are any, only these nodes lose records.
+    pub(crate) bad_disks: Vec<usize>,
+    /// On their way to the controller.
+    pub(crate) reports: Vec<LogReport>,
     /// Set if nodes join, and replicas and votes move.
     pub(crate) growing: Option<Growing>,
     pub(crate) lag_max_ms: i64,
@@ -69,6 +75,8 @@ impl World {
             rule,
             is_compacted: seed.is_multiple_of(3),
             is_sleepy: seed % 5 > 2,
+            bad_disks: Vec::from_iter((seed % 4 == 1).then_some((seed / 12) as usize % NODES)),
+            reports: Vec::new(),
             growing: None,
             weather: FAIR_WEATHER,
             now: 0,
@@ -110,7 +118,7 @@ impl World {
         self.heal()
     }
 
-    fn step(&mut self) -> Checked {
+    pub(crate) fn step(&mut self) -> Checked {
         self.now += self.random.below(20) as i64;
         let leader = usize::try_from(self.metadata.partition().leader.0).ok();
         let n = match leader.filter(|_| self.random.one_in(2)) {
@@ -124,7 +132,10 @@ impl World {
         if self.is_sleepy && self.random.one_in(5) {
             return self.step_of_sleep(n);
         }
-        match self.random.below(80) {
+        if !self.bad_disks.is_empty() && self.random.one_in(40 * self.weather) {
+            return self.step_of_damage();
+        }
+        match self.random.below(83) {
             0 if self.random.one_in(4 * self.weather) => self.fail(n),
             1 | 2 => self.restart(n),
             3 if self.random.one_in(4 * self.weather) => self.cut_link(n, m),
@@ -141,6 +152,8 @@ impl World {
             26..=32 => return self.produce(n),
             33..=39 => return self.sync(n),
             40..=47 => self.push(n, m),
+            48 | 49 => self.compare_logs(),
+            50 => self.give_up_log(n),
             _ => {
                 for _ in 0..2 {
                     if let Some((from, to)) = self.links.some_way(&mut self.random) {
@@ -157,6 +170,9 @@ impl World {
     /// who goes last, after others that have lost something and aren't missed yet, is no longer counted on when
     /// it is missed, and they are.
     fn may_go(&self, n: usize, loses: bool) -> bool {
+        if !self.bad_disks.is_empty() {
+            return !loses || self.bad_disks == [n];
+        }
         let is_covered = |counted: &[BrokerId]| {
             let counted = || counted.iter().map(|member| member.0 as usize);
             let has_it = |node: &Node| node.is_alive && node.is_whole;
@@ -197,14 +213,30 @@ impl World {
         if !self.may_go(n, loses) || (end == End::LosesDisk && !self.may_lose_vote(n)) {
             return;
         }
-        let kept = self.random.below(self.nodes[n].log.unsynced() + 1);
-        self.nodes[n].end(end, kept);
-        (0..self.nodes.len())
-            .filter(|other| *other != n)
-            .for_each(|other| self.cut_link(n, other));
+        self.end(n, end);
         if self.random.one_in(3) {
             // Before anybody has noticed.
             self.restart(n);
+        }
+    }
+
+    pub(crate) fn end(&mut self, n: usize, end: End) {
+        let node = &mut self.nodes[n];
+        if end == End::Killed && node.sleep.summary.is_none() && self.bad_disks.len() == 1 {
+            // Its checkpoint is behind.
+            node.high_watermark -= self.random.below(20) as i64;
+        }
+        node.end(end, self.random.below(node.log.unsynced() + 1));
+        (0..self.nodes.len())
+            .filter(|other| *other != n)
+            .for_each(|other| self.cut_link(n, other));
+        if self.random.one_in(2) {
+            let run = self
+                .metadata
+                .latest()
+                .broker(id(n))
+                .map(|it| (it.id, it.epoch));
+            self.metadata.settings.unreachable.extend(run);
         }
     }
 
@@ -280,7 +312,7 @@ impl World {
         Ok(())
     }
 
-    fn die(&mut self, n: usize) -> Checked {
+    pub(crate) fn die(&mut self, n: usize) -> Checked {
         let now = self.nodes[n].now(self.now);
         let answered = self.nodes[n].die(now);
         self.verify(n, answered)
@@ -337,9 +369,16 @@ impl World {
             self.look_after_brokers()?;
             self.control()?;
             self.grow()?;
+            self.compare_logs();
             for n in 0..self.nodes.len() {
                 self.nodes[n].known = self.metadata.newest();
                 self.know(n)?;
+                self.give_up_log(n);
+                if !self.nodes[n].has_log {
+                    // As a client or the scrubber would.
+                    self.wake(n, Role::Leader)?;
+                    self.wake(n, Role::Follower)?;
+                }
                 self.propose_isr(n)?;
                 self.sync(n)?;
                 if self.is_sleepy {
@@ -382,7 +421,8 @@ impl World {
                     .filter(|(at, _)| Some(*at) >= start)
                     .collect::<Vec<_>>()
             };
-            node.log.end() == first.end()
+            node.has_log
+                && node.log.end() == first.end()
                 && node.high_watermark == first.end()
                 && from(&node.log) == from(first)
         };

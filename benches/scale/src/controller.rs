@@ -58,6 +58,7 @@ impl Controller {
                     ..MetadataLimits::default()
                 },
                 quorum: Default::default(),
+                unreachable: Vec::new(),
             },
             // The voters have no partitions.
             sessions: BrokerSessions::new(BrokerId::NONE, incarnation(0), SESSION_MS, Uptime(0)),

@@ -15,6 +15,7 @@ use crate::exit_guard::ExitGuard;
 use crate::handle::{Handle, Unavailable};
 use crate::peer::{PeerHandle, Peers};
 use crate::status::{gauge, ActorStatus, Gauges, Kind, Registration, Registry};
+use crate::supervisor::SupervisorHandle;
 use klamm_engine::metadata::change::{Change, ChangeSettings, Decided, Intent};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::{BrokerId, ErrorCode, Refusal};
@@ -30,7 +31,9 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Stays valid when the controller is restarted, and when another node's becomes the active one.
 #[derive(Clone)]
 pub struct ControllerHandle {
-    node: BrokerId,
+    pub(crate) node: BrokerId,
+    /// Reports this node's own logs.
+    pub(super) supervisor: SupervisorHandle,
     raft: Raft,
     controller: Handle<Controller>,
     leadership: watch::Receiver<Leadership>,
@@ -43,7 +46,13 @@ pub struct ControllerHandle {
 
 impl ControllerHandle {
     /// Without a controller yet. A single node has no `peers`.
-    pub fn new(node: BrokerId, raft: &Raft, peers: Option<Peers>, registry: &Registry) -> Self {
+    pub fn new(
+        node: BrokerId,
+        raft: &Raft,
+        peers: Option<Peers>,
+        supervisor: SupervisorHandle,
+        registry: &Registry,
+    ) -> Self {
         let gauges = Arc::new(ControllerGauges {
             leadership: raft.leadership(),
             images: raft.image(),
@@ -51,6 +60,7 @@ impl ControllerHandle {
         let status = ActorStatus::new(Kind::Controller, "controller".into(), gauges);
         ControllerHandle {
             node,
+            supervisor,
             raft: raft.clone(),
             _registration: Arc::new(registry.register(status.clone())),
             controller: Handle::new(status, MAILBOX_CAPACITY),
@@ -65,6 +75,7 @@ impl ControllerHandle {
     pub fn start(&self, raft: Raft, settings: Arc<ChangeSettings>, exit_guard: ExitGuard) {
         let controller = Controller {
             raft,
+            peers: self.peers.clone(),
             settings,
             caught_up: Rc::default(),
             waiting: VecDeque::new(),
@@ -160,6 +171,7 @@ impl ControllerHandle {
         change: Change,
         intent: Intent,
     ) -> Result<Vec<Decided>, ChangeError> {
+        let change = self.with_logs(change).await;
         match self.controller.ask(Ask { change, intent }).await {
             Ok(answer) => answer,
             Err(Unavailable::Absent) => Err(ChangeError::NotActive),

@@ -12,6 +12,7 @@
 mod growth;
 mod handle;
 mod quorum;
+mod recovery;
 mod remote;
 mod sessions;
 
@@ -24,6 +25,7 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 
 use crate::exit_guard::ExitGuard;
+use crate::peer::Peers;
 #[cfg(feature = "chaos")]
 use crate::status::ActorStatus;
 use klamm_engine::metadata::change::{Change, ChangeSettings, Decided, Intent};
@@ -36,6 +38,7 @@ pub use growth::keep_growing;
 pub use handle::ControllerHandle;
 pub use klamm_raft::{Quorum, QuorumReplica};
 pub use quorum::QuorumService;
+pub use recovery::keep_recovering;
 pub use remote::ChangeService;
 pub use sessions::keep_sessions;
 
@@ -49,6 +52,7 @@ const STEPS_MAX: usize = 1_000;
 /// The actor.
 pub struct Controller {
     raft: Raft,
+    peers: Option<Peers>,
     settings: Arc<ChangeSettings>,
     /// Whether the image has everything that was proposed before this controller started.
     caught_up: Rc<Cell<bool>>,
@@ -171,6 +175,7 @@ impl Controller {
         };
         let deciding = Deciding {
             raft: self.raft.clone(),
+            peers: self.peers.clone(),
             settings: self.settings.clone(),
             caught_up: self.caught_up.clone(),
         };
@@ -187,6 +192,7 @@ impl Controller {
 /// Decides a batch, outside the actor's context.
 struct Deciding {
     raft: Raft,
+    peers: Option<Peers>,
     settings: Arc<ChangeSettings>,
     caught_up: Rc<Cell<bool>>,
 }
@@ -242,6 +248,8 @@ impl Deciding {
             .ok_or(ProposeError::NotLeader { leader: None })?;
         let settings = ChangeSettings {
             quorum: quorum.status(),
+            unreachable: (self.peers.as_ref())
+                .map_or_else(Vec::new, |it| sessions::unreachable(it, &image)),
             ..(*self.settings).clone()
         };
         let asked = asked.into_iter();

@@ -14,6 +14,7 @@ use super::{ChangeError, ControllerHandle};
 use crate::peer::{Down, LinkState, Peers};
 use klamm_engine::controller::{urgent_part, BrokerSessions, LeaderBalancer, Liveness};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
+use klamm_engine::metadata::{BrokerEpoch, MetadataImage};
 use klamm_model::{plural, BrokerId, Incarnation, PartitionId, Uptime};
 use klamm_raft::Leadership;
 
@@ -106,6 +107,17 @@ async fn decide(controller: &ControllerHandle, change: Change) -> Option<Vec<Dec
             None
         }
     }
+}
+
+/// The active brokers whose registered run is neither this process nor connected to it.
+pub(super) fn unreachable(peers: &Peers, image: &MetadataImage) -> Vec<(BrokerId, BrokerEpoch)> {
+    let liveness = |id| match peers.peer(id) {
+        Some(peer) => presence(*peer.control().borrow()),
+        None => Liveness::Alive(peers.incarnation()),
+    };
+    let active = image.brokers().filter(|it| image.is_active(it.id));
+    let unreachable = active.filter(|it| liveness(it.id) != Liveness::Alive(it.incarnation));
+    unreachable.map(|it| (it.id, it.epoch)).collect()
 }
 
 fn presence(state: LinkState) -> Liveness {

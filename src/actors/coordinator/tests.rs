@@ -179,6 +179,7 @@ impl TestNode {
         });
         let topic = self.image.topic_by_name(OFFSETS_TOPIC).unwrap();
         let assignment = Assignment {
+            protection: Default::default(),
             partition: topic.partitions[0].clone(),
             config: config(),
         };

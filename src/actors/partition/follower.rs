@@ -12,15 +12,19 @@ use super::closing::{close, sleep};
 use super::isolation::readable_to;
 use super::log_epochs::LogEpochs;
 use super::log_keeper::{refusal, Cleaning, LogActor, LogKeeper, Synced};
-use super::messages::{Close, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep, Update};
+use super::messages::{
+    Close, DescribeTail, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep, Update,
+};
 use super::planned_read::PlannedRead;
 use super::read_watch::ReadPublisher;
 use super::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
+use crate::controller::ControllerHandle;
 use crate::exit_guard::ExitGuard;
 use crate::peer::{Received, Session};
 use crate::replication::{AckMessage, FollowerReply, PushMessage};
 use crate::status::ActorStatus;
-use klamm_engine::replica::{self, CommitRule, FollowerReplica, LogEnds, PushOutcome};
+use klamm_engine::metadata::change::Change;
+use klamm_engine::replica::{self, CommitRule, FollowerReplica, LogEnds, LogTail, PushOutcome};
 use klamm_engine::supervision::Assignment;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Timestamp};
 use klamm_protocol::peer::{encode_body, Kind};
@@ -41,6 +45,9 @@ pub struct PartitionFollower {
     status: Arc<ActorStatus>,
     exit_guard: ExitGuard,
     corruption: CorruptionReporter,
+    controller: ControllerHandle,
+    /// Whether a request to depose the leader is under way.
+    is_deposing: bool,
 }
 
 /// A push, and the connection on which it came. It counts as in flight there until `_charge` is dropped.
@@ -62,10 +69,15 @@ struct Appending {
 }
 
 impl PartitionFollower {
-    pub fn new(mut keeper: LogKeeper, assignment: &Assignment, replica: ReplicaContext) -> Self {
+    pub fn new(
+        mut keeper: LogKeeper,
+        assignment: &Assignment,
+        controller: ControllerHandle,
+        replica: ReplicaContext,
+    ) -> Self {
         keeper.set_flush_limits(assignment.config.flush);
         let high_watermark = keeper.log.high_watermark();
-        let follower = PartitionFollower {
+        let mut follower = PartitionFollower {
             id: replica.id,
             keeper,
             replica: FollowerReplica::new(assignment.epoch(), high_watermark),
@@ -76,7 +88,10 @@ impl PartitionFollower {
             status: replica.status,
             exit_guard: replica.exit_guard,
             corruption: replica.corruption,
+            controller,
+            is_deposing: false,
         };
+        follower.replica.protect(assignment.protection);
         follower.publish();
         follower
     }
@@ -102,9 +117,16 @@ impl PartitionFollower {
             PushOutcome::Append {
                 restart_at,
                 truncate_at,
+                quarantine_from,
                 first_new,
                 log_start,
             } => {
+                if let Some(Err(error)) = quarantine_from.map(|it| self.keeper.log.quarantine_from(it)) {
+                    return self.failed(&error, context);
+                }
+                if restart_at.or(truncate_at).is_some() {
+                    self.gauges.expect_cut(truncate_at.unwrap_or(Offset::ZERO));
+                }
                 let appending = Appending {
                     cut: truncate_at,
                     batches: batches[first_new..].to_vec(),
@@ -116,6 +138,7 @@ impl PartitionFollower {
                 }
             }
             PushOutcome::Mismatched(found) => self.reply(FollowerReply::Mismatch(found)),
+            PushOutcome::LeaderLacksRecords => self.depose_leader(context),
             PushOutcome::StaleEpoch => {
                 log::debug!("partition {name}: ignoring records from an earlier leader epoch")
             }
@@ -126,6 +149,27 @@ impl PartitionFollower {
                 "partition {name}: the leader sent batches that aren't contiguous"
             ),
         }
+    }
+
+    /// If the request fails, the leader's next push repeats it.
+    fn depose_leader(&mut self, context: &mut Context<Self>) {
+        if std::mem::replace(&mut self.is_deposing, true) {
+            return;
+        }
+        log::error!(
+            "partition {}: its leader, broker {}, lacks committed records below offset {}: keeping them, and taking the partition offline",
+            self.status.name(),
+            self.assignment.partition.leader,
+            self.replica.high_watermark()
+        );
+        let controller = self.controller.clone();
+        let change = Change::DeposeLeader {
+            partition: self.id,
+            follower: controller.node,
+            seen: self.replica.epoch(),
+        };
+        let deposed = async move { controller.change_one(change).await }.into_actor(self);
+        context.spawn(deposed.map(|_, follower, _| follower.is_deposing = false));
     }
 
     /// Replaces the log by an empty one, on another thread. Nothing else is handled until that is done.
@@ -394,6 +438,15 @@ impl Handler<ListProducers> for PartitionFollower {
     }
 }
 
+impl Handler<DescribeTail> for PartitionFollower {
+    type Result = Option<LogTail>;
+
+    fn handle(&mut self, DescribeTail(epoch): DescribeTail, _: &mut Self::Context) -> Self::Result {
+        let tail = || LogTail::of(&LogEpochs(&self.keeper.log), self.replica.high_watermark());
+        (epoch == self.replica.epoch()).then(tail)
+    }
+}
+
 impl Handler<Update> for PartitionFollower {
     type Result = ();
 
@@ -401,6 +454,7 @@ impl Handler<Update> for PartitionFollower {
         self.keeper.set_flush_limits(assignment.config.flush);
         self.keeper.sync_if_due(context);
         self.replica.assign(assignment.epoch());
+        self.replica.protect(assignment.protection);
         self.assignment = assignment;
         self.keeper.log.set_config(log);
         self.publish();

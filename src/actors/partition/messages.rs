@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 use super::leader::TransactionVerifier;
 use super::planned_read::{FirstBatch, PlannedRead};
 use super::trace::BatchTrace;
-use klamm_engine::replica::{Acks, Waiter};
+use klamm_engine::replica::{Acks, LogTail, Waiter};
 use klamm_engine::supervision::Assignment;
 use klamm_model::{
     BrokerId, ErrorCode, Isolation, LeaderEpoch, LogSummary, Offset, Refusal, Timestamp, Uptime,
@@ -290,6 +290,11 @@ pub struct FindOffset {
 #[derive(Message)]
 #[rtype(result = "Vec<ActiveProducer>")]
 pub struct ListProducers;
+
+/// Asks a follower where its log ends. `None` unless it is in this leader epoch.
+#[derive(Message)]
+#[rtype(result = "Option<LogTail>")]
+pub struct DescribeTail(pub LeaderEpoch);
 
 /// Finds the end of a leader epoch. `None` if the log doesn't know the epoch.
 #[derive(Message)]

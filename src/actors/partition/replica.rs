@@ -145,6 +145,16 @@ impl PartitionGauges {
         self.set_acknowledged_unsynced(false);
     }
 
+    /// The log's files had the records below this offset. If they end earlier when they are opened again, they are damaged.
+    pub(crate) fn synced(&self) -> Offset {
+        Offset(self.synced.load(Relaxed))
+    }
+
+    /// The records from this offset on are about to be removed on purpose.
+    pub(crate) fn expect_cut(&self, offset: Offset) {
+        self.synced.fetch_min(offset.0, Relaxed);
+    }
+
     pub(crate) fn set_acknowledged_unsynced(&self, is_so: bool) {
         self.acknowledged_unsynced.store(is_so, Relaxed);
     }

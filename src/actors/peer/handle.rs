@@ -61,6 +61,11 @@ pub struct Peers {
 }
 
 impl Peers {
+    /// This node's own run.
+    pub(crate) fn incarnation(&self) -> klamm_model::Incarnation {
+        self.hub.identity().incarnation
+    }
+
     /// Binds the socket for peers.
     pub fn bind(address: SocketAddr) -> io::Result<PeerSocket> {
         let socket = TcpListener::bind(address)?;

@@ -126,8 +126,13 @@ async fn ask(peer: PeerHandle, questions: &[Question]) -> Option<Answers> {
 }
 
 impl SupervisorHandle {
-    /// Tells other nodes from now on whether this one's sleeping followers have the same logs as their leaders.
+    /// Tells other nodes from now on where this one's logs end, and whether they equal those of sleeping leaders.
     pub fn serve(&self, handlers: &Handlers) {
+        let handle = self.clone();
+        handlers.answer(Kind::REPORT_LOGS, move |ids| {
+            let handle = handle.clone();
+            async move { Ok(handle.report_logs(ids).await) }
+        });
         let supervisor = self.supervisor.clone();
         handlers.answer(Kind::COMPARE_LOGS, move |questions| {
             let supervisor = supervisor.clone();

@@ -23,11 +23,14 @@ const REMOVAL_RETRY_DELAY: Duration = Duration::from_secs(10);
 pub(super) fn open_log(
     resources: &NodeResources,
     opening: &Opening,
-    name: &str,
+    handle: &PartitionHandle,
     (config, left): (LogConfig, Shutdown),
     lease: Lease,
 ) -> Result<Log, OpenError> {
-    let id = opening.id;
+    let (id, name) = (opening.id, handle.status().name());
+    if opening.if_lost == IfLost::BeginEmpty {
+        handle.gauges().expect_cut(Offset::ZERO);
+    }
     let home = resources.data_dir.log_location(&id);
     let expected = prepare(resources, id, name, left);
     let open = || {
@@ -70,17 +73,18 @@ pub(super) fn open_log(
         error if error.is_damage() => OpenError::Corrupt(error.to_string()),
         error => OpenError::Unavailable(error.to_string()),
     })?;
-    // Other replicas and clients have relied on the summary.
-    let (end, is_relied_on) = (log.end_offset(), opening.if_lost == IfLost::Refuse);
-    let Some(summary) = summary.filter(|it| end < it.end && is_relied_on) else {
+    // Other replicas and clients have relied on what the log had earlier in this run, or on its summary.
+    let (end, synced) = (log.end_offset(), handle.gauges().synced());
+    if end >= synced {
         return Ok(log);
-    };
-    // So that the next run refuses the log too.
-    resources.logs.summarize(id, summary).map_err(broken)?;
+    }
+    if let Some(summary) = summary {
+        // So that the next run refuses the log too.
+        resources.logs.summarize(id, summary).map_err(broken)?;
+    }
     Err(OpenError::Corrupt(format!(
-        "{} ends at offset {end}, but was closed at offset {}",
-        home.dir.display(),
-        summary.end
+        "{} ends at offset {end}, but was closed at offset {synced}",
+        home.dir.display()
     )))
 }
 
@@ -142,6 +146,7 @@ pub(super) async fn settle_data(
     }
     let (id, name) = (handle.id(), handle.status().name());
     let _lease = handle.lease_log().await;
+    handle.gauges().expect_cut(Offset::ZERO);
     while resources.logs.get(id) != StoredLog::Nothing {
         let (resources, turn) = (resources.clone(), removals.acquire().await);
         let removed = actix_rt::task::spawn_blocking(move || {

@@ -18,6 +18,7 @@ mod handle;
 mod logs;
 mod metadata_changes;
 mod repair;
+mod reports;
 mod resources;
 mod sleep;
 mod takeover;
@@ -221,8 +222,7 @@ impl Supervisor {
             let Ok(_turn) = opens.acquire().await else {
                 return;
             };
-            let name = handle.status().name().to_owned();
-            let open = move || open_log(&resources, &opening, &name, (config, left), lease);
+            let open = move || open_log(&resources, &opening, &handle, (config, left), lease);
             let log = match actix_rt::task::spawn_blocking(open).await {
                 Ok(log) => log,
                 Err(panic) => Err(OpenError::Unavailable(format!(
@@ -276,7 +276,12 @@ impl Supervisor {
                 handle.lead(leader, arbiter);
             }
             Role::Follower => {
-                let follower = PartitionFollower::new(keeper, assignment, replica);
+                let follower = PartitionFollower::new(
+                    keeper,
+                    assignment,
+                    resources.controller.clone(),
+                    replica,
+                );
                 handle.follow(follower, arbiter);
             }
         }

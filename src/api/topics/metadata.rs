@@ -268,6 +268,7 @@ mod tests {
             eligible_leaders: Default::default(),
             partition_epoch: PartitionEpoch(7),
             last_known_leader: BrokerId::NONE,
+            outage: Default::default(),
             adding_replicas: Default::default(),
             removing_replicas: Default::default(),
         };

@@ -11,6 +11,7 @@
 
 mod growth;
 mod preferred_leaders;
+mod recoveries;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,7 @@ use klamm_model::{BrokerId, Incarnation, PartitionId, Uptime};
 
 pub use growth::Growth;
 pub use preferred_leaders::LeaderBalancer;
+pub use recoveries::{Recoveries, SURVEYS_MAX};
 
 /// A new controller waits for a session divided by this number if a broker was silent for a whole session.
 const GRACE_OF_A_SESSION: i64 = 4;

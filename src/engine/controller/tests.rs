@@ -166,6 +166,7 @@ fn decide(image: &mut MetadataImage, change: &Change) -> Vec<Decided> {
         defaults: BrokerDefaults::default(),
         limits: MetadataLimits::default(),
         quorum: Default::default(),
+        unreachable: Vec::new(),
     };
     let decided = change.decide(image, &settings);
     for command in decided.iter().flatten().flatten() {

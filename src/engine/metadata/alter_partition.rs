@@ -99,6 +99,10 @@ pub fn alter_partition(
     let sweep = Sweep::new(image, defaults);
     let mut wanted = now.clone();
     wanted.isr = proposal.isr.iter().map(|member| member.broker).collect();
+    if !wanted.isr.contains(&leader) && image.compares_logs() {
+        // A leader that steps down hasn't seen the logs of successors from outside the ISR.
+        wanted.isr = wanted.isr.filtered(|id| now.isr.contains(id));
+    }
     let change = settle(id.partition, now, wanted, &sweep.terms(topic, None));
     let changes = change.into_iter().collect();
     Ok(of_topic(topic, changes).into_iter().collect())

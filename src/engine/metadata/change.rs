@@ -32,14 +32,15 @@ use super::node_ids::reserve_node_id;
 use super::producer_ids::allocate_producer_ids;
 use super::readmit_voter::readmit_voter;
 use super::reassign::{reassign_partition, Reassignment, ReplicationFactor};
+use super::recover_partition::{depose_leader, recover_partition, LossOfRecords, Survey};
 use super::register_broker::{register_broker, BrokerRegistration};
 use super::sweep::is_full;
 use super::token_key::set_token_key;
 use super::unregister_broker::unregister_broker;
 use super::voters::{add_voter, remove_voter, QuorumStatus, VoterKey};
 use super::{
-    BrokerDefaults, BrokerEpoch, MetadataCommand, MetadataImage, MetadataLimits, Refusal,
-    VERSION_OF_ACCESS, VERSION_OF_QUOTAS, VERSION_OF_VOTER_CHANGES,
+    BrokerDefaults, BrokerEpoch, BrokerState, MetadataCommand, MetadataImage, MetadataLimits,
+    Refusal, VERSION_OF_ACCESS, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_VOTER_CHANGES,
 };
 use klamm_model::{
     Acl, AclFilter, BrokerId, DirectoryId, LeaderEpoch, PartitionId, RoleChange, TokenKey,
@@ -195,6 +196,22 @@ pub enum Change {
     },
     /// Kafka's IncrementalAlterConfigs, for groups.
     AlterGroupConfigs(Vec<GroupConfigChanges>),
+    /// See [`recover_partition`]. Never sent to another node.
+    RecoverPartitions {
+        /// Each partition is decided separately.
+        surveys: Vec<Survey>,
+        /// Whether the elections may be unclean.
+        loss: LossOfRecords,
+    },
+    /// See [`depose_leader`].
+    DeposeLeader {
+        /// The partition whose leader lacks committed records.
+        partition: PartitionId,
+        /// The replica that has them.
+        follower: BrokerId,
+        /// The leader's epoch. The change is refused if it isn't the current one.
+        seen: LeaderEpoch,
+    },
 }
 
 /// Whether a change is applied or only validated.
@@ -230,6 +247,8 @@ pub struct ChangeSettings {
     pub limits: MetadataLimits,
     /// The state of the Raft quorum at the time of the decision.
     pub quorum: QuorumStatus,
+    /// The runs of active brokers to which the controller has no link at that time.
+    pub unreachable: Vec<(BrokerId, BrokerEpoch)>,
 }
 
 impl Change {
@@ -247,6 +266,7 @@ impl Change {
             Change::ElectLeaders { partitions, .. } => partitions.len(),
             Change::ReassignPartitions { partitions, .. } => partitions.len(),
             Change::AlterPartitions { proposals, .. } => proposals.len(),
+            Change::RecoverPartitions { surveys, .. } => surveys.len(),
             Change::AlterCredentials(changes) => changes.len(),
             Change::CreateAcls(acls) => acls.len(),
             Change::DeleteAcls(filters) => filters.len(),
@@ -263,6 +283,7 @@ impl Change {
             | Change::UnregisterBroker { .. }
             | Change::GiveUpLog { .. }
             | Change::ChangeLeader { .. }
+            | Change::DeposeLeader { .. }
             | Change::SetTokenKey { .. }
             | Change::AddVoter(_)
             | Change::RemoveVoter(_)
@@ -288,6 +309,7 @@ impl Change {
                 Some(VERSION_OF_VOTER_CHANGES)
             }
             Change::AlterGroupConfigs(_) => Some(VERSION_OF_DYNAMIC_DEFAULTS),
+            Change::DeposeLeader { .. } => Some(VERSION_OF_RECOVERY),
             _ => None,
         }
     }
@@ -321,8 +343,29 @@ impl Change {
             defaults: settings.defaults.as_of(image, None),
             ..settings.clone()
         };
-        let parts = self.decide_parts(image, &settings);
+        let assumed = self.without_unreachable(image, &settings);
+        let parts = self.decide_parts(assumed.as_ref().unwrap_or(image), &settings);
         parts.into_iter().map(raised).collect()
+    }
+
+    /// For a change that takes a broker's partitions away: the image as if the other unreachable brokers were fenced.
+    /// So they aren't elected, and brokers that have failed together all remain eligible leaders.
+    fn without_unreachable(
+        &self,
+        image: &MetadataImage,
+        settings: &ChangeSettings,
+    ) -> Option<MetadataImage> {
+        let leaving = match self {
+            Change::RegisterBroker(broker) => broker.id,
+            Change::FenceBroker { broker, .. } | Change::BeginFencing { broker, .. } => *broker,
+            _ => return None,
+        };
+        let mut image = image.compares_logs().then(|| image.clone())?;
+        for &(id, epoch) in settings.unreachable.iter().filter(|it| it.0 != leaving) {
+            let state = BrokerState::Fenced;
+            image.replay(&MetadataCommand::ChangeBrokerState { id, epoch, state });
+        }
+        Some(image)
     }
 
     /// The broker that this change declares gone, or whose metadata it declares lost. The versions that it supports
@@ -383,6 +426,10 @@ impl Change {
                 let alter = |it| alter_partition(image, *leader, *broker_epoch, it, defaults);
                 proposals.iter().map(alter).collect()
             }
+            Change::RecoverPartitions { surveys, loss } => {
+                let recover = |survey| recover_partition(image, survey, *loss, defaults);
+                surveys.iter().map(recover).collect()
+            }
             Change::AlterGroupConfigs(groups) => {
                 alter_group_configs(image, groups, defaults, limits)
             }
@@ -434,6 +481,11 @@ impl Change {
                 leader,
                 seen,
             } => change_leader(image, *partition, *leader, *seen),
+            Change::DeposeLeader {
+                partition,
+                follower,
+                seen,
+            } => depose_leader(image, *partition, *follower, *seen),
             Change::SetTokenKey { key, replace } => Ok(set_token_key(image, key, *replace)),
             Change::AddVoter(key) => add_voter(image, quorum, *key),
             Change::RemoveVoter(key) => remove_voter(image, quorum, *key),
@@ -449,6 +501,7 @@ impl Change {
             | Change::ElectLeaders { .. }
             | Change::ReassignPartitions { .. }
             | Change::AlterPartitions { .. }
+            | Change::RecoverPartitions { .. }
             | Change::AlterCredentials(_)
             | Change::CreateAcls(_)
             | Change::DeleteAcls(_)

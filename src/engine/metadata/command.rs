@@ -8,9 +8,9 @@
 //! - A node that reads an unknown command stops. It never skips the command, because its image would silently diverge
 //!   from those of the other nodes.
 //!
-//! One field is exempt, because the agreement itself depends on it: `metadata_version_max` of a registration. Older
-//! builds ignore it. Nothing else in replay depends on it, and a broker that reports it does so again to each new
-//! active controller.
+//! Two fields are exempt. Older builds ignore them, and nothing else in replay depends on them. One is
+//! `metadata_version_max` of a registration, on which the agreement itself depends; a broker reports it again to each new
+//! active controller. The other is a partition's `outage`, since an election must not wait for an upgrade.
 //!
 //! A field that is added later has `#[serde(default)]`, so that older logs can still be read. It isn't written while it
 //! has its default value, so that the encoding of older commands stays the same. A test pins the encoding of every
@@ -43,7 +43,7 @@ use super::internal_topics::InternalTopic;
 use super::mirror_configs::is_mirror_config;
 use super::schema_configs::is_schema_config;
 use super::voters::Voters;
-use super::{BrokerEpoch, BrokerList, BrokerState, Endpoint};
+use super::{BrokerEpoch, BrokerList, BrokerState, Endpoint, Outage};
 use klamm_model::{
     Acl, BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
     QuotaEntity, QuotaKind, RoleChange, ScramCredential, ScramMechanism, TokenKey, TopicId,
@@ -370,4 +370,7 @@ pub struct PartitionChange {
     /// Empty once a reassignment is complete or cancelled (KIP-455).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removing_replicas: Option<BrokerList>,
+    /// Ignored by builds before version 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage: Option<Outage>,
 }

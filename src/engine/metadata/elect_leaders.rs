@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::change::Decided;
 use super::election::{settle, Election};
 use super::sweep::{of_topic, Sweep};
-use super::{BrokerDefaults, MetadataImage, Partition, Refusal};
+use super::{BrokerDefaults, MetadataImage, Partition, Refusal, Topic};
 use klamm_model::{BrokerId, ErrorCode, TopicPartition};
 
 /// The type of a requested election.
@@ -85,15 +85,7 @@ pub fn elect_leader(
     name: &TopicPartition,
     defaults: &BrokerDefaults,
 ) -> Decided {
-    let topic = image.topic_by_name(name.topic.as_str());
-    let Some((topic, now)) = topic.and_then(|t| Some((t, t.partition(name.partition)?))) else {
-        let message = format!("There is no partition {name}.");
-        return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message));
-    };
-    if election.is_satisfied(now) {
-        let message = "Leader election not needed for topic partition.";
-        return Err(Refusal::new(ErrorCode::ElectionNotNeeded, message));
-    }
+    let (topic, now) = partition_to_elect_for(image, election, name)?;
     let sweep = Sweep::new(image, defaults);
     let rule = match election {
         ElectionType::Preferred => Election::Preferred,
@@ -108,4 +100,22 @@ pub fn elect_leader(
     let change = change.filter(|change| change.leader.is_some_and(elects));
     let change = change.ok_or_else(|| election.unavailable())?;
     Ok(of_topic(topic, vec![change]).into_iter().collect())
+}
+
+/// Refused if there is no such partition, or if it doesn't need the election.
+pub(super) fn partition_to_elect_for<'a>(
+    image: &'a MetadataImage,
+    election: ElectionType,
+    name: &TopicPartition,
+) -> Result<(&'a Topic, &'a Partition), Refusal> {
+    let topic = image.topic_by_name(name.topic.as_str());
+    let Some((topic, now)) = topic.and_then(|t| Some((t, t.partition(name.partition)?))) else {
+        let message = format!("There is no partition {name}.");
+        return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message));
+    };
+    if election.is_satisfied(now) {
+        let message = "Leader election not needed for topic partition.";
+        return Err(Refusal::new(ErrorCode::ElectionNotNeeded, message));
+    }
+    Ok((topic, now))
 }

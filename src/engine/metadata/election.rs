@@ -14,9 +14,12 @@
 //! 5. If an unclean election is allowed: any replica. One that a reassignment is adding is chosen only if there is no
 //!    other, because it may still be empty. Committed records may be lost.
 //! 6. None: the partition has no leader until a candidate is available.
+//!
+//! Steps 3 to 5 apply only to a single replica, or while some broker can't report its logs. Otherwise the partition
+//! has no leader until [`super::recover_partition`] has compared the logs.
 
 use super::fence_broker::HasKept;
-use super::{BrokerList, Partition, PartitionChange};
+use super::{BrokerEpoch, BrokerList, Partition, PartitionChange};
 use klamm_model::BrokerId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +42,8 @@ pub(super) struct Terms<'a> {
     pub min_insync_replicas: usize,
     /// A broker that may have lost acknowledged records, and how much it has kept of this partition.
     pub has_lost: Option<(BrokerId, HasKept)>,
+    /// Whether a replica from outside the ISR is elected only after a comparison of the logs.
+    pub compares_logs: bool,
 }
 
 impl Terms<'_> {
@@ -48,8 +53,8 @@ impl Terms<'_> {
     }
 }
 
-/// The change that turns `now` into `wanted`, with all its consequences. `None` if nothing changes. Of `wanted`, only
-/// the ISR, the three lists of replicas, and the last known leader are used. The last known leader can only be cleared.
+/// The change that turns `now` into `wanted`, with all its consequences. `None` if nothing changes. The leader of
+/// `wanted` stays if it can lead. Its epochs are ignored.
 pub(super) fn settle(
     number: i32,
     now: &Partition,
@@ -67,10 +72,10 @@ pub(super) fn settle(
         (false, last) if terms.has_lost == Some((last, HasKept::Nothing)) => BrokerId::NONE,
         (false, last) => last,
     };
-    // Removing a replica also bumps the leader epoch, so that the removed replica isn't mistaken for a current one.
-    let loses_replica = now.replicas.iter().any(|id| !next.replicas.contains(id));
-    let new_epoch = next.leader != now.leader || loses_replica;
-    difference(number, now, &next, new_epoch)
+    if is_led {
+        next.outage.awaits_disk_of = BrokerEpoch::default();
+    }
+    difference(number, now, &next)
 }
 
 /// Completes a reassignment: once the added replicas are in sync, the others are removed (KIP-455). The remaining
@@ -107,7 +112,7 @@ fn eligible_leaders(now: &Partition, next: &Partition, terms: &Terms<'_>) -> Bro
         return BrokerList::default();
     }
     let is_eligible = |id: &BrokerId| {
-        (now.isr.contains(id) || now.eligible_leaders.contains(id))
+        (now.isr.contains(id) || next.eligible_leaders.contains(id))
             && !next.isr.contains(id)
             && !terms.has_lost(*id)
     };
@@ -116,7 +121,12 @@ fn eligible_leaders(now: &Partition, next: &Partition, terms: &Terms<'_>) -> Bro
 
 /// Sets the leader of `next`. If the leader comes from outside the ISR, also sets the ISR.
 fn elect(now: &Partition, next: &mut Partition, terms: &Terms<'_>) {
-    let may_lead = |id: &BrokerId| *id != BrokerId::NONE && (terms.may_lead)(*id);
+    let needs_comparison = terms.compares_logs && next.replicas.len() > 1;
+    let may_lead = |id: &BrokerId| {
+        *id != BrokerId::NONE
+            && (terms.may_lead)(*id)
+            && (!needs_comparison || next.isr.contains(id))
+    };
     let has_all = |id: &BrokerId| match next.isr.is_empty() {
         true => next.eligible_leaders.contains(id),
         false => next.isr.contains(id),
@@ -127,7 +137,7 @@ fn elect(now: &Partition, next: &mut Partition, terms: &Terms<'_>) {
     };
 
     let in_order = &next.replicas;
-    let present = [now.leader];
+    let present = [next.leader];
     let mut first_choice = match terms.election {
         Election::Preferred => in_order.iter().take(1).chain(&present),
         Election::IfNeeded | Election::Unclean => in_order.iter().take(0).chain(&present),
@@ -156,6 +166,9 @@ fn elect(now: &Partition, next: &mut Partition, terms: &Terms<'_>) {
                 };
         }
     } else if let Some(leader) = last_known_leader().or_else(unclean).copied() {
+        if !is_last_known_leader(&leader) {
+            next.outage.unclean_in = now.leader_epoch.next();
+        }
         next.leader = leader;
         next.isr = [leader].into();
         next.eligible_leaders = BrokerList::default();
@@ -164,12 +177,15 @@ fn elect(now: &Partition, next: &mut Partition, terms: &Terms<'_>) {
     }
 }
 
-fn difference(
+/// The change from `now` to `next`. `None` if they are equal.
+pub(super) fn difference(
     number: i32,
     now: &Partition,
     next: &Partition,
-    new_epoch: bool,
 ) -> Option<PartitionChange> {
+    // Removing a replica also bumps the leader epoch, so that the removed replica isn't mistaken for a current one.
+    let loses_replica = now.replicas.iter().any(|id| !next.replicas.contains(id));
+    let new_epoch = next.leader != now.leader || loses_replica;
     let list = |now: &BrokerList, next: &BrokerList| (now != next).then(|| next.clone());
     let last = next.last_known_leader;
     let nothing = PartitionChange {
@@ -185,6 +201,7 @@ fn difference(
         replicas: list(&now.replicas, &next.replicas),
         adding_replicas: list(&now.adding_replicas, &next.adding_replicas),
         removing_replicas: list(&now.removing_replicas, &next.removing_replicas),
+        outage: (next.outage != now.outage).then_some(next.outage),
         ..nothing.clone()
     };
     (change != nothing).then_some(change)

@@ -159,6 +159,8 @@ pub struct Loss<'a> {
     pub kept: HasKept,
     /// The partitions whose logs are missing on the broker.
     pub logs: &'a BTreeSet<PartitionId>,
+    /// The run of the broker that last used its disk, if it has just started.
+    pub disk_of: Option<BrokerEpoch>,
 }
 
 impl Loss<'_> {
@@ -169,6 +171,7 @@ impl Loss<'_> {
             broker,
             kept,
             logs: &NO_LOGS,
+            disk_of: None,
         }
     }
 
@@ -188,6 +191,8 @@ impl Loss<'_> {
 
 /// The changes that remove the broker's leaderships and ISR memberships. If it may lack records, it also stops being an
 /// eligible leader.
+///
+/// Other brokers that aren't active leave the same ISRs with it. One after the other, only the last would be eligible.
 pub(super) fn take_away(sweep: Sweep<'_>, loss: &Loss<'_>) -> Vec<MetadataCommand> {
     let (image, Loss { broker, kept, .. }) = (sweep.image, *loss);
     let sweep = Sweep {
@@ -195,16 +200,22 @@ pub(super) fn take_away(sweep: Sweep<'_>, loss: &Loss<'_>) -> Vec<MetadataComman
         loss: Some(*loss),
         ..sweep
     };
+    let last_run = image.broker(broker).map(|it| it.epoch).unwrap_or_default();
+    let has_awaited_disk = |p: &Partition| Some(p.outage.awaits_disk_of) == loss.disk_of;
     let concerns = |p: &Partition| {
         p.leader == broker
+            || has_awaited_disk(p)
             || p.isr.contains(&broker)
             || (!loss.is_none() && p.eligible_leaders.contains(&broker))
             || (kept == HasKept::Nothing && p.last_known_leader == broker)
     };
     let wish = |p: &mut Partition| {
-        p.isr = p.isr.without(broker);
-        if kept == HasKept::Nothing && p.last_known_leader == broker {
+        p.isr = (p.isr).filtered(|id| *id != broker && !image.is_held_back(*id));
+        if has_awaited_disk(p) {
+            p.last_known_leader = broker;
+        } else if kept == HasKept::Nothing && [p.leader, p.last_known_leader].contains(&broker) {
             p.last_known_leader = BrokerId::NONE;
+            p.outage.awaits_disk_of = last_run;
         }
     };
     sweep.run(concerns, wish)

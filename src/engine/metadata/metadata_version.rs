@@ -14,7 +14,7 @@
 
 use super::change::Decided;
 use super::register_broker::BrokerRegistration;
-use super::{MetadataCommand, MetadataImage, Refusal};
+use super::{MetadataCommand, MetadataImage, Refusal, VERSION_OF_RECOVERY};
 use klamm_model::{BrokerId, ErrorCode};
 
 /// The latest version that a build may support if it doesn't report one.
@@ -40,6 +40,12 @@ pub(super) fn raised_for(
 }
 
 impl MetadataImage {
+    /// Whether all brokers can report their logs, so that elections from outside the ISR go by those.
+    pub fn compares_logs(&self) -> bool {
+        self.metadata_version() >= VERSION_OF_RECOVERY
+            || (self.brokers()).all(|it| it.metadata_version_max >= Some(VERSION_OF_RECOVERY))
+    }
+
     /// Fails if a registered broker prevents this metadata version. For changes that an active controller of an earlier
     /// build would make without raising the version.
     pub fn check_brokers_support(&self, version: u16) -> Result<(), Refusal> {

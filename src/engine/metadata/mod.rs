@@ -53,6 +53,7 @@ mod protection;
 pub mod readmit_voter;
 pub mod reassign;
 pub mod recover;
+pub mod recover_partition;
 pub mod register_broker;
 mod replay;
 mod replay_access;
@@ -82,7 +83,7 @@ pub use image::{Broker, BrokerEpoch, BrokerState, Endpoint, MetadataImage, NODE_
 pub use limits::MetadataLimits;
 pub use mirror_configs::mirror_source;
 pub use narration::narrate;
-pub use partition::Partition;
+pub use partition::{Outage, Partition};
 pub use partition_list::PartitionList;
 pub use proposal::{Proposal, ProposalId, Replayed, SessionId};
 pub use sweep::CHANGES_PER_PROPOSAL_MAX;

@@ -111,10 +111,21 @@ impl Narrator<'_> {
         let room = PARTITIONS_MAX.saturating_sub(self.changed_partitions);
         for change in changes.iter().take(room) {
             let (name, number) = (self.name(topic), change.partition);
-            let news = partition_news(change);
+            let mut news = partition_news(change);
+            if self.is_unclean(topic, change) {
+                news += "; the election was unclean, so committed records may be lost";
+            }
             (self.sentences).push(format!("partition {name}-{number}: {news}"));
         }
         self.changed_partitions += changes.len();
+    }
+
+    fn is_unclean(&self, topic: TopicId, change: &PartitionChange) -> bool {
+        let before = self.images[1]
+            .topic(topic)
+            .and_then(|it| it.partition(change.partition));
+        (before.zip(change.outage))
+            .is_some_and(|(before, now)| now.unclean_in > before.leader_epoch)
     }
 
     fn describe_acls(&mut self, verb: &str, acls: &[Acl]) {

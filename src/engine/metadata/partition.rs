@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::BrokerList;
+use super::{BrokerEpoch, BrokerList};
 use klamm_model::{BrokerId, LeaderEpoch, PartitionEpoch};
 
 /// One partition. Its leader is [`BrokerId::NONE`] or one of the in-sync replicas (ISR). The ISR and the eligible
@@ -35,6 +35,32 @@ pub struct Partition {
     /// The replicas that a reassignment removes once the added ones are in sync.
     #[serde(default)]
     pub removing_replicas: BrokerList,
+    /// What is left of the times when no replica was in sync.
+    #[serde(default, skip_serializing_if = "Outage::is_none")]
+    pub outage: Outage,
+}
+
+/// What a partition remembers of the times when none of its replicas was in sync (ADR 0054). Zero stands for never.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outage {
+    /// The last epoch whose leader was chosen by comparing logs.
+    pub recovered_in: LeaderEpoch,
+    /// The last epoch that began with an unclean election.
+    pub unclean_in: LeaderEpoch,
+    /// The run of a broker that had the last complete log, if that broker has since started with another disk.
+    pub awaits_disk_of: BrokerEpoch,
+}
+
+impl Outage {
+    fn is_none(&self) -> bool {
+        *self == Outage::default()
+    }
+
+    /// Whether every leader must have the records that were committed in this epoch, which may be unknown. An unclean
+    /// election may have given up earlier ones.
+    pub fn keeps(&self, epoch: Option<LeaderEpoch>) -> bool {
+        epoch.unwrap_or_default() >= self.unclean_in
+    }
 }
 
 impl Partition {

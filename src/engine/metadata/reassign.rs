@@ -70,9 +70,13 @@ pub fn reassign_partition(
     let inherited = defaults.for_topic(&topic.name, topic.id);
     let allows_loss = TopicConfig::allows_unclean_election(&topic.configs, &inherited);
     let loses_records = !allows_loss && drops_all_complete(now, &wanted.replicas);
+    // It is elected as soon as the logs are compared.
+    let has_successor = (wanted.replicas.iter())
+        .any(|id| image.is_active(*id) && (allows_loss || now.eligible_leaders.contains(id)));
     let sweep = Sweep::new(image, defaults);
     let change = settle(name.partition, now, wanted, &sweep.terms(topic, None));
-    let loses_leader = |leader| leader == BrokerId::NONE && now.leader != BrokerId::NONE;
+    let loses_leader =
+        |leader| leader == BrokerId::NONE && now.leader != BrokerId::NONE && !has_successor;
     let loses_leader = (change.as_ref()).is_some_and(|it| it.leader.is_some_and(loses_leader));
     if loses_leader || loses_records {
         let message = format!(

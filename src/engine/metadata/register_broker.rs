@@ -55,6 +55,13 @@ pub enum PreviousRun {
 }
 
 impl PreviousRun {
+    fn epoch(self) -> Option<BrokerEpoch> {
+        match self {
+            PreviousRun::Kept(epoch) | PreviousRun::Unclean(epoch) => Some(epoch),
+            PreviousRun::Unknown => None,
+        }
+    }
+
     /// Evaluates the previous run for the broker that is registered with `epoch`. If the epochs differ, there was
     /// another registration in between, which may have acknowledged more records (KIP-966).
     fn kept(self, epoch: Option<BrokerEpoch>) -> HasKept {
@@ -116,6 +123,7 @@ pub fn register_broker(
         broker: broker.id,
         kept: broker.past.kept(known.map(|known| known.epoch)),
         logs: &broker.lost,
+        disk_of: broker.past.epoch(),
     };
     let starts_fenced = image.has_fencing() && !continues_alone(image, &loss);
     let mut commands = Vec::new();

@@ -264,6 +264,7 @@ impl MetadataImage {
         set(&mut next.adding_replicas, &change.adding_replicas);
         set(&mut next.removing_replicas, &change.removing_replicas);
         next.last_known_leader = change.last_known_leader.unwrap_or(now.last_known_leader);
+        next.outage = change.outage.unwrap_or(now.outage);
 
         let is_sound = next.leader == BrokerId::NONE || next.isr.contains(&next.leader);
         let are_replicas = next.isr.iter().all(|id| next.replicas.contains(id));
@@ -292,6 +293,7 @@ impl MetadataImage {
             isr,
             partition_epoch: PartitionEpoch(0),
             last_known_leader: BrokerId::NONE,
+            outage: Default::default(),
             adding_replicas: BrokerList::default(),
             removing_replicas: BrokerList::default(),
         }

@@ -107,6 +107,7 @@ impl<'a> Sweep<'a> {
             may_lead: &self.may_lead,
             min_insync_replicas: TopicConfig::min_insync_replicas(&topic.configs, &defaults),
             has_lost: None,
+            compares_logs: election != Some(Election::Unclean) && self.image.compares_logs(),
         }
     }
 }

@@ -28,6 +28,8 @@ pub enum PushOutcome {
         restart_at: Option<Offset>,
         /// Truncate the log here: the leader has other records from this offset on, or none.
         truncate_at: Option<Offset>,
+        /// Before either, copy the records from this offset on to the quarantine: they may be committed.
+        quarantine_from: Option<Offset>,
         /// The index of the first batch that isn't in the log yet.
         first_new: usize,
         /// Records below this offset may be deleted, as the leader has done.
@@ -41,6 +43,17 @@ pub enum PushOutcome {
     UnknownEpoch,
     /// The batches don't begin at the push's offset, or don't continue each other.
     Malformed,
+    /// The leader lacks records that are committed. Keep them, and have the leader deposed.
+    LeaderLacksRecords,
+}
+
+/// Which records a follower doesn't simply truncate when its leader lacks them (ADR 0054).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Protection {
+    /// It keeps the committed records of this epoch and later ones. `None` if unclean elections aren't recorded.
+    pub keeps_from: Option<LeaderEpoch>,
+    /// Records of earlier epochs may be committed even above the high watermark, since no replica has stayed in sync.
+    pub doubts_before: LeaderEpoch,
 }
 
 /// Where the records of a follower's log come from.
@@ -62,6 +75,7 @@ pub struct FollowerReplica {
     agreed: Option<Offset>,
     origin: Origin,
     high_watermark: Offset,
+    protection: Protection,
     last_ack: Option<Ack>,
 }
 
@@ -73,6 +87,7 @@ impl FollowerReplica {
             agreed: None,
             origin: Origin::Earlier,
             high_watermark,
+            protection: Protection::default(),
             last_ack: None,
         }
     }
@@ -115,6 +130,11 @@ impl FollowerReplica {
         }
     }
 
+    /// Sets the protection that the metadata call for.
+    pub fn protect(&mut self, protection: Protection) {
+        self.protection = protection;
+    }
+
     /// Decides how to handle a push and its batches, given the log as it is now.
     pub fn take(
         &mut self,
@@ -135,6 +155,10 @@ impl FollowerReplica {
             }
             next = batch.next_offset;
         }
+        let lacking = first_lacking(push, batches, epochs);
+        if lacking.is_some_and(|offset| self.must_keep(offset, epochs)) {
+            return PushOutcome::LeaderLacksRecords;
+        }
         let (restart_at, truncate_at, first_new) = match self.place(push, batches, epochs) {
             Place::Unknown(found) => return PushOutcome::Mismatched(found),
             Place::Nowhere => (Some(push.offset), None, 0),
@@ -144,6 +168,8 @@ impl FollowerReplica {
                 (cut, from) => (None, cut.or_else(|| stray_tail(push, epochs)), from),
             },
         };
+        let is_cut = restart_at.or(truncate_at).is_some();
+        let quarantine_from = lacking.filter(|it| is_cut && self.may_be_committed(*it, epochs));
         if restart_at.is_some() || epochs.end_offset() == Offset::ZERO {
             self.origin = Origin::ThisLeader;
         }
@@ -158,9 +184,20 @@ impl FollowerReplica {
         PushOutcome::Append {
             restart_at,
             truncate_at,
+            quarantine_from,
             first_new,
             log_start: push.log_start.min(self.high_watermark),
         }
+    }
+
+    fn must_keep(&self, offset: Offset, epochs: &impl Epochs) -> bool {
+        let is_kept = |from| epochs.epoch_of(self.high_watermark + -1) >= Some(from);
+        offset < self.high_watermark && self.protection.keeps_from.is_some_and(is_kept)
+    }
+
+    fn may_be_committed(&self, offset: Offset, epochs: &impl Epochs) -> bool {
+        offset < self.high_watermark
+            || epochs.epoch_of(offset) < Some(self.protection.doubts_before)
     }
 
     fn place(&mut self, push: &Push, batches: &[PushedBatch], epochs: &impl Epochs) -> Place {
@@ -272,6 +309,23 @@ fn divergence(batches: &[PushedBatch], epochs: &impl Epochs) -> (Option<Offset>,
         }
     }
     (None, batches.len())
+}
+
+/// The first record of the log that the leader lacks, as far as the push shows it.
+fn first_lacking(push: &Push, batches: &[PushedBatch], epochs: &impl Epochs) -> Option<Offset> {
+    let start = epochs.start_offset();
+    let contradicted = |batch: &PushedBatch| {
+        let first = batch.base_offset.max(start);
+        let other = match epochs.epoch_of(first)? {
+            epoch if epoch == batch.leader_epoch => epochs.end_of(epoch)?.1,
+            _ => first,
+        };
+        (other < batch.next_offset.min(epochs.end_offset())).then_some(other)
+    };
+    let beyond = push.log_end.max(start);
+    let is_stray = |epoch: LeaderEpoch| epoch < push.leader_epoch;
+    let stray = epochs.epoch_of(beyond).is_some_and(is_stray);
+    (batches.iter().find_map(contradicted)).or(stray.then_some(beyond))
 }
 
 /// Where to truncate records that an earlier leader has written beyond the end of this leader's log. This leader will

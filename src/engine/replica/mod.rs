@@ -31,6 +31,7 @@
 //! | a follower joins the ISR when it has reached the high watermark and the epoch's start, and the metadata confirm it | `progress` |
 //! | a follower that catches up has few pushes in flight, and so have all such followers of a node together | `progress`, [`CatchUpTurns`] |
 //! | a log is restarted only where the leader's begins, and only if no part of it is known to agree, or if it would miss a tombstone or a marker | [`FollowerReplica`] |
+//! | a follower gives up committed records only after an unclean election, and saves those that may be committed | [`Protection`] |
 //! | a leader removes only tombstones and markers that all replicas have | [`LeaderReplica::replicated_to`] |
 //! | a push of an older epoch is refused, and one of an epoch that isn't in this node's metadata yet waits | [`FollowerReplica`] |
 
@@ -38,6 +39,7 @@ mod beyond_end;
 mod flush;
 mod follower;
 mod leader;
+mod log_tail;
 mod nearest;
 mod progress;
 mod readers;
@@ -51,10 +53,11 @@ use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 
 pub use beyond_end::{BeyondEndRead, ReadsBeyondEnd};
 pub use flush::FlushLimits;
-pub use follower::{FollowerReplica, PushOutcome, PushedBatch};
+pub use follower::{FollowerReplica, Protection, PushOutcome, PushedBatch};
 pub use leader::{
     Acks, Commit, CommitRule, IsrProposal, LeaderReplica, LeaderStart, Pace, PushPlan, Released,
 };
+pub use log_tail::LogTail;
 pub use nearest::{nearest, reachable_rack, ReadableReplica, ReplicaSelector};
 pub use readers::{Readers, Waiter};
 pub use throttle::{Reservation, Throttle, ThrottleRates, ThrottledPush};

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::{Asleep, Question};
 use crate::metadata::alter_partition::IsrChange;
 use crate::metadata::{BrokerEpoch, Partition, TopicConfig};
+use crate::replica::Protection;
 use klamm_model::{BrokerId, LeaderEpoch, LogSummary, PartitionId, TopicId};
 
 /// What happens to the data of a partition that no longer has a replica here.
@@ -78,6 +79,8 @@ pub struct Assignment {
     pub partition: Partition,
     /// The topic's configs, with the broker's defaults where the topic has none.
     pub config: Arc<TopicConfig>,
+    /// What the replica keeps as a follower.
+    pub protection: Protection,
 }
 
 impl Assignment {

@@ -16,7 +16,7 @@
 //! A missing or corrupt log is replaced by an empty one only if that is proven to be safe (ADR 0006): the metadata know
 //! this run of the broker, another broker leads, this replica is neither in sync nor eligible to lead, and no replica
 //! of this run has acknowledged anything in the metadata's leader epoch. Then everything that the log held is
-//! elsewhere, nothing counts on this replica, and its leader fills it again. If a log is found to be corrupt, the
+//! elsewhere, nothing counts on this replica, and its leader fills it again. If a log is found to be missing or corrupt, the
 //! supervisor asks the controller for this state ([`Effect::GiveUpLog`]). Until then, a running replica continues with
 //! the intact part of the log.
 //!
@@ -41,11 +41,12 @@ mod effect;
 mod reconcile;
 mod repair;
 mod replica;
+mod report;
 mod sleep;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,6 +61,7 @@ pub use effect::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser,
 pub use reconcile::has_moved_away;
 pub use repair::Verdict;
 use replica::{LocalReplica, Phase, GIVE_UP_DELAY, RESTART_DELAY_MAX, RESTART_DELAY_MIN};
+pub use report::Reporting;
 pub use sleep::{Asleep, SleepOutcome, SleepSettings};
 use sleep::{Schedule, Sleeper};
 
@@ -78,6 +80,8 @@ pub struct Supervision {
     /// A partition is in at most one of these two.
     replicas: BTreeMap<PartitionId, LocalReplica>,
     sleepers: BTreeMap<PartitionId, Sleeper>,
+    /// The replicas that have gone from the ISR to the eligible leaders while this supervisor ran.
+    eligible_in_this_run: BTreeSet<PartitionId>,
     schedule: Schedule,
     comparisons: Comparisons,
     has_seen_metadata: bool,
@@ -101,6 +105,7 @@ impl Supervision {
             defaults,
             replicas: BTreeMap::new(),
             sleepers: BTreeMap::new(),
+            eligible_in_this_run: BTreeSet::new(),
             schedule: Schedule::new(sleep),
             comparisons: Comparisons::default(),
             has_seen_metadata: false,
@@ -154,7 +159,13 @@ impl Supervision {
             }
             Err(OpenError::Missing(reason)) => {
                 replica.phase = Phase::Lost;
-                Effect::TakeOffline { id, reason }
+                replica.is_corrupt = true;
+                let after = Duration::ZERO;
+                return vec![
+                    Effect::TakeOffline { id, reason },
+                    Effect::GiveUpLog { id, after },
+                    Effect::NotifyWaiters,
+                ];
             }
             Err(OpenError::Corrupt(reason)) => {
                 replica.phase = Phase::Lost;

@@ -8,6 +8,7 @@ use super::replica::{LocalReplica, Phase};
 use super::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, Role, Supervision};
 use crate::metadata::internal_topics::InternalTopic;
 use crate::metadata::{partition_ids_of, MetadataImage, Partition, Topic, TopicConfig, TopicDelta};
+use crate::replica::Protection;
 use klamm_model::{BrokerId, Incarnation, PartitionId, TopicId};
 
 impl Supervision {
@@ -91,6 +92,7 @@ impl Supervision {
             let was_here = before.is_some_and(|it| it.replicas.contains(&node));
             let is_here = partition.replicas.contains(&node);
             has_moved |= was_here != is_here;
+            self.track_eligibility(id, before, partition);
             if is_here && self.sleepers.contains_key(&id) {
                 let is_new_epoch =
                     before.is_none_or(|it| it.leader_epoch != partition.leader_epoch);
@@ -160,9 +162,16 @@ impl Supervision {
     }
 
     fn assignment(&mut self, id: PartitionId) -> Option<Assignment> {
+        let partition = self.image.partition(id)?.clone();
+        let protection = Protection {
+            // A controller of an earlier release doesn't record its unclean elections.
+            keeps_from: (self.image.compares_logs()).then_some(partition.outage.unclean_in),
+            doubts_before: partition.outage.recovered_in,
+        };
         Some(Assignment {
-            partition: self.image.partition(id)?.clone(),
+            partition,
             config: self.config(id.topic_id)?,
+            protection,
         })
     }
 
@@ -201,6 +210,7 @@ impl Supervision {
     /// The partition no longer has a replica here. Its data is deleted if its topic is deleted or if other brokers have
     /// the data.
     pub(super) fn give_up(&mut self, id: PartitionId) -> Option<Effect> {
+        self.eligible_in_this_run.remove(&id);
         let has_moved = has_moved_away(&self.image, self.node, self.incarnation, id);
         let cleanup = match has_moved || self.image.was_deleted(id.topic_id) {
             true => Cleanup::DeleteData,

@@ -124,6 +124,8 @@ impl Kind {
     pub const REPORT_LOAD: Kind = Kind(10);
     /// Asks the active controller for its balancer's plan. On the data lane.
     pub const DESCRIBE_BALANCE: Kind = Kind(11);
+    /// The active controller asks where the logs of partitions without a leader end. On the data lane.
+    pub const REPORT_LOGS: Kind = Kind(12);
     /// Asks a replica to check a part of its log's files. On the data lane.
     pub const SCAN_LOG: Kind = Kind(14);
     /// Asks a replica for batches that are damaged in the sender's log. On the data lane.
@@ -150,6 +152,7 @@ impl fmt::Display for Kind {
             Kind::COMPARE_LOGS => f.write_str("compare logs"),
             Kind::REPORT_LOAD => f.write_str("report load"),
             Kind::DESCRIBE_BALANCE => f.write_str("describe balance"),
+            Kind::REPORT_LOGS => f.write_str("report logs"),
             Kind::SCAN_LOG => f.write_str("scan log"),
             Kind::READ_LOG => f.write_str("read log"),
             Kind::PUSH => f.write_str("push"),

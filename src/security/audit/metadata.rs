@@ -123,6 +123,8 @@ pub(super) fn describe(image: &MetadataImage, change: &Change, part: usize) -> O
         | Change::AllocateProducerIds { .. }
         | Change::ReserveNodeId { .. }
         | Change::GiveUpLog { .. }
+        | Change::RecoverPartitions { .. }
+        | Change::DeposeLeader { .. }
         | Change::ChangeLeader { .. } => return None,
     };
     Some(event)

@@ -11,11 +11,12 @@ use super::{PartitionHandle, Shared};
 use crate::exit_guard::ExitGuard;
 use crate::handle::{Handle, Unavailable};
 use crate::partition::gate::Position;
-use crate::partition::messages::{Close, Closing, Rested, Sleep, Update};
+use crate::partition::messages::{Close, Closing, DescribeTail, Rested, Sleep, Update};
 use crate::partition::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
 use crate::partition::{LogLeases, PartitionFollower, PartitionLeader, Partitions};
 use crate::status::{ActorStatus, Kind, Registry, State};
 use klamm_engine::metadata::Partition;
+use klamm_engine::replica::LogTail;
 use klamm_engine::supervision::{Asleep, ExistingReplica, Role};
 use klamm_model::{
     ErrorCode, LeaderEpoch, LogSummary, PartitionEpoch, PartitionId, Refusal, TopicName,
@@ -115,6 +116,11 @@ impl PartitionHandle {
     /// Without a running replica nothing happens: the next one starts with the present metadata.
     pub(crate) async fn update(&self, update: Update) {
         let _ = self.command(update).await;
+    }
+
+    /// `None` unless a follower runs in this epoch.
+    pub(crate) async fn log_tail(&self, epoch: LeaderEpoch) -> Option<LogTail> {
+        self.0.follower.ask(DescribeTail(epoch)).await.ok()?
     }
 
     async fn command<M>(&self, message: M) -> Result<M::Result, Unavailable>

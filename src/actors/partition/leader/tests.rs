@@ -161,11 +161,13 @@ fn assignment(replicas: &[BrokerId], leader_epoch: LeaderEpoch) -> Assignment {
         eligible_leaders: Default::default(),
         partition_epoch: Default::default(),
         last_known_leader: BrokerId::NONE,
+        outage: Default::default(),
         adding_replicas: Default::default(),
         removing_replicas: Default::default(),
     };
     let defaults = BrokerDefaults::new([] as [(&str, String); 0]).unwrap();
     Assignment {
+        protection: Default::default(),
         partition,
         config: Arc::new(TopicConfig::resolve(&BTreeMap::new(), &defaults)),
     }

@@ -26,6 +26,7 @@ pub fn settings() -> ChangeSettings {
         defaults: BrokerDefaults::default(),
         limits: MetadataLimits::default(),
         quorum: Default::default(),
+        unreachable: Vec::new(),
     }
 }
 
@@ -63,6 +64,7 @@ impl Script {
                 commands
                     .iter()
                     .for_each(|command| self.image.replay(command));
+                recover_partition::recover_all(&mut self.image);
                 summary(&before, &self.image)
             }
         }
@@ -237,6 +239,7 @@ impl Script {
             eligible_leaders: BrokerList::default(),
             partition_epoch: PartitionEpoch(0),
             last_known_leader: BrokerId::NONE,
+            outage: Default::default(),
             adding_replicas: BrokerList::default(),
             removing_replicas: BrokerList::default(),
         };

@@ -84,7 +84,11 @@ fn an_active_eligible_leader_takes_over_from_an_offline_log_but_not_from_an_open
     assert_eq!(state(&image), (1, 0, vec![1], 1));
     assert_eq!(give_up_as(&mut image, 1, CorruptLog::Open), nobody);
     give_up_as(&mut image, 1, CorruptLog::Offline).unwrap();
-    assert_eq!(state(&image), (2, 1, vec![2], 0));
+    assert_eq!(
+        state(&image),
+        (-1, 1, vec![], 1),
+        "its log is examined first"
+    );
 }
 
 #[test]

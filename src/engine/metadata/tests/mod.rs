@@ -19,6 +19,7 @@ mod histories;
 mod metadata_version;
 mod properties;
 mod quotas_and_roles;
+mod recover_partition;
 mod replay;
 mod sweeps;
 mod topics;

@@ -92,7 +92,8 @@ fn a_broker_is_fenced_unfenced_and_forgotten_with_all_that_it_has() {
         broker: BrokerId(2),
         epoch: other,
     };
-    assert_eq!(carry_out(&mut image, &unfence), 3);
+    carry_out(&mut image, &unfence);
+    recover_partition::recover_all(&mut image);
     assert_eq!(leads(&image, 2), PARTITIONS);
 
     assert_eq!(carry_out(&mut image, &fence), 3);
@@ -146,6 +147,9 @@ fn the_next_controller_completes_an_interrupted_fencing_and_unfencing() {
     take_over(&mut image, &[2]);
     assert_eq!((leads(&image, 2), in_sync(&image, 1)), (PARTITIONS, 0));
 
+    // Only a single replica leads as soon as its broker is unfenced.
+    let mut image = cluster(2);
+    image.replay(&create("t", 1, &vec![&[2][..]; PARTITIONS]));
     carry_out(&mut image, &second);
     let (broker, epoch) = (BrokerId(2), image.broker(BrokerId(2)).unwrap().epoch);
     begin(&mut image, &Change::UnfenceBroker { broker, epoch });

@@ -81,8 +81,42 @@ fn appends(
     PushOutcome::Append {
         restart_at: restart_at.map(Offset),
         truncate_at: truncate_at.map(Offset),
+        quarantine_from: None,
         first_new,
         log_start: Offset(log_start),
+    }
+}
+
+fn saving(from: i64, mut outcome: PushOutcome) -> PushOutcome {
+    if let PushOutcome::Append {
+        quarantine_from, ..
+    } = &mut outcome
+    {
+        *quarantine_from = Some(Offset(from));
+    }
+    outcome
+}
+
+#[test]
+fn records_that_the_leader_lacks_are_kept_if_committed_and_saved_if_in_doubt() {
+    let log = Log::new(0, &[4; 6]);
+    for (push, batches) in [
+        (push(3, 4, 0..3), vec![]),
+        (push(3, 4, 0..8), vec![batch(3..8, 9)]),
+    ] {
+        let take = |high_watermark, unclean_in, recovered_in| {
+            let mut follower = FollowerReplica::new(EPOCH, Offset(high_watermark));
+            follower.protect(Protection {
+                keeps_from: Some(LeaderEpoch(unclean_in)),
+                doubts_before: LeaderEpoch(recovered_in),
+            });
+            follower.take(&push, &batches, &log)
+        };
+        let truncates = appends(None, Some(3), 0, 0);
+        assert_eq!(take(4, 4, 9), PushOutcome::LeaderLacksRecords);
+        assert_eq!(take(4, 5, 0), saving(3, truncates));
+        assert_eq!(take(3, 0, 5), saving(3, truncates));
+        assert_eq!(take(3, 0, 4), truncates);
     }
 }
 
@@ -139,7 +173,7 @@ fn a_leader_whose_log_ends_below_the_followers_start_is_followed_from_its_start(
     assert_eq!((found.end, found.epoch_end), (Offset(0), Offset(0)));
     let mut follower = FollowerReplica::new(EPOCH, Offset(22));
     let taken = follower.take(&push(5, -1, 5..12), &[batch(5..12, 8)], &log);
-    assert_eq!(taken, appends(Some(5), None, 0, 5));
+    assert_eq!(taken, saving(20, appends(Some(5), None, 0, 5)));
     assert_eq!(follower.high_watermark(), Offset(12));
     let ends = LogEnds {
         start: Offset(5),

@@ -30,6 +30,7 @@ fn apply(image: &mut MetadataImage, change: Change) -> Result<(), ErrorCode> {
             ..Default::default()
         },
         quorum: Default::default(),
+        unreachable: Vec::new(),
     };
     loop {
         let decided = change.decide(image, &settings);

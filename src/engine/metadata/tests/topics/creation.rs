@@ -19,6 +19,7 @@ fn a_topic_gets_the_defaults_and_its_replicas_are_in_sync() {
         eligible_leaders: BrokerList::default(),
         partition_epoch: PartitionEpoch(0),
         last_known_leader: BrokerId::NONE,
+        outage: Default::default(),
         adding_replicas: BrokerList::default(),
         removing_replicas: BrokerList::default(),
     };
@@ -283,6 +284,7 @@ fn each_change_of_a_batch_sees_the_effects_of_those_before() {
         defaults: BrokerDefaults::default(),
         limits: MetadataLimits::default(),
         quorum: Default::default(),
+        unreachable: Vec::new(),
     };
     let create = |id: u128| {
         Change::CreateTopics(vec![NewTopic {

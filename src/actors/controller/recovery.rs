@@ -1,0 +1,144 @@
+//! The active controller asks the replicas of partitions without a leader where their logs end, and elects by the answers.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{sleep, timeout};
+
+use super::ControllerHandle;
+use klamm_engine::controller::{Recoveries, SURVEYS_MAX};
+use klamm_engine::metadata::change::{Change, Intent};
+use klamm_engine::metadata::elect_leaders::ElectionType;
+use klamm_engine::metadata::recover_partition::{LogReport, LossOfRecords, Survey};
+use klamm_model::{plural, BrokerId, ErrorCode, PartitionId, TopicPartition, Uptime};
+use klamm_protocol::peer::Kind;
+use klamm_raft::Leadership;
+
+/// A node that takes longer is asked again later.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// The most partitions of one round whose reasons are logged.
+const WARNINGS_MAX: usize = 20;
+
+/// Recovers partitions while this node's controller is the active one. Returns when Raft has stopped.
+pub async fn keep_recovering(controller: &ControllerHandle) {
+    let raft = controller.raft();
+    let (mut leadership, mut images) = (raft.leadership(), raft.image());
+    let leads = |now: &Leadership| matches!(now, Leadership::Leader { .. });
+    while let Ok(term) = leadership.wait_for(leads).await.map(|now| *now) {
+        let mut recoveries = Recoveries::default();
+        while *leadership.borrow_and_update() == term {
+            images.mark_unchanged();
+            controller.recover_due(&mut recoveries).await;
+            let rest_ms = recoveries.next_due().map(|due| due - Uptime::now());
+            let rest = rest_ms.map(|ms| Duration::from_millis(ms.max(0).unsigned_abs()));
+            tokio::select! {
+                changed = leadership.changed() => if changed.is_err() { return },
+                changed = images.changed() => if changed.is_err() { return },
+                () = sleep(rest.unwrap_or(Duration::MAX)) => {}
+            }
+        }
+    }
+}
+
+impl ControllerHandle {
+    async fn recover_due(&self, recoveries: &mut Recoveries) {
+        let image = self.latest_image();
+        let due = recoveries.due(&image, Uptime::now());
+        let named = |(id, waited_ms): (PartitionId, i64)| {
+            let topic = image.topic(id.topic_id)?.name.clone();
+            let partition = id.partition;
+            Some((id, (TopicPartition { topic, partition }, waited_ms)))
+        };
+        let (ids, due): (Vec<_>, Vec<_>) = due.into_iter().filter_map(named).unzip();
+        if due.is_empty() {
+            return;
+        }
+        let change = Change::RecoverPartitions {
+            surveys: self.survey(&due).await,
+            loss: LossOfRecords::AsConfigured,
+        };
+        // What fails is due again in a moment, if this controller is still the active one.
+        let Ok(decided) = self.change_locally(change, Intent::Apply).await else {
+            return;
+        };
+        let outcomes = ids.into_iter().zip(due).zip(decided);
+        let mut news = outcomes.filter_map(|((id, (name, waited_ms)), decided)| {
+            let refusal = decided.err()?;
+            let is_offline = refusal.code == ErrorCode::EligibleLeadersNotAvailable;
+            let is_news = is_offline && recoveries.refused(id, waited_ms, &refusal.message);
+            is_news.then_some((name, refusal.message))
+        });
+        for (name, reason) in news.by_ref().take(WARNINGS_MAX) {
+            log::warn!(
+                "partition {name} has no leader. {reason} `klamm topic elect --unclean` elects the longest log, which may lack records."
+            );
+        }
+        if let more @ 1.. = news.count() {
+            log::warn!(
+                "no leader can be elected for {}",
+                plural(more, "more partition")
+            );
+        }
+    }
+
+    /// Adds the replicas' logs to a request for an unclean election, so that it loses as little as possible.
+    pub(super) async fn with_logs(&self, change: Change) -> Change {
+        match change {
+            Change::ElectLeaders {
+                election: ElectionType::Unclean,
+                partitions,
+            } if self.latest_image().compares_logs() => {
+                let asked = Vec::from_iter(partitions.into_iter().map(|name| (name, 0)));
+                let mut surveys = Vec::new();
+                for round in asked.chunks(SURVEYS_MAX) {
+                    surveys.extend(self.survey(round).await);
+                }
+                let loss = LossOfRecords::Accepted;
+                Change::RecoverPartitions { surveys, loss }
+            }
+            other => other,
+        }
+    }
+
+    /// Asks the running replicas of these partitions, which have waited for the given times.
+    async fn survey(&self, partitions: &[(TopicPartition, i64)]) -> Vec<Survey> {
+        let image = self.latest_image();
+        let id_of = |name: &TopicPartition| {
+            let topic = image.topic_by_name(name.topic.as_str())?;
+            Some(topic.partition_id(name.partition))
+        };
+        let mut questions = BTreeMap::<_, Vec<_>>::new();
+        for id in partitions.iter().filter_map(|(name, _)| id_of(name)) {
+            let replicas = image.partition(id).into_iter().flat_map(|it| &it.replicas);
+            for broker in replicas.filter(|it| image.is_active(**it)) {
+                questions.entry(*broker).or_default().push(id);
+            }
+        }
+        let calls = questions.into_iter().map(|(to, ids)| self.logs_of(to, ids));
+        let mut reports = BTreeMap::<_, Vec<_>>::new();
+        for (id, report) in join_all(calls).await.into_iter().flatten().flatten() {
+            reports.entry(id).or_default().push(report);
+        }
+        let survey = |(name, waited_ms): &(TopicPartition, i64)| Survey {
+            partition: name.clone(),
+            reports: (id_of(name).and_then(|id| reports.remove(&id))).unwrap_or_default(),
+            waited_ms: *waited_ms,
+        };
+        partitions.iter().map(survey).collect()
+    }
+
+    /// `None` if the broker didn't answer.
+    async fn logs_of(
+        &self,
+        broker: BrokerId,
+        ids: Vec<PartitionId>,
+    ) -> Option<Vec<(PartitionId, LogReport)>> {
+        if broker == self.node {
+            let reports = self.supervisor.report_logs(ids);
+            return timeout(ANSWER_TIMEOUT, reports).await.ok();
+        }
+        let peer = self.peer(broker)?;
+        peer.ask(Kind::REPORT_LOGS, &ids, ANSWER_TIMEOUT).await.ok()
+    }
+}

@@ -1,0 +1,41 @@
+//! Tells the active controller where this node's logs end, for partitions without a leader.
+
+use actix::prelude::*;
+use futures_util::future::join_all;
+
+use super::{Supervisor, SupervisorHandle};
+use klamm_engine::metadata::recover_partition::LogReport;
+use klamm_engine::supervision::Reporting;
+use klamm_model::PartitionId;
+
+impl SupervisorHandle {
+    /// Leaves out the partitions whose replicas can't answer yet.
+    pub(crate) async fn report_logs(&self, ids: Vec<PartitionId>) -> Vec<(PartitionId, LogReport)> {
+        let reports = self.supervisor.ask(ReportLogs(ids)).await;
+        reports.unwrap_or_default()
+    }
+}
+
+#[derive(Message)]
+#[rtype(result = "Vec<(PartitionId, LogReport)>")]
+struct ReportLogs(Vec<PartitionId>);
+
+impl Handler<ReportLogs> for Supervisor {
+    type Result = ResponseFuture<Vec<(PartitionId, LogReport)>>;
+
+    fn handle(&mut self, ReportLogs(ids): ReportLogs, _: &mut Self::Context) -> Self::Result {
+        let reports = join_all(ids.into_iter().map(|id| {
+            let (reporting, handle) = (self.core.report(id), self.handles.get(&id).cloned());
+            async move {
+                match reporting? {
+                    Reporting::Complete(report) => Some((id, report)),
+                    Reporting::AskFollower(mut report) => {
+                        report.log = Some(handle?.log_tail(report.leader_epoch).await?);
+                        Some((id, report))
+                    }
+                }
+            }
+        }));
+        Box::pin(async move { reports.await.into_iter().flatten().collect() })
+    }
+}

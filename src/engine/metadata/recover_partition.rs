@@ -1,0 +1,284 @@
+//! Elects a leader for a partition whose ISR is empty, by comparing the replicas' logs (ADR 0054).
+//!
+//! The eligible leaders once had every committed record. But a disk may be damaged or restored while its node is down, so
+//! one replica's word is no proof.
+//!
+//! | the partition has | who must answer |
+//! |---|---|
+//! | an eligible leader whose broker has stayed up | that one |
+//! | other eligible leaders | two of them, or the only one |
+//! | only a last known leader | all replicas on registered brokers |
+//!
+//! The other replicas get some time to answer too. Then the most complete log wins, and those that equal it are in sync. If
+//! it may lack committed records, the partition stays offline until an unclean election accepts that.
+
+use serde::{Deserialize, Serialize};
+
+use super::change::Decided;
+use super::elect_leaders::{partition_to_elect_for, ElectionType};
+use super::election::{difference, settle, Election};
+use super::narration::list;
+use super::sweep::{of_topic, Sweep};
+use super::{BrokerDefaults, BrokerList, MetadataImage, Partition, Refusal};
+use crate::replica::LogTail;
+use klamm_model::{BrokerId, ErrorCode, Incarnation, LeaderEpoch, PartitionId, TopicPartition};
+
+/// How long an election waits for replicas that it doesn't need: for a broker to start, or a log to be repaired.
+pub const WAIT_FOR_OTHERS_MS: i64 = 3_000;
+/// How long it waits for such a replica if its broker is running, and may be opening many logs.
+const WAIT_FOR_RUNNING_MS: i64 = 30_000;
+/// Of this many eligible leaders, one has all committed records even if a disk is bad.
+const ANSWERS_NEEDED: usize = 2;
+
+/// What a replica of a partition without a leader says about its log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogReport {
+    /// The broker that answers.
+    pub broker: BrokerId,
+    /// Its run. A later one may have another disk.
+    pub incarnation: Incarnation,
+    /// The epoch that the replica knows. Its log doesn't grow in an epoch without a leader.
+    pub leader_epoch: LeaderEpoch,
+    /// Whether it was in sync during this run, and has been an eligible leader since.
+    pub has_stayed_up: bool,
+    /// `None` if the log is damaged or missing.
+    pub log: Option<LogTail>,
+}
+
+/// The reports about one partition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Survey {
+    /// The partition without a leader.
+    pub partition: TopicPartition,
+    /// At most one for each broker.
+    pub reports: Vec<LogReport>,
+    /// How long the missing replicas have had to answer.
+    pub waited_ms: i64,
+}
+
+/// Whether an election may lose committed records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LossOfRecords {
+    /// Only with `unclean.leader.election.enable`.
+    AsConfigured,
+    /// An operator has asked for an unclean election.
+    Accepted,
+}
+
+/// Why no replica can be elected without the risk of losing records.
+#[derive(Debug, thiserror::Error)]
+enum Obstacle {
+    #[error("It is waiting to compare the logs of these brokers: {}.", list(.0))]
+    Unanswered(BrokerList),
+    #[error("No replica is known to have all committed records.")]
+    NoCompleteLog,
+    #[error("The replicas have committed different records at the same offsets.")]
+    Contradiction,
+}
+
+/// A replica whose log is readable.
+type Candidate<'a> = (BrokerId, &'a LogTail);
+
+/// Decides one election. Refused with ELIGIBLE_LEADERS_NOT_AVAILABLE and the reason if no replica can be elected yet.
+pub fn recover_partition(
+    image: &MetadataImage,
+    survey: &Survey,
+    loss: LossOfRecords,
+    defaults: &BrokerDefaults,
+) -> Decided {
+    let (topic, now) = partition_to_elect_for(image, ElectionType::Unclean, &survey.partition)?;
+    let sweep = Sweep::new(image, defaults);
+    let terms = sweep.terms(topic, None);
+    let logs = Logs::of(image, now, survey);
+    if loss == LossOfRecords::AsConfigured {
+        let waited = logs.check_waited(survey.waited_ms);
+        waited.map_err(|obstacle| logs.refusal(&obstacle))?;
+    }
+    let may_lose = loss == LossOfRecords::Accepted || terms.election == Election::Unclean;
+    let mut elected = match (logs.complete(), logs.longest(logs.candidates())) {
+        (Ok(winner), _) => logs.led_by(winner),
+        (Err(_), Some(winner)) if may_lose => {
+            let mut elected = logs.led_by(winner);
+            elected.eligible_leaders = BrokerList::default();
+            elected.outage.unclean_in = now.leader_epoch.next();
+            elected
+        }
+        (Err(obstacle), _) => return Err(logs.refusal(&obstacle)),
+    };
+    elected.outage.recovered_in = now.leader_epoch.next();
+    let change = settle(survey.partition.partition, now, elected, &terms);
+    Ok(Vec::from_iter(of_topic(topic, Vec::from_iter(change))))
+}
+
+/// The reports that still hold, in the order of the replicas.
+struct Logs<'a> {
+    image: &'a MetadataImage,
+    partition: &'a Partition,
+    reports: Vec<&'a LogReport>,
+}
+
+impl<'a> Logs<'a> {
+    fn of(image: &'a MetadataImage, partition: &'a Partition, survey: &'a Survey) -> Logs<'a> {
+        let report_of = |id: &BrokerId| survey.reports.iter().find(|it| it.broker == *id);
+        let holds = |report: &&LogReport| {
+            report.leader_epoch == partition.leader_epoch
+                && image.has_registered(report.broker, report.incarnation)
+                && image.is_active(report.broker)
+        };
+        let reports = partition.replicas.iter().filter_map(report_of);
+        Logs {
+            image,
+            partition,
+            reports: reports.filter(holds).collect(),
+        }
+    }
+
+    fn candidates(&self) -> impl Iterator<Item = Candidate<'a>> + Clone + '_ {
+        let reports = self.reports.iter().copied();
+        reports.filter_map(|it| Some((it.broker, it.log.as_ref()?)))
+    }
+
+    fn has_answered(&self, id: BrokerId) -> bool {
+        self.reports.iter().any(|it| it.broker == id)
+    }
+
+    /// An unregistered broker is gone for good.
+    fn unanswered(&self, among: &BrokerList) -> BrokerList {
+        among.filtered(|id| !self.has_answered(*id) && self.image.broker(*id).is_some())
+    }
+
+    fn is_eligible(&self, id: BrokerId) -> bool {
+        self.partition.eligible_leaders.contains(&id)
+    }
+
+    fn has_one_stayed_up(&self) -> bool {
+        let mut reports = self.reports.iter();
+        reports.any(|it| it.has_stayed_up && it.log.is_some() && self.is_eligible(it.broker))
+    }
+
+    /// Fails while the replicas that aren't needed still have time to answer.
+    fn check_waited(&self, waited_ms: i64) -> Result<(), Obstacle> {
+        let replicas = &self.partition.replicas;
+        let unanswered = self.unanswered(replicas);
+        let eligible = self.candidates().filter(|(id, _)| self.is_eligible(*id));
+        let has_few_logs = eligible.count() < ANSWERS_NEEDED;
+        let is_damaged = |id| (self.reports.iter()).any(|it| it.broker == id && it.log.is_none());
+        let time_ms = |id: BrokerId| match unanswered.contains(&id) {
+            true if self.image.is_active(id) => WAIT_FOR_RUNNING_MS,
+            true => WAIT_FOR_OTHERS_MS,
+            false if has_few_logs && is_damaged(id) => WAIT_FOR_OTHERS_MS,
+            false => 0,
+        };
+        let awaited = replicas.filtered(|id| waited_ms < time_ms(*id));
+        match awaited.is_empty() || self.has_one_stayed_up() {
+            true => Ok(()),
+            false => Err(Obstacle::Unanswered(awaited)),
+        }
+    }
+
+    /// Fails unless the replicas in the table at the top have answered.
+    fn check_answered(&self) -> Result<(), Obstacle> {
+        let eligible = &self.partition.eligible_leaders;
+        let answers = eligible.iter().filter(|id| self.has_answered(**id)).count();
+        let unanswered = self.unanswered(match eligible.is_empty() {
+            true => &self.partition.replicas,
+            false => eligible,
+        });
+        match unanswered.is_empty() || answers >= ANSWERS_NEEDED || self.has_one_stayed_up() {
+            true => Ok(()),
+            false => Err(Obstacle::Unanswered(unanswered)),
+        }
+    }
+
+    /// Whether a log has all the records that any replica knows to be committed.
+    fn has_committed(&self, log: &LogTail) -> bool {
+        self.candidates().all(|(_, other)| {
+            let epoch = other.epoch_before(other.high_watermark);
+            !self.partition.outage.keeps(epoch) || log.covers(other, other.high_watermark)
+        })
+    }
+
+    /// The longest log, if it has all committed records.
+    fn complete(&self) -> Result<Candidate<'a>, Obstacle> {
+        self.check_answered()?;
+        let viable = self.candidates().filter(|(_, log)| self.has_committed(log));
+        if viable.clone().next().is_none() && self.candidates().next().is_some() {
+            return Err(Obstacle::Contradiction);
+        }
+        let trusted = match self.partition.eligible_leaders.is_empty() {
+            true => (self.candidates()).find(|(id, _)| *id == self.partition.last_known_leader),
+            false => self.longest(viable.clone().filter(|(id, _)| self.is_eligible(*id))),
+        };
+        let (leader, trusted) = trusted.ok_or(Obstacle::NoCompleteLog)?;
+        // A replica that was out of sync may end with a later epoch that was never committed, or with records that an
+        // unclean election gave up. So it wins only by continuing the trusted log.
+        let continues = |(id, log): &Candidate<'_>| {
+            let is_current = self.partition.outage.keeps(log.epoch_before(log.end));
+            *id == leader || (is_current && log.covers(trusted, trusted.end))
+        };
+        let winner = self.longest(viable.filter(continues));
+        winner.ok_or(Obstacle::NoCompleteLog)
+    }
+
+    /// The log with the latest last record. Of equal ones, that with the latest start, so that deleted records stay
+    /// deleted, and then the first.
+    fn longest(&self, logs: impl Iterator<Item = Candidate<'a>>) -> Option<Candidate<'a>> {
+        logs.reduce(|best, next| {
+            let (a, b) = (best.1, next.1);
+            let epochs = a.epoch_before(a.end).zip(b.epoch_before(b.end));
+            let (epoch_a, epoch_b) = epochs.unwrap_or_default();
+            match (epoch_b, b.end, b.start) > (epoch_a, a.end, a.start) {
+                true => next,
+                false => best,
+            }
+        })
+    }
+
+    /// The partition with this leader. Replicas that have turned out to lack records aren't eligible any more.
+    fn led_by(&self, (leader, best): Candidate<'_>) -> Partition {
+        let identity = |log: &LogTail| (log.start, log.end, log.epoch_before(log.end));
+        let equal = (self.candidates()).filter(|(_, log)| identity(log) == identity(best));
+        let stays_eligible = |id: &BrokerId| {
+            let mut candidates = self.candidates();
+            !self.has_answered(*id) || candidates.any(|it| it.0 == *id && self.has_committed(it.1))
+        };
+        Partition {
+            leader,
+            isr: equal.map(|(id, _)| id).collect(),
+            eligible_leaders: self.partition.eligible_leaders.filtered(stays_eligible),
+            ..self.partition.clone()
+        }
+    }
+
+    fn refusal(&self, obstacle: &Obstacle) -> Refusal {
+        let logs = self.reports.iter().map(|report| match &report.log {
+            Some(log) => format!("broker {} ends at offset {}", report.broker, log.end),
+            None => format!("broker {} is damaged or missing", report.broker),
+        });
+        let message = format!("{obstacle} Logs: {}.", list(logs));
+        Refusal::new(ErrorCode::EligibleLeadersNotAvailable, message)
+    }
+}
+
+/// Takes a partition offline, because `follower` has committed records that the leader of the epoch `seen` lacks. If the
+/// follower has missed nothing, it is the only eligible leader. Otherwise no replica has everything.
+pub fn depose_leader(
+    image: &MetadataImage,
+    id: PartitionId,
+    follower: BrokerId,
+    seen: LeaderEpoch,
+) -> Decided {
+    let topic = image.topic(id.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+    let now = topic.partition(id.partition);
+    let now = now.filter(|it| it.leader_epoch == seen && it.replicas.contains(&follower));
+    let now = now.ok_or(ErrorCode::FencedLeaderEpoch)?;
+    let counted = now.isr.iter().chain(&now.eligible_leaders).copied();
+    let next = Partition {
+        leader: BrokerId::NONE,
+        isr: BrokerList::default(),
+        eligible_leaders: counted.filter(|it| *it == follower).collect(),
+        ..now.clone()
+    };
+    let change = difference(id.partition, now, &next);
+    Ok(Vec::from_iter(of_topic(topic, Vec::from_iter(change))))
+}

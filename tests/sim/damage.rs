@@ -1,0 +1,163 @@
+//! Bad disks, outages of all nodes, and the comparison of logs that follows.
+
+use klamm::engine::metadata::change::Change;
+use klamm::engine::metadata::recover_partition::{LogReport, LossOfRecords, Survey};
+use klamm::engine::metadata::BrokerEpoch;
+use klamm::engine::replica::LogTail;
+use klamm::engine::supervision::Reporting;
+use klamm::model::{BrokerId, LogSummary, Offset, TopicPartition};
+
+use crate::log::Log;
+use crate::metadata::{id, incarnation, PARTITION};
+use crate::node::{End, Node, Work};
+use crate::rules::Broken;
+use crate::truth::Checked;
+use crate::world::World;
+use crate::{NODES, STEPS};
+
+/// An earlier copy of a node's disk.
+#[derive(Clone, Default)]
+pub struct Backup {
+    log: Log,
+    high_watermark: i64,
+    summary: Option<LogSummary>,
+    registration: Option<BrokerEpoch>,
+}
+
+impl World {
+    pub(crate) fn step_of_damage(&mut self) -> Checked {
+        let n = self.random.pick(&self.bad_disks).unwrap();
+        let node = &mut self.nodes[n];
+        match self.random.below(6) {
+            0 | 1 if node.has_log => {
+                node.backup = Backup {
+                    log: node.log.clone(),
+                    high_watermark: node.high_watermark,
+                    summary: node.sleep.summary,
+                    registration: node.registration,
+                };
+            }
+            2 => {
+                let kill = |n| self.end(n, End::Killed);
+                (0..NODES).for_each(kill);
+                (self.bad_disks.clone().into_iter()).for_each(|n| self.damage(n));
+            }
+            // The node finds out when it opens the log again.
+            3 if node.is_alive => {
+                node.has_log = false;
+                return self.die(n);
+            }
+            _ if !node.is_alive => self.damage(n),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Takes records from a node that is down, in a way that it can't notice.
+    fn damage(&mut self, n: usize) {
+        let node = &mut self.nodes[n];
+        if self.random.one_in(2) {
+            let lost = self.random.below(30) as i64;
+            node.log
+                .truncate((node.log.end() - lost).max(node.log.start()));
+            node.sleep.summary = None;
+        } else {
+            let backup = node.backup.clone();
+            (node.log, node.high_watermark) = (backup.log, backup.high_watermark);
+            (node.sleep.summary, node.has_log) = (backup.summary, true);
+            if self.random.one_in(2) {
+                node.registration = backup.registration;
+            }
+        }
+        node.log.sync_all();
+        node.high_watermark = node.high_watermark.clamp(node.log.start(), node.log.end());
+    }
+
+    /// A node asks to give up a log that it can't open.
+    pub(crate) fn give_up_log(&mut self, n: usize) {
+        let node = &self.nodes[n];
+        let log = node.supervisor.corrupt_log(PARTITION);
+        let asks = node.is_alive && self.broken != Broken::MissingLogLeads;
+        if let Some((log, epoch)) = log.zip(node.registration).filter(|_| asks) {
+            let _ = self.metadata.decide(&Change::GiveUpLog {
+                broker: id(n),
+                epoch,
+                partition: PARTITION,
+                log,
+            });
+        }
+    }
+
+    /// The controller decides on the reports that it has, and asks again. It may have waited for any time.
+    pub(crate) fn compare_logs(&mut self) {
+        let mut reports = std::mem::take(&mut self.reports);
+        if self.metadata.partition().leader != BrokerId::NONE || self.has_no_controller {
+            return;
+        }
+        for report in &mut reports {
+            report.has_stayed_up |= self.broken == Broken::OwnWordCounts;
+            if self.broken == Broken::ReportOfAnyLife {
+                report.incarnation = incarnation(self.nodes[report.broker.0 as usize].life);
+            }
+        }
+        let survey = Survey {
+            partition: TopicPartition {
+                topic: "orders".parse().unwrap(),
+                partition: 0,
+            },
+            reports,
+            waited_ms: self.random.below(60_000) as i64,
+        };
+        let _ = self.metadata.decide(&Change::RecoverPartitions {
+            surveys: vec![survey],
+            loss: LossOfRecords::AsConfigured,
+        });
+        let reports = self.nodes.iter().filter_map(Node::report);
+        self.reports = reports.filter(|_| !self.random.one_in(8)).collect();
+    }
+}
+
+impl Node {
+    fn report(&self) -> Option<LogReport> {
+        let reporting = self.supervisor.report(PARTITION).filter(|_| self.is_alive);
+        match (reporting?, &self.work) {
+            (Reporting::Complete(report), _) => Some(report),
+            (Reporting::AskFollower(report), Work::Follower(_)) => Some(LogReport {
+                log: Some(LogTail::of(&self.log, Offset(self.high_watermark))),
+                ..report
+            }),
+            (Reporting::AskFollower(_), _) => None,
+        }
+    }
+}
+
+/// With two bad disks a short log can be elected, so most invariants don't hold. But the third node keeps its records.
+fn run_with_two_bad_disks(seed: u64, broken: Broken) -> Checked {
+    let mut world = World::new(4 * seed + 1, broken);
+    (world.bad_disks, world.is_compacted, world.weather) = (vec![0, 1], false, 4);
+    for step in 0..STEPS {
+        let last = world.nodes[2].high_watermark - 1;
+        let value = |log: &Log| {
+            log.get(last)
+                .filter(|_| last >= log.start())
+                .map(|it| it.value)
+        };
+        let before = value(&world.nodes[2].log);
+        let _ = world.step();
+        let log = &world.nodes[2].log;
+        if before.is_some() && last >= log.start() && value(log) != before {
+            return Err(format!("step {step}: the record at {last} is gone"));
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn the_only_good_replica_keeps_its_committed_records_under_any_leader() {
+    for seed in 0..klamm_harness::env_number("KLAMM_SEEDS", crate::SEEDS) / 3 {
+        let run = run_with_two_bad_disks(seed, Broken::Nothing);
+        assert_eq!(run, Ok(()), "seed {seed}");
+    }
+    let is_found = |seed| run_with_two_bad_disks(seed, Broken::FollowsAnyLeader).is_err();
+    assert!((0..crate::SEEDS).any(is_found));
+}
