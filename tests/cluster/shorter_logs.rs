@@ -5,7 +5,7 @@ use std::path::Path;
 
 use klamm::client::{Client, Election, ProducerConfig, ProducerRecord};
 use klamm::model::BrokerId;
-use klamm_harness::damage::{Backup, Damage};
+use klamm_harness::damage::{files_below, Backup, Damage};
 use klamm_harness::wire::Wire;
 use klamm_harness::{eventually, Cluster, NODES};
 
@@ -158,7 +158,11 @@ async fn the_records_that_an_unclean_election_gives_up_are_in_the_quarantine() {
     write(&client, 20..25).await;
     return_and_elect_uncleanly(&mut cluster, &client).await;
     assert_heals(&mut cluster, &client, 25).await;
-    assert_eq!(NODES.map(|node| cluster.quarantined(node)), [0, 0, 1]);
+    let cuts = NODES.map(|node| cluster.node(node).data_dir().join("quarantine/cuts"));
+    assert_eq!(
+        cuts.map(|dir| !files_below(&dir).is_empty()),
+        [false, false, true]
+    );
 }
 
 #[tokio::test]
