@@ -80,8 +80,8 @@ const STEPS: usize = 4_000;
 const SEEDS: u64 = 300;
 /// Within so many seeds each broken rule is found: `RetryInAnotherLife` needs most of them, the others a few hundred.
 const SEEDS_TO_FIND: u64 = 20_000;
-/// Tried first, to save the search for `RetryInAnotherLife`. When the simulator changes, the test prints another one.
-const RARE_SEEDS: [u64; 1] = [12_692];
+/// Tried first, to save the longest searches. When the simulator changes, the test prints other ones.
+const RARE_SEEDS: [u64; 3] = [3_932, 455, 430];
 
 /// How many records were acknowledged.
 fn run(seed: u64, broken: Broken) -> Result<usize, String> {
