@@ -152,6 +152,7 @@ mod tests {
                 eligible_leaders: ids(eligible).into(),
                 partition_epoch: PartitionEpoch(7),
                 last_known_leader: BrokerId(last),
+                outage: Default::default(),
                 adding_replicas: Default::default(),
                 removing_replicas: Default::default(),
             };
