@@ -73,7 +73,7 @@ pub(super) fn settle(
         (false, last) => last,
     };
     if is_led {
-        next.outage.awaits_disk_of = BrokerEpoch::default();
+        next.outage.waits_for_disk_of = BrokerEpoch::default();
     }
     difference(number, now, &next)
 }

@@ -201,7 +201,7 @@ pub(super) fn take_away(sweep: Sweep<'_>, loss: &Loss<'_>) -> Vec<MetadataComman
         ..sweep
     };
     let last_run = image.broker(broker).map(|it| it.epoch).unwrap_or_default();
-    let has_awaited_disk = |p: &Partition| Some(p.outage.awaits_disk_of) == loss.disk_of;
+    let has_awaited_disk = |p: &Partition| Some(p.outage.waits_for_disk_of) == loss.disk_of;
     let concerns = |p: &Partition| {
         p.leader == broker
             || has_awaited_disk(p)
@@ -215,7 +215,7 @@ pub(super) fn take_away(sweep: Sweep<'_>, loss: &Loss<'_>) -> Vec<MetadataComman
             p.last_known_leader = broker;
         } else if kept == HasKept::Nothing && [p.leader, p.last_known_leader].contains(&broker) {
             p.last_known_leader = BrokerId::NONE;
-            p.outage.awaits_disk_of = last_run;
+            p.outage.waits_for_disk_of = last_run;
         }
     };
     sweep.run(concerns, wish)

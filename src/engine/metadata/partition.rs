@@ -48,7 +48,7 @@ pub struct Outage {
     /// The last epoch that began with an unclean election.
     pub unclean_in: LeaderEpoch,
     /// The run of a broker that had the last complete log, if that broker has since started with another disk.
-    pub awaits_disk_of: BrokerEpoch,
+    pub waits_for_disk_of: BrokerEpoch,
 }
 
 impl Outage {
