@@ -434,16 +434,18 @@ async fn grow_from_release(version: &str) {
     });
     await_voters(&cluster, &[1, 2, 3]);
 
+    succeeds(&cluster, &["cluster", "verify", "payments"]);
     cluster.node(first).kill();
     assert!(succeeds(&cluster, &consume).contains("late"));
     assert_nothing_failed_or_was_lost(&cluster, writers).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "builds releases 0.1.0 and 0.2.0 from the repository's history"]
-async fn a_cluster_of_release_0_1_or_0_2_grows_from_one_node_after_its_upgrade() {
-    grow_from_release("0.1.0").await;
-    grow_from_release("0.2.0").await;
+#[ignore = "builds the releases from the repository's history"]
+async fn a_cluster_of_release_0_1_to_0_3_grows_from_one_node_after_its_upgrade() {
+    for version in ["0.1.0", "0.2.0", "0.3.0"] {
+        grow_from_release(version).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -15,6 +15,7 @@ use klamm::model::Outcome::{Abort, Commit};
 use klamm::model::{BrokerId, ErrorCode, Offset};
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_harness::binary;
+use klamm_harness::damage::Damage;
 use klamm_harness::history::{check, Copies, Outcome};
 use klamm_harness::http::{get, register_schema};
 use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC};
@@ -233,7 +234,29 @@ async fn a_cluster_of_release_0_1_gets_transactions_when_its_last_node_is_upgrad
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "builds release 0.2.0 from the repository's history"]
 async fn a_cluster_of_release_0_2_keeps_its_transactions_offsets_and_schemas_in_an_upgrade() {
-    let release = binary::release("0.2.0");
+    upgrade_with_transactions_and_schemas("0.2.0").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "builds release 0.3.0 from the repository's history"]
+async fn a_cluster_of_release_0_3_keeps_them_too_and_then_survives_a_lost_log_tail() {
+    let mut cluster = upgrade_with_transactions_and_schemas("0.3.0").await;
+    let client = cluster.client().await;
+    let written = cluster.read_partition(&client, TOPIC, 0).await;
+    let leader = cluster.leader(&client, TOPIC).await;
+    cluster.kill_all();
+    for log in cluster.node(leader).logs_of_partition(0) {
+        Damage::LostTail
+            .apply(&log.join("00000000000000000000.log"), 0)
+            .unwrap();
+    }
+    cluster.restart(&NODES);
+    cluster.await_in_sync(TOPIC).await;
+    assert_eq!(cluster.read_partition(&client, TOPIC, 0).await, written);
+}
+
+async fn upgrade_with_transactions_and_schemas(version: &str) -> Cluster {
+    let release = binary::release(version);
     let earlier = [(binary::OVERRIDE, release.as_str())];
     let mut cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), &earlier);
     let registries = cluster.serve_http();
@@ -270,4 +293,7 @@ async fn a_cluster_of_release_0_2_keeps_its_transactions_offsets_and_schemas_in_
         }
     }
     end(&mut cluster, writers).await;
+    // What the release has written isn't taken for damage.
+    succeeds(&cluster, &["cluster", "verify"]);
+    cluster
 }
