@@ -15,6 +15,7 @@ use klamm_harness::rng::Rng;
 use klamm_harness::{Cluster, NODES, WAIT_MAX};
 use tokio::time::sleep;
 
+use crate::disk_fault::DiskFault;
 use crate::groups::{COORDINATORS, OFFSETS_TOPIC};
 use crate::guest::{Visit, GUEST};
 use crate::transactions::SOURCE;
@@ -87,6 +88,7 @@ pub enum Fault {
     ChangeVoters(Vec<Target>, Duration, Box<Fault>),
     /// A fourth node joins, gets replicas, and leaves again.
     Visit(Box<Visit>),
+    Disk(Box<DiskFault>),
 }
 
 /// An additional event while a disk is full.
@@ -129,11 +131,13 @@ impl fmt::Display for Fault {
 }
 
 impl Fault {
-    /// One in eight is the visit of a fourth node, with faults of its own.
+    /// One in eight is the visit of a fourth node, and one in four a bad disk. Both may contain other faults.
     pub fn random(rng: &mut Rng) -> Fault {
-        match rng.one_in(8) {
-            true => Fault::Visit(Box::new(Visit::random(rng))),
-            false => Fault::random_brief(rng),
+        let has_only_disks = std::env::var_os("KLAMM_CHAOS_DISKS").is_some();
+        match rng.below(if has_only_disks { 2 } else { 8 }) {
+            0 | 1 => Fault::Disk(Box::new(DiskFault::random(rng))),
+            2 => Fault::Visit(Box::new(Visit::random(rng))),
+            _ => Fault::random_brief(rng),
         }
     }
 
@@ -286,12 +290,13 @@ impl Fault {
                 changes.await.unwrap();
             }
             Fault::Visit(visit) => Box::pin(visit.happen(testbed)).await,
+            Fault::Disk(fault) => Box::pin(fault.inject(testbed)).await,
         }
     }
 }
 
 impl Target {
-    fn random(rng: &mut Rng) -> Target {
+    pub fn random(rng: &mut Rng) -> Target {
         match rng.below(7) {
             6 => Target::Guest,
             0 => Target::Node(node(rng)),
@@ -304,7 +309,7 @@ impl Target {
     }
 
     /// Returns any node if the leader is unknown.
-    async fn find(&self, testbed: &Testbed) -> BrokerId {
+    pub async fn find(&self, testbed: &Testbed) -> BrokerId {
         let is_there = |id: &BrokerId| testbed.cluster.ids().contains(id);
         let (topic, partition) = match self {
             Target::Node(id) => return *id,

@@ -5,6 +5,7 @@
 //! | File | What it has |
 //! |---|---|
 //! | `fault` | the faults, and how they are injected |
+//! | `disk_fault` | damaged, restored and empty disks |
 //! | `guest` | a fourth node that joins and leaves |
 //! | `power_loss` | removes what was never synced |
 //! | `readers` | clients that read all the time, and remember what they read |
@@ -24,10 +25,11 @@
 //!
 //! `KLAMM_CHAOS_SECONDS` sets the duration and `KLAMM_SEED` the faults. `just chaos MINUTES SEED` runs the test with all
 //! faults, in a build that can also break actors, fill disks, step clocks and record what was synced. A seed repeats the
-//! faults, but not their exact times.
+//! faults, but not their exact times. With `KLAMM_CHAOS_DISKS=1` each fault is one of a disk.
 #![cfg(feature = "cli")]
 
 mod connectors;
+mod disk_fault;
 mod fault;
 mod group_history;
 mod groups;

@@ -9,7 +9,9 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
+use klamm_harness::damage::files_below;
 use klamm_harness::rng::Rng;
+use rustix::fs::XattrFlags;
 
 const ATTRIBUTE: &str = "user.klamm.synced";
 /// The most that is replaced by zeros.
@@ -30,6 +32,14 @@ pub fn apply(data: &Path, rng: &mut Rng) -> usize {
         apply_to(&file, rng);
     }
     marked
+}
+
+/// Marks the files that were restored from a backup as synced.
+pub fn mark_restored(data: &Path) {
+    for path in files_below(data).iter().filter(|it| synced(it).is_none()) {
+        let end = end_of_batches(&mut File::open(path).unwrap()).to_string();
+        rustix::fs::setxattr(path, ATTRIBUTE, end.as_bytes(), XattrFlags::empty()).unwrap();
+    }
 }
 
 /// Sorted by name, so that a seed repeats the loss. A node that is still joining may lack the directory.
