@@ -121,9 +121,6 @@ impl PartitionFollower {
                 first_new,
                 log_start,
             } => {
-                if let Some(Err(error)) = quarantine_from.map(|it| self.keeper.log.quarantine_from(it)) {
-                    return self.failed(&error, context);
-                }
                 if restart_at.or(truncate_at).is_some() {
                     self.gauges.expect_cut(truncate_at.unwrap_or(Offset::ZERO));
                 }
@@ -132,9 +129,13 @@ impl PartitionFollower {
                     batches: batches[first_new..].to_vec(),
                     start: log_start,
                 };
-                match restart_at {
-                    Some(offset) => self.begin_anew(offset, appending, context),
-                    None => self.carry_out(appending, context),
+                let write = move |follower: &mut Self, context: &mut Context<Self>| match restart_at {
+                    Some(offset) => follower.begin_anew(offset, appending, context),
+                    None => follower.carry_out(appending, context),
+                };
+                match quarantine_from {
+                    Some(offset) => self.quarantine(offset, write, context),
+                    None => write(self, context),
                 }
             }
             PushOutcome::Mismatched(found) => self.reply(FollowerReply::Mismatch(found)),
@@ -172,6 +173,21 @@ impl PartitionFollower {
         context.spawn(deposed.map(|_, follower, _| follower.is_deposing = false));
     }
 
+    /// Copies the end of the log to the quarantine, on another thread. Nothing else is handled until that is done.
+    fn quarantine(
+        &mut self,
+        offset: Offset,
+        then: impl FnOnce(&mut Self, &mut Context<Self>) + 'static,
+        context: &mut Context<Self>,
+    ) {
+        let job = self.keeper.log.plan_quarantine(offset);
+        let copied = run_blocking(move || job?()).into_actor(self);
+        context.wait(copied.map(|copied, follower, context| match copied {
+            Ok(_) => then(follower, context),
+            Err(error) => follower.failed(&error, context),
+        }));
+    }
+
     /// Replaces the log by an empty one, on another thread. Nothing else is handled until that is done.
     fn begin_anew(&mut self, offset: Offset, then: Appending, context: &mut Context<Self>) {
         log::warn!(
@@ -182,10 +198,7 @@ impl PartitionFollower {
             Ok(job) => job,
             Err(error) => return self.failed(&error, context),
         };
-        let begun = async move {
-            let begun = actix_rt::task::spawn_blocking(move || job.run()).await;
-            begun.unwrap_or_else(|panic| Err(LogError::Failed(panic.to_string())))
-        };
+        let begun = run_blocking(move || job.run());
         context.wait(begun.into_actor(self).map(move |begun, follower, context| {
             match follower.keeper.log.complete_reset(begun) {
                 Ok(()) => follower.carry_out(then, context),
@@ -250,7 +263,7 @@ impl PartitionFollower {
                 self.status.name()
             );
         }
-        self.replica.failed();
+        self.replica.failed(self.keeper.log.high_watermark());
         if self.keeper.log.has_failed() {
             context.stop();
         }
@@ -306,6 +319,13 @@ impl PartitionFollower {
             log::debug!("partition {name}: can't reply to the leader: {error}");
         }
     }
+}
+
+async fn run_blocking<T: Send + 'static>(
+    job: impl FnOnce() -> Result<T, LogError> + Send + 'static,
+) -> Result<T, LogError> {
+    let outcome = actix_rt::task::spawn_blocking(job).await;
+    outcome.unwrap_or_else(|panic| Err(LogError::Failed(panic.to_string())))
 }
 
 fn header(batch: &Batch) -> replica::PushedBatch {

@@ -74,6 +74,7 @@ pub struct FollowerReplica {
     /// Up to where the log is known to agree with this epoch's leader.
     agreed: Option<Offset>,
     origin: Origin,
+    origin_before_push: Origin,
     high_watermark: Offset,
     protection: Protection,
     last_ack: Option<Ack>,
@@ -86,6 +87,7 @@ impl FollowerReplica {
             epoch,
             agreed: None,
             origin: Origin::Earlier,
+            origin_before_push: Origin::Earlier,
             high_watermark,
             protection: Protection::default(),
             last_ack: None,
@@ -170,6 +172,7 @@ impl FollowerReplica {
         };
         let is_cut = restart_at.or(truncate_at).is_some();
         let quarantine_from = lacking.filter(|it| is_cut && self.may_be_committed(*it, epochs));
+        self.origin_before_push = self.origin;
         if restart_at.is_some() || epochs.end_offset() == Offset::ZERO {
             self.origin = Origin::ThisLeader;
         }
@@ -218,9 +221,12 @@ impl FollowerReplica {
         }
     }
 
-    /// A push could not be carried out, so it isn't known any more up to where the logs agree.
-    pub fn failed(&mut self) {
+    /// A push could not be carried out, so it isn't known any more up to where the logs agree. The log may still have
+    /// the records that were to be replaced, and only those below its own `high_watermark` are committed.
+    pub fn failed(&mut self, high_watermark: Offset) {
         self.agreed = None;
+        self.high_watermark = high_watermark;
+        self.origin = self.origin_before_push;
     }
 
     /// The acknowledgement to send after a push was carried out.

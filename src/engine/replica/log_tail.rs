@@ -19,7 +19,7 @@ pub struct LogTail {
 }
 
 impl LogTail {
-    /// Of an open log.
+    /// Describes an open log.
     pub fn of(log: &impl Epochs, high_watermark: Offset) -> LogTail {
         let (start, end) = (log.start_offset(), log.end_offset());
         let (mut epochs, mut at) = (Vec::new(), start.max(high_watermark + -1));

@@ -52,14 +52,27 @@ impl Log {
         cut
     }
 
-    /// Copies all batches from the one with `offset` on to the [quarantine](crate::quarantine), with a warning, and
-    /// waits for the disk. Returns the copy's directory, or `None` if there are no such batches.
+    /// A job that copies all batches from the one with `offset` on to the [quarantine](crate::quarantine), with a warning,
+    /// and waits for the disk. It returns the copy's directory, or `None` if there are no such batches.
     ///
     /// It fails if the copy would take more than half of the free space. The log doesn't change in any case.
-    pub fn quarantine_from(&self, offset: Offset) -> Result<Option<PathBuf>, LogError> {
-        let offset = offset.max(self.start_offset);
+    pub fn plan_quarantine(
+        &self,
+        offset: Offset,
+    ) -> Result<impl FnOnce() -> Result<Option<PathBuf>, LogError> + Send, LogError> {
+        let pieces = self.pieces_from(offset.max(self.start_offset))?;
+        let (fs, dir, marker) = (self.fs.clone(), self.dir.clone(), self.marker.clone());
+        Ok(move || {
+            let saved = marker
+                .quarantine(&*fs, &dir)
+                .save(&dir, &pieces, Timestamp::now());
+            saved.map_err(LogError::storage("quarantine the end of", &dir))
+        })
+    }
+
+    fn pieces_from(&self, offset: Offset) -> Result<Vec<Piece>, LogError> {
         if offset >= self.end_offset {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         let sealed = self.sealed.iter().filter(|it| it.next > offset);
         let segments = sealed.map(|it| (it.base, it.size));
@@ -73,9 +86,7 @@ impl Log {
                 offset,
             });
         }
-        let quarantine = self.marker.quarantine(&*self.fs, &self.dir);
-        let saved = quarantine.save(&self.dir, &pieces, Timestamp::now());
-        saved.map_err(LogError::storage("quarantine the end of", &self.dir))
+        Ok(pieces)
     }
 
     /// The start of the batch with `offset` in a segment of this size. If damage hides it, an earlier place.

@@ -315,3 +315,16 @@ fn a_log_is_kept_if_it_has_the_offsets_of_the_removed_deletions() {
     let taken = take(&Log::new(0, &[1, 1]), 2, push(0, -1, 0..8), &batches);
     assert_eq!(taken, appends(None, None, 1, 0));
 }
+
+#[test]
+fn records_that_could_not_be_replaced_do_not_count_as_committed() {
+    let (log, push, batches) = (Log::new(0, &[4; 6]), push(3, 4, 0..6), [batch(3..6, 9)]);
+    let mut follower = FollowerReplica::new(EPOCH, Offset(3));
+    follower.protect(Protection {
+        keeps_from: Some(LeaderEpoch(0)),
+        doubts_before: EPOCH,
+    });
+    let first = follower.take(&push, &batches, &log);
+    follower.failed(Offset(3));
+    assert_eq!(follower.take(&push, &batches, &log), first);
+}

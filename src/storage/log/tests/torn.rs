@@ -113,7 +113,7 @@ fn the_end_of_an_open_log_is_quarantined_durably_until_it_expires() {
     let mut log = open(&fs, config()).unwrap();
     fill(&mut log, 40);
     assert_eq!(log.quarantine_from(log.end_offset()).unwrap(), None);
-    log.quarantine_from(Offset(17)).unwrap().unwrap();
+    log.plan_quarantine(Offset(17)).unwrap()().unwrap().unwrap();
     let end = read_all_from(&log, Offset(17)).unwrap();
     let fs = fs.crash();
     for (days, left) in [(KEPT_DAYS - 1, end), (KEPT_DAYS + 1, Vec::new())] {
