@@ -116,7 +116,7 @@ handlers! {
     DescribeGroupHistory => activity::describe_group_history(activity),
     DescribeGroups => groups::describe_groups(coordinators),
     DescribeHistory => activity::describe_history,
-    DescribeIntegrity => cluster::describe_integrity(replicas),
+    DescribeIntegrity => cluster::describe_integrity,
     DescribeLogDirs => replicas::describe_log_dirs(replicas),
     DescribeProducers => records::describe_producers(replicas),
     DescribeQuorum => cluster::describe_quorum(cluster),

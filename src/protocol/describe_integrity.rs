@@ -11,6 +11,8 @@ pub const DAMAGED: &str = "damaged";
 pub const DIVERGED: &str = "diverged";
 /// A replica couldn't be checked.
 pub const UNCHECKED: &str = "unchecked";
+/// The active controller can't elect a leader without the risk of losing records.
+pub const LEADERLESS: &str = "leaderless";
 
 /// Identifies this API as a type.
 pub struct Api;
@@ -30,7 +32,7 @@ pub struct Response {
     pub scrubbed_at_ms: i64,
     /// Number of damaged ranges that it has copied from other replicas since its start.
     pub repaired_ranges: u64,
-    /// What is wrong now; at most 1,000.
+    /// What is wrong now; at most 1,000 logs, and as many partitions without a leader.
     pub findings: Vec<Finding>,
 }
 
@@ -41,9 +43,9 @@ pub struct Finding {
     pub topic: String,
     /// The partition's number.
     pub partition: i32,
-    /// The replica's broker.
+    /// The replica's broker; -1 for `leaderless`.
     pub broker_id: BrokerId,
-    /// `damaged`, `diverged` or `unchecked`.
+    /// `damaged`, `diverged`, `unchecked` or `leaderless`.
     pub kind: String,
     /// The place or the reason.
     pub text: String,

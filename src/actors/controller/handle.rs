@@ -18,7 +18,7 @@ use crate::status::{gauge, ActorStatus, Gauges, Kind, Registration, Registry};
 use crate::supervisor::SupervisorHandle;
 use klamm_engine::metadata::change::{Change, ChangeSettings, Decided, Intent};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{BrokerId, ErrorCode, Refusal};
+use klamm_model::{BrokerId, ErrorCode, PartitionId, Refusal};
 use klamm_raft::{Leadership, Raft};
 
 /// For a whole change, including the search for an active controller.
@@ -41,6 +41,8 @@ pub struct ControllerHandle {
     peers: Option<Peers>,
     /// Locked by whoever catches up, so that many callers don't overload the active controller.
     catching_up: Arc<Mutex<()>>,
+    /// Why this controller, if it is the active one, elects no leader for some partitions.
+    pub(super) stalled_elections: watch::Sender<Vec<(PartitionId, String)>>,
     _registration: Arc<Registration>,
 }
 
@@ -68,6 +70,7 @@ impl ControllerHandle {
             images: raft.image(),
             peers,
             catching_up: Arc::default(),
+            stalled_elections: watch::Sender::default(),
         }
     }
 

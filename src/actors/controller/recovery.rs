@@ -11,6 +11,7 @@ use klamm_engine::controller::{Recoveries, SURVEYS_MAX};
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::elect_leaders::ElectionType;
 use klamm_engine::metadata::recover_partition::{LogReport, LossOfRecords, Survey};
+use klamm_engine::metadata::MetadataImage;
 use klamm_model::{plural, BrokerId, ErrorCode, PartitionId, TopicPartition, Uptime};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Leadership;
@@ -19,6 +20,8 @@ use klamm_raft::Leadership;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most partitions of one round whose reasons are logged.
 const WARNINGS_MAX: usize = 20;
+/// The most partitions whose reasons clients can ask for.
+const REASONS_MAX: usize = 1_000;
 
 /// Recovers partitions while this node's controller is the active one. Returns when Raft has stopped.
 pub async fn keep_recovering(controller: &ControllerHandle) {
@@ -30,6 +33,9 @@ pub async fn keep_recovering(controller: &ControllerHandle) {
         while *leadership.borrow_and_update() == term {
             images.mark_unchanged();
             controller.recover_due(&mut recoveries).await;
+            let reasons = recoveries.reasons().take(REASONS_MAX);
+            let reasons = reasons.map(|(id, reason)| (id, reason.to_owned()));
+            controller.stalled_elections.send_replace(reasons.collect());
             let rest_ms = recoveries.next_due().map(|due| due - Uptime::now());
             let rest = rest_ms.map(|ms| Duration::from_millis(ms.max(0).unsigned_abs()));
             tokio::select! {
@@ -38,18 +44,27 @@ pub async fn keep_recovering(controller: &ControllerHandle) {
                 () = sleep(rest.unwrap_or(Duration::MAX)) => {}
             }
         }
+        controller.stalled_elections.send_replace(Vec::new());
     }
 }
 
+fn name_of(image: &MetadataImage, id: PartitionId) -> Option<TopicPartition> {
+    let (topic, partition) = (image.topic(id.topic_id)?.name.clone(), id.partition);
+    Some(TopicPartition { topic, partition })
+}
+
 impl ControllerHandle {
+    /// The partitions for which this controller can't elect a leader, with the reasons.
+    pub fn stalled_elections(&self) -> Vec<(TopicPartition, String)> {
+        let (image, stalled) = (self.latest_image(), self.stalled_elections.borrow().clone());
+        let named = |(id, reason)| Some((name_of(&image, id)?, reason));
+        stalled.into_iter().filter_map(named).collect()
+    }
+
     async fn recover_due(&self, recoveries: &mut Recoveries) {
         let image = self.latest_image();
         let due = recoveries.due(&image, Uptime::now());
-        let named = |(id, waited_ms): (PartitionId, i64)| {
-            let topic = image.topic(id.topic_id)?.name.clone();
-            let partition = id.partition;
-            Some((id, (TopicPartition { topic, partition }, waited_ms)))
-        };
+        let named = |(id, waited_ms)| Some((id, (name_of(&image, id)?, waited_ms)));
         let (ids, due): (Vec<_>, Vec<_>) = due.into_iter().filter_map(named).unzip();
         if due.is_empty() {
             return;

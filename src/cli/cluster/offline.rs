@@ -5,25 +5,16 @@ use std::collections::HashSet;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::connection::Bootstrap;
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::{Admin, TopicMetadata};
-use klamm_model::{BrokerId, Operation, Resource};
+use klamm_model::BrokerId;
 
 /// Removes such leaders from the topics, as far as these brokers report them.
 pub async fn remove_offline_leaders(
-    bootstrap: &Bootstrap,
     admin: &Admin,
     brokers: &[BrokerId],
     topics: &mut [TopicMetadata],
 ) {
-    // Asking without the right would be logged as a denial.
-    if bootstrap
-        .is_denied(admin, Operation::Describe, Resource::CLUSTER)
-        .await
-    {
-        return;
-    }
     let answers = JoinSet::from_iter(
         brokers
             .iter()

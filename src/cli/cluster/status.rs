@@ -6,14 +6,17 @@ use serde::Serialize;
 
 use super::offline::remove_offline_leaders;
 use super::quorum::{self, NoQuorum, ShownQuorum};
-use super::{certificates, cordon};
+use super::{certificates, cordon, findings};
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{age, counted, or_dash, partitions, Output, Table, Text};
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::PartitionMetadata;
+use klamm_model::{Operation, Resource};
+use klamm_protocol::describe_integrity::Finding;
 
 const ACTIVE: &str = "active";
+const FINDINGS_LISTED_MAX: usize = 20;
 
 #[derive(Debug, clap::Args)]
 pub struct Status {
@@ -40,6 +43,8 @@ struct Shown {
     leaderless_partitions: usize,
     /// Partitions with a replica that isn't in sync.
     under_replicated_partitions: usize,
+    /// Damaged logs, differing replicas, and the reasons why partitions have no leader.
+    findings: Vec<Finding>,
     /// The nodes that replicate the metadata; null while the quorum has no leader.
     quorum: Option<ShownQuorum>,
 }
@@ -122,7 +127,15 @@ async fn gather(bootstrap: &Bootstrap) -> Result<Shown, CliError> {
     };
     let answering = cluster.brokers.iter().filter(|it| it.process_id != 0);
     let answering = Vec::from_iter(answering.map(|it| it.broker_id));
-    remove_offline_leaders(bootstrap, &admin, &answering, &mut topics).await;
+    let mut findings = Vec::new();
+    // Asking without the right would be logged as a denial.
+    if !bootstrap
+        .is_denied(&admin, Operation::Describe, Resource::CLUSTER)
+        .await
+    {
+        remove_offline_leaders(&admin, &answering, &mut topics).await;
+        findings = findings::gather(&admin, &answering).await;
+    }
     let cordoned = cordon::cordoned(bootstrap, &admin, answering).await;
     let partitions: Vec<_> = topics.iter().flat_map(|topic| &topic.partitions).collect();
     let times_left = match bootstrap.security.client()?.tls() {
@@ -166,6 +179,7 @@ async fn gather(bootstrap: &Bootstrap) -> Result<Shown, CliError> {
             .iter()
             .filter(|partition| partition.in_sync.len() < partition.replicas.len())
             .count(),
+        findings,
         quorum: match quorum {
             Ok(quorum) | Err(NoQuorum::NoMajority(quorum)) => Some(quorum),
             Err(_) => None,
@@ -196,6 +210,13 @@ fn text(shown: &Shown) -> Text {
     text.push_paragraph(brokers.text());
     text.push(Text::from_iter(shown.brokers.iter().filter_map(warning)));
     text.push_paragraph(shown.quorum.as_ref().map(quorum::text).unwrap_or_default());
+    let (listed, more) = shown
+        .findings
+        .split_at(shown.findings.len().min(FINDINGS_LISTED_MAX));
+    text.push_paragraph(findings::table(listed));
+    if !more.is_empty() {
+        text.push(format!("`--output json` lists {} more.", more.len()));
+    }
     text.push_paragraph(format!(
         "{}{}, {}: {} without a leader, {} under-replicated",
         if shown.stale.is_some() {

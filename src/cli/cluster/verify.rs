@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{counted, inform, partitions, size, Output, Table, Text};
+use crate::output::{counted, inform, partitions, size, Output, Text};
 use klamm_client::{Admin, PartitionMetadata};
 use klamm_model::{ErrorCode, Offset};
 use klamm_protocol::describe_integrity::{Finding, DAMAGED};
@@ -27,7 +27,7 @@ pub struct Args {
 #[derive(Default, Serialize)]
 struct Report {
     partitions: usize,
-    /// Of all replicas together.
+    /// The sum over all replicas.
     bytes: u64,
     /// The first of each kind for each replica.
     findings: Vec<Finding>,
@@ -128,12 +128,7 @@ impl Verification {
 }
 
 fn text(report: &Report) -> Text {
-    let mut text = Table::new(&report.findings)
-        .left("PARTITION", |it| format!("{}-{}", it.topic, it.partition))
-        .left("BROKER", |it| it.broker_id)
-        .left("STATE", |it| &it.kind)
-        .left("DETAILS", |it| &it.text)
-        .text_unless_empty();
+    let mut text = super::findings::table(&report.findings);
     let outcome = if report.findings.is_empty() {
         " All replicas are intact and agree."
     } else if report.findings.iter().any(|it| it.kind == DAMAGED) {

@@ -79,6 +79,12 @@ impl Recoveries {
         self.waiting.values().map(|it| it.due).min()
     }
 
+    /// The partitions that have waited for more than a moment, and why.
+    pub fn reasons(&self) -> impl Iterator<Item = (PartitionId, &str)> {
+        let all = self.waiting.iter().map(|(id, it)| (*id, &*it.reason));
+        all.filter(|(_, reason)| !reason.is_empty())
+    }
+
     /// No leader was elected after `waited_ms`. Returns whether the reason is new, and more than a passing state.
     pub fn refused(&mut self, id: PartitionId, waited_ms: i64, reason: &str) -> bool {
         let is_news = |it: &&mut Waiting| waited_ms >= WAIT_FOR_OTHERS_MS && it.reason != reason;
