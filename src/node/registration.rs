@@ -33,6 +33,7 @@ pub fn registration(
     cluster_id: &ClusterId,
     incarnation: Incarnation,
     (previous_run, lost): (PreviousRun, BTreeSet<PartitionId>),
+    runs: Vec<Incarnation>,
     versions: &Versions,
 ) -> BrokerRegistration {
     BrokerRegistration {
@@ -44,6 +45,7 @@ pub fn registration(
         past: previous_run,
         lost,
         metadata_version_max: Some(versions.metadata_max),
+        runs,
     }
 }
 

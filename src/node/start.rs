@@ -87,7 +87,9 @@ impl Node {
         let listeners = BoundListener::bind_all(&member.config.listeners, &security).await?;
         let defaults = broker_defaults(&member.config).map_err(NodeError::Defaults)?;
         let control = member.start_controller(&defaults, &data_dir);
-        member.register(&control.controller, &listeners).await?;
+        member
+            .register(&control.controller, &listeners, &data_dir)
+            .await?;
         let node = member.config.node.id;
         let epoch =
             await_unfenced(&member.raft, &data_dir, &member.config, member.incarnation).await?;
@@ -308,6 +310,7 @@ impl Member {
         &self,
         controller: &ControllerHandle,
         listeners: &[BoundListener],
+        data_dir: &DataDir,
     ) -> Result<(), NodeError> {
         let for_clients = listeners.iter().map(BoundListener::endpoint);
         let for_nodes = self.links.iter().map(|links| Ok(links.endpoint.clone()));
@@ -320,6 +323,7 @@ impl Member {
                 &self.cluster_id,
                 self.incarnation,
                 self.previous_run.clone(),
+                data_dir.record_run(self.incarnation)?,
                 &self.versions,
             ),
         };

@@ -7,6 +7,7 @@
 //! <data>/peers             the addresses of the other nodes
 //! <data>/clean-shutdown    exists between a clean shutdown and the next start
 //! <data>/registration      the last run's broker epoch, see [`Registration`]
+//! <data>/runs              the last runs that have tried to register
 //! <data>/replica-table     the summaries of closed logs, see [`super::replica_table`]
 //! <data>/journal/          copies of the latest appends, see [`super::journal`]
 //! <data>/logs/<topic id>-<partition>/

@@ -9,6 +9,8 @@ use klamm_harness::damage::{files_below, Backup, Damage};
 use klamm_harness::wire::Wire;
 use klamm_harness::{eventually, Cluster, NODES};
 
+use crate::command_line::succeeds;
+
 const FIRST: BrokerId = NODES[0];
 const SEGMENT: &str = "00000000000000000000.log";
 
@@ -187,6 +189,29 @@ async fn a_single_replica_leads_again_when_its_volume_is_back() {
     cluster.node(owner).stop();
     volume.restore();
     cluster.node(owner).restart();
+    cluster.leader(&client, "orders").await;
+    assert_eq!(cluster.read_all(&client, "orders").await.len(), 20);
+}
+
+#[tokio::test]
+async fn a_single_replica_from_before_its_last_restart_is_offline_and_the_status_says_why() {
+    let mut cluster = Cluster::start();
+    let client = cluster.client().await;
+    cluster.create_on(&client, "orders", &[FIRST.0]).await;
+    write(&client, 0..20).await;
+    cluster.node(FIRST).stop();
+    let backup = Backup::of(cluster.node(FIRST).data_dir());
+    cluster.node(FIRST).restart();
+    write(&client, 20..40).await;
+    cluster.node(FIRST).stop();
+    backup.restore();
+    cluster.node(FIRST).restart();
+    let reason =
+        "No replica is known to have all committed records. Logs: broker 1 ends at offset 20.";
+    eventually(reason, || {
+        succeeds(&cluster, &["cluster", "status"]).contains(reason)
+    });
+    succeeds(&cluster, &["topic", "elect", "orders", "--unclean"]);
     cluster.leader(&client, "orders").await;
     assert_eq!(cluster.read_all(&client, "orders").await.len(), 20);
 }

@@ -73,18 +73,25 @@ impl World {
         node.high_watermark = node.high_watermark.clamp(node.log.start(), node.log.end());
     }
 
-    /// A node asks to give up a log that it can't open.
+    /// A node asks to give up a log that is missing, or can't be repaired.
     pub(crate) fn give_up_log(&mut self, n: usize) {
         let node = &self.nodes[n];
         let log = node.supervisor.corrupt_log(PARTITION);
-        let asks = node.is_alive && self.broken != Broken::MissingLogLeads;
+        let is_missing = !node.has_log && self.broken != Broken::MissingLogLeads;
+        let asks = node.is_alive && (is_missing || node.is_replaceable);
         if let Some((log, epoch)) = log.zip(node.registration).filter(|_| asks) {
-            let _ = self.metadata.decide(&Change::GiveUpLog {
+            let decided = self.metadata.decide(&Change::GiveUpLog {
                 broker: id(n),
                 epoch,
                 partition: PARTITION,
                 log,
             });
+            if decided.is_err() {
+                let node = &mut self.nodes[n];
+                let effect = node.supervisor.give_up_refused(PARTITION);
+                node.is_replaceable = false;
+                node.carry_out(Vec::from_iter(effect), node.now(self.now));
+            }
         }
     }
 

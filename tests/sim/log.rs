@@ -13,6 +13,8 @@ pub struct Record {
     pub deletes: Option<i64>,
     /// By compaction. The simulator still knows what it was.
     pub is_removed: bool,
+    /// Its checksum is wrong.
+    pub is_damaged: bool,
 }
 
 impl Record {
@@ -71,6 +73,18 @@ impl Log {
     /// The readable records, from the log's start.
     pub fn records(&self) -> impl Iterator<Item = (i64, Record)> + '_ {
         (self.start..self.end()).filter_map(|at| Some((at, self.get(at)?)))
+    }
+
+    pub fn is_intact(&self) -> bool {
+        self.records.iter().all(|it| !it.is_damaged)
+    }
+
+    pub fn damage(&mut self, offset: i64) {
+        self.records[(offset - self.first) as usize].is_damaged = true;
+    }
+
+    pub fn patch(&mut self, offset: i64, copy: Record) {
+        self.records[(offset - self.first) as usize] = copy;
     }
 
     pub fn append(&mut self, records: &[Record]) {

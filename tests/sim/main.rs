@@ -48,10 +48,13 @@
 //! | 18 when no replica has stayed up, the logs of two eligible leaders are compared as they are now | `OwnWordCounts`, `ReportOfAnyLife` |
 //! | 19 a follower keeps committed records that its leader lacks | `FollowsAnyLeader` |
 //! | 20 a leader whose log is gone hands over | `MissingLogLeads` |
+//! | 21 a repair takes only records with the same offset and epoch | `AnyEpochRepairs` |
+//! | 22 a damaged log is given up only after another replica has verified its own | `GivenUpUnverified` |
 //!
 //! `KLAMM_SEEDS` sets the number of seeds, and `KLAMM_SEED` the first one.
 //!
 //! In [`growth`] two more nodes join, the balancer moves the replicas, and the voters change, during the same faults.
+//! In [`repair`] records are damaged on all nodes.
 //! [`transactions`] is a second simulator, with its own cores and invariants.
 #![cfg(feature = "broker")]
 
@@ -63,6 +66,7 @@ mod log;
 mod metadata;
 mod node;
 mod records;
+mod repair;
 mod rules;
 mod sleep;
 mod transactions;

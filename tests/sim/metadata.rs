@@ -159,6 +159,7 @@ impl Metadata {
             rack: None,
             past,
             lost,
+            runs: Vec::new(),
             metadata_version_max: Some(METADATA_VERSION),
         };
         let registered = self.decide(&Change::RegisterBroker(registration));

@@ -9,7 +9,7 @@ use klamm::engine::replica::{
     CommitRule, FollowerReplica, IsrProposal, LeaderReplica, LeaderStart, Membership,
 };
 use klamm::engine::supervision::{
-    Assignment, Cleanup, Effect, ExistingReplica, IfLost, OpenError, Role, SleepSettings,
+    Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser, OpenError, Role, SleepSettings,
     Supervision,
 };
 use klamm::model::{BrokerId, LeaderEpoch, Offset, PartitionId, ReplicaSelector, Uptime};
@@ -81,6 +81,9 @@ pub struct Node {
     /// The epoch in which its leader has died.
     pub raise: Option<LeaderEpoch>,
     has_clean_mark: bool,
+    pub awaits_examination: bool,
+    /// Whether the last examination allows giving up its log.
+    pub is_replaceable: bool,
     pub backup: Backup,
     pub registration: Option<BrokerEpoch>,
     /// Its clock is so much ahead.
@@ -118,6 +121,8 @@ impl Node {
             restarts: 0,
             raise: None,
             has_clean_mark: false,
+            awaits_examination: false,
+            is_replaceable: false,
             backup: Backup::default(),
             registration: None,
             clock_ms: 0,
@@ -131,6 +136,7 @@ impl Node {
 
     pub fn end(&mut self, end: End, kept: usize) {
         self.is_alive = false;
+        (self.awaits_examination, self.is_replaceable) = (false, false);
         self.work = Work::None;
         self.asked = None;
         self.change = None;
@@ -220,8 +226,10 @@ impl Node {
                     id,
                     restarts,
                     if_lost,
+                    last_user,
                     ..
                 } => {
+                    self.has_log &= last_user != LastUser::CorruptReplica;
                     self.sleep.summary = None;
                     let opened = self.open(if_lost);
                     effects.extend(self.supervisor.opened(id, restarts, opened));
@@ -246,6 +254,7 @@ impl Node {
                     effects.extend(self.supervisor.released(id, restarts, Ok(())));
                 }
                 Effect::Update { assignment, .. } => answered.extend(self.update(&assignment, now)),
+                Effect::Examine { .. } => self.awaits_examination = true,
                 Effect::RaiseEpoch { seen, .. } => self.raise = Some(seen),
                 Effect::Close { cleanup, .. } => self.close(cleanup),
                 Effect::CleanUp { id, cleanup } => {
@@ -276,6 +285,10 @@ impl Node {
         if !self.has_log {
             self.close(Cleanup::DeleteData);
         }
+        if !self.log.is_intact() {
+            return Err(OpenError::Corrupt("a checksum is wrong".into()));
+        }
+        self.is_replaceable = false;
         Ok(())
     }
 

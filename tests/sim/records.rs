@@ -39,6 +39,7 @@ impl World {
                 batch: base,
                 deletes: earlier.filter(is_value),
                 is_removed: false,
+                is_damaged: false,
             });
         }
         node.log.append(&records);
@@ -119,7 +120,7 @@ impl World {
         let end = Offset(push.offset.0 + records.len() as i64);
         leader.sent(id(to), end.max(plan.push.offset), records.len(), now);
         // A push that can't be sent is lost, and retried later.
-        if self.nodes[to].is_alive {
+        if self.nodes[to].is_alive && records.iter().all(|it| !it.is_damaged) {
             self.links.send(n, to, Message::Push(push, records));
         }
     }

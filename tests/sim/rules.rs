@@ -58,6 +58,10 @@ pub enum Broken {
     FollowsAnyLeader,
     /// 20: a leader whose log has gone during its run doesn't tell the controller.
     MissingLogLeads,
+    /// 21: a damaged record is replaced by whichever has its offset. Like the next, only found where records rot.
+    AnyEpochRepairs,
+    /// 22: a damaged log is given up because another replica is in sync, although that has damage too.
+    GivenUpUnverified,
 }
 
 impl Broken {

@@ -38,6 +38,8 @@ pub struct World {
     pub(crate) is_sleepy: bool,
     /// If there are any, only these nodes lose records.
     pub(crate) bad_disks: Vec<usize>,
+    /// Whether single records are damaged on all nodes. Then no others are lost or deleted.
+    pub(crate) rots: bool,
     /// On their way to the controller.
     pub(crate) reports: Vec<LogReport>,
     /// Set if nodes join, and replicas and votes move.
@@ -76,6 +78,7 @@ impl World {
             is_compacted: seed.is_multiple_of(3),
             is_sleepy: seed % 5 > 2,
             bad_disks: Vec::from_iter((seed % 4 == 1).then_some((seed / 12) as usize % NODES)),
+            rots: false,
             reports: Vec::new(),
             growing: None,
             weather: FAIR_WEATHER,
@@ -135,6 +138,9 @@ impl World {
         if !self.bad_disks.is_empty() && self.random.one_in(40 * self.weather) {
             return self.step_of_damage();
         }
+        if self.rots && self.random.one_in(15) {
+            return self.step_of_repair(m);
+        }
         match self.random.below(83) {
             0 if self.random.one_in(4 * self.weather) => self.fail(n),
             1 | 2 => self.restart(n),
@@ -143,7 +149,7 @@ impl World {
             5 | 6 => return self.look_after_brokers(),
             7 if self.random.one_in(self.weather) => return self.disturb(n, m),
             8 if self.is_compacted => self.compact(n),
-            8 if self.random.one_in(4) => return self.delete(n),
+            8 if !self.rots && self.random.one_in(4) => return self.delete(n),
             9 if self.random.one_in(8 * self.weather) => return self.die(n),
             10..=14 => return self.propose_isr(n),
             15..=18 => return self.control(),
@@ -170,7 +176,7 @@ impl World {
     /// who goes last, after others that have lost something and aren't missed yet, is no longer counted on when
     /// it is missed, and they are.
     fn may_go(&self, n: usize, loses: bool) -> bool {
-        if !self.bad_disks.is_empty() {
+        if self.rots || !self.bad_disks.is_empty() {
             return !loses || self.bad_disks == [n];
         }
         let is_covered = |counted: &[BrokerId]| {
@@ -374,6 +380,7 @@ impl World {
                 self.nodes[n].known = self.metadata.newest();
                 self.know(n)?;
                 self.give_up_log(n);
+                self.scrub(n)?;
                 if !self.nodes[n].has_log {
                     // As a client or the scrubber would.
                     self.wake(n, Role::Leader)?;
@@ -422,6 +429,7 @@ impl World {
                     .collect::<Vec<_>>()
             };
             node.has_log
+                && node.log.is_intact()
                 && node.log.end() == first.end()
                 && node.high_watermark == first.end()
                 && from(&node.log) == from(first)

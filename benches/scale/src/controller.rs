@@ -110,6 +110,7 @@ impl Controller {
             past: (self.image.broker(id))
                 .map_or(PreviousRun::Unknown, |it| PreviousRun::Kept(it.epoch)),
             lost: BTreeSet::new(),
+            runs: Vec::new(),
             metadata_version_max: Some(METADATA_VERSION),
         };
         let decided = self.decide(&Change::RegisterBroker(registration), &mut |_| ());

@@ -145,7 +145,7 @@ pub enum HasKept {
     Everything,
     /// The ends of its logs may be missing.
     Something,
-    /// Nothing: it has a different disk.
+    /// Nothing: it has a different disk, or a copy from before its last run.
     Nothing,
 }
 

@@ -74,6 +74,8 @@ enum Obstacle {
     NoCompleteLog,
     #[error("The replicas have committed different records at the same offsets.")]
     Contradiction,
+    #[error("The logs end with different records, and either may have been committed.")]
+    Ambiguity,
 }
 
 /// A replica whose log is readable.
@@ -95,7 +97,7 @@ pub fn recover_partition(
         waited.map_err(|obstacle| logs.refusal(&obstacle))?;
     }
     let may_lose = loss == LossOfRecords::Accepted || terms.election == Election::Unclean;
-    let mut elected = match (logs.complete(), logs.longest(logs.candidates())) {
+    let mut elected = match (logs.complete(), longest(logs.candidates())) {
         (Ok(winner), _) => logs.led_by(winner),
         (Err(_), Some(winner)) if may_lose => {
             let mut elected = logs.led_by(winner);
@@ -207,7 +209,7 @@ impl<'a> Logs<'a> {
         }
         let trusted = match self.partition.eligible_leaders.is_empty() {
             true => (self.candidates()).find(|(id, _)| *id == self.partition.last_known_leader),
-            false => self.longest(viable.clone().filter(|(id, _)| self.is_eligible(*id))),
+            false => Some(self.best_eligible(viable.clone())?),
         };
         let (leader, trusted) = trusted.ok_or(Obstacle::NoCompleteLog)?;
         // A replica that was out of sync may end with a later epoch that was never committed, or with records that an
@@ -216,21 +218,35 @@ impl<'a> Logs<'a> {
             let is_current = self.partition.outage.keeps(log.epoch_before(log.end));
             *id == leader || (is_current && log.covers(trusted, trusted.end))
         };
-        let winner = self.longest(viable.filter(continues));
+        let winner = longest(viable.filter(continues));
         winner.ok_or(Obstacle::NoCompleteLog)
     }
 
-    /// The log with the latest last record. Of equal ones, that with the latest start, so that deleted records stay
-    /// deleted, and then the first.
-    fn longest(&self, logs: impl Iterator<Item = Candidate<'a>>) -> Option<Candidate<'a>> {
-        logs.reduce(|best, next| {
-            let (a, b) = (best.1, next.1);
-            let epochs = a.epoch_before(a.end).zip(b.epoch_before(b.end));
-            let (epoch_a, epoch_b) = epochs.unwrap_or_default();
-            match (epoch_b, b.end, b.start) > (epoch_a, a.end, a.start) {
-                true => next,
-                false => best,
-            }
+    /// The eligible leader whose log is complete even if one of their disks is bad.
+    ///
+    /// The latest last record alone proves that only if the last leader wrote it. A later leader may have replaced it with
+    /// older records, and a restored disk may have brought it back.
+    fn best_eligible(
+        &self,
+        viable: impl Iterator<Item = Candidate<'a>> + Clone,
+    ) -> Result<Candidate<'a>, Obstacle> {
+        let eligible = viable.filter(|(id, _)| self.is_eligible(*id));
+        let best = longest(eligible.clone()).ok_or(Obstacle::NoCompleteLog)?;
+        let last_epoch = best.1.epoch_before(best.1.end);
+        let is_from_last_leader =
+            last_epoch.is_some_and(|it| it.next() == self.partition.leader_epoch);
+        if is_from_last_leader || eligible.clone().count() == 1 {
+            return Ok(best);
+        }
+        longest(eligible.filter(|it| self.is_confirmed(*it))).ok_or(Obstacle::Ambiguity)
+    }
+
+    /// Whether its broker has stayed up, or the log has all records of a second eligible leader.
+    fn is_confirmed(&self, (id, log): Candidate<'_>) -> bool {
+        let mut eligible = self.reports.iter().filter(|it| self.is_eligible(it.broker));
+        eligible.any(|report| match report.broker == id {
+            true => report.has_stayed_up,
+            false => report.log.iter().any(|other| log.covers(other, other.end)),
         })
     }
 
@@ -258,6 +274,20 @@ impl<'a> Logs<'a> {
         let message = format!("{obstacle} Logs: {}.", list(logs));
         Refusal::new(ErrorCode::EligibleLeadersNotAvailable, message)
     }
+}
+
+/// The log with the latest last record. Of equal ones, that with the latest start, so that deleted records stay
+/// deleted, and then the first.
+fn longest<'a>(logs: impl Iterator<Item = Candidate<'a>>) -> Option<Candidate<'a>> {
+    logs.reduce(|best, next| {
+        let (a, b) = (best.1, next.1);
+        let epochs = a.epoch_before(a.end).zip(b.epoch_before(b.end));
+        let (epoch_a, epoch_b) = epochs.unwrap_or_default();
+        match (epoch_b, b.end, b.start) > (epoch_a, a.end, a.start) {
+            true => next,
+            false => best,
+        }
+    })
 }
 
 /// Takes a partition offline, because `follower` has committed records that the leader of the epoch `seen` lacks. If the

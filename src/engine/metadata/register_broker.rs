@@ -35,7 +35,35 @@ pub struct BrokerRegistration {
     /// The latest metadata version that the broker's build supports. `None` for builds that don't report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata_version_max: Option<u16>,
+    /// The last runs that have tried to register with this disk, ending with this one. Earlier builds report none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub runs: Vec<Incarnation>,
 }
+
+impl BrokerRegistration {
+    /// How much it has kept of what the `last` registered run had acknowledged. If the epochs differ, there was another
+    /// registration in between, which may have acknowledged more records (KIP-966).
+    fn kept(&self, last: Option<&Arc<Broker>>) -> HasKept {
+        match (self.past, last) {
+            (PreviousRun::Unknown, _) => HasKept::Nothing,
+            (PreviousRun::Kept(epoch), Some(last)) if epoch == last.epoch => HasKept::Everything,
+            (_, Some(last)) if self.has_disk_from_before(last) => HasKept::Nothing,
+            _ => HasKept::Something,
+        }
+    }
+
+    /// The epoch alone doesn't show it, since a run can end before it has stored its own.
+    fn has_disk_from_before(&self, run: &Broker) -> bool {
+        let are_runs_stored =
+            !self.runs.is_empty() && run.metadata_version_max >= Some(VERSION_WITH_STORED_RUNS);
+        are_runs_stored
+            && self.past.epoch() < Some(run.epoch)
+            && !self.runs.contains(&run.incarnation)
+    }
+}
+
+/// Builds that support this metadata version store each run on their disk before they register it.
+const VERSION_WITH_STORED_RUNS: u16 = 14;
 
 /// The most lost logs in a registration. A broker that has lost more reports that it isn't certain of any log.
 pub const LOST_LOGS_MAX: usize = 10_000;
@@ -61,16 +89,6 @@ impl PreviousRun {
             PreviousRun::Unknown => None,
         }
     }
-
-    /// Evaluates the previous run for the broker that is registered with `epoch`. If the epochs differ, there was
-    /// another registration in between, which may have acknowledged more records (KIP-966).
-    fn kept(self, epoch: Option<BrokerEpoch>) -> HasKept {
-        match self {
-            PreviousRun::Kept(past) if Some(past) == epoch => HasKept::Everything,
-            PreviousRun::Kept(_) | PreviousRun::Unclean(_) => HasKept::Something,
-            PreviousRun::Unknown => HasKept::Nothing,
-        }
-    }
 }
 
 /// Registers a broker. Returns no commands if the registration is unchanged.
@@ -78,7 +96,7 @@ impl PreviousRun {
 /// A new incarnation starts fenced: it leads no partition and is in no ISR until it is unfenced. Other replicas take
 /// over the partitions that the previous incarnation led. If the broker isn't certain that it kept all records, it
 /// isn't an eligible leader either. If there is no other eligible leader, it is still elected when it is unfenced, as
-/// the last known leader, unless it has a different disk.
+/// the last known leader, unless it has a different disk, or a copy from before its last run.
 ///
 /// The leaderships and ISR memberships of the previous incarnation are removed first, in several steps if necessary.
 /// While there are more of them than one proposal can change, only the removal is decided. The registration is part of
@@ -121,7 +139,7 @@ pub fn register_broker(
     let is_new_life = known.is_none_or(|known| known.incarnation != broker.incarnation);
     let loss = Loss {
         broker: broker.id,
-        kept: broker.past.kept(known.map(|known| known.epoch)),
+        kept: broker.kept(known),
         logs: &broker.lost,
         disk_of: broker.past.epoch(),
     };

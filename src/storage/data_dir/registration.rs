@@ -2,11 +2,29 @@
 
 use std::path::Path;
 
-use super::{read_text, storage, value_of, DataDirError};
+use super::{checked, read_text, storage, value_of, DataDir, DataDirError};
 use crate::fs::{remove_if_there, replace_file, FileSystem};
 use crate::replica_table::TABLE_FILE;
+use klamm_model::Incarnation;
 
 const REGISTRATION_FILE: &str = "registration";
+const RUNS_FILE: &str = "runs";
+const RUNS_MAX: usize = 32;
+
+impl DataDir {
+    /// Stores that this run is about to register, and returns the last runs that did. If the controller knows another
+    /// one, the disk is an earlier copy.
+    pub fn record_run(&self, run: Incarnation) -> Result<Vec<Incarnation>, DataDirError> {
+        let file = self.path.join(RUNS_FILE);
+        let text = checked::read(&*self.fs, &file)?.unwrap_or_default();
+        let earlier = text.lines().filter_map(|line| line.parse().ok());
+        let mut runs = Vec::from_iter(earlier.map(Incarnation).chain([run]));
+        runs.drain(..runs.len().saturating_sub(RUNS_MAX));
+        let lines = Vec::from_iter(runs.iter().map(|run| run.0.to_string()));
+        checked::write(&*self.fs, &file, &lines.join("\n"))?;
+        Ok(runs)
+    }
+}
 
 /// The node's last registration with the controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -186,6 +186,7 @@ impl Script {
             endpoints: vec![endpoint(7070)],
             rack: None,
             lost: Default::default(),
+            runs: Vec::new(),
             metadata_version_max: Some(METADATA_VERSION),
             past: match past {
                 "kept" => PreviousRun::Kept(epoch),

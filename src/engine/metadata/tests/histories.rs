@@ -204,6 +204,7 @@ impl World {
             rack: None,
             past,
             lost: Default::default(),
+            runs: Vec::new(),
             metadata_version_max: Some(METADATA_VERSION),
         })
     }

@@ -57,6 +57,7 @@ fn registration(id: i32, incarnation: u128) -> BrokerRegistration {
         rack: None,
         past: PreviousRun::Unknown,
         lost: Default::default(),
+        runs: Vec::new(),
         metadata_version_max: Some(METADATA_VERSION),
     }
 }

@@ -6,7 +6,7 @@ use crate::controller::Recoveries;
 use crate::metadata::change::{Change, ChangeSettings};
 use crate::metadata::recover_partition::{LogReport, LossOfRecords, Survey};
 use crate::replica::LogTail;
-use klamm_model::{LeaderEpoch, Offset, PartitionId, TopicPartition, Uptime};
+use klamm_model::{Incarnation, LeaderEpoch, Offset, PartitionId, TopicPartition, Uptime};
 
 const LONG_MS: i64 = 60_000;
 
@@ -121,8 +121,14 @@ impl Cluster {
     }
 
     fn restart(&mut self, id: i32, past: PreviousRun) {
+        self.restart_after(id, past, registration(id, u128::MAX).incarnation);
+    }
+
+    /// The disk remembers that `earlier` has tried to register.
+    fn restart_after(&mut self, id: i32, past: PreviousRun, earlier: Incarnation) {
         let run = BrokerRegistration {
             past,
+            runs: vec![earlier],
             ..registration(id, self.0.version().into())
         };
         self.apply(Change::RegisterBroker(run), &[]).unwrap();
@@ -266,4 +272,37 @@ fn a_single_replica_leads_again_when_its_disk_is_back() {
     assert_eq!(cluster.partition().leader, BrokerId::NONE);
     cluster.restart(1, own_disk);
     assert_eq!(cluster.partition().leader, BrokerId(1));
+}
+
+#[test]
+fn a_single_replica_is_offline_if_its_disk_has_missed_a_run() {
+    let mut cluster = Cluster::with_replicas(&[1]);
+    let backup = PreviousRun::Kept(cluster.run_of(1).1);
+    cluster.restart(1, backup);
+    let interrupted = cluster.0.broker(BrokerId(1)).unwrap().incarnation;
+    cluster.restart_after(1, backup, interrupted);
+    assert_eq!(cluster.partition().leader, BrokerId(1));
+
+    cluster.restart(1, backup);
+    assert!(cluster.elect(&[(1, committed(5))]).is_err());
+    assert_eq!(cluster.elect_uncleanly(&[(1, committed(5))]), Ok(1));
+}
+
+/// Figure 8 of the Raft paper: the leader of epoch 2 has committed the records of epoch 0.
+#[test]
+fn a_restored_log_does_not_win_with_records_that_a_later_leader_has_replaced() {
+    let mut cluster = Cluster::after_outage_of(&[1, 2, 3]);
+    let equal = [1, 2, 3].map(|id| (id, written(20)));
+    cluster.elect(&equal).unwrap();
+    cluster.fail(&[1, 2, 3]);
+    let logs = [
+        (1, log(&[(0, 0), (1, 10)], 0, 30)),
+        (2, written(20)),
+        (3, written(20)),
+    ];
+    assert!(cluster
+        .elect(&logs[..2])
+        .unwrap_err()
+        .contains("either may have been committed"));
+    assert_eq!(cluster.elect(&logs), Ok(2));
 }

@@ -98,6 +98,7 @@ fn comes_back(image: &mut MetadataImage, past: PreviousRun, lost: &[i32]) {
     let registration = BrokerRegistration {
         past,
         lost: lost.iter().map(|number| partition(1, *number)).collect(),
+        runs: Vec::new(),
         ..registration(1, 999)
     };
     let defaults = BrokerDefaults::new([("min.insync.replicas", "2".into())]).unwrap();

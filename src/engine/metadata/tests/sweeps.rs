@@ -60,6 +60,7 @@ fn restart(incarnation: u128, past: PreviousRun) -> Change {
         rack: None,
         past,
         lost: BTreeSet::new(),
+        runs: Vec::new(),
         metadata_version_max: Some(METADATA_VERSION),
     })
 }
