@@ -131,7 +131,7 @@ class Cluster:
         """Runs the pods until the controller is content, like `kubectl rollout status`."""
 
         def done():
-            self._synchronize()
+            self.synchronize()
             [found] = self.control.call("GET", f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets")["items"]
             status, replicas = found["status"], found["spec"]["replicas"]
             counts = {status.get(key, 0) for key in ["replicas", "readyReplicas", "updatedReplicas"]}
@@ -156,7 +156,7 @@ class Cluster:
             return 200 <= request(connection, "GET", probe["path"])[0] < 400
         return False
 
-    def _synchronize(self):
+    def synchronize(self):
         pods, services = self.list("pods"), self.list("services")
         for service in services:
             self._expose(service)

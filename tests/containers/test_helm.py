@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import shutil
 import tomllib
 
 import pytest
@@ -147,6 +148,21 @@ def test_one_node_grows_to_three_voters_and_a_fourth_node_restarts_no_other(clus
 
     wait_for("the disruption budget to allow an eviction", lambda: evict("klamm-0") == 201)
     assert evict("klamm-1") == 429
+
+
+def test_the_first_of_two_nodes_founds_no_second_cluster_on_an_empty_volume(cluster):
+    install(cluster, {"replicas": 2})
+    cluster.wait_for_rollout()
+    cluster.control.call("DELETE", f"{cluster.core}/pods/klamm-0")
+    cluster.synchronize()
+    shutil.rmtree(cluster.network.directory / "data-klamm-0")
+
+    def has_refused():
+        cluster.synchronize()
+        assert "klamm-0" not in cluster.ready
+        return "this node's disk is empty, but node 1 knows it" in cluster.containers["klamm-0"].log.read_text()
+
+    wait_for("the node to recognise its cluster", has_refused)
 
 
 def test_clients_need_tls_and_a_login_also_behind_load_balancers(cluster, tmp_path):
