@@ -35,7 +35,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::fs::{parent_of, read_if_there, remove_if_there, replace_file, FileSystem, RemovedFile};
 use super::lease::Lease;
-use super::log::LargestTimestamp;
+use super::log::{record_start, LargestTimestamp};
 use super::log_marker::LogMarker;
 use klamm_model::{LeaderEpoch, Offset, Timestamp};
 use klamm_record::checksum;
@@ -335,6 +335,9 @@ impl CheckpointJob {
         (self.order.clean_to).store(self.checkpoint.clean_to.0, Ordering::Release);
         if let Some(marker) = &self.first {
             marker.write(&*self.fs)?;
+        }
+        if self.checkpoint.segments == Segments::Current {
+            record_start(&*self.fs, &self.dir, self.checkpoint.start_offset)?;
         }
         *newest = self.number;
         if self.checkpoint.segments == Segments::Stale {

@@ -33,6 +33,7 @@ use super::scan::ends_too_early;
 use super::segment::{
     bases_of, segment_path, sync_dir, ActiveSegment, OffsetPosition, SealedSegment, LOG_SUFFIX,
 };
+use super::start_file::recorded_start;
 use super::sync::Unsynced;
 use super::{bounded, Log, LogConfig, LogError, Shutdown};
 use crate::checkpoint::{
@@ -48,7 +49,7 @@ use klamm_model::{LeaderEpoch, Offset, Timestamp};
 pub struct Expected {
     /// How its last user ended.
     pub last: Shutdown,
-    /// Its start, in case the checkpoint is lost.
+    /// Its start, in case the checkpoint is lost. Logs of releases before 0.4.0 have no other record of it.
     pub start: Offset,
     /// A later leader epoch above the recovery point is damage.
     pub epoch_max: LeaderEpoch,
@@ -76,6 +77,8 @@ struct Recovery {
     marker: LogMarker,
     config: LogConfig,
     now: Timestamp,
+    /// Everything below this offset was deleted.
+    start: Offset,
     /// Everything below this offset was synced.
     recovery_point: Offset,
     expected: Expected,
@@ -141,14 +144,16 @@ impl Log {
         let (checkpoint, tail) = interpret_checkpoint(loaded, &segments, marker);
         if let Tail::MustBeWhole(why) = &tail {
             log::warn!(
-                "{} {why}: rebuilding it from the segments. Deleted records of the first one may be readable again",
+                "{} {why}: rebuilding it from the segments",
                 dir.join(CHECKPOINT_FILE).display()
             );
         }
+        let mut start = recorded_start(&names);
         let are_stale = |c: &LogCheckpoint| c.segments == Segments::Stale;
         if checkpoint.as_ref().is_some_and(are_stale) {
             remove_all_segments(&*fs, dir)?;
             segments.clear();
+            start = Offset::ZERO;
         }
         let mut recovery = Recovery {
             fs,
@@ -156,6 +161,7 @@ impl Log {
             marker: location.marker.clone(),
             config: bounded(config),
             now,
+            start,
             recovery_point: first_of(&segments),
             expected,
             tail,
@@ -223,24 +229,19 @@ fn interpret_checkpoint(
 
 impl Recovery {
     fn apply_checkpoint(&mut self, checkpoint: LogCheckpoint) {
+        self.start = self.start.max(checkpoint.start_offset);
         self.recovery_point = checkpoint.recovery_point;
         self.epochs = LeaderEpochs::new(checkpoint.epochs.clone());
         self.epochs.truncate_end(self.recovery_point);
         self.checkpoint = Some(checkpoint);
     }
 
-    fn start_offset(&self) -> Offset {
-        self.checkpoint
-            .as_ref()
-            .map_or(Offset::ZERO, |c| c.start_offset)
-    }
-
     fn run(mut self, segments: Vec<Offset>) -> Result<Log, LogError> {
         let Some(first) = segments.first().copied() else {
             return self.create_first_segment();
         };
-        if self.checkpoint.is_some() && first > self.start_offset() {
-            let missing = self.start_offset();
+        if self.checkpoint.is_some() && first > self.start {
+            let missing = self.start;
             return Err(self.corrupt(missing, 0, missing, "the segment is missing".into()));
         }
         // Everything below the first segment was deleted, perhaps before it was synced.
@@ -291,7 +292,7 @@ impl Recovery {
             self.names_changed = true;
             sealed.push_back(segment);
         }
-        if scanned.end < self.start_offset() {
+        if scanned.end < self.start {
             scanned = self.begin_at_start(&mut sealed, scanned)?;
         }
         self.finish(sealed, scanned)
@@ -299,7 +300,7 @@ impl Recovery {
 
     /// Creates the first segment, of a new log or of one whose records were all deleted.
     fn create_first_segment(self) -> Result<Log, LogError> {
-        let start = self.start_offset();
+        let start = self.start;
         if self.recovery_point > start || self.tail != Tail::MayBeCut {
             return Err(self.corrupt(start, 0, start, "all segments are missing".into()));
         }
@@ -323,7 +324,7 @@ impl Recovery {
         sealed: &mut VecDeque<SealedSegment>,
         scanned: ScannedSegment,
     ) -> Result<ScannedSegment, LogError> {
-        let start = self.start_offset();
+        let start = self.start;
         let active = ActiveSegment::create(&self.fs, &self.dir, start, self.now)?;
         self.remove_segment(scanned.active.base)?;
         while let Some(segment) = sealed.pop_back() {
@@ -403,7 +404,7 @@ impl Recovery {
         let first = sealed.front().map_or(active.base, |s| s.base);
         let checkpoint = self.checkpoint.as_ref();
         let start = checkpoint.map_or(self.expected.start.min(end), |c| c.start_offset);
-        let start = start.max(first);
+        let start = start.max(self.start).max(first);
         let high_watermark = checkpoint.map_or(start, |c| c.high_watermark);
         let clean_to = checkpoint.map_or(Offset::ZERO, |c| c.clean_to);
         self.epochs.truncate_end(end);

@@ -28,6 +28,7 @@ use super::producer_state::ProducerState;
 use super::segment::{
     base_of, remove_if_there, sync_dir, ActiveSegment, SNAPSHOT_SUFFIX, SUFFIXES,
 };
+use super::start_file::START_SUFFIX;
 use super::{Log, LogError};
 use crate::checkpoint::{CheckpointJob, LogCheckpoint, Producers, Segments};
 use crate::fs::{free_in_background, FileSystem};
@@ -133,10 +134,10 @@ impl Log {
     }
 }
 
-/// Removes all segments, indexes and producer snapshots, in any order.
+/// Removes all segments, indexes, producer snapshots and start files, in any order.
 pub(super) fn remove_all_segments(fs: &dyn FileSystem, dir: &Path) -> Result<(), LogError> {
     let names = fs.list(dir).map_err(LogError::storage("list", dir))?;
-    let suffixes = [&SUFFIXES[..], &[SNAPSHOT_SUFFIX]].concat();
+    let suffixes = [&SUFFIXES[..], &[SNAPSHOT_SUFFIX, START_SUFFIX]].concat();
     let is_ours = |name: &&String| suffixes.iter().any(|s| base_of(name, s).is_some());
     let mut removed = Vec::new();
     for name in names.iter().filter(is_ours) {

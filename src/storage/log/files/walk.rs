@@ -10,6 +10,7 @@ use super::super::epochs::LeaderEpochs;
 use super::super::index::{Entry, IndexFile, OffsetEntry};
 use super::super::salvage::{Reads, Salvager};
 use super::super::segment::{bases_of, relative, segment_path, OffsetPosition, LOG_SUFFIX};
+use super::super::start_file::recorded_start;
 use super::super::torn::{classify, Invalid};
 use super::super::LogError;
 use super::{After, Gap, Known, LogFiles};
@@ -41,10 +42,11 @@ impl Listing {
             LoadedCheckpoint::Missing => (None, is_marked),
             LoadedCheckpoint::Damaged(_) => (None, true),
         };
-        let mut segments = match fs.list(&location.dir) {
+        let names = match fs.list(&location.dir) {
             Err(error) if error.kind() == NotFound => Vec::new(),
-            names => bases_of(&names?, LOG_SUFFIX),
+            names => names?,
         };
+        let (mut segments, recorded) = (bases_of(&names, LOG_SUFFIX), recorded_start(&names));
         let first = segments.first().copied().unwrap_or(Offset::ZERO);
         let (start, end_min) = match (&checkpoint, &known) {
             (Some(it), _) if it.segments == Segments::Stale => {
@@ -52,9 +54,9 @@ impl Listing {
                 (it.start_offset, it.start_offset)
             }
             (Some(it), Known::Offsets(known)) => (it.start_offset.max(known.start), known.end),
-            (Some(it), Known::Epoch(_)) => (it.start_offset, it.recovery_point),
+            (Some(it), Known::Epoch(_)) => (it.start_offset.max(recorded), it.recovery_point),
             (None, Known::Offsets(known)) => (known.start, known.end),
-            (None, Known::Epoch(_)) => (first, first),
+            (None, Known::Epoch(_)) => (first.max(recorded), first),
         };
         let epochs = checkpoint.as_ref().map(|it| it.epochs.clone());
         let epochs = LeaderEpochs::new(epochs.unwrap_or_default());

@@ -53,7 +53,7 @@ impl Recovery {
         &mut self,
         segments: &mut Vec<Offset>,
     ) -> Result<(), LogError> {
-        let start = self.start_offset();
+        let start = self.start;
         while segments.len() > 1 && segments[1] <= start {
             // A merged segment may reach beyond the later ones. Then those are to be removed
             // instead.

@@ -1,6 +1,7 @@
 //! Deleted records, retention and rolling.
 
 use super::*;
+use crate::fs::{Damage, Random};
 
 #[test]
 fn deleted_records_are_gone_for_good_and_their_segments_too() {
@@ -104,5 +105,36 @@ fn a_log_whose_unsynced_records_were_deleted_and_then_lost_begins_at_its_start()
         assert!(log.end_offset() >= start, "seed {seed}");
         append(&mut log, &[batch(1, 10)]);
         read_all_from(&log, start).unwrap();
+    }
+}
+
+#[test]
+fn deleted_records_stay_deleted_whatever_happens_to_the_checkpoint() {
+    // Within the first segment, within a later one, and at the end.
+    for start in [7, 70, 120].map(Offset) {
+        for damage in Damage::ALL {
+            let fs = FaultyFs::new(1);
+            let mut log = open(&fs, config()).unwrap();
+            fill(&mut log, 40);
+            sync(&mut log);
+            log.set_high_watermark(log.end_offset());
+            log.delete_records_before(Offset(3)).unwrap().run().unwrap();
+            let earlier = fs.restart();
+            log.delete_records_before(start).unwrap().run().unwrap();
+            let rest = read_all_from(&log, start).unwrap();
+            let fs = fs.crash();
+            damage.apply(&fs, &log.checkpoint().path(), &earlier, &mut Random::new(1));
+            let mut log = open(&fs, config()).unwrap();
+            assert_eq!(log.start_offset(), start, "{damage:?}");
+            assert_eq!(read_all_from(&log, start).unwrap(), rest);
+            assert!(repair::repair(&fs, &[]).unwrap());
+
+            // Only a reset moves the start back.
+            reset::begin_reset(&mut log, Offset(0)).unwrap();
+            assert_eq!(
+                open(&fs.crash(), config()).unwrap().start_offset(),
+                Offset(0)
+            );
+        }
     }
 }
