@@ -217,7 +217,16 @@ fn has_other_batch(file: &dyn File, position: u64, copy: &[u8], found: &[u8]) ->
     let header_in = |bytes: &[u8], at: usize| BatchHeader::decode(bytes.get(at..)?).ok();
     let mut at = 0;
     while let Some((copied, there)) = header_in(copy, at).zip(header_in(found, at)) {
-        if copied == there {
+        // The batch's checksum doesn't cover its leader epoch, but the journal's does.
+        let leader_epoch = copied.leader_epoch;
+        let flipped_bits = (leader_epoch.0 ^ there.leader_epoch.0).count_ones();
+        if flipped_bits <= 1
+            && copied
+                == (BatchHeader {
+                    leader_epoch,
+                    ..there
+                })
+        {
             at += copied.size();
             continue;
         }

@@ -185,3 +185,23 @@ fn an_earlier_copy_of_the_journal_does_not_bring_truncated_records_back() {
         Some(LeaderEpoch(1))
     );
 }
+
+#[test]
+fn the_journal_or_the_checkpoint_overrules_a_flipped_bit_in_the_last_leader_epoch() {
+    for (bit, has_journal) in (0..32).flat_map(|bit| [(bit, true), (bit, false)]) {
+        let fs = FaultyFs::new(1);
+        let node = Node::start(&fs, 1);
+        let mut log = node.open().unwrap();
+        (0..3).for_each(|id| node.write(&mut log, id, LeaderEpoch(2)));
+        if !has_journal {
+            log.checkpoint().run().unwrap();
+            node.dir.journal().trim().unwrap();
+        }
+        let last = log.active.size - read_all_from(&log, Offset(5)).unwrap().len() as u64;
+        let fs = fs.restart();
+        fs.flip_bit(&log.active.path, last + 15 - bit / 8, bit as u8);
+        let log = Node::start(&fs, 2).open().unwrap();
+        assert_eq!(log.latest_epoch(), Some(LeaderEpoch(2)), "bit {bit}");
+        assert_eq!(read_all_from(&log, Offset(0)).is_ok(), has_journal);
+    }
+}
