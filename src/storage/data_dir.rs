@@ -54,7 +54,7 @@ pub use registration::Registration;
 const LOCK_FILE: &str = "lock";
 const IDENTITY_FILE: &str = "meta.properties";
 const CLEAN_FILE: &str = "clean-shutdown";
-const LOGS_DIR: &str = "logs";
+pub(crate) const LOGS_DIR: &str = "logs";
 const MARKERS_DIR: &str = "witnesses";
 /// Looking into each log's directory mostly waits for the disk, so threads share the logs if there are many.
 const SCAN_THREADS: usize = 16;

@@ -12,7 +12,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::fs::{parent_of, FileSystem};
+use super::fs::{parent_of, read_if_there, FileSystem};
+use super::journal::incomplete_flag;
 use super::quarantine::Quarantine;
 
 /// The marker file of one log.
@@ -49,6 +50,18 @@ impl LogMarker {
     pub(crate) fn quarantine<'a>(&self, fs: &'a dyn FileSystem, log: &Path) -> Quarantine<'a> {
         let markers = self.file.as_deref().map(parent_of);
         Quarantine::of(fs, markers.map_or(log, parent_of))
+    }
+
+    /// The file that flags the log as possibly incomplete, if a replay of the journal has left one.
+    pub(crate) fn find_incomplete_flag(&self, fs: &dyn FileSystem) -> io::Result<Option<PathBuf>> {
+        let Some(file) = &self.file else {
+            return Ok(None);
+        };
+        let flag = incomplete_flag(
+            parent_of(parent_of(file)),
+            file.file_name().unwrap_or_default(),
+        );
+        Ok(read_if_there(fs, &flag)?.map(|_| flag))
     }
 
     /// Whether the file has still to be written. `false` for [`Self::none`].

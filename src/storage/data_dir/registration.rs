@@ -36,7 +36,7 @@ pub struct Registration {
 }
 
 impl Registration {
-    pub(super) fn read(fs: &dyn FileSystem, data_dir: &Path) -> Result<Option<Self>, DataDirError> {
+    pub(crate) fn read(fs: &dyn FileSystem, data_dir: &Path) -> Result<Option<Self>, DataDirError> {
         let text = read_text(fs, &data_dir.join(REGISTRATION_FILE))?.unwrap_or_default();
         let broker_epoch = value_of(&text, "broker_epoch").and_then(|it| it.parse().ok());
         Ok(broker_epoch.map(|broker_epoch| Registration {

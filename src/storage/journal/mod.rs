@@ -12,6 +12,7 @@
 
 mod format;
 mod fs;
+mod incomplete;
 mod replay;
 #[cfg(test)]
 mod tests;
@@ -30,6 +31,7 @@ use crate::fs::{is_failed_sync, File, FileSystem};
 use crate::lock;
 
 pub use self::fs::JournaledFs;
+pub(crate) use self::incomplete::incomplete_flag;
 pub use self::replay::{accept_damage, check_damage, is_in_use};
 
 /// The journal's directory in the data directory.

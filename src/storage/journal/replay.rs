@@ -9,6 +9,7 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 
 use super::format::{Entry, FileId};
+use super::incomplete::{flags_of_awake_logs, incomplete_flag};
 use super::writer::remove_in_order;
 use super::JOURNAL_DIR;
 use crate::data_dir::{storage, DataDirError, Layout, Registration};
@@ -40,7 +41,8 @@ pub fn check_damage(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirE
     Err(DataDirError::JournalDamaged { file, position })
 }
 
-/// Continues without the commits that a replay has found damaged.
+/// Continues without the commits that a replay has found damaged. Logs that may need them open only if they have other
+/// replicas.
 pub fn accept_damage(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirError> {
     let paths = Vec::from_iter(
         damaged_files(fs, data_dir)?
@@ -108,6 +110,11 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     // It only speeds up the syncs below.
     let _ = fs.write_back(data_dir);
     let (mut restored, mut is_complete) = (0, damaged.is_empty());
+    // A damaged commit doesn't tell which logs it was for.
+    let mut flags = match is_complete {
+        true => Vec::new(),
+        false => flags_of_awake_logs(fs, data_dir)?,
+    };
     for (name, copies) in &files {
         let path = data_dir.join(name);
         match restore(fs, &path, copies) {
@@ -115,6 +122,8 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
             // The recovery of its log decides what becomes of it.
             Err(error) if matches!(error.kind(), InvalidData | NotFound | UnexpectedEof) => {
                 is_complete = false;
+                let log = parent_of(&path).file_name();
+                flags.extend(log.map(|log| incomplete_flag(data_dir, log)));
                 log::warn!(
                     "can't restore the last records of {} from the journal: {error}. They are kept in {}/*.{UNRESTORED}",
                     path.display(),
@@ -132,6 +141,10 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     let emptied = match is_complete {
         true => remove_in_order(fs, &paths),
         false => {
+            for flag in &flags {
+                fs.create(flag).map_err(storage("create", flag))?;
+            }
+            fs.sync_dir(&dir).map_err(storage("sync", &dir))?;
             Registration::record_loss(fs, data_dir)?;
             set_aside_in_order(fs, &paths, &damaged)
         }

@@ -56,6 +56,16 @@ pub enum LogError {
         /// The file that shows that the log existed.
         marker: PathBuf,
     },
+    /// The journal couldn't restore the log's last records, and there is no other replica.
+    #[error(
+        "the log may lack its last records, since they couldn't be restored from the journal. To accept the loss, \
+         remove {}",
+        flag.display()
+    )]
+    Incomplete {
+        /// The file that keeps the log offline.
+        flag: PathBuf,
+    },
     /// The offset lies outside of the log, or above what may be deleted.
     #[error("offset {asked} is out of range: the log has {start} to {end}")]
     OffsetOutOfRange {
@@ -132,7 +142,7 @@ impl LogError {
     /// Whether stored data is wrong, gone or unreadable, so that only another replica can help.
     pub fn is_damage(&self) -> bool {
         match self {
-            LogError::Corrupt { .. } => true,
+            LogError::Corrupt { .. } | LogError::Incomplete { .. } => true,
             LogError::Storage {
                 operation: "open" | "read" | "access",
                 file,
@@ -152,6 +162,7 @@ impl LogError {
             LogError::Storage { .. }
             | LogError::Corrupt { .. }
             | LogError::DirMissing { .. }
+            | LogError::Incomplete { .. }
             | LogError::Truncated
             | LogError::Superseded
             | LogError::CompactionFailed(_)

@@ -31,7 +31,8 @@ use super::producer_state::ProducerState;
 use super::reset::remove_all_segments;
 use super::scan::ends_too_early;
 use super::segment::{
-    bases_of, segment_path, sync_dir, ActiveSegment, OffsetPosition, SealedSegment, LOG_SUFFIX,
+    bases_of, remove_if_there, segment_path, sync_dir, ActiveSegment, OffsetPosition,
+    SealedSegment, LOG_SUFFIX,
 };
 use super::start_file::recorded_start;
 use super::sync::Unsynced;
@@ -39,7 +40,7 @@ use super::{bounded, Log, LogConfig, LogError, Shutdown};
 use crate::checkpoint::{
     CheckpointOrder, LoadedCheckpoint, LogCheckpoint, Producers, Segments, CHECKPOINT_FILE,
 };
-use crate::fs::{File, FileSystem};
+use crate::fs::{parent_of, File, FileSystem};
 use crate::lease::Lease;
 use crate::log_marker::{LogLocation, LogMarker};
 use klamm_model::{LeaderEpoch, Offset, Timestamp};
@@ -135,6 +136,7 @@ impl Log {
             .map_err(LogError::storage("create", dir))?;
         let names = fs.list(dir).map_err(LogError::storage("list", dir))?;
         let mut segments = bases_of(&names, LOG_SUFFIX);
+        check_complete(&*fs, location, expected.has_replicas || names.is_empty())?;
         let loaded = LogCheckpoint::load(&*fs, dir)
             .map_err(LogError::storage("read", &dir.join(CHECKPOINT_FILE)))?;
         let closed_at = match &loaded {
@@ -205,6 +207,23 @@ fn find_marker<'a>(
             marker: marker.to_owned(),
         }),
         _ => Ok(marker),
+    }
+}
+
+/// Fails if the log is flagged as incomplete. If that `is_harmless`, the flag is removed instead.
+fn check_complete(
+    fs: &dyn FileSystem,
+    location: &LogLocation,
+    is_harmless: bool,
+) -> Result<(), LogError> {
+    let flag = location.marker.find_incomplete_flag(fs);
+    match flag.map_err(LogError::storage("access", &location.dir))? {
+        Some(flag) if is_harmless => {
+            remove_if_there(fs, &flag)?;
+            sync_dir(fs, parent_of(&flag))
+        }
+        Some(flag) => Err(LogError::Incomplete { flag }),
+        None => Ok(()),
     }
 }
 

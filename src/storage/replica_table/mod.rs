@@ -222,7 +222,7 @@ impl ReplicaTable {
 }
 
 /// The summaries in the file, if the run with this broker epoch wrote it and it is intact.
-fn read(
+pub(crate) fn read(
     fs: &dyn FileSystem,
     path: &Path,
     broker_epoch: i64,

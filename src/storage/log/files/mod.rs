@@ -13,6 +13,7 @@ mod walk;
 use std::fmt;
 use std::io;
 use std::ops::{ControlFlow, Range};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -99,12 +100,15 @@ pub struct Survey {
     /// The high watermark in the checkpoint.
     pub committed_to: Offset,
     compacted: Compacted,
+    incomplete_flag: Option<PathBuf>,
 }
 
 impl Survey {
     /// What is wrong with the log, if anything.
     pub fn flaw(&self) -> Option<String> {
-        flaw(self.gaps.first(), self.lacks_checkpoint)
+        let flag = self.incomplete_flag.clone();
+        let incomplete = flag.map(|flag| LogError::Incomplete { flag }.to_string());
+        incomplete.or_else(|| flaw(self.gaps.first(), self.lacks_checkpoint))
     }
 }
 
@@ -165,7 +169,9 @@ impl<'a> LogFiles<'a> {
         mut pace: impl FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Option<Survey>, LogError> {
         let listing = self.list()?;
+        let flag = self.location.marker.find_incomplete_flag(&*self.fs);
         let mut survey = Survey {
+            incomplete_flag: flag.map_err(self.failed("access"))?,
             gaps: Vec::new(),
             lacks_checkpoint: listing.lacks_checkpoint,
             committed_to: (listing.checkpoint.as_ref())

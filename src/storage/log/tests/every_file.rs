@@ -28,6 +28,10 @@ impl Node {
     }
 
     fn open(&self) -> Result<Log, LogError> {
+        self.open_with(false)
+    }
+
+    fn open_with(&self, has_replicas: bool) -> Result<Log, LogError> {
         self.table.revoke(ID).unwrap();
         let config = LogConfig {
             segment_bytes: 4 << 10,
@@ -35,7 +39,11 @@ impl Node {
             ..config()
         };
         let (fs, location) = (self.dir.file_system(), self.dir.log_location(&ID));
-        let mut log = Log::open(fs, &location, config, Shutdown::Unclean, NOW, Lease::none())?;
+        let expected = Expected {
+            has_replicas,
+            ..Expected::after(Shutdown::Unclean)
+        };
+        let mut log = Log::open_expecting(fs, &location, config, expected, NOW, Lease::none())?;
         log.set_high_watermark(log.end_offset());
         Ok(log)
     }
@@ -151,7 +159,7 @@ fn damage_to_any_file_changes_no_answer_or_is_reported() {
                 let has_records = name.ends_with(".log") || name.ends_with(".journal");
                 match answers(&fs) {
                     Ok(answers) if answers == expected => {}
-                    Err(LogError::Corrupt { .. }) if has_records => {}
+                    Err(LogError::Corrupt { .. } | LogError::Incomplete { .. }) if has_records => {}
                     other => {
                         wrong.push(format!("seed {seed}, {damage:?} {name}: {:?}", other.err()))
                     }
@@ -181,7 +189,7 @@ fn an_earlier_copy_of_the_journal_does_not_bring_truncated_records_back() {
     let journal = files_in(&fs, "/data/journal".into()).remove(0);
     Damage::EarlierCopy.apply(&fs, &journal, &earlier, &mut Random::new(1));
     assert_eq!(
-        Node::start(&fs, 2).open().unwrap().latest_epoch(),
+        Node::start(&fs, 2).open_with(true).unwrap().latest_epoch(),
         Some(LeaderEpoch(1))
     );
 }
@@ -204,4 +212,52 @@ fn the_journal_or_the_checkpoint_overrules_a_flipped_bit_in_the_last_leader_epoc
         assert_eq!(log.latest_epoch(), Some(LeaderEpoch(2)), "bit {bit}");
         assert_eq!(read_all_from(&log, Offset(0)).is_ok(), has_journal);
     }
+}
+
+#[test]
+fn a_log_that_the_journal_could_not_restore_needs_other_replicas_or_an_operator() {
+    for is_journal_damaged in [true, false] {
+        let fs = FaultyFs::new(1);
+        let node = Node::start(&fs, 1);
+        let mut log = node.open().unwrap();
+        node.write(&mut log, 0, EPOCH);
+        let kept = if is_journal_damaged {
+            log.active.size
+        } else {
+            0
+        };
+        node.write(&mut log, 1, EPOCH);
+        let fs = fs.restart();
+        fs.open(&log.active.path).unwrap().set_len(kept).unwrap();
+        if is_journal_damaged {
+            fs.flip_bit(&files_in(&fs, "/data/journal".into())[0], 30, 0);
+        }
+        drop(Node::start(&fs, 2));
+        crate::journal::accept_damage(&fs, Path::new("/data")).unwrap();
+        let fs = fs.crash();
+
+        let replicated = fs.restart();
+        Node::start(&replicated, 3).open_with(true).unwrap();
+        Node::start(&replicated.crash(), 4).open().unwrap();
+
+        let node = Node::start(&fs, 3);
+        let Err(LogError::Incomplete { flag }) = node.open() else {
+            panic!("the loss wasn't reported");
+        };
+        assert!(node.open().unwrap_err().is_damage());
+        fs.remove(&flag).unwrap();
+        node.open().unwrap();
+    }
+}
+
+#[test]
+fn a_damaged_journal_keeps_no_sleeping_log_offline() {
+    let fs = FaultyFs::new(1);
+    let node = Node::start(&fs, 1);
+    let mut log = node.open().unwrap();
+    (0..3).for_each(|id| node.write(&mut log, id, EPOCH));
+    node.sleep(log);
+    let fs = fs.restart();
+    fs.flip_bit(&files_in(&fs, "/data/journal".into())[0], 30, 0);
+    assert_eq!(Node::start(&fs, 2).open().unwrap().end_offset(), Offset(6));
 }
