@@ -16,7 +16,7 @@ use klamm_model::{BrokerId, Offset, PartitionId};
 use klamm_storage::log::{Excerpt, LogError, Source, Survey};
 use klamm_storage::syncer::abort_if_fatal;
 
-/// How long a hole that may be a torn write waits for replicas that don't answer, before it is cut.
+/// How long a hole waits for silent replicas during an upgrade. Releases before 0.4.0 never answer.
 const HOLE_WAIT: Duration = Duration::from_secs(10);
 /// For so long, a log that is offline is examined again without a rest, since other nodes may be just starting.
 const URGENT_FOR: Duration = Duration::from_secs(300);
@@ -107,7 +107,8 @@ impl Examination {
         // Opening a log rebuilds everything but its batches.
         let helps = !repair.patches.is_empty() || repair.may_cut || survey.gaps.is_empty();
         let is_promising = helps && failed_repairs < FAILED_REPAIRS_MAX;
-        if !is_promising && !self.is_hole(&survey) && self.has_whole_replica(&survey) {
+        let is_whole = |broker| self.is_complete(broker, &survey, Offset::ZERO);
+        if !is_promising && !self.is_hole(&survey) && self.others().any(is_whole) {
             return Ok(Verdict::Replaceable);
         }
         if helps {
@@ -130,27 +131,27 @@ impl Examination {
 
     /// `age` is how long the damage has been known.
     fn stage(&self, survey: &Survey, age: Duration) -> Repair {
+        let image = self.integrity.image();
         let mut sources = Vec::from_iter(self.others().map(|broker| Replica {
             examination: self,
+            survey,
             broker,
             is_silent: false,
+            may_answer_later: image.broker(broker).is_some()
+                && (image.compares_logs() || age < HOLE_WAIT),
         }));
         let staged = self
             .integrity
             .resources
             .log_files(self.id)
             .fill(survey, &mut sources);
-        let has_asked_all = age >= HOLE_WAIT || sources.iter().all(|it| !it.is_silent);
         match staged.inspect_err(abort_if_fatal) {
-            Ok(patches) => {
-                // The log doesn't open for this hole, or else for damage that stays.
-                let has_hole =
-                    self.log == CorruptLog::Offline && survey.gaps.iter().any(|it| it.may_be_torn);
-                Repair {
-                    may_cut: has_hole && has_asked_all && patches.is_empty(),
-                    patches,
-                }
-            }
+            Ok(patches) => Repair {
+                may_cut: self.log == CorruptLog::Offline
+                    && patches.is_empty()
+                    && survey.may_cut(&sources),
+                patches,
+            },
             Err(error) => {
                 log::error!("partition {}: {error}", self.integrity.name(self.id));
                 Repair::default()
@@ -158,22 +159,19 @@ impl Examination {
         }
     }
 
-    /// Whether a replica that the metadata count on reads all of its log without an error.
-    fn has_whole_replica(&self, survey: &Survey) -> bool {
-        let (image, partition) = (self.integrity.image(), &self.partition);
-        let mut active = self.others().filter(|it| image.is_active(*it));
-        active.any(|broker| match partition.isr.contains(&broker) {
-            true => self.verified_end(broker).is_some(),
-            false => {
-                partition.eligible_leaders.contains(&broker)
-                    && self.verified_end(broker) >= Some(survey.committed_to)
-            }
-        })
+    /// Whether a replica is in sync or eligible to lead, and reads its log from `from` on without an error.
+    fn is_complete(&self, broker: BrokerId, survey: &Survey, from: Offset) -> bool {
+        let is_in_sync = self.partition.isr.contains(&broker);
+        self.integrity.image().is_active(broker)
+            && (is_in_sync || self.partition.eligible_leaders.contains(&broker))
+            && self
+                .verified_end(broker, from)
+                .is_some_and(|end| is_in_sync || end >= survey.committed_to)
     }
 
-    /// Where a broker's log ends, if it is whole.
-    fn verified_end(&self, broker: BrokerId) -> Option<Offset> {
-        let (mut from, mut first_end) = (Offset::ZERO, None);
+    /// Where a broker's log ends, if it is intact from `from` on.
+    fn verified_end(&self, broker: BrokerId, mut from: Offset) -> Option<Offset> {
+        let mut first_end = None;
         loop {
             let scanned = self.wait_for(self.integrity.clone().scan_on(broker, self.id, from))?;
             let end = *first_end.get_or_insert(scanned.end.filter(|_| scanned.flaw.is_none())?);
@@ -189,7 +187,8 @@ impl Examination {
         self.integrity.resources.findings.update(self.id, |damage| {
             if !std::mem::replace(&mut damage.is_reported, true) {
                 log::error!(
-                    "partition {name}: can't rebuild the corrupt log from another replica yet, so it is kept as it is: {}",
+                    "partition {name}: can't rebuild the corrupt log from another replica yet, so it is kept as it is: {}. \
+                     Start the brokers of its other replicas, or unregister those that are gone for good",
                     damage.text
                 );
             }
@@ -216,9 +215,12 @@ impl Examination {
 
 struct Replica<'a> {
     examination: &'a Examination,
+    survey: &'a Survey,
     broker: BrokerId,
     /// It has failed to answer, and isn't asked again.
     is_silent: bool,
+    /// An unregistered broker is gone for good.
+    may_answer_later: bool,
 }
 
 impl Source for Replica<'_> {
@@ -232,5 +234,16 @@ impl Source for Replica<'_> {
                 .wait_for(integrity.clone().excerpt_of(self.broker, *id, offsets));
         self.is_silent = excerpt.is_none();
         excerpt
+    }
+
+    fn is_awaited(&self) -> bool {
+        self.is_silent && self.may_answer_later
+    }
+
+    fn is_complete_from(&self, offset: Offset) -> bool {
+        !self.is_silent
+            && self
+                .examination
+                .is_complete(self.broker, self.survey, offset)
     }
 }

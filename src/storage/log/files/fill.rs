@@ -26,6 +26,26 @@ const SEGMENT_BYTES: u64 = 1 << 30;
 pub trait Source {
     /// Its [`LogFiles::excerpt`]. `None` if it doesn't answer.
     fn excerpt(&mut self, offsets: Range<Offset>) -> Option<Excerpt>;
+
+    /// Whether it has failed to answer, and may still do so later.
+    fn is_awaited(&self) -> bool;
+
+    /// Whether it has answered, and is known to have all committed records from this offset on.
+    fn is_complete_from(&self, offset: Offset) -> bool;
+}
+
+impl Survey {
+    /// Whether the log may be cut at a hole that [`LogFiles::fill`] couldn't fill from these sources. A zeroed sector
+    /// looks like a torn write, so a replica that is down may have the only copy of committed records.
+    pub fn may_cut(&self, sources: &[impl Source]) -> bool {
+        let Some(hole) = self.gaps.iter().find(|it| it.may_be_torn) else {
+            return false;
+        };
+        !sources.iter().any(Source::is_awaited)
+            || sources
+                .iter()
+                .any(|it| it.is_complete_from(hole.offsets.start))
+    }
 }
 
 /// What compaction has done to a log.

@@ -20,7 +20,18 @@ fn survey(files: &LogFiles<'_>) -> Survey {
 
 impl Source for FaultyFs {
     fn excerpt(&mut self, offsets: Range<Offset>) -> Option<Excerpt> {
-        Some(files(self).excerpt(offsets).unwrap())
+        self.has_power()
+            .then(|| files(self).excerpt(offsets).unwrap())
+    }
+
+    fn is_awaited(&self) -> bool {
+        !self.has_power()
+    }
+
+    fn is_complete_from(&self, offset: Offset) -> bool {
+        files(self)
+            .scan(offset, offset)
+            .is_ok_and(|it| it.flaw.is_none())
     }
 }
 
@@ -210,4 +221,26 @@ fn a_real_file_is_read_past_the_page_cache_whatever_its_size() {
     );
     log.active.file.set_len(log.active.size - 9).unwrap();
     assert_eq!(survey(&files).gaps[0].offsets.end, log.end_offset());
+}
+
+#[test]
+fn a_hole_waits_for_a_replica_that_is_down_unless_another_one_is_complete() {
+    let [fs, with_same_hole] = [0, 1].map(|seed| {
+        let (fs, log) = replica(seed, [0; 8]);
+        let zeros = [std::io::IoSlice::new(&[0; 512])];
+        log.active.file.write_vectored_at(&zeros, 512).unwrap();
+        fs
+    });
+    let ((down, log), (complete, _)) = (replica(2, [0; 8]), replica(3, [0; 2]));
+    let all = read_all_from(&log, Offset(0)).unwrap();
+    let back = down.crash();
+    let may_cut = |sources: &[FaultyFs]| {
+        assert!(!repair(&fs, sources).unwrap());
+        survey(&files(&fs)).may_cut(sources)
+    };
+    assert!(!may_cut(&[with_same_hole.clone(), down.clone()]));
+    assert!(may_cut(&[complete, down]));
+    assert!(may_cut(&[with_same_hole]));
+    assert!(repair(&fs, &[back]).unwrap());
+    assert!(reopen(&fs).unwrap() == all);
 }
