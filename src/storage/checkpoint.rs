@@ -33,7 +33,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use super::fs::{parent_of, read_if_there, remove_if_there, replace_file, FileSystem, RemovedFile};
+use super::fs::{
+    is_unreadable, parent_of, read_if_there, remove_if_there, replace_file, FileSystem, RemovedFile,
+};
 use super::lease::Lease;
 use super::log::{record_start, LargestTimestamp};
 use super::log_marker::LogMarker;
@@ -196,8 +198,13 @@ impl LogCheckpoint {
 
     /// Reads the checkpoint in a log's directory.
     pub fn load(fs: &dyn FileSystem, dir: &Path) -> io::Result<LoadedCheckpoint> {
-        let Some(bytes) = read_if_there(fs, &dir.join(CHECKPOINT_FILE))? else {
-            return Ok(LoadedCheckpoint::Missing);
+        let bytes = match read_if_there(fs, &dir.join(CHECKPOINT_FILE)) {
+            Ok(Some(bytes)) => bytes,
+            Ok(None) => return Ok(LoadedCheckpoint::Missing),
+            Err(error) if is_unreadable(&error) => {
+                return Ok(LoadedCheckpoint::Damaged(error.to_string()))
+            }
+            Err(error) => return Err(error),
         };
         if bytes.len() > CHECKPOINT_BYTES_MAX {
             return Ok(LoadedCheckpoint::Damaged(format!(

@@ -14,7 +14,8 @@ use std::sync::{LazyLock, RwLock};
 
 use prometheus::{register_int_counter, IntCounter};
 
-use crate::fs::{copy_range, parent_of, FileSystem};
+use crate::fs::{parent_of, FileSystem};
+use crate::log::copy_readable;
 use klamm_model::{plural, Offset, Timestamp};
 
 const CUTS_DIR: &str = "quarantine/cuts";
@@ -113,7 +114,7 @@ impl<'a> Quarantine<'a> {
             let to = self
                 .fs
                 .create(&dir.join(format!("{:020}.log", piece.offset.0)))?;
-            copy_range(&*from, piece.bytes.clone(), &*to, 0)?;
+            copy_readable(&*from, piece.bytes.clone(), &*to)?;
             to.sync_data()?;
         }
         // Up to the data directory, since whoever created the others may not have synced them yet.

@@ -20,7 +20,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use self::inode::Inode;
+use self::inode::{Inode, PAGE};
 use self::names::Names;
 use self::state::{Faults, State};
 use super::Random;
@@ -121,6 +121,7 @@ impl FaultyFs {
                 synced: content,
                 modified: inode.modified,
                 has_unreported_error: false,
+                bad_pages: inode.bad_pages.clone(),
             }
         });
         let disk: Vec<Inode> = disk.collect();
@@ -174,6 +175,16 @@ impl FaultyFs {
     /// Makes all reads fail (EIO), as if nothing were cached.
     pub fn fail_reads(&self) {
         self.state().faults.reads_fail = true;
+    }
+
+    /// Makes reads of the page with this position fail (EIO), until all of it is written again.
+    pub fn fail_reads_at(&self, path: &Path, position: u64) {
+        let mut state = self.state();
+        if let Some(inode) = state.names.file(path) {
+            state.inodes[inode]
+                .bad_pages
+                .push(position as usize / PAGE * PAGE);
+        }
     }
 
     /// Makes this operation fail once (EIO), counted from the file system's creation.

@@ -28,6 +28,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
+use rustix::io::Errno;
 use thiserror::Error;
 
 #[cfg(test)]
@@ -189,6 +190,11 @@ pub fn is_failed_sync(error: &io::Error) -> bool {
     error
         .get_ref()
         .is_some_and(|inner| inner.is::<SyncFailed>())
+}
+
+/// Whether a read has failed because of the disk (EIO).
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    Errno::from_io_error(error) == Some(Errno::IO)
 }
 
 /// Reads a whole file.

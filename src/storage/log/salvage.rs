@@ -1,13 +1,11 @@
 //! Finds the valid batches in a segment that may be damaged anywhere. No length in it is trusted with memory.
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::ops::Range;
-
-use rustix::io::Errno;
 
 use super::scan::check_header;
 use super::segment::OffsetPosition;
-use crate::fs::File;
+use crate::fs::{is_unreadable, File};
 use klamm_record::checksum::crc32c_append;
 use klamm_record::BatchHeader;
 
@@ -33,6 +31,8 @@ pub(super) enum Reads {
 pub(super) struct Salvager<'a> {
     file: &'a dyn File,
     pub len: u64,
+    /// The end of the last block that the disk has failed to read, or 0.
+    pub unreadable_to: u64,
     reads: Reads,
     window: Vec<u8>,
     window_at: u64,
@@ -43,6 +43,7 @@ impl<'a> Salvager<'a> {
         Ok(Salvager {
             file,
             len: file.len()?,
+            unreadable_to: 0,
             reads,
             window: Vec::new(),
             window_at: 0,
@@ -70,13 +71,14 @@ impl<'a> Salvager<'a> {
         let Err(error) = read(&mut self.window, from) else {
             return Ok(());
         };
-        if self.reads == Reads::Strict || Errno::from_io_error(&error) != Some(Errno::IO) {
+        if self.reads == Reads::Strict || !is_unreadable(&error) {
             return Err(error);
         }
         let positions = (from..).step_by(BLOCK_BYTES);
         for (block, position) in self.window.chunks_mut(BLOCK_BYTES).zip(positions) {
             if read(block, position).is_err() {
                 block.fill(0xa5);
+                self.unreadable_to = self.unreadable_to.max(position + block.len() as u64);
             }
         }
         Ok(())
@@ -189,4 +191,14 @@ impl<'a> Salvager<'a> {
         }
         Ok(None)
     }
+}
+
+/// Copies a range to the start of another file, without a sync. Blocks that the disk can't read become garbage.
+pub(crate) fn copy_readable(from: &dyn File, range: Range<u64>, to: &dyn File) -> io::Result<()> {
+    let mut from = Salvager::new(from, Reads::Any)?;
+    for start in range.clone().step_by(WINDOW_BYTES as usize) {
+        let bytes = from.read(start..range.end.min(start + WINDOW_BYTES))?;
+        to.write_vectored_at(&[IoSlice::new(&bytes)], start - range.start)?;
+    }
+    Ok(())
 }

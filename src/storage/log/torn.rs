@@ -40,6 +40,7 @@ pub(super) fn classify(file: &mut Salvager<'_>, bad: OffsetPosition) -> io::Resu
     }
     Ok(match end_with_flipped_bit(file, bad)? {
         Some(end) if !lacks_sector(file, bad, end)? => Invalid::Damage,
+        _ if file.unreadable_to > bad.position => Invalid::Damage,
         _ => Invalid::Tail,
     })
 }

@@ -51,6 +51,9 @@ impl File for FaultyFile {
         let content = &state.inodes[self.inode].written;
         let from = (position as usize).min(content.len());
         let len = buffer.len().min(content.len() - from);
+        if state.inodes[self.inode].is_unreadable(from..from + len) {
+            return Err(io::Error::from_raw_os_error(EIO));
+        }
         buffer[..len].copy_from_slice(&content[from..from + len]);
         Ok(len)
     }
@@ -108,6 +111,7 @@ impl File for FaultyFile {
         let inode = &mut state.inodes[self.inode];
         inode.dirty_from = inode.dirty_from.min(len as usize).min(inode.written.len());
         inode.written.resize(len as usize, 0);
+        inode.bad_pages.retain(|page| *page < len as usize);
         inode.modified = time;
         state.check_power()
     }

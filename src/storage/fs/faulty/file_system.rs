@@ -45,6 +45,7 @@ impl FileSystem for FaultyFs {
             Some(inode) => {
                 state.inodes[inode].dirty_from = 0;
                 state.inodes[inode].written.clear();
+                state.inodes[inode].bad_pages.clear();
                 inode
             }
             None => {

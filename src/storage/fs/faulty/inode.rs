@@ -1,10 +1,12 @@
 //! A file's content: what was written, and what of it is on disk.
 
+use std::ops::Range;
+
 use super::super::random::Random;
 use klamm_model::Timestamp;
 
 /// A page is written to disk as a whole, or torn.
-const PAGE: usize = 4096;
+pub(super) const PAGE: usize = 4096;
 /// The unit that a disk writes atomically.
 const SECTOR: usize = 512;
 
@@ -17,6 +19,8 @@ pub(super) struct Inode {
     pub modified: Timestamp,
     /// Data was lost, and no sync has reported that yet.
     pub has_unreported_error: bool,
+    /// The positions of the pages that the disk can't read.
+    pub bad_pages: Vec<usize>,
 }
 
 impl Inode {
@@ -28,7 +32,14 @@ impl Inode {
             dirty_from: 0,
             modified,
             has_unreported_error: false,
+            bad_pages: Vec::new(),
         }
+    }
+
+    pub fn is_unreadable(&self, range: Range<usize>) -> bool {
+        self.bad_pages
+            .iter()
+            .any(|page| range.start.max(*page) < range.end.min(page + PAGE))
     }
 
     pub fn sync(&mut self) {
@@ -66,6 +77,8 @@ impl Inode {
             self.written.resize(end, 0);
         }
         self.written[position..end].copy_from_slice(bytes);
+        self.bad_pages
+            .retain(|page| *page < position || page + PAGE > end);
         self.dirty_from = self.dirty_from.min(position);
     }
 

@@ -7,7 +7,7 @@ use super::super::segment::{
 };
 use super::super::{LogError, Shutdown};
 use super::Recovery;
-use crate::fs::File;
+use crate::fs::{is_unreadable, File};
 use klamm_model::{plural, LeaderEpoch, Offset};
 
 /// A scanned segment, ready for appends.
@@ -123,8 +123,12 @@ impl Recovery {
             return Ok((indexer, OffsetPosition::of_segment(base)));
         }
         let largest = self.checkpoint.as_ref().and_then(|c| c.largest);
-        if let Some((_, l)) = largest.filter(|(segment, l)| *segment == base && l.offset < point) {
-            let loaded = Indexer::load(&self.fs, &self.dir, base, point, size).map_err(failed)?;
+        let largest = largest.filter(|(segment, l)| *segment == base && l.offset < point);
+        let loaded = match largest.map(|_| Indexer::load(&self.fs, &self.dir, base, point, size)) {
+            Some(Err(error)) if is_unreadable(&error) => None,
+            loaded => loaded.transpose().map_err(failed)?,
+        };
+        if let Some(((_, l), loaded)) = largest.zip(loaded) {
             let start = loaded.start_for(point);
             let mut scanner = start.scanner(file, size, Check::Headers);
             let bad = scanner.scan_to(point, |_, _| ()).map_err(failed)?;

@@ -27,6 +27,7 @@ mod retention;
 mod sync;
 mod timestamps;
 mod torn;
+mod unreadable;
 
 pub(super) const DIR: &str = "/data/logs/t-0";
 pub(super) const NOW: Timestamp = Timestamp(1_700_000_000_000);

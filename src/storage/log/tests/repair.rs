@@ -11,7 +11,7 @@ pub(in crate::log) fn files(fs: &FaultyFs) -> LogFiles<'static> {
     LogFiles::new(Arc::new(fs.clone()), location(), || Known::Epoch(NEWEST))
 }
 
-fn survey(files: &LogFiles<'_>) -> Survey {
+pub(super) fn survey(files: &LogFiles<'_>) -> Survey {
     files
         .survey(|_| ControlFlow::Continue(()))
         .unwrap()
@@ -74,7 +74,7 @@ fn replica(seed: u64, epochs: impl IntoIterator<Item = i32>) -> (FaultyFs, Log) 
     (fs, log)
 }
 
-fn reopen(fs: &FaultyFs) -> Result<Vec<u8>, LogError> {
+pub(super) fn reopen(fs: &FaultyFs) -> Result<Vec<u8>, LogError> {
     let expected = Expected {
         epoch_max: NEWEST,
         has_replicas: true,
