@@ -18,11 +18,11 @@ use klamm_storage::syncer::abort_if_fatal;
 
 /// How long a hole waits for silent replicas during an upgrade. Releases before 0.4.0 never answer.
 const HOLE_WAIT: Duration = Duration::from_secs(10);
-/// For so long, a log that is offline is examined again without a rest, since other nodes may be just starting.
+/// How long an offline log is examined again with only short pauses, since other nodes may be just starting.
 const URGENT_FOR: Duration = Duration::from_secs(300);
-/// After this many repairs without effect, the disk doesn't seem to take them. Further ones are seldom.
+/// After this many repairs without effect, the disk doesn't seem to take them. Further ones are slowed down.
 const FAILED_REPAIRS_MAX: u32 = 3;
-/// Each of those counts as this much reading in vain.
+/// The back-off counts each further repair as this much wasted reading.
 const FAILED_REPAIR_COST: Duration = Duration::from_secs(6);
 
 impl Integrity {
@@ -70,7 +70,7 @@ impl Integrity {
     }
 }
 
-/// It has a thread of its own, and waits for the disk and for other nodes.
+/// One examination of a log. It runs on its own thread, since it waits for the disk and for other nodes.
 struct Examination {
     integrity: Integrity,
     id: PartitionId,

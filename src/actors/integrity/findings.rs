@@ -12,7 +12,7 @@ use klamm_storage::log::Patch;
 /// The pause between two examinations of a log doubles within these limits.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
-/// After an examination in vain, the disk rests this many times as long as that has read.
+/// The pause after a fruitless examination is at least this many times its duration.
 const REST_FACTOR: u32 = 10;
 
 /// The findings of one node.
@@ -58,13 +58,13 @@ pub(super) struct Damage {
     pub repair: Repair,
     /// How often the log was opened again without any gap being filled.
     pub failed_repairs: u32,
-    /// Whether the log says that it can't be repaired.
+    /// Whether the failure to repair it has been logged.
     pub is_reported: bool,
     pause: Duration,
 }
 
 impl Damage {
-    /// `wasted` is the time for which an examination in vain has read.
+    /// `wasted` is the duration of a fruitless examination.
     pub fn back_off(&mut self, wasted: Duration) {
         self.pause = (2 * self.pause)
             .clamp(PAUSE_MIN, PAUSE_MAX)

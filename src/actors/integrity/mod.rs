@@ -73,7 +73,7 @@ impl Integrity {
         self.resources.raft.image().borrow().clone()
     }
 
-    /// For the log: `orders-0`, say.
+    /// The partition's name for messages, such as `orders-0`.
     fn name(&self, id: PartitionId) -> String {
         let named = self
             .image()

@@ -93,7 +93,7 @@ impl Integrity {
         if node.findings.is_damaged(id) {
             return ControlFlow::Continue(());
         }
-        // Others are being recovered or repaired, or have no replica.
+        // Skip logs that are being recovered or repaired, or have no replica.
         let is_served = |it: &Known| matches!(it, Known::Offsets(_));
         if node.partitions.current().by_id(&id).is_none() || !is_served(&node.known_of(id)) {
             return ControlFlow::Continue(());

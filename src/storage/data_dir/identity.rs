@@ -8,9 +8,9 @@ use super::{checked, read_text, storage, value_of, DataDir, DataDirError, Layout
 use crate::fs::{parent_of, read_all, replace_file, FileSystem};
 use klamm_model::{BrokerId, ClusterId};
 
-/// A later layout must change its version too.
+/// The backup overrules the identity file, so a future layout must change the version in both.
 const BACKUP_FILE: &str = "meta.backup";
-/// In the identity file of a directory that was created by a build with authentication.
+/// This key shows that the directory was created by a build with authentication.
 const AUTHENTICATION_KEY: &str = "knows.authentication";
 const BRANCH_KEY: &str = "cluster.branch";
 

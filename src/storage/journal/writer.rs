@@ -67,7 +67,7 @@ impl Writer {
     fn create(&mut self) -> io::Result<OpenFile> {
         let dir = self.data_dir.join(JOURNAL_DIR);
         if self.next_number == 0 {
-            // In this order, since that layout without the directory means that the journal is lost.
+            // The directory comes first: without it, this layout means that the journal is lost.
             self.fs.create_dir_all(&dir)?;
             self.fs.sync_dir(&self.data_dir)?;
             Layout::WithJournal.record(&*self.fs, &self.data_dir)?;

@@ -60,7 +60,7 @@ pub struct Expected {
 }
 
 impl Expected {
-    /// Nothing but how its last user ended.
+    /// Expects nothing beyond how the log's last user ended.
     pub fn after(last: Shutdown) -> Expected {
         Expected {
             last,

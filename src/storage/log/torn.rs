@@ -17,7 +17,7 @@ use klamm_record::BatchHeader;
 const SECTOR_BYTES: u64 = 512;
 /// A sector that went to disk while it was being filled lacks at least its last cache line.
 const MISSING_BYTES_MIN: u64 = 64;
-/// That of CRC-32C, with the lowest term first.
+/// The polynomial of CRC-32C, with the lowest term first.
 const POLYNOMIAL: u32 = 0x82f6_3b78;
 
 /// What an invalid batch above the recovery point is.

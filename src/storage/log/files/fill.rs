@@ -53,11 +53,12 @@ impl Survey {
 pub(super) struct Compacted {
     /// No record below it is superseded by another one below it.
     clean_to: Offset,
-    /// How far the cleanest of the logs is that its batches come from.
+    /// The highest `clean_to` of the logs that its batches come from.
     cleanest_to: Offset,
     /// The end of the last batch that may have lost a tombstone or a marker.
     lacks_deletions_to: Offset,
     first_transactional: Option<Offset>,
+    /// Whether anything shows that the log was ever compacted.
     has_traces: bool,
 }
 

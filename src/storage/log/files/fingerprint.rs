@@ -43,7 +43,7 @@ impl Fingerprints {
             })
     }
 
-    /// The first offset that both have, but in different batches. Of compacted batches only the epochs are compared.
+    /// The first offset that both have, but in different batches. Compacted batches are compared by their epochs only.
     pub fn first_difference(&self, other: &Fingerprints) -> Option<Offset> {
         let (mut ours, mut theirs) = (self.iter().peekable(), other.iter().peekable());
         loop {

@@ -33,7 +33,7 @@ use klamm_model::{LeaderEpoch, Offset};
 
 /// The size of an excerpt, unless its only batch is larger.
 const EXCERPT_BYTES_MAX: usize = 512 << 10;
-/// The work of one [`LogFiles::scan`].
+/// The most that is read by one [`LogFiles::scan`].
 const SCAN_BYTES_MAX: u64 = 8 << 20;
 const SCAN_BATCHES_MAX: usize = 10_000;
 /// Further gaps are left to the next survey.
@@ -58,7 +58,7 @@ pub struct Gap {
     segment: Offset,
     position: u64,
     next: After,
-    /// Those of the valid batches around it.
+    /// The leader epochs of the valid batches around it.
     epoch_before: Option<LeaderEpoch>,
     epoch_after: Option<LeaderEpoch>,
 }
@@ -93,7 +93,7 @@ impl fmt::Display for Gap {
 /// The result of reading a whole log from the disk.
 #[derive(Debug)]
 pub struct Survey {
-    /// In the order of their offsets.
+    /// The damaged ranges, in the order of their offsets.
     pub gaps: Vec<Gap>,
     /// Whether the checkpoint is damaged or missing. Opening the log writes it again.
     pub lacks_checkpoint: bool,
@@ -124,7 +124,7 @@ pub struct Scan {
     pub next: Option<Offset>,
     /// The size of the valid batches.
     pub bytes: u64,
-    /// Of the valid batches.
+    /// The fingerprints of the valid, committed batches.
     pub fingerprints: Fingerprints,
     /// The first thing that is wrong.
     pub flaw: Option<String>,
@@ -163,7 +163,7 @@ impl<'a> LogFiles<'a> {
         }
     }
 
-    /// Checks all batches. `pace` gets the size of each, and may pause. `None` if it breaks.
+    /// Checks all batches. `pace` gets the size of each, and may pause. Returns `None` if `pace` stops it.
     pub fn survey(
         &self,
         mut pace: impl FnMut(u64) -> ControlFlow<()>,

@@ -35,7 +35,7 @@ pub(super) struct Listing {
 
 impl Listing {
     pub fn read(fs: &dyn FileSystem, location: &LogLocation, known: Known) -> io::Result<Listing> {
-        // In the reverse order of their creation.
+        // The files are read in the reverse order of their creation, so that a new log doesn't look damaged.
         let is_marked = location.marker.find(fs)?.is_some();
         let (checkpoint, lacks_checkpoint) = match LogCheckpoint::load(fs, &location.dir)? {
             LoadedCheckpoint::Found(checkpoint) => (Some(checkpoint), false),
@@ -131,7 +131,7 @@ struct Walk<'a, V> {
     visit: V,
     /// Anything that ends here or earlier isn't visited.
     from: Offset,
-    /// That of the last valid batch.
+    /// The leader epoch of the last valid batch.
     epoch: Option<LeaderEpoch>,
     /// The start of the gap for which the directory was last listed again.
     suspect: Option<Offset>,
@@ -170,7 +170,7 @@ impl<V: FnMut(Found<'_, '_>) -> Visited> Walk<'_, V> {
         let Listing {
             segments, start, ..
         } = &self.listing;
-        // With the batch before `from`, whose epoch a gap needs.
+        // Start before `from`, since a gap needs the previous batch's epoch.
         let before = segments.iter().rfind(|base| **base < self.from).copied();
         let first = segments.first().map_or(*start, |first| *first.min(start));
         let mut next = Some(before.unwrap_or(first));
@@ -183,7 +183,7 @@ impl<V: FnMut(Found<'_, '_>) -> Visited> Walk<'_, V> {
         Ok(Continue(()))
     }
 
-    /// Continues with the offset after the segment's last valid batch.
+    /// Visits one segment, and returns the offset after its last valid batch.
     fn segment(&mut self, base: Offset) -> io::Result<ControlFlow<Stop, Offset>> {
         let path = segment_path(&self.files.location.dir, base, LOG_SUFFIX);
         let is_listed = self.listing.segments.binary_search(&base).is_ok();

@@ -51,7 +51,7 @@ impl Recovery {
         }
     }
 
-    /// What the invalid batch is, and everything from there on.
+    /// Classifies the invalid batch, and lists the bytes that a cut would remove.
     fn examine(
         &self,
         segment: Offset,
@@ -59,7 +59,7 @@ impl Recovery {
         later: &[Offset],
     ) -> io::Result<(Invalid, Vec<Piece>)> {
         let (mut invalid, mut pieces) = (Invalid::Tail, Vec::new());
-        // Those that start before it are left over from a compaction.
+        // Segments that start before it are left over from a compaction.
         let later = later.iter().filter(|base| **base >= bad.offset);
         let later = later.map(|base| (*base, OffsetPosition::of_segment(*base)));
         for (base, from) in [(segment, bad)].into_iter().chain(later) {
