@@ -20,7 +20,7 @@ use bytes::BytesMut;
 use thiserror::Error;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::{sleep_until, Instant};
+use tokio::time::{sleep, sleep_until, Instant};
 
 use super::listener::{ConnectionPermit, ListenerState};
 use super::reader::SCARCITY_DIVISOR;
@@ -34,6 +34,8 @@ use backlog::Backlog;
 const SLICES_MAX: usize = 256;
 /// The most unsent bytes that the kernel, and TLS, keep for a connection without large buffers.
 const SMALL_BUFFER_BYTES: usize = 64 * 1024;
+/// A client that reads nothing for this long may no longer hold the space of deleted segments.
+const STALL_TIME: Duration = Duration::from_secs(5);
 
 /// For how long, and for how many bytes, a closed connection is still read from.
 const LINGER: Duration = Duration::from_secs(1);
@@ -196,6 +198,7 @@ impl Writer<'_> {
             () = self.backlog.eviction_due() => self.backlog.evict(),
             () = self.backlog.overdue(&budget.records, timeout) => return Err(Failure::MemoryScarce),
             () = self.backlog.overdue(&budget.other, timeout) => return Err(Failure::MemoryScarce),
+            () = sleep(STALL_TIME) => self.backlog.release_deleted().map_err(Failure::Records)?,
             () = sleep_until(deadline) => return Err(Failure::Socket(io::ErrorKind::TimedOut.into())),
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! Clients that ask for much and read it late. They take little memory, delay nobody, and still get the right bytes.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::FileExt;
@@ -90,14 +90,25 @@ fn a_thousand_slow_consumers_take_less_than_300_mib_and_starve_nobody() {
     let mut slow = stall(&broker, 1_000);
     let read = broker.connect().read_all("orders", 0);
     assert!(read.iter().map(|(_, value)| value).eq(&values));
-    // Responses that have begun outlive their topic.
-    assert_eq!(broker.connect().delete_topic("orders"), ErrorCode::None);
     for (number, wire) in slow.iter_mut().enumerate().step_by(37) {
         let (_, response) = wire.receive::<fetch::Api>().unwrap();
         assert_has_values(response.unwrap(), number % 16, &values);
     }
     let peak = broker.peak_resident_bytes() as usize / MIB;
     assert!(peak < 300, "{peak} MiB");
+}
+
+#[test]
+fn stalled_consumers_do_not_hold_the_space_of_a_deleted_topic() {
+    let broker = with_smallest_budget().start();
+    fill(&broker, 30);
+    let _stalled = stall(&broker, 12);
+    assert_eq!(broker.connect().delete_topic("orders"), ErrorCode::None);
+    eventually("no segment is open", || {
+        let open = fs::read_dir(format!("/proc/{}/fd", broker.id())).unwrap();
+        let mut paths = open.flatten().flat_map(|it| fs::read_link(it.path()));
+        !paths.any(|it| it.to_string_lossy().contains("0.log"))
+    });
 }
 
 #[test]

@@ -125,6 +125,11 @@ pub struct ReadSource {
 }
 
 impl ReadSource {
+    /// Whether it holds the space of a deleted segment.
+    pub fn is_deleted(&self) -> bool {
+        self.extent.is_deleted()
+    }
+
     /// Reads a range of the batches again, without checking it. The log may have been truncated or damaged since.
     pub async fn read(&mut self, range: Range<usize>) -> io::Result<Vec<u8>> {
         let (file, start) = match &self.start {

@@ -48,6 +48,11 @@ impl RecordSources {
         self.0.is_empty()
     }
 
+    /// Closes the deleted segments. Their records can't be evicted any more.
+    pub fn release_deleted(&mut self) {
+        self.0.retain(|_, source| !source.read.is_deleted());
+    }
+
     /// What can take the place of the unsent rest of a buffer. `None` if it isn't a buffer of records.
     pub fn evict(&mut self, unsent: &Bytes) -> Option<EvictedRecords> {
         let RecordSource { read, ranges } = self.0.remove(&end_address(unsent))?;
@@ -87,6 +92,11 @@ impl EvictedRecords {
     /// Whether all chunks were read.
     pub fn is_empty(&self) -> bool {
         self.checksums.is_empty()
+    }
+
+    /// Whether they hold the space of a deleted segment.
+    pub fn are_deleted(&self) -> bool {
+        self.read.is_deleted()
     }
 
     /// Reads the next chunk. Fails if the log no longer has the same bytes.

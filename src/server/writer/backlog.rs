@@ -22,7 +22,7 @@ const EVICTION_DELAY: Duration = Duration::from_millis(20);
 pub struct Backlog<'a> {
     budget: &'a ResponseBudget,
     responses: VecDeque<Unsent>,
-    /// Of all responses, in order. None is empty.
+    /// The parts of all responses, in order. None is empty.
     parts: VecDeque<Part>,
     unleased_bytes: usize,
 }
@@ -148,6 +148,20 @@ impl<'a> Backlog<'a> {
         let times = 1 + (oldest.memory_bytes / BYTES_PER_TIMEOUT) as u32;
         sleep_until(oldest.since + times * timeout).await;
         pool.scarce().await;
+    }
+
+    /// Closes deleted segments, so that their space is freed. Fails if evicted records are in one.
+    pub fn release_deleted(&mut self) -> io::Result<()> {
+        for response in &mut self.responses {
+            response.hold.sources.release_deleted();
+        }
+        let is_deleted = |part: &Part| matches!(part, Part::Evicted(it) if it.are_deleted());
+        match self.parts.iter().any(is_deleted) {
+            true => Err(io::Error::other(
+                "they were deleted while the client didn't read",
+            )),
+            false => Ok(()),
+        }
     }
 
     /// Drops all records that can be read again. What remains leaves the pool for records, if there is room elsewhere.

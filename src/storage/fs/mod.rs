@@ -91,6 +91,11 @@ pub trait File: fmt::Debug + Send + Sync {
     /// When the content last changed.
     fn modified(&self) -> io::Result<Timestamp>;
 
+    /// Whether the file is known to be deleted, so that only open handles keep its space.
+    fn is_deleted(&self) -> bool {
+        false
+    }
+
     /// Sets the time of the last change, until the next change.
     fn set_modified(&self, at: Timestamp) -> io::Result<()>;
 }

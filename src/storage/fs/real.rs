@@ -206,6 +206,10 @@ impl File for RealFile {
         platform().preallocate(&self.0, position, len)
     }
 
+    fn is_deleted(&self) -> bool {
+        self.0.metadata().is_ok_and(|it| it.nlink() == 0)
+    }
+
     fn modified(&self) -> io::Result<Timestamp> {
         let since_epoch = self.0.metadata()?.modified()?.duration_since(UNIX_EPOCH);
         let ms = since_epoch.map_or(0, |d| i64::try_from(d.as_millis()).unwrap_or(i64::MAX));

@@ -200,6 +200,10 @@ impl File for MarkedFile {
         Ok(())
     }
 
+    fn is_deleted(&self) -> bool {
+        self.file.is_deleted()
+    }
+
     fn modified(&self) -> io::Result<Timestamp> {
         self.file.modified()
     }

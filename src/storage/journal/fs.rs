@@ -149,6 +149,10 @@ impl File for JournaledFile {
         self.file.preallocate(position, len)
     }
 
+    fn is_deleted(&self) -> bool {
+        self.file.is_deleted()
+    }
+
     fn modified(&self) -> io::Result<Timestamp> {
         self.file.modified()
     }

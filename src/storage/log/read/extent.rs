@@ -54,6 +54,11 @@ impl ReadPlan {
 }
 
 impl Extent {
+    /// Whether the segment has been deleted since.
+    pub fn is_deleted(&self) -> bool {
+        self.file.as_ref().is_some_and(|it| it.is_deleted())
+    }
+
     /// The segment's file, and the position of the first batch in it. Waits for the disk.
     pub fn locate(&self) -> io::Result<(Arc<dyn File>, u64)> {
         let file = self.file.clone().ok_or(io::ErrorKind::UnexpectedEof)?;
