@@ -14,7 +14,8 @@ use klamm_raft::Raft;
 use klamm_storage::data_dir::{DataDir, DataDirError};
 use klamm_storage::journal;
 
-/// Other nodes have what a damaged journal has lost. On a single node, only an operator can accept the loss.
+/// Other nodes have what a damaged journal has lost, and logs without other replicas stay offline. On a single node,
+/// only an operator can accept the loss.
 pub fn check_journal(data_dir: &DataDir, raft: &Raft, node: BrokerId) -> Result<(), DataDirError> {
     let (fs, path) = (data_dir.file_system(), data_dir.path());
     match has_other_nodes(raft, node) {

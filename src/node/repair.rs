@@ -21,6 +21,9 @@ use klamm_record::checksum::crc32c;
 use klamm_storage::data_dir::DataDir;
 use klamm_storage::fs::RealFs;
 
+/// Keeps the branches of recovered clusters apart from node ids and truncated numbers.
+const RECOVERED_BRANCH_MIN: u32 = 1 << 31;
+
 /// A node that doesn't run. Its data directory is locked.
 pub struct StoppedNode {
     config: Config,
@@ -116,7 +119,7 @@ impl StoppedNode {
         let image = recover(&copy.image, (self.id(), voter), lost, &settings)
             .map_err(|refusal| NodeError::Refused(refusal.to_string()))?;
         // First, so that the former voters never see the new metadata.
-        let branch = Uuid::new_v4().as_fields().0;
+        let branch = Uuid::new_v4().as_fields().0 | RECOVERED_BRANCH_MIN;
         self.enter_branch(branch)?;
         let file = self.data_dir.peers_file();
         let mut saved = Saved::read(&file)?;
@@ -131,6 +134,11 @@ impl StoppedNode {
 
     /// Gives up this node's metadata for that of a node that was recovered. The logs stay.
     pub fn follow(mut self, branch: u32) -> Result<(), NodeError> {
+        if branch < RECOVERED_BRANCH_MIN {
+            return Err(NodeError::Refused(format!(
+                "{branch} isn't a branch: use the ten digits that 'klamm cluster recover' printed on the recovered node"
+            )));
+        }
         if self.data_dir.branch() == Some(&branch.to_string()) {
             return Ok(());
         }

@@ -104,6 +104,8 @@ impl Observer {
         storage.write_hard_state(own_vote).await?;
         log.progress()
             .set_limit_after_rollback(VoteLimit::AtLeast(forgotten.last));
+        // Stores the limit, or a restart would need all voters again.
+        storage.write_hard_state(log.hard_state()).await?;
         log::info!("all other voters have answered: this node takes part again");
         Ok(())
     }

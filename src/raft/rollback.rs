@@ -79,7 +79,8 @@ pub(super) async fn ask_all_voters(
         if last_logged.elapsed() >= LOG_INTERVAL {
             log::warn!(
                 "this node's copy of the metadata was rolled back, so it has no vote until all other voters have \
-                 answered ({} of {} so far)",
+                 answered ({} of {} so far). If one is gone for good and no majority remains, run 'klamm cluster recover \
+                 --lost ID' on an intact voter",
                 answers.len(),
                 asked.len()
             );

@@ -217,6 +217,9 @@ fn the_last_voter_is_recovered_and_locks_the_others_out() {
     ] {
         assert!(asked.contains(words), "{asked}");
     }
+    assert!(recover(&["--follow", "2"])
+        .unwrap_err()
+        .contains("isn't a branch"));
     let recovered = recover(&["--yes"]).unwrap();
     let branch = recovered
         .split("--follow ")

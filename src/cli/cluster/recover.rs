@@ -58,7 +58,11 @@ pub fn recover(args: &Args) -> Result<(), CliError> {
         print(&format!("Stop {others}, and before the next start run there: klamm cluster recover --follow {branch}"))?;
     }
     print(&format!(
-        "Then start {} with empty disks. Partitions with fewer than min.insync.replicas in sync refuse writes with \
+        "If a lost node still has its logs, keep them. Before any unclean election, run there: \
+         klamm cluster recover --follow {branch}"
+    ))?;
+    print(&format!(
+        "Otherwise start {} with empty disks. Partitions with fewer than min.insync.replicas in sync refuse writes with \
          acks=all, and may refuse reads. To use them before that, run `klamm config set min.insync.replicas=1`, and \
          alter topics that have a value of their own.",
         named("node", &lost)
@@ -96,7 +100,7 @@ fn show_metadata(
         named("node", lost)
     ))?;
     print(&format!(
-        "Its metadata ends in term {term} at entry {index}. If the cluster went on without this node, later topics, \
+        "Its metadata ends in term {term} at entry {index}. If the cluster continued without this node, later topics, \
          configs, users and records are lost, which the following can't show."
     ))?;
     if !others.is_empty() {
