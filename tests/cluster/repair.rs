@@ -64,12 +64,6 @@ impl Orders {
         self.overwrite(node, position, &[self.log[position] ^ 1]);
     }
 
-    fn kill_all(&mut self) {
-        for node in NODES {
-            self.cluster.node(node).kill();
-        }
-    }
-
     fn get(&mut self, node: BrokerId, path: &str) -> String {
         get(self.cluster.node(node).http, path).1
     }
@@ -116,7 +110,7 @@ impl Orders {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_killed_nodes_with_damage_in_three_places_heal() {
     let mut orders = Orders::start(&[NO_CHECKPOINTS, NO_SCRUBBING]).await;
-    orders.kill_all();
+    orders.cluster.kill_all();
     orders.flip_bit(NODES[0], 50);
     // These look like torn writes.
     orders.overwrite(NODES[1], 4 * 4096, &[0; 4096]);
@@ -128,7 +122,7 @@ async fn three_killed_nodes_with_damage_in_three_places_heal() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_sector_that_a_power_loss_has_kept_from_all_replicas_ends_the_log() {
     let mut orders = Orders::start(&[NO_CHECKPOINTS, NO_SCRUBBING]).await;
-    orders.kill_all();
+    orders.cluster.kill_all();
     for node in NODES {
         orders.overwrite(node, 6 * 4096, &[0; 512]);
     }
@@ -261,5 +255,21 @@ async fn a_damaged_journal_keeps_no_node_of_three_from_starting() {
         .cluster
         .node(NODES[0])
         .wait_for_log(".journal is damaged at byte 0");
+    orders.await_healed().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_same_hole_in_two_replicas_is_filled_when_the_third_returns() {
+    let mut orders = Orders::start(&[NO_CHECKPOINTS, NO_SCRUBBING]).await;
+    orders.cluster.kill_all();
+    for node in &NODES[..2] {
+        orders.overwrite(*node, 6 * 4096, &[0; 512]);
+    }
+    orders.cluster.restart(&NODES[..2]);
+    orders
+        .cluster
+        .node(NODES[0])
+        .wait_for_log("it is kept as it is");
+    orders.cluster.restart(&NODES[2..]);
     orders.await_healed().await;
 }

@@ -215,3 +215,40 @@ async fn a_single_replica_from_before_its_last_restart_is_offline_and_the_status
     cluster.leader(&client, "orders").await;
     assert_eq!(cluster.read_all(&client, "orders").await.len(), 20);
 }
+
+/// Node 1 has lost its last records, and node 2 has damage in one of them.
+fn start_short_and_damaged(cluster: &mut Cluster) {
+    cluster.kill_all();
+    for (node, damage, at) in [
+        (FIRST, Damage::LostTail, 340),
+        (NODES[1], Damage::FlippedBit, 680),
+    ] {
+        damage
+            .apply(
+                &cluster.node(node).logs_of_partition(0)[0].join(SEGMENT),
+                at,
+            )
+            .unwrap();
+    }
+    cluster.restart(&NODES[..2]);
+}
+
+#[tokio::test]
+async fn a_short_and_a_damaged_log_wait_for_the_third() {
+    let (mut cluster, client) = start(&[]).await;
+    start_short_and_damaged(&mut cluster);
+    await_warning(&cluster, "these brokers: 3.");
+    cluster.restart(&NODES[2..]);
+    assert_heals(&mut cluster, &client, 20).await;
+}
+
+#[tokio::test]
+async fn a_short_log_waits_until_a_lagging_replica_has_repaired_the_long_one() {
+    let (mut cluster, client) = start(&[]).await;
+    cluster.node(NODES[2]).stop();
+    write(&client, 20..40).await;
+    start_short_and_damaged(&mut cluster);
+    await_warning(&cluster, "The log of broker 2 is the longest");
+    cluster.restart(&NODES[2..]);
+    assert_heals(&mut cluster, &client, 40).await;
+}

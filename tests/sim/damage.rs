@@ -115,12 +115,37 @@ impl World {
             reports,
             waited_ms: self.random.below(60_000) as i64,
         };
-        let _ = self.metadata.decide(&Change::RecoverPartitions {
+        let decided = self.metadata.decide(&Change::RecoverPartitions {
+            surveys: vec![survey.clone()],
+            loss: LossOfRecords::AsConfigured,
+        });
+        if decided.is_err_and(|it| it.message.contains("either may have been committed")) {
+            self.ask_operator(survey);
+        }
+        let reports = self.nodes.iter().filter_map(Node::report);
+        self.reports = reports.filter(|_| !self.random.one_in(8)).collect();
+    }
+
+    /// The logs alone can't settle the election. An operator knows whose disk is good, and vouches for it.
+    fn ask_operator(&mut self, mut survey: Survey) {
+        let answered = Vec::from_iter(survey.reports.iter().map(|it| it.broker));
+        if !self
+            .metadata
+            .partition()
+            .replicas
+            .iter()
+            .all(|it| answered.contains(it))
+        {
+            return;
+        }
+        for report in &mut survey.reports {
+            report.has_stayed_up = !self.bad_disks.contains(&(report.broker.0 as usize));
+        }
+        let decided = self.metadata.decide(&Change::RecoverPartitions {
             surveys: vec![survey],
             loss: LossOfRecords::AsConfigured,
         });
-        let reports = self.nodes.iter().filter_map(Node::report);
-        self.reports = reports.filter(|_| !self.random.one_in(8)).collect();
+        self.has_needed_operator |= decided.is_ok();
     }
 }
 

@@ -87,11 +87,10 @@ const SEEDS_TO_FIND: u64 = 20_000;
 /// Tried first, to save the longest searches. When the simulator changes, the test prints other ones.
 const RARE_SEEDS: [u64; 3] = [3_932, 455, 430];
 
-/// How many records were acknowledged.
-fn run(seed: u64, broken: Broken) -> Result<usize, String> {
+fn run(seed: u64, broken: Broken) -> Result<World, String> {
     let mut world = World::new(seed, broken);
     world.run(STEPS)?;
-    Ok(world.acknowledged())
+    Ok(world)
 }
 
 #[test]
@@ -100,14 +99,20 @@ fn acknowledged_records_are_kept_and_all_logs_agree_with_any_seed() {
         env_number("KLAMM_SEED", 1),
         env_number("KLAMM_SEEDS", SEEDS),
     );
-    let mut acknowledged = 0;
+    let (mut acknowledged, mut with_operator) = (0, 0);
     for seed in first..first + seeds {
         match run(seed, Broken::Nothing) {
-            Ok(count) => acknowledged += count as u64,
+            Ok(world) => {
+                acknowledged += world.acknowledged() as u64;
+                with_operator += u64::from(world.has_needed_operator);
+            }
             Err(error) => panic!("seed {seed}, {error}"),
         }
     }
-    println!("{seeds} seeds, {acknowledged} records acknowledged");
+    println!(
+        "{seeds} seeds, {acknowledged} records acknowledged, {with_operator} needed an operator"
+    );
+    assert!(with_operator <= 1 + seeds / 200);
     // One seed may be all storm.
     let is_alive = seeds < 100 || acknowledged > 10 * seeds;
     assert!(is_alive, "{acknowledged} in {seeds} seeds");

@@ -40,6 +40,8 @@ pub struct World {
     pub(crate) bad_disks: Vec<usize>,
     /// Whether single records are damaged on all nodes. Then no others are lost or deleted.
     pub(crate) rots: bool,
+    /// Whether the logs alone couldn't settle an election.
+    pub(crate) has_needed_operator: bool,
     /// On their way to the controller.
     pub(crate) reports: Vec<LogReport>,
     /// Set if nodes join, and replicas and votes move.
@@ -79,6 +81,7 @@ impl World {
             is_sleepy: seed % 5 > 2,
             bad_disks: Vec::from_iter((seed % 4 == 1).then_some((seed / 12) as usize % NODES)),
             rots: false,
+            has_needed_operator: false,
             reports: Vec::new(),
             growing: None,
             weather: FAIR_WEATHER,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, timeout, Instant};
 
 use super::ControllerHandle;
 use klamm_engine::controller::{Recoveries, SURVEYS_MAX};
@@ -18,6 +18,7 @@ use klamm_raft::Leadership;
 
 /// A node that takes longer is asked again later.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The most partitions of one round whose reasons are logged.
 const WARNINGS_MAX: usize = 20;
 /// The most partitions whose reasons clients can ask for.
@@ -105,14 +106,31 @@ impl ControllerHandle {
                 partitions,
             } if self.latest_image().compares_logs() => {
                 let asked = Vec::from_iter(partitions.into_iter().map(|name| (name, 0)));
-                let mut surveys = Vec::new();
+                let (mut surveys, deadline) = (Vec::new(), Instant::now() + ANSWER_TIMEOUT);
                 for round in asked.chunks(SURVEYS_MAX) {
-                    surveys.extend(self.survey(round).await);
+                    surveys.extend(self.survey_until(deadline, round).await);
                 }
                 let loss = LossOfRecords::Accepted;
                 Change::RecoverPartitions { surveys, loss }
             }
             other => other,
+        }
+    }
+
+    /// Asks again while running replicas are still opening their logs.
+    async fn survey_until(
+        &self,
+        deadline: Instant,
+        partitions: &[(TopicPartition, i64)],
+    ) -> Vec<Survey> {
+        loop {
+            let (surveys, image) = (self.survey(partitions).await, self.latest_image());
+            if Instant::now() >= deadline
+                || !surveys.iter().any(|it| it.lacks_running_replica(&image))
+            {
+                return surveys;
+            }
+            sleep(RETRY_DELAY).await;
         }
     }
 

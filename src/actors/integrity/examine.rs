@@ -53,6 +53,7 @@ impl Integrity {
             Verdict::Needed
         });
         findings.update(id, |damage| {
+            damage.valid_end.get_or_insert(Offset::ZERO);
             damage.failed_repairs += u32::from(verdict == Verdict::Repairable);
             damage.back_off(match verdict {
                 Verdict::Repairable if damage.failed_repairs > FAILED_REPAIRS_MAX => {
@@ -99,6 +100,7 @@ impl Examination {
             return Ok(Verdict::Intact);
         }
         let known = node.findings.update(id, |damage| {
+            damage.valid_end = Some(survey.valid_end);
             damage.text = flaw.unwrap_or_else(|| damage.text.clone());
             (damage.since.elapsed(), damage.failed_repairs)
         });

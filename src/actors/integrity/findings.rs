@@ -56,6 +56,8 @@ pub(super) struct Damage {
     pub text: String,
     pub since: Instant,
     pub repair: Repair,
+    /// Where the last valid batch ends, once the log was examined.
+    pub valid_end: Option<Offset>,
     /// How often the log was opened again without any gap being filled.
     pub failed_repairs: u32,
     /// Whether the failure to repair it has been logged.
@@ -79,6 +81,7 @@ impl Findings {
             text,
             since: Instant::now(),
             repair: Repair::default(),
+            valid_end: None,
             failed_repairs: 0,
             is_reported: false,
             pause: Duration::ZERO,
@@ -99,6 +102,11 @@ impl Findings {
 
     pub(crate) fn is_damaged(&self, id: PartitionId) -> bool {
         locked(&self.0).damaged.contains_key(&id)
+    }
+
+    /// Where the last valid batch of a damaged log ends. `None` until it was examined.
+    pub(crate) fn valid_end(&self, id: PartitionId) -> Option<Offset> {
+        self.update(id, |it| it.valid_end)?
     }
 
     pub(crate) fn damaged(&self) -> Vec<PartitionId> {

@@ -8,6 +8,7 @@ use tokio::sync::Semaphore;
 
 use super::{NodeResources, Opening};
 use crate::partition::PartitionHandle;
+use klamm_engine::metadata::Partition;
 use klamm_engine::supervision::{Cleanup, IfLost, LastUser, OpenError};
 use klamm_model::{plural, Offset, PartitionId, Timestamp};
 use klamm_storage::data_dir::DataDirError;
@@ -93,6 +94,11 @@ fn prepare(resources: &NodeResources, id: PartitionId, name: &str, last: Shutdow
     let repair = resources.findings.take_repair(id);
     apply(resources, id, name, repair.patches);
     let image = resources.raft.image().borrow().clone();
+    // A replica that a reassignment is adding may still be empty.
+    let has_others = |it: &Partition| {
+        let mut filled = it.original_replicas().chain(it.isr.iter().copied());
+        filled.any(|id| id != resources.node)
+    };
     Expected {
         last,
         start: match resources.logs.get(id) {
@@ -100,8 +106,7 @@ fn prepare(resources: &NodeResources, id: PartitionId, name: &str, last: Shutdow
             StoredLog::Nothing | StoredLog::Unknown => Offset::ZERO,
         },
         epoch_max: resources.epoch_max(id),
-        has_replicas: !repair.may_cut
-            && image.partition(id).is_some_and(|it| it.replicas.len() > 1),
+        has_replicas: !repair.may_cut && image.partition(id).is_some_and(has_others),
     }
 }
 

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use super::{Supervisor, SupervisorHandle};
 use klamm_engine::metadata::recover_partition::LogReport;
 use klamm_engine::supervision::Reporting;
-use klamm_model::PartitionId;
+use klamm_model::{Offset, PartitionId};
 
 impl SupervisorHandle {
     /// Leaves out the partitions whose replicas can't answer yet.
@@ -26,9 +26,17 @@ impl Handler<ReportLogs> for Supervisor {
     fn handle(&mut self, ReportLogs(ids): ReportLogs, _: &mut Self::Context) -> Self::Result {
         let reports = join_all(ids.into_iter().map(|id| {
             let (reporting, handle) = (self.core.report(id), self.handles.get(&id).cloned());
+            // A missing log isn't examined.
+            let damaged_end = match self.core.awaits_repair(id) {
+                true => self.resources.findings.valid_end(id),
+                false => Some(Offset::ZERO),
+            };
             async move {
                 match reporting? {
-                    Reporting::Complete(report) => Some((id, report)),
+                    Reporting::Complete(mut report) => {
+                        report.damaged_end = damaged_end?;
+                        Some((id, report))
+                    }
                     Reporting::AskFollower(mut report) => {
                         report.log = Some(handle?.log_tail(report.leader_epoch).await?);
                         Some((id, report))

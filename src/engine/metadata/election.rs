@@ -47,6 +47,10 @@ pub(super) struct Terms<'a> {
 }
 
 impl Terms<'_> {
+    fn needs_comparison(&self, partition: &Partition) -> bool {
+        self.compares_logs && partition.replicas.len() > 1
+    }
+
     fn has_lost(&self, broker: BrokerId) -> bool {
         let is_lost = |(id, kept)| id == broker && kept != HasKept::Everything;
         self.has_lost.is_some_and(is_lost)
@@ -64,6 +68,10 @@ pub(super) fn settle(
     let mut next = wanted;
     complete_reassignment(&mut next, terms);
     next.eligible_leaders = eligible_leaders(now, &next, terms);
+    let ends_commits = now.eligible_leaders.is_empty() && !next.eligible_leaders.is_empty();
+    if ends_commits && terms.needs_comparison(&next) {
+        next.outage.commits_ended_in = now.leader_epoch;
+    }
     elect(now, &mut next, terms);
     let is_led = next.leader != BrokerId::NONE;
     next.last_known_leader = match (is_led, now.leader) {
@@ -121,7 +129,7 @@ fn eligible_leaders(now: &Partition, next: &Partition, terms: &Terms<'_>) -> Bro
 
 /// Sets the leader of `next`. If the leader comes from outside the ISR, also sets the ISR.
 fn elect(now: &Partition, next: &mut Partition, terms: &Terms<'_>) {
-    let needs_comparison = terms.compares_logs && next.replicas.len() > 1;
+    let needs_comparison = terms.needs_comparison(next);
     let may_lead = |id: &BrokerId| {
         *id != BrokerId::NONE
             && (terms.may_lead)(*id)

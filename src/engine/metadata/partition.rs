@@ -40,7 +40,7 @@ pub struct Partition {
     pub outage: Outage,
 }
 
-/// What a partition remembers of the times when none of its replicas was in sync (ADR 0054). Zero stands for never.
+/// What a partition remembers of the times when too few of its replicas were in sync (ADR 0054). Zero stands for never.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outage {
     /// The last epoch whose leader was chosen by comparing logs.
@@ -49,6 +49,9 @@ pub struct Outage {
     pub unclean_in: LeaderEpoch,
     /// The run of a broker that had the last complete log, if that broker has since started with another disk.
     pub waits_for_disk_of: BrokerEpoch,
+    /// The epoch in which the ISR last fell below its minimum. While there are eligible leaders, no later leader has
+    /// committed anything.
+    pub commits_ended_in: LeaderEpoch,
 }
 
 impl Outage {

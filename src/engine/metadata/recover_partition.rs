@@ -6,7 +6,7 @@
 //! | the partition has | who must answer |
 //! |---|---|
 //! | an eligible leader whose broker has stayed up | that one |
-//! | other eligible leaders | two of them, or the only one |
+//! | other eligible leaders | two of them with readable logs, or all |
 //! | only a last known leader | all replicas on registered brokers |
 //!
 //! The other replicas get some time to answer too. Then the most complete log wins, and those that equal it are in sync. If
@@ -21,13 +21,15 @@ use super::narration::list;
 use super::sweep::{of_topic, Sweep};
 use super::{BrokerDefaults, BrokerList, MetadataImage, Partition, Refusal};
 use crate::replica::LogTail;
-use klamm_model::{BrokerId, ErrorCode, Incarnation, LeaderEpoch, PartitionId, TopicPartition};
+use klamm_model::{
+    BrokerId, ErrorCode, Incarnation, LeaderEpoch, Offset, PartitionId, TopicPartition,
+};
 
 /// How long an election waits for replicas that it doesn't need: for a broker to start, or a log to be repaired.
 pub const WAIT_FOR_OTHERS_MS: i64 = 3_000;
 /// How long it waits for such a replica if its broker is running, and may be opening many logs.
 const WAIT_FOR_RUNNING_MS: i64 = 30_000;
-/// Of this many eligible leaders, one has all committed records even if a disk is bad.
+/// Among this many eligible leaders, one has all committed records even if a disk is bad.
 const ANSWERS_NEEDED: usize = 2;
 
 /// What a replica of a partition without a leader says about its log.
@@ -43,6 +45,8 @@ pub struct LogReport {
     pub has_stayed_up: bool,
     /// `None` if the log is damaged or missing.
     pub log: Option<LogTail>,
+    /// Where the last valid batch of a damaged log ends. Zero for other logs.
+    pub damaged_end: Offset,
 }
 
 /// The reports about one partition.
@@ -54,6 +58,14 @@ pub struct Survey {
     pub reports: Vec<LogReport>,
     /// How long the missing replicas have had to answer.
     pub waited_ms: i64,
+}
+
+impl Survey {
+    /// Whether the partition needs a leader, and a running replica hasn't answered.
+    pub fn lacks_running_replica(&self, image: &MetadataImage) -> bool {
+        let found = partition_to_elect_for(image, ElectionType::Unclean, &self.partition);
+        found.is_ok_and(|(_, now)| Logs::of(image, now, self).check_running_answered().is_err())
+    }
 }
 
 /// Whether an election may lose committed records.
@@ -76,6 +88,8 @@ enum Obstacle {
     Contradiction,
     #[error("The logs end with different records, and either may have been committed.")]
     Ambiguity,
+    #[error("The log of broker {0} is the longest, and has to be repaired first.")]
+    LongestIsDamaged(BrokerId),
 }
 
 /// A replica whose log is readable.
@@ -92,10 +106,11 @@ pub fn recover_partition(
     let sweep = Sweep::new(image, defaults);
     let terms = sweep.terms(topic, None);
     let logs = Logs::of(image, now, survey);
-    if loss == LossOfRecords::AsConfigured {
-        let waited = logs.check_waited(survey.waited_ms);
-        waited.map_err(|obstacle| logs.refusal(&obstacle))?;
-    }
+    let waited = match loss {
+        LossOfRecords::AsConfigured => logs.check_waited(survey.waited_ms),
+        LossOfRecords::Accepted => logs.check_running_answered(),
+    };
+    waited.map_err(|obstacle| logs.refusal(&obstacle))?;
     let may_lose = loss == LossOfRecords::Accepted || terms.election == Election::Unclean;
     let mut elected = match (logs.complete(), longest(logs.candidates())) {
         (Ok(winner), _) => logs.led_by(winner),
@@ -158,12 +173,28 @@ impl<'a> Logs<'a> {
         reports.any(|it| it.has_stayed_up && it.log.is_some() && self.is_eligible(it.broker))
     }
 
+    /// Whether one of the readable logs is complete, even if a disk has lost records unnoticed.
+    fn has_enough_logs(&self) -> bool {
+        let eligible = self.candidates().filter(|(id, _)| self.is_eligible(*id));
+        eligible.count() >= ANSWERS_NEEDED || self.has_one_stayed_up()
+    }
+
+    /// Fails while a running broker hasn't answered, which may have the longest log.
+    fn check_running_answered(&self) -> Result<(), Obstacle> {
+        let silent = self
+            .unanswered(&self.partition.replicas)
+            .filtered(|id| self.image.is_active(*id));
+        match silent.is_empty() {
+            true => Ok(()),
+            false => Err(Obstacle::Unanswered(silent)),
+        }
+    }
+
     /// Fails while the replicas that aren't needed still have time to answer.
     fn check_waited(&self, waited_ms: i64) -> Result<(), Obstacle> {
         let replicas = &self.partition.replicas;
         let unanswered = self.unanswered(replicas);
-        let eligible = self.candidates().filter(|(id, _)| self.is_eligible(*id));
-        let has_few_logs = eligible.count() < ANSWERS_NEEDED;
+        let has_few_logs = !self.has_enough_logs();
         let is_damaged = |id| (self.reports.iter()).any(|it| it.broker == id && it.log.is_none());
         let time_ms = |id: BrokerId| match unanswered.contains(&id) {
             true if self.image.is_active(id) => WAIT_FOR_RUNNING_MS,
@@ -181,12 +212,11 @@ impl<'a> Logs<'a> {
     /// Fails unless the replicas in the table at the top have answered.
     fn check_answered(&self) -> Result<(), Obstacle> {
         let eligible = &self.partition.eligible_leaders;
-        let answers = eligible.iter().filter(|id| self.has_answered(**id)).count();
         let unanswered = self.unanswered(match eligible.is_empty() {
             true => &self.partition.replicas,
             false => eligible,
         });
-        match unanswered.is_empty() || answers >= ANSWERS_NEEDED || self.has_one_stayed_up() {
+        match unanswered.is_empty() || self.has_enough_logs() {
             true => Ok(()),
             false => Err(Obstacle::Unanswered(unanswered)),
         }
@@ -218,14 +248,20 @@ impl<'a> Logs<'a> {
             let is_current = self.partition.outage.keeps(log.epoch_before(log.end));
             *id == leader || (is_current && log.covers(trusted, trusted.end))
         };
-        let winner = longest(viable.filter(continues));
-        winner.ok_or(Obstacle::NoCompleteLog)
+        let winner = longest(viable.filter(continues)).ok_or(Obstacle::NoCompleteLog)?;
+        let mut eligible = self.reports.iter().filter(|it| self.is_eligible(it.broker));
+        match eligible.find(|it| it.damaged_end > winner.1.end) {
+            Some(longer) if !self.has_enough_logs() => {
+                Err(Obstacle::LongestIsDamaged(longer.broker))
+            }
+            _ => Ok(winner),
+        }
     }
 
     /// The eligible leader whose log is complete even if one of their disks is bad.
     ///
-    /// The latest last record alone proves that only if the last leader wrote it. A later leader may have replaced it with
-    /// older records, and a restored disk may have brought it back.
+    /// The latest last record alone proves that only if no later leader could commit. Such a leader may have replaced it
+    /// with older records, and a restored disk may have brought it back.
     fn best_eligible(
         &self,
         viable: impl Iterator<Item = Candidate<'a>> + Clone,
@@ -233,9 +269,8 @@ impl<'a> Logs<'a> {
         let eligible = viable.filter(|(id, _)| self.is_eligible(*id));
         let best = longest(eligible.clone()).ok_or(Obstacle::NoCompleteLog)?;
         let last_epoch = best.1.epoch_before(best.1.end);
-        let is_from_last_leader =
-            last_epoch.is_some_and(|it| it.next() == self.partition.leader_epoch);
-        if is_from_last_leader || eligible.clone().count() == 1 {
+        let is_final = last_epoch >= Some(self.partition.outage.commits_ended_in);
+        if is_final || eligible.clone().count() == 1 {
             return Ok(best);
         }
         longest(eligible.filter(|it| self.is_confirmed(*it))).ok_or(Obstacle::Ambiguity)

@@ -151,6 +151,7 @@ impl Supervision {
         if is_ending && opened.is_ok() {
             return vec![replica.start(id), replica.release(id)];
         }
+        replica.is_missing = matches!(opened, Err(OpenError::Missing(_)));
         let effect = match opened {
             Ok(()) => replica.start(id),
             Err(OpenError::Missing(_)) if replica.may_begin_empty() => {

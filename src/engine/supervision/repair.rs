@@ -33,6 +33,12 @@ impl Supervision {
         self.and_next(Vec::from_iter(examine))
     }
 
+    /// Whether the log has files, but is too damaged to be opened.
+    pub fn awaits_repair(&self, id: PartitionId) -> bool {
+        let replica = self.replicas.get(&id);
+        replica.is_some_and(|it| it.phase == Phase::Lost && !it.is_missing)
+    }
+
     /// The log was examined. If it has been opened again since, the verdict doesn't count.
     pub fn examined(&mut self, id: PartitionId, verdict: Verdict) -> Vec<Effect> {
         let is_awaited = self.corrupt_log(id).is_some();

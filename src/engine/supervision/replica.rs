@@ -29,6 +29,8 @@ pub(super) struct LocalReplica {
     pub last_user: LastUser,
     /// Data of its log that was once on disk isn't intact any more.
     pub is_corrupt: bool,
+    /// Whether the last attempt to open the log found none.
+    pub is_missing: bool,
     /// The last examination of its corrupt log has found another replica that is whole.
     pub is_replaceable: bool,
     /// It has stopped leading for a repair. Its proposals may be undecided, so it can't lead again in the same epoch.
@@ -67,6 +69,7 @@ impl LocalReplica {
             phase: Phase::Opening,
             last_user: LastUser::LastRun,
             is_corrupt: false,
+            is_missing: false,
             is_replaceable: false,
             needs_epoch: false,
             acknowledges_in: None,

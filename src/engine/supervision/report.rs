@@ -5,7 +5,7 @@ use super::replica::Phase;
 use super::{Role, Supervision};
 use crate::metadata::recover_partition::LogReport;
 use crate::metadata::Partition;
-use klamm_model::{BrokerId, PartitionId};
+use klamm_model::{BrokerId, Offset, PartitionId};
 
 /// The supervisor's part of a report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +29,7 @@ impl Supervision {
             leader_epoch: partition.leader_epoch,
             has_stayed_up: self.eligible_in_this_run.contains(&id),
             log: None,
+            damaged_end: Offset::ZERO,
         };
         if let Some(sleeper) = self.sleepers.get(&id) {
             report.log = Some(sleeper.summary?.into());

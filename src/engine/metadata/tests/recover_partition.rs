@@ -66,6 +66,7 @@ fn survey(image: &MetadataImage, id: PartitionId, logs: &[(i32, Option<LogTail>)
         leader_epoch: image.partition(id).unwrap().leader_epoch,
         has_stayed_up: false,
         log: log.clone(),
+        damaged_end: Offset::ZERO,
     };
     Survey {
         partition: TopicPartition {
@@ -227,6 +228,8 @@ fn without_a_complete_log_only_an_unclean_election_helps_and_it_takes_the_longes
             .elect(&logs)
             .unwrap_err()
             .starts_with("No replica is known"));
+        let hasty = cluster.elect_uncleanly(&logs[..2]);
+        assert!(hasty.unwrap_err().contains("these brokers: 3."));
         assert_eq!(cluster.elect_uncleanly(&logs), Ok(3));
     }
 }
@@ -241,7 +244,10 @@ fn logs_with_different_committed_records_stop_the_partition() {
 #[test]
 fn records_that_an_unclean_election_gave_up_do_not_return() {
     let mut cluster = Cluster::after_outage_of(&[1]);
-    assert_eq!(cluster.elect_uncleanly(&[(2, committed(50))]), Ok(2));
+    assert_eq!(
+        cluster.elect_uncleanly(&[(1, None), (2, committed(50)), (3, None)]),
+        Ok(2)
+    );
     cluster.fail(&[2]);
     assert_eq!(
         cluster.elect(&[(1, committed(100)), (2, committed(50))]),

@@ -99,6 +99,8 @@ pub struct Survey {
     pub lacks_checkpoint: bool,
     /// The high watermark in the checkpoint.
     pub committed_to: Offset,
+    /// Where the last valid batch ends.
+    pub valid_end: Offset,
     compacted: Compacted,
     incomplete_flag: Option<PathBuf>,
 }
@@ -173,6 +175,7 @@ impl<'a> LogFiles<'a> {
         let mut survey = Survey {
             incomplete_flag: flag.map_err(self.failed("access"))?,
             gaps: Vec::new(),
+            valid_end: Offset::ZERO,
             lacks_checkpoint: listing.lacks_checkpoint,
             committed_to: (listing.checkpoint.as_ref())
                 .map_or(Offset::ZERO, |it| it.high_watermark),
@@ -181,6 +184,7 @@ impl<'a> LogFiles<'a> {
         let walked = self.walk(listing.start, listing, Reads::Disk, |found| match found {
             Found::Batch { header, .. } => {
                 survey.compacted.note(&header);
+                survey.valid_end = header.next_offset();
                 Ok(pace(header.size() as u64))
             }
             Found::Gap(gap) => {
