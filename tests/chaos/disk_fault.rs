@@ -120,6 +120,8 @@ fn choose_files(disk: &Path, rng: &mut Rng) -> Vec<PathBuf> {
             Some(("logs", _)) => name.rsplit(['/', '.']).next().unwrap(),
             Some(("metadata", file)) => file.split(['/', '.']).next().unwrap(),
             Some((dir, _)) => dir,
+            // A node that has lost both copies of its identity refuses to guess it.
+            None if name == "meta.backup" => "meta.properties",
             None => name,
         };
         kinds.entry(kind.to_owned()).or_default().push(path);
