@@ -82,6 +82,7 @@ impl Node {
         let security = Security::start(&config, &services)?;
         let mut data_dir = DataDir::open(Arc::new(RealFs), &config.node.data_dir)?;
         data_dir.check_node(config.node.id)?;
+        integrity::watch_directory(&data_dir, &services)?;
         let member =
             Member::join(config, versions, services, &security, &guard, &mut data_dir).await?;
         let listeners = BoundListener::bind_all(&member.config.listeners, &security).await?;

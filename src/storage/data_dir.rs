@@ -115,6 +115,11 @@ impl DataDir {
         &self.path
     }
 
+    /// The file that is locked while the directory is open.
+    pub fn lock_file(&self) -> PathBuf {
+        self.path.join(LOCK_FILE)
+    }
+
     /// The file system through which the logs must be opened.
     pub fn file_system(&self) -> Arc<dyn FileSystem> {
         self.fs.clone()

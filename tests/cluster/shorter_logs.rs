@@ -252,3 +252,13 @@ async fn a_short_log_waits_until_a_lagging_replica_has_repaired_the_long_one() {
     cluster.restart(&NODES[2..]);
     assert_heals(&mut cluster, &client, 40).await;
 }
+
+#[tokio::test]
+async fn a_leader_whose_data_directory_is_removed_exits() {
+    let (mut cluster, client) = start(&[]).await;
+    let leader = cluster.node(FIRST);
+    fs::rename(leader.data_dir(), leader.data_dir().with_extension("gone")).unwrap();
+    assert!(!leader.wait().success());
+    leader.restart();
+    assert_heals(&mut cluster, &client, 20).await;
+}
