@@ -118,6 +118,10 @@ chaos MINUTES='60' SEED='1':
     KLAMM_CHAOS_POSTGRESQL=1 KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos -- --nocapture
     KLAMM_ROUNDS={{MINUTES}} KLAMM_SEED={{SEED}} cargo test --test cluster growth_completes -- --nocapture
 
+# Three real nodes with one damaged, restored or empty disk after the other, for MINUTES; a seed repeats the faults
+chaos-disks MINUTES='60' SEED='1':
+    KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos one_bad_disk -- --ignored --nocapture
+
 # A stream application on three nodes while instances and nodes fail, for MINUTES; a seed repeats the faults
 chaos-streams MINUTES='60' SEED='1':
     KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test streams chaos:: -- --nocapture

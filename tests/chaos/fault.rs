@@ -133,8 +133,7 @@ impl fmt::Display for Fault {
 impl Fault {
     /// One in eight is the visit of a fourth node, and one in four a bad disk. Both may contain other faults.
     pub fn random(rng: &mut Rng) -> Fault {
-        let has_only_disks = std::env::var_os("KLAMM_CHAOS_DISKS").is_some();
-        match rng.below(if has_only_disks { 2 } else { 8 }) {
+        match rng.below(8) {
             0 | 1 => Fault::Disk(Box::new(DiskFault::random(rng))),
             2 => Fault::Visit(Box::new(Visit::random(rng))),
             _ => Fault::random_brief(rng),

@@ -25,7 +25,7 @@
 //!
 //! `KLAMM_CHAOS_SECONDS` sets the duration and `KLAMM_SEED` the faults. `just chaos MINUTES SEED` runs the test with all
 //! faults, in a build that can also break actors, fill disks, step clocks and record what was synced. A seed repeats the
-//! faults, but not their exact times. With `KLAMM_CHAOS_DISKS=1` each fault is one of a disk.
+//! faults, but not their exact times.
 #![cfg(feature = "cli")]
 
 mod connectors;
@@ -59,6 +59,7 @@ use tokio::task::block_in_place;
 use tokio::time::sleep;
 
 use connectors::Connectors;
+use disk_fault::DiskFault;
 use fault::{Fault, Testbed};
 use groups::Groups;
 use guest::Visit;
@@ -137,6 +138,36 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     transactions.stop_and_check(&testbed.cluster).await;
     block_in_place(|| connectors.stop_and_check());
     drop(client);
+    stop_and_compare(testbed).await;
+}
+
+/// With only the writers, many more disks fail in the same time. The logs of groups and transactions sleep meanwhile.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "a long run: just chaos-disks"]
+async fn one_bad_disk_after_the_other_loses_nothing() {
+    let mut rng = Rng::from_environment();
+    let files = tempfile::tempdir().unwrap();
+    let mut testbed = start_testbed(files.path()).await;
+    let mut transactions = Transactions::start(&testbed.cluster).await;
+    transactions.await_progress();
+    transactions.kill_writers();
+    transactions.stop_and_check(&testbed.cluster).await;
+    let writers = MixedWriters::start(&testbed.cluster, &[ONE_REQUEST]).await;
+    let readers = Readers::start(&testbed.cluster, TOPIC).await;
+    let (begun, mut faults) = (Instant::now(), 0);
+    while begun.elapsed().as_secs() < env_number("KLAMM_CHAOS_SECONDS", SECONDS) {
+        let fault = DiskFault::random(&mut rng);
+        println!("{:6.1} s: {fault:?}", begun.elapsed().as_secs_f64());
+        fault.inject(&mut testbed).await;
+        writers.await_all(RECORDS_BETWEEN).await;
+        faults += 1;
+    }
+    let sent = writers.stop().await;
+    let read = read_and_check(&testbed, &sent, &readers.stop().await).await;
+    println!(
+        "{faults} faults, {} records",
+        read.iter().map(Vec::len).sum::<usize>()
+    );
     stop_and_compare(testbed).await;
 }
 
