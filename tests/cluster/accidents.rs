@@ -228,8 +228,13 @@ fn the_last_voter_is_recovered_and_locks_the_others_out() {
         .lines()
         .next()
         .unwrap();
-    let follow = ["cluster", "recover", "--follow", branch];
-    Settings::of(&mut cluster, observer).run(&follow).unwrap();
+    let follow = ["cluster", "recover", "--follow", branch, "--yes"];
+    let follower = Settings::of(&mut cluster, observer);
+    assert!(follower
+        .run(&follow[..4])
+        .unwrap_err()
+        .contains("MAY BE CUT"));
+    follower.run(&follow).unwrap();
     cluster.restart(&[FIRST, observer]);
     succeeds(&cluster, &["config", "set", "min.insync.replicas=1"]);
     write_an_order(&cluster);

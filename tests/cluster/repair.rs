@@ -11,6 +11,8 @@ use klamm_harness::http::get;
 use klamm_harness::wire::Wire;
 use klamm_harness::{binary, eventually, Cluster, NODES};
 
+use crate::command_line::fails;
+
 const RECORDS: usize = 200;
 const NO_CHECKPOINTS: (&str, &str) = ("KLAMM__LOG__CHECKPOINT_INTERVAL_MS", "3600000");
 const NO_SCRUBBING: (&str, &str) = ("KLAMM__LOG__SCRUB_BYTES_PER_SECOND", "0");
@@ -226,6 +228,8 @@ async fn a_log_is_kept_while_the_others_have_damage_that_nobody_has_noticed() {
         .node(restarted)
         .wait_for_log("it is kept as it is");
     orders.await_metric(restarted, "klamm_damaged_logs 1");
+    assert!(fails(&orders.cluster, &["cluster", "status", "--check"])
+        .contains("1 partition with damaged"));
     let overview = orders.get(second, "/api/v1/cluster");
     assert!(
         overview.contains("Node 1 has damage in 1 partition."),

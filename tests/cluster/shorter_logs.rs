@@ -9,7 +9,7 @@ use klamm_harness::damage::{files_below, Backup, Damage};
 use klamm_harness::wire::Wire;
 use klamm_harness::{eventually, Cluster, NODES};
 
-use crate::command_line::succeeds;
+use crate::command_line::{fails, succeeds};
 
 const FIRST: BrokerId = NODES[0];
 const SEGMENT: &str = "00000000000000000000.log";
@@ -211,6 +211,7 @@ async fn a_single_replica_from_before_its_last_restart_is_offline_and_the_status
     eventually(reason, || {
         succeeds(&cluster, &["cluster", "status"]).contains(reason)
     });
+    assert!(fails(&cluster, &["cluster", "verify"]).contains("leaderless"));
     succeeds(&cluster, &["topic", "elect", "orders", "--unclean"]);
     cluster.leader(&client, "orders").await;
     assert_eq!(cluster.read_all(&client, "orders").await.len(), 20);

@@ -111,7 +111,7 @@ impl Integrity {
             .resources
             .controller
             .peer(broker)
-            .ok_or("there is no link to it")?;
+            .ok_or("there is no connection to the node")?;
         let answer = peer.ask(kind, &request, ANSWER_TIMEOUT).await;
         answer.map_err(|error| error.to_string())
     }

@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use super::remote::Scanned;
 use super::{finding, Integrity};
 use klamm_model::{BrokerId, ErrorCode, Offset, Refusal};
-use klamm_protocol::describe_integrity::{DAMAGED, DIVERGED, UNCHECKED};
+use klamm_protocol::describe_integrity::{DAMAGED, DIVERGED, LEADERLESS, UNCHECKED};
 use klamm_protocol::verify_log::{Request, Response};
 use klamm_storage::log::Fingerprints;
 
@@ -66,6 +66,10 @@ impl Integrity {
         if let Some((broker, text)) = difference {
             log::error!("partition {}: {text}", self.name(id));
             found.push((broker, DIVERGED, text));
+        }
+        if partition.leader == BrokerId::NONE {
+            let text = "it has no leader, so its replicas may lack records";
+            found.push((BrokerId::NONE, LEADERLESS, text.into()));
         }
         let scans = || answers.iter().map(|(_, scan)| scan);
         Ok(Response {

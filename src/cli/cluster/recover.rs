@@ -8,7 +8,7 @@ use crate::error::CliError;
 use crate::output::{inform, named, partitions, print};
 use crate::server::{failed, ConfigFile};
 use klamm_model::BrokerId;
-use klamm_node::{OfflineCopy, Remains};
+use klamm_node::{Branch, OfflineCopy, Remains, StoppedNode};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -22,8 +22,8 @@ pub struct Args {
     #[arg(long, conflicts_with = "dry_run")]
     yes: bool,
     /// On each further survivor: take the metadata of the recovered node, which has printed this number
-    #[arg(long, value_name = "BRANCH", conflicts_with_all = ["lost", "dry_run"])]
-    follow: Option<u32>,
+    #[arg(long, value_name = "BRANCH", conflicts_with = "lost")]
+    follow: Option<Branch>,
     #[command(flatten)]
     file: ConfigFile,
 }
@@ -32,10 +32,7 @@ pub fn recover(args: &Args) -> Result<(), CliError> {
     let node = args.file.stopped_node()?;
     let id = node.id();
     if let Some(branch) = args.follow {
-        node.follow(branch).map_err(failed)?;
-        return print(&format!(
-            "node {id} now belongs to the recovered cluster: start it"
-        ));
+        return follow(node, branch, args);
     }
     let copy = node.metadata().map_err(failed)?;
     let lost = lost_nodes(args, id, &copy)?;
@@ -47,7 +44,7 @@ pub fn recover(args: &Args) -> Result<(), CliError> {
         return Ok(());
     }
     if !args.yes {
-        confirm()?;
+        confirm("If those nodes are gone for good")?;
     }
     let branch = block_on(async { node.recover(copy, &lost).await.map_err(failed) })?;
     print(&format!(
@@ -55,17 +52,42 @@ pub fn recover(args: &Args) -> Result<(), CliError> {
     ))?;
     if !others.is_empty() {
         let others = named("node", &others);
-        print(&format!("Stop {others}, and before the next start run there: klamm cluster recover --follow {branch}"))?;
+        print(&format!("Stop {others}, and before the next start run there: klamm cluster recover --config FILE --follow {branch}"))?;
     }
     print(&format!(
-        "If a lost node still has its logs, keep them. Before any unclean election, run there: \
-         klamm cluster recover --follow {branch}"
+        "If a lost node still has the logs of partitions without a leader, run there before any unclean election: \
+         klamm cluster recover --config FILE --follow {branch}"
     ))?;
     print(&format!(
         "Otherwise start {} with empty disks. Partitions with fewer than min.insync.replicas in sync refuse writes with \
          acks=all, and may refuse reads. To use them before that, run `klamm config set min.insync.replicas=1`, and \
          alter topics that have a value of their own.",
         named("node", &lost)
+    ))
+}
+
+fn follow(node: StoppedNode, branch: Branch, args: &Args) -> Result<(), CliError> {
+    let id = node.id();
+    print(&format!(
+        "This gives up the metadata of node {id} in {}. RECORDS THAT THE RECOVERED CLUSTER LACKS MAY BE CUT from its \
+         logs, and kept only in the quarantine.",
+        node.directory().display()
+    ))?;
+    if let Ok((term, index)) = node.metadata().map(|copy| copy.last_entry) {
+        print(&format!(
+            "Its metadata ends in term {term} at entry {index}. If that is later than what the recovered node has \
+             printed, recover this node instead, and let the other follow."
+        ))?;
+    }
+    if args.dry_run {
+        return Ok(());
+    }
+    if !args.yes {
+        confirm("To follow the recovered node")?;
+    }
+    node.follow(branch).map_err(failed)?;
+    print(&format!(
+        "node {id} now belongs to the recovered cluster: start it"
     ))
 }
 
@@ -139,8 +161,8 @@ fn show_partitions(copy: &OfflineCopy, lost: &[BrokerId]) -> Result<(), CliError
     Ok(())
 }
 
-fn confirm() -> Result<(), CliError> {
-    inform("this can't be undone. If those nodes are gone for good, type yes:");
+fn confirm(condition: &str) -> Result<(), CliError> {
+    inform(&format!("this can't be undone. {condition}, type yes:"));
     let mut answer = String::new();
     stdin()
         .read_line(&mut answer)

@@ -17,9 +17,9 @@ pub struct Args {
 
 pub fn relocate(args: &Args) -> Result<(), CliError> {
     let node = args.file.stopped_node()?;
-    let id = node.id();
+    let (id, directory) = (node.id(), node.directory().display().to_string());
     node.relocate(&args.nodes).map_err(failed)?;
     print(&format!(
-        "relocated node {id}: it now connects only to nodes that were relocated with the same list"
+        "relocated node {id} in {directory}: it now connects only to nodes that were relocated with the same list"
     ))
 }

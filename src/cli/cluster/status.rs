@@ -1,6 +1,6 @@
 //! `klamm cluster status`: shows the state of brokers, partitions and metadata voters.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use serde::Serialize;
 
@@ -13,7 +13,7 @@ use crate::output::{age, counted, or_dash, partitions, Output, Table, Text};
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::PartitionMetadata;
 use klamm_model::{Operation, Resource};
-use klamm_protocol::describe_integrity::Finding;
+use klamm_protocol::describe_integrity::{Finding, LEADERLESS};
 
 const ACTIVE: &str = "active";
 const FINDINGS_LISTED_MAX: usize = 20;
@@ -21,7 +21,7 @@ const FINDINGS_LISTED_MAX: usize = 20;
 #[derive(Debug, clap::Args)]
 pub struct Status {
     /// Exit with 1 unless the cluster is healthy: the metadata quorum has a majority, all brokers are active and
-    /// reachable, and all partitions that this user may describe have a leader and all replicas in sync
+    /// reachable, and all partitions that this user may describe have a leader, all replicas in sync and no known damage
     #[arg(long)]
     check: bool,
     #[command(flatten)]
@@ -94,9 +94,12 @@ impl Shown {
                 problems.push(format!("voter {voter} isn't registered"));
             }
         }
+        let flaws = self.findings.iter().filter(|it| it.kind != LEADERLESS);
+        let flawed = HashSet::<_>::from_iter(flaws.map(|it| (&it.topic, it.partition)));
         for (count, fault) in [
             (self.leaderless_partitions, "without a leader"),
             (self.under_replicated_partitions, "under-replicated"),
+            (flawed.len(), "with damaged or differing replicas"),
         ] {
             problems.extend((count > 0).then(|| format!("{} {fault}", partitions(count))));
         }
@@ -216,6 +219,12 @@ fn text(shown: &Shown) -> Text {
     text.push_paragraph(findings::table(listed));
     if !more.is_empty() {
         text.push(format!("`--output json` lists {} more.", more.len()));
+    }
+    if shown.findings.iter().any(|it| it.kind == LEADERLESS) {
+        text.push(
+            "`klamm topic elect TOPIC --unclean` elects the longest log, which may lack records."
+                .to_owned(),
+        );
     }
     text.push_paragraph(format!(
         "{}{}, {}: {} without a leader, {} under-replicated",

@@ -132,7 +132,7 @@ fn text(report: &Report) -> Text {
     let outcome = if report.findings.is_empty() {
         " All replicas are intact and agree."
     } else if report.findings.iter().any(|it| it.kind == DAMAGED) {
-        " Brokers repair damage that another replica doesn't have: verify again to see what is left."
+        " Brokers copy damaged records from another replica, if one has them: verify again to see what is left."
     } else {
         ""
     };

@@ -306,7 +306,7 @@ fn problems(
         add(
             true,
             text,
-            "Start the nodes that have their replicas, or look for offline actors.",
+            "Start the nodes that have their replicas. If they run, see `klamm cluster status`, or look for offline actors.",
             leaderless.topics,
         );
     }

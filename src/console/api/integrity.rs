@@ -55,7 +55,7 @@ impl Integrity {
     pub fn problems(&self) -> Vec<(String, &'static str, Vec<String>)> {
         let kinds = [
             (DIVERGED, "found differing replicas", "See where with `klamm cluster verify`."),
-            (DAMAGED, "has damage", "It is repaired once a node with an intact copy runs. Check the disk, and see `klamm cluster verify`."),
+            (DAMAGED, "has damage", "Another replica repairs it, if one is intact; otherwise restore the segment from a backup. Check the disk, and see `klamm cluster verify`."),
         ];
         let mut problems = Vec::new();
         for (kind, verb, remedy) in kinds {

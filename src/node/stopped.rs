@@ -2,6 +2,10 @@
 //!
 //! Both put the node on a new branch of its cluster. Nodes of different branches refuse each other.
 
+use std::collections::BTreeSet;
+use std::fmt;
+use std::path::Path;
+use std::str::FromStr;
 use std::sync::Arc;
 
 use uuid::Uuid;
@@ -21,8 +25,36 @@ use klamm_record::checksum::crc32c;
 use klamm_storage::data_dir::DataDir;
 use klamm_storage::fs::RealFs;
 
-/// Keeps the branches of recovered clusters apart from node ids and truncated numbers.
-const RECOVERED_BRANCH_MIN: u32 = 1 << 31;
+/// The branch of a recovered cluster. An operator types it, so it is a large multiple of a prime, which a typo isn't.
+#[derive(Clone, Copy, Debug)]
+pub struct Branch(u32);
+
+impl Branch {
+    const MIN: u32 = 1 << 30;
+    const PRIME: u32 = 97;
+
+    fn random() -> Branch {
+        let number = Branch::MIN + Uuid::new_v4().as_fields().0 / 2;
+        Branch(number.next_multiple_of(Branch::PRIME))
+    }
+}
+
+impl FromStr for Branch {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Branch, Self::Err> {
+        let is_valid =
+            |number: &u32| *number >= Branch::MIN && number.is_multiple_of(Branch::PRIME);
+        let branch = text.parse().ok().filter(is_valid).map(Branch);
+        branch.ok_or("this isn't a branch: use the ten digits that the recovered node has printed")
+    }
+}
+
+impl fmt::Display for Branch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
 
 /// A node that doesn't run. Its data directory is locked.
 pub struct StoppedNode {
@@ -55,6 +87,11 @@ impl StoppedNode {
         self.config.node.id
     }
 
+    /// The data directory.
+    pub fn directory(&self) -> &Path {
+        self.data_dir.path()
+    }
+
     /// The node's copy of the metadata.
     pub fn metadata(&self) -> Result<OfflineCopy, NodeError> {
         let copy = OfflineCopy::open(&self.data_dir.open_metadata()?)?;
@@ -64,8 +101,10 @@ impl StoppedNode {
     /// Gives all nodes new addresses. Nodes that get the same list are on the same branch.
     pub fn relocate(mut self, nodes: &ClusterNodes) -> Result<(), NodeError> {
         let new = Addresses::from_iter(nodes.0.iter().map(|it| (it.id, it.address())));
-        if new.len() < nodes.0.len() {
-            return Err(NodeError::Refused("the list names a node twice".into()));
+        if BTreeSet::from_iter(new.values()).len() < nodes.0.len() {
+            return Err(NodeError::Refused(
+                "the list names a node or an address twice".into(),
+            ));
         }
         let former = match self.metadata() {
             Ok(OfflineCopy { image, .. }) => in_metadata(&image, image.voters().map(|it| &**it)),
@@ -109,7 +148,11 @@ impl StoppedNode {
     }
 
     /// Makes this node the only voter, and unregisters the lost nodes. Returns the new branch.
-    pub async fn recover(mut self, copy: OfflineCopy, lost: &[BrokerId]) -> Result<u32, NodeError> {
+    pub async fn recover(
+        mut self,
+        copy: OfflineCopy,
+        lost: &[BrokerId],
+    ) -> Result<Branch, NodeError> {
         let defaults = broker_defaults(&self.config).map_err(NodeError::Defaults)?;
         let settings = change_settings(&self.config, defaults);
         let voter = Voter {
@@ -119,8 +162,8 @@ impl StoppedNode {
         let image = recover(&copy.image, (self.id(), voter), lost, &settings)
             .map_err(|refusal| NodeError::Refused(refusal.to_string()))?;
         // First, so that the former voters never see the new metadata.
-        let branch = Uuid::new_v4().as_fields().0 | RECOVERED_BRANCH_MIN;
-        self.enter_branch(branch)?;
+        let branch = Branch::random();
+        self.enter_branch(branch.0)?;
         let file = self.data_dir.peers_file();
         let mut saved = Saved::read(&file)?;
         saved.relocated.insert(self.id(), self.address());
@@ -133,12 +176,7 @@ impl StoppedNode {
     }
 
     /// Gives up this node's metadata for that of a node that was recovered. The logs stay.
-    pub fn follow(mut self, branch: u32) -> Result<(), NodeError> {
-        if branch < RECOVERED_BRANCH_MIN {
-            return Err(NodeError::Refused(format!(
-                "{branch} isn't a branch: use the ten digits that 'klamm cluster recover' printed on the recovered node"
-            )));
-        }
+    pub fn follow(mut self, Branch(branch): Branch) -> Result<(), NodeError> {
         if self.data_dir.branch() == Some(&branch.to_string()) {
             return Ok(());
         }
