@@ -29,14 +29,7 @@ impl World {
         let n = self.random.pick(&self.bad_disks).unwrap();
         let node = &mut self.nodes[n];
         match self.random.below(6) {
-            0 | 1 if node.has_log => {
-                node.backup = Backup {
-                    log: node.log.clone(),
-                    high_watermark: node.high_watermark,
-                    summary: node.sleep.summary,
-                    registration: node.registration,
-                };
-            }
+            0 | 1 if node.has_log => node.back_up(),
             2 => {
                 let kill = |n| self.end(n, End::Killed);
                 (0..NODES).for_each(kill);
@@ -101,8 +94,15 @@ impl World {
         if self.metadata.partition().leader != BrokerId::NONE || self.has_no_controller {
             return;
         }
+        // A report that claims to have stayed up needs no second one.
+        let trusts_all = match self.broken {
+            Broken::OwnWordCounts => true,
+            Broken::DamagedLogAnswers => reports.iter().any(|it| it.log.is_none()),
+            Broken::LatestEpochWins => reports.len() == NODES,
+            _ => false,
+        };
         for report in &mut reports {
-            report.has_stayed_up |= self.broken == Broken::OwnWordCounts;
+            report.has_stayed_up |= trusts_all;
             if self.broken == Broken::ReportOfAnyLife {
                 report.incarnation = incarnation(self.nodes[report.broker.0 as usize].life);
             }
@@ -150,9 +150,26 @@ impl World {
 }
 
 impl Node {
+    fn back_up(&mut self) {
+        self.backup = Backup {
+            log: self.log.clone(),
+            high_watermark: self.high_watermark,
+            summary: self.sleep.summary,
+            registration: self.registration,
+        };
+    }
+
     fn report(&self) -> Option<LogReport> {
         let reporting = self.supervisor.report(PARTITION).filter(|_| self.is_alive);
         match (reporting?, &self.work) {
+            (Reporting::Complete(report), _) if self.supervisor.awaits_repair(PARTITION) => {
+                let valid = self.log.records().filter(|(_, it)| !it.is_damaged);
+                let damaged_end = Offset(valid.last().map_or(0, |(at, _)| at + 1));
+                Some(LogReport {
+                    damaged_end,
+                    ..report
+                })
+            }
             (Reporting::Complete(report), _) => Some(report),
             (Reporting::AskFollower(report), Work::Follower(_)) => Some(LogReport {
                 log: Some(LogTail::of(&self.log, Offset(self.high_watermark))),
@@ -192,4 +209,68 @@ fn the_only_good_replica_keeps_its_committed_records_under_any_leader() {
     }
     let is_found = |seed| run_with_two_bad_disks(seed, Broken::FollowsAnyLeader).is_err();
     assert!((0..crate::SEEDS).any(is_found));
+}
+
+impl World {
+    /// Kills all nodes, long after their last checkpoints.
+    fn lose_power(&mut self) {
+        for n in 0..NODES {
+            self.end(n, End::Killed);
+            let node = &mut self.nodes[n];
+            (node.high_watermark, node.sleep.summary) = (node.log.start(), None);
+        }
+    }
+}
+
+/// One log loses its end, and another has damage there.
+fn run_with_a_short_and_a_damaged_log(seed: u64, broken: Broken) -> Checked {
+    let mut world = World::new(4 * seed + 3, broken);
+    (world.rots, world.is_compacted) = (true, false);
+    world.run(STEPS / 4)?;
+    let end = world.nodes[0].log.end();
+    if end < 2 {
+        return Ok(());
+    }
+    world.lose_power();
+    world.nodes[0].log.truncate(end - 2);
+    world.nodes[1].log.damage(end - 2);
+    world.run(STEPS / 4)
+}
+
+/// Figure 8 of the Raft paper: a leader commits old records in place of newer ones, which a backup then brings back.
+fn run_with_a_replaced_epoch(seed: u64, broken: Broken) -> Checked {
+    let mut world = World::new(4 * seed + 3, broken);
+    (world.is_compacted, world.weather) = (false, 1);
+    for _ in 0..STEPS {
+        world.step()?;
+        if let Some((n, log)) =
+            (0..NODES).find_map(|n| Some((n, world.nodes[n].replaced_log.take()?)))
+        {
+            world.run(0)?;
+            (world.nodes[n].log, world.bad_disks) = (log, vec![n]);
+            world.lose_power();
+            break;
+        }
+    }
+    world.run(0)
+}
+
+#[test]
+fn the_complete_log_wins_after_the_worst_outages() {
+    type Run = fn(u64, Broken) -> Checked;
+    let outages: [(Run, Broken); 2] = [
+        (
+            run_with_a_short_and_a_damaged_log,
+            Broken::DamagedLogAnswers,
+        ),
+        (run_with_a_replaced_epoch, Broken::LatestEpochWins),
+    ];
+    for (run, broken) in outages {
+        let found = (0..crate::SEEDS_TO_FIND).find(|seed| run(*seed, broken).is_err());
+        println!("{broken:?}: seed {found:?}");
+        let seeds = 0..klamm_harness::env_number("KLAMM_SEEDS", crate::SEEDS) / 6;
+        for seed in seeds.chain([found.expect("the broken rule is found")]) {
+            assert_eq!(run(seed, Broken::Nothing), Ok(()), "seed {seed}");
+        }
+    }
 }

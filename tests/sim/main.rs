@@ -50,6 +50,8 @@
 //! | 20 a leader whose log is gone hands over | `MissingLogLeads` |
 //! | 21 a repair takes only records with the same offset and epoch | `AnyEpochRepairs` |
 //! | 22 a damaged log is given up only after another replica has verified its own | `GivenUpUnverified` |
+//! | 23 a damaged log vouches for no other in an election | `DamagedLogAnswers` |
+//! | 24 a log that ends before the last leader's epoch needs a second one to confirm it | `LatestEpochWins` |
 //!
 //! `KLAMM_SEEDS` sets the number of seeds, and `KLAMM_SEED` the first one.
 //!

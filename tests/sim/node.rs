@@ -84,6 +84,8 @@ pub struct Node {
     pub awaits_examination: bool,
     /// Whether the last examination allows giving up its log.
     pub is_replaceable: bool,
+    /// The log as it was when records of an earlier epoch last replaced those of a later one.
+    pub replaced_log: Option<Log>,
     pub backup: Backup,
     pub registration: Option<BrokerEpoch>,
     /// Its clock is so much ahead.
@@ -123,6 +125,7 @@ impl Node {
             has_clean_mark: false,
             awaits_examination: false,
             is_replaceable: false,
+            replaced_log: None,
             backup: Backup::default(),
             registration: None,
             clock_ms: 0,

@@ -177,6 +177,13 @@ impl World {
                 log_start,
                 ..
             } => {
+                let replaced = truncate_at.and_then(|at| node.log.epoch_of(at));
+                if batches
+                    .get(first_new)
+                    .is_some_and(|it| Some(it.leader_epoch) < replaced)
+                {
+                    node.replaced_log = Some(node.log.clone());
+                }
                 if let Some(at) = restart_at {
                     node.log.begin_anew(at.0);
                     node.checked = 0;

@@ -76,6 +76,9 @@ impl World {
         });
         let log = &mut self.nodes[n].log;
         match &patches[..] {
+            _ if has_whole_replica && self.broken == Broken::GivenUpUnverified => {
+                Verdict::Replaceable
+            }
             [] if log.is_intact() => Verdict::Intact,
             [] if has_whole_replica => Verdict::Replaceable,
             [] => Verdict::Needed,

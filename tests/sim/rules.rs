@@ -62,6 +62,10 @@ pub enum Broken {
     AnyEpochRepairs,
     /// 22: a damaged log is given up because another replica is in sync, although that has damage too.
     GivenUpUnverified,
+    /// 23: a damaged log counts as the second answer in an election. Like the next, only found in an outage of its own.
+    DamagedLogAnswers,
+    /// 24: the log with the latest last epoch wins, although a later leader may have replaced that.
+    LatestEpochWins,
 }
 
 impl Broken {
