@@ -112,7 +112,10 @@ fn the_end_of_an_open_log_is_quarantined_durably_until_it_expires() {
     let fs = FaultyFs::new(1);
     let mut log = open(&fs, config()).unwrap();
     fill(&mut log, 40);
-    assert_eq!(log.quarantine_from(log.end_offset()).unwrap(), None);
+    assert_eq!(
+        log.plan_quarantine(log.end_offset()).unwrap()().unwrap(),
+        None
+    );
     log.plan_quarantine(Offset(17)).unwrap()().unwrap().unwrap();
     let end = read_all_from(&log, Offset(17)).unwrap();
     let fs = fs.crash();
