@@ -254,8 +254,9 @@ impl LocalReplica {
             self.phase,
             Phase::Running(Role::Leader) | Phase::FallingAsleep(Role::Leader)
         );
-        let needs_epoch = std::mem::take(&mut self.needs_epoch) && self.role == Role::Leader;
-        let next = match has_led || needs_epoch {
+        let needs_epoch = std::mem::take(&mut self.needs_epoch) || has_led;
+        // Another broker may have taken over while this replica was falling asleep.
+        let next = match needs_epoch && self.role == Role::Leader {
             true => {
                 let seen = self.assignment.epoch();
                 self.phase = Phase::LeaderDied(seen);
