@@ -206,7 +206,11 @@ impl FollowerReplica {
     fn place(&mut self, push: &Push, batches: &[PushedBatch], epochs: &impl Epochs) -> Place {
         // A prefix that matched once in this epoch still matches: acknowledged records are never given up.
         let is_agreed = self.agreed.is_some_and(|agreed| push.offset <= agreed);
-        let place = match is_agreed {
+        // The leader can't say what precedes its start. Committed records beyond it are compared instead of copied again.
+        let spans_start = push.offset <= push.log_start
+            && push.offset > epochs.start_offset()
+            && self.must_keep(push.offset, epochs);
+        let place = match is_agreed || spans_start {
             true => Place::Here,
             false => place_by_epochs(push, epochs),
         };
