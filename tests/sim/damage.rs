@@ -3,9 +3,10 @@
 use klamm::engine::metadata::change::Change;
 use klamm::engine::metadata::recover_partition::{LogReport, LossOfRecords, Survey};
 use klamm::engine::metadata::BrokerEpoch;
-use klamm::engine::replica::LogTail;
+use klamm::engine::replica::{CommitRule, LogTail};
 use klamm::engine::supervision::Reporting;
 use klamm::model::{BrokerId, LogSummary, Offset, TopicPartition};
+use klamm_harness::env_number;
 
 use crate::log::Log;
 use crate::metadata::{id, incarnation, PARTITION};
@@ -13,7 +14,7 @@ use crate::node::{End, Node, Work};
 use crate::rules::Broken;
 use crate::truth::Checked;
 use crate::world::World;
-use crate::{NODES, STEPS};
+use crate::{NODES, SEEDS, SEEDS_TO_FIND, STEPS};
 
 /// An earlier copy of a node's disk.
 #[derive(Clone, Default)]
@@ -161,6 +162,9 @@ impl Node {
 
     fn report(&self) -> Option<LogReport> {
         let reporting = self.supervisor.report(PARTITION).filter(|_| self.is_alive);
+        let is_durable = self.log.unsynced() == 0
+            || self.rule == CommitRule::Written
+            || self.broken == Broken::UnsyncedLogReported;
         match (reporting?, &self.work) {
             (Reporting::Complete(report), _) if self.supervisor.awaits_repair(PARTITION) => {
                 let valid = self.log.records().filter(|(_, it)| !it.is_damaged);
@@ -171,7 +175,7 @@ impl Node {
                 })
             }
             (Reporting::Complete(report), _) => Some(report),
-            (Reporting::AskFollower(report), Work::Follower(_)) => Some(LogReport {
+            (Reporting::AskFollower(report), Work::Follower(_)) if is_durable => Some(LogReport {
                 log: Some(LogTail::of(&self.log, Offset(self.high_watermark))),
                 ..report
             }),
@@ -185,7 +189,10 @@ fn run_with_two_bad_disks(seed: u64, broken: Broken) -> Checked {
     let mut world = World::new(4 * seed + 1, broken);
     (world.bad_disks, world.is_compacted, world.weather) = (vec![0, 1], false, 4);
     for step in 0..STEPS {
-        let last = world.nodes[2].high_watermark - 1;
+        let last = world.nodes[2]
+            .high_watermark
+            .min(world.nodes[2].log.synced().0)
+            - 1;
         let value = |log: &Log| {
             log.get(last)
                 .filter(|_| last >= log.start())
@@ -203,12 +210,14 @@ fn run_with_two_bad_disks(seed: u64, broken: Broken) -> Checked {
 
 #[test]
 fn the_only_good_replica_keeps_its_committed_records_under_any_leader() {
-    for seed in 0..klamm_harness::env_number("KLAMM_SEEDS", crate::SEEDS) / 3 {
+    let first = env_number("KLAMM_SEED", 1);
+    // In the extra one, the leader has deleted all that the logs have in common.
+    for seed in (first..=first + env_number("KLAMM_SEEDS", SEEDS) / 3).chain([5_946]) {
         let run = run_with_two_bad_disks(seed, Broken::Nothing);
         assert_eq!(run, Ok(()), "seed {seed}");
     }
     let is_found = |seed| run_with_two_bad_disks(seed, Broken::FollowsAnyLeader).is_err();
-    assert!((0..crate::SEEDS).any(is_found));
+    assert!((0..SEEDS).any(is_found));
 }
 
 impl World {
@@ -266,9 +275,9 @@ fn the_complete_log_wins_after_the_worst_outages() {
         (run_with_a_replaced_epoch, Broken::LatestEpochWins),
     ];
     for (run, broken) in outages {
-        let found = (0..crate::SEEDS_TO_FIND).find(|seed| run(*seed, broken).is_err());
+        let found = (0..SEEDS_TO_FIND).find(|seed| run(*seed, broken).is_err());
         println!("{broken:?}: seed {found:?}");
-        let seeds = 0..klamm_harness::env_number("KLAMM_SEEDS", crate::SEEDS) / 6;
+        let seeds = 0..env_number("KLAMM_SEEDS", SEEDS) / 6;
         for seed in seeds.chain([found.expect("the broken rule is found")]) {
             assert_eq!(run(seed, Broken::Nothing), Ok(()), "seed {seed}");
         }

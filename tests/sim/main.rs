@@ -45,7 +45,7 @@
 //! | 15 no replica misses a tombstone or a marker | `AnyLogContinues`, `DeletionsGoEarly` |
 //! | 16 a sleeping follower joins the ISR only with its leader's log, and the leader doesn't wake up meanwhile | `AnyLogIsSame`, `WakesWhileProposing` |
 //! | 17 a replica that moves away stays until the move is complete | `DeletedWhileMoving` |
-//! | 18 when no replica has stayed up, the logs of two eligible leaders are compared as they are now | `OwnWordCounts`, `ReportOfAnyLife` |
+//! | 18 when no replica has stayed up, the logs of two eligible leaders are compared as they are on disk now | `OwnWordCounts`, `ReportOfAnyLife`, `UnsyncedLogReported` |
 //! | 19 a follower keeps committed records that its leader lacks | `FollowsAnyLeader` |
 //! | 20 a leader whose log is gone hands over | `MissingLogLeads` |
 //! | 21 a repair takes only records with the same offset and epoch | `AnyEpochRepairs` |
@@ -84,10 +84,11 @@ const NODES: usize = 3;
 const STEPS: usize = 4_000;
 /// Seeds when nobody asks for more.
 const SEEDS: u64 = 300;
-/// Within so many seeds each broken rule is found: `RetryInAnotherLife` needs most of them, the others a few hundred.
+/// Within so many seeds each broken rule is found: a few need thousands, the others a few hundred.
 const SEEDS_TO_FIND: u64 = 20_000;
-/// Tried first, to save the longest searches. When the simulator changes, the test prints other ones.
-const RARE_SEEDS: [u64; 3] = [3_932, 455, 430];
+/// Tried first, to save the longest searches. When the simulator changes, the test prints other ones. In the last, a
+/// deposed leader dies while it falls asleep.
+const RARE_SEEDS: [u64; 5] = [3_932, 455, 430, 8_005, 5_408];
 
 fn run(seed: u64, broken: Broken) -> Result<World, String> {
     let mut world = World::new(seed, broken);
@@ -102,7 +103,7 @@ fn acknowledged_records_are_kept_and_all_logs_agree_with_any_seed() {
         env_number("KLAMM_SEEDS", SEEDS),
     );
     let (mut acknowledged, mut with_operator) = (0, 0);
-    for seed in first..first + seeds {
+    for seed in (first..first + seeds).chain(RARE_SEEDS) {
         match run(seed, Broken::Nothing) {
             Ok(world) => {
                 acknowledged += world.acknowledged() as u64;

@@ -213,7 +213,7 @@ impl Node {
         if let Work::None = self.work {
             return Vec::new();
         }
-        self.work = Work::None;
+        (self.work, self.sleep.told) = (Work::None, None);
         self.log.sync_all();
         let age = std::time::Duration::from_secs(1);
         let effects = self.supervisor.died(PARTITION, self.restarts, age);

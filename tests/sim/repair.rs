@@ -26,7 +26,9 @@ impl World {
             return;
         };
         let has_copy = |other: &Node| {
-            !other.is_replaceable && at < other.high_watermark && other.log.get(at) == Some(record)
+            let is_kept =
+                !other.is_replaceable && at < other.high_watermark.min(other.log.synced().0);
+            is_kept && other.log.get(at) == Some(record)
         };
         let is_obsolete = |other: &Node| {
             let committed = other.log.get(at).filter(|_| at < other.high_watermark);

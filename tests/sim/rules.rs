@@ -54,6 +54,8 @@ pub enum Broken {
     OwnWordCounts,
     /// 18: a broker's report of its log still counts after it has restarted.
     ReportOfAnyLife,
+    /// 18: a follower reports records that aren't synced, and is taken to be in sync with them.
+    UnsyncedLogReported,
     /// 19: a follower truncates committed records. Only found with two bad disks.
     FollowsAnyLeader,
     /// 20: a leader whose log has gone during its run doesn't tell the controller.
@@ -69,7 +71,7 @@ pub enum Broken {
 }
 
 impl Broken {
-    pub const ALL: [Broken; 25] = [
+    pub const ALL: [Broken; 26] = [
         Broken::TruncateByHighWatermark,
         Broken::OneLookUp,
         Broken::StalePushTaken,
@@ -94,6 +96,7 @@ impl Broken {
         Broken::WakesWhileProposing,
         Broken::OwnWordCounts,
         Broken::ReportOfAnyLife,
+        Broken::UnsyncedLogReported,
         Broken::MissingLogLeads,
     ];
 }

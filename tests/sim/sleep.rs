@@ -20,7 +20,7 @@ pub struct Sleep {
     /// The role in which it slept last.
     role: Option<Role>,
     /// The count of restarts of a replica that was told to sleep.
-    told: Option<u64>,
+    pub told: Option<u64>,
     round: Option<Round>,
     /// A proposal that the supervisor has forgotten ([`Broken::WakesWhileProposing`]).
     forgotten: Option<Change>,

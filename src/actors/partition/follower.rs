@@ -463,7 +463,10 @@ impl Handler<DescribeTail> for PartitionFollower {
 
     fn handle(&mut self, DescribeTail(epoch): DescribeTail, _: &mut Self::Context) -> Self::Result {
         let tail = || LogTail::of(&LogEpochs(&self.keeper.log), self.replica.high_watermark());
-        (epoch == self.replica.epoch()).then(tail)
+        // The report may put this replica into the ISR, so it counts as an acknowledgement.
+        let LogEnds { end, synced, .. } = self.log_ends();
+        let is_durable = synced >= end || self.keeper.settings.commit_rule == CommitRule::Written;
+        (is_durable && epoch == self.replica.epoch()).then(tail)
     }
 }
 
