@@ -24,7 +24,7 @@ use klamm_raft::Raft;
 use klamm_storage::fs::{replace_file, RealFs};
 
 const REFUSAL_FILE: &str = "start-refused";
-/// In that file instead of the settings, if no others would help.
+/// Stored instead of the settings if changing them wouldn't help.
 const ANY_SETTINGS: &str = "any settings";
 
 /// How long a node listens for former peers before it founds a cluster.
@@ -49,7 +49,7 @@ const RELOCATE: &str =
 pub struct AccidentGuard {
     node: BrokerId,
     file: PathBuf,
-    /// Those that decide which cluster the node joins, and as whom.
+    /// The settings that decide which cluster the node joins, and as whom.
     settings: String,
     verdict: watch::Sender<Option<String>>,
 }

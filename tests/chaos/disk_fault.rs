@@ -9,7 +9,8 @@ use klamm::model::BrokerId;
 use klamm_harness::binary::klamm;
 use klamm_harness::damage::{files_below, Backup, Damage};
 use klamm_harness::rng::Rng;
-use klamm_harness::{Cluster, NODES};
+use klamm_harness::{Cluster, Node, NODES};
+use rustix::process::{waitid, Pid, WaitId, WaitIdOptions};
 use serde_json::Value;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
@@ -69,7 +70,7 @@ impl DiskFault {
         let backups = self.back_up(testbed, node, &mut rng).await;
         let cluster = &mut testbed.cluster;
         match self.moment {
-            Moment::Running => cluster.node(node).pause(),
+            Moment::Running => freeze(cluster.node(node)),
             Moment::AllKilled => cluster.kill_all(),
             Moment::AllStopped => cluster.stop(),
         }
@@ -101,13 +102,20 @@ impl DiskFault {
             Kind::EarlierDisk(between) => (vec![node.data_dir().to_owned()], between),
             Kind::Files(_) | Kind::EmptyDisk => return Vec::new(),
         };
-        node.pause();
+        freeze(node);
         let backups = paths.iter().map(|path| Backup::of(path)).collect();
         node.resume();
         between.inject(testbed).await;
         sleep(rng.duration_below(DURATION_MAX)).await;
         backups
     }
+}
+
+/// Pauses the node, and waits until none of its threads is in the middle of changing a file.
+fn freeze(node: &Node) {
+    node.pause();
+    let pid = Pid::from_raw(node.id() as i32).unwrap();
+    waitid(WaitId::Pid(pid), WaitIdOptions::STOPPED).unwrap();
 }
 
 /// One file each of about a third of all kinds: segments, indexes, checkpoints, the journal, the metadata and so on.

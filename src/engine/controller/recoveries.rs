@@ -21,7 +21,7 @@ pub struct Recoveries {
 }
 
 struct Waiting {
-    /// Since the partition has changed, or a broker has started.
+    /// When the partition last changed, or a broker last started.
     since: Uptime,
     due: Uptime,
     /// The last reason that was logged.
