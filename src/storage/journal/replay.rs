@@ -13,7 +13,8 @@ use super::incomplete::{flags_of_awake_logs, incomplete_flag};
 use super::writer::remove_in_order;
 use super::JOURNAL_DIR;
 use crate::data_dir::{storage, DataDirError, Layout, Registration};
-use crate::fs::{parent_of, read_all, File, FileSystem};
+use crate::fs::{is_unreadable, parent_of, File, FileSystem};
+use crate::log::read_readable;
 use klamm_model::plural;
 use klamm_record::{Batch, BatchHeader};
 
@@ -36,8 +37,8 @@ pub fn check_damage(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirE
     let Some((id, file)) = damaged_files(fs, data_dir)?.pop() else {
         return Ok(());
     };
-    let content = read_all(fs, &file).map_err(storage("read", &file))?;
-    let position = id.decode(&content).1.unwrap_or(0);
+    let (content, unreadable_at) = read(fs, &file)?;
+    let position = id.decode(&content).1.or(unreadable_at).unwrap_or(0);
     Err(DataDirError::JournalDamaged { file, position })
 }
 
@@ -79,16 +80,14 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
         return Ok(());
     }
     let paths = Vec::from_iter(ids.iter().map(|id| dir.join(id.to_string())));
-    let contents = paths
-        .iter()
-        .map(|path| read_all(fs, path).map_err(storage("read", path)));
+    let contents = paths.iter().map(|path| read(fs, path));
     let contents = contents.collect::<Result<Vec<_>, _>>()?;
 
     let mut files = BTreeMap::<&str, Copies<'_>>::new();
     let mut damaged = Vec::new();
-    for ((id, path), content) in ids.iter().zip(&paths).zip(&contents) {
+    for ((id, path), (content, unreadable_at)) in ids.iter().zip(&paths).zip(&contents) {
         let (entries, damage) = id.decode(content);
-        if let Some(position) = damage {
+        if let Some(position) = damage.or(*unreadable_at) {
             log::error!(
                 "{} is damaged at byte {position}: after a power loss, logs may lack their last records",
                 path.display()
@@ -152,6 +151,11 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     emptied.map_err(storage("empty", &dir))
 }
 
+fn read(fs: &dyn FileSystem, path: &Path) -> Result<(Vec<u8>, Option<usize>), DataDirError> {
+    let read = fs.open_read_only(path).and_then(|it| read_readable(&*it));
+    read.map_err(storage("read", path))
+}
+
 /// Handles a missing directory, which is a loss if the last run has used the journal.
 fn start_without(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirError> {
     if !Layout::WithJournal.is_recorded(fs, data_dir)? {
@@ -200,7 +204,13 @@ fn restore(fs: &dyn FileSystem, path: &Path, copies: &Copies<'_>) -> io::Result<
     let (mut restored, mut found) = (0, Vec::new());
     for &(position, bytes) in copies {
         found.resize(bytes.len(), 0);
-        let read = file.read_at(&mut found, position)?;
+        let read = match file.read_at(&mut found, position) {
+            Err(error) if is_unreadable(&error) => {
+                file.sync_data()?;
+                return Err(io::Error::new(InvalidData, error));
+            }
+            read => read?,
+        };
         if read == 0 && position > file.len()? {
             file.sync_data()?;
             return Err(io::Error::new(

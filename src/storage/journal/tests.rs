@@ -329,3 +329,27 @@ fn damage_to_any_commit_is_reported_until_it_is_accepted_and_costs_no_other_comm
         assert_eq!(Rig::open(disk).unwrap().read(&intact), "text");
     }
 }
+
+#[test]
+fn an_unreadable_block_is_damage_and_costs_no_earlier_commit() {
+    let rig = Rig::new(1, 2);
+    rig.commit(0, "text");
+    rig.commit(1, &"x".repeat(5_000));
+    rig.put(0, "");
+    let disk = rig.disk.restart();
+    disk.fail_reads_at(&rig.journal_files()[0], 4_096);
+    let error = Rig::open(disk.clone()).err();
+    assert!(matches!(error, Some(DataDirError::JournalDamaged { .. })));
+    accept_damage(&disk, Path::new(DATA)).unwrap();
+    assert_eq!(Rig::open(disk).unwrap().read(&path(0)), "text");
+}
+
+#[test]
+fn an_unreadable_segment_does_not_stop_the_replay_of_others() {
+    let rig = Rig::new(1, 2);
+    (0..2).for_each(|number| rig.commit(number, "text"));
+    rig.put(1, "");
+    let disk = rig.disk.restart();
+    disk.fail_reads_at(&path(0), 0);
+    assert_eq!(Rig::open(disk).unwrap().read(&path(1)), "text");
+}

@@ -84,7 +84,7 @@ pub use read::{Extent, FirstBatch, ReadPlan, ReadableBytes};
 pub use recovery::Expected;
 pub use reset::{FirstSegment, ResetJob};
 pub use retention::RemovalJob;
-pub(crate) use salvage::copy_readable;
+pub(crate) use salvage::{copy_readable, read_readable};
 pub(crate) use start_file::record_start;
 pub use sync::{SyncJob, SyncPoint};
 pub use timestamps::{TimeLookup, TimestampQuery, TimestampedOffset};

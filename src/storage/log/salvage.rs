@@ -202,3 +202,11 @@ pub(crate) fn copy_readable(from: &dyn File, range: Range<u64>, to: &dyn File) -
     }
     Ok(())
 }
+
+/// A whole file, and the position of the last block that the disk can't read. Such blocks become garbage.
+pub(crate) fn read_readable(file: &dyn File) -> io::Result<(Vec<u8>, Option<usize>)> {
+    let mut salvager = Salvager::new(file, Reads::Any)?;
+    let content = salvager.read(0..salvager.len)?;
+    let last_unreadable = (salvager.unreadable_to as usize).checked_sub(1);
+    Ok((content, last_unreadable.map(|at| at - at % BLOCK_BYTES)))
+}
