@@ -38,3 +38,15 @@ pub(crate) fn check_room(fs: &dyn FileSystem, path: &Path, bytes: u64) -> io::Re
         _ => Ok(()),
     }
 }
+
+/// Like [`check_room`], but half of the reserve may be used, so that damage is repaired on a full disk too.
+pub(crate) fn check_room_for_repair(
+    fs: &dyn FileSystem,
+    path: &Path,
+    bytes: u64,
+) -> io::Result<()> {
+    match fs.space(path) {
+        Ok(space) if space.usable_bytes >= bytes + (space.reserve_mib() << 20) / 2 => Ok(()),
+        _ => check_room(fs, path, bytes),
+    }
+}

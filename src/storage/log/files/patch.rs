@@ -23,6 +23,7 @@ use super::super::{LogError, SEGMENT_BYTES_MAX};
 use super::walk::Found;
 use super::{After, Gap, LogFiles};
 use crate::checkpoint::{LoadedCheckpoint, LogCheckpoint, Producers, CHECKPOINT_FILE};
+use crate::fs::reserve::check_room_for_repair;
 use crate::fs::{
     copy_range, parent_of, remove_if_there, replace_file, FileSystem, TEMPORARY_SUFFIX,
 };
@@ -65,6 +66,7 @@ impl Patch {
             0 => self.fs.create(&self.path)?,
             _ => self.fs.open(&self.path)?,
         };
+        check_room_for_repair(&*self.fs, &self.path, batches.len() as u64)?;
         file.write_vectored_at(&[IoSlice::new(batches)], self.bytes)?;
         self.bytes += batches.len() as u64;
         file.sync_data()
@@ -92,9 +94,11 @@ impl Patch {
             self.fs.open_read_only(&path)?,
             self.fs.open_read_only(&self.path)?,
         );
-        if position + self.bytes + old.len()?.saturating_sub(next) > SEGMENT_BYTES_MAX {
+        let new_len = position + self.bytes + old.len()?.saturating_sub(next);
+        if new_len > SEGMENT_BYTES_MAX {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
+        check_room_for_repair(&*self.fs, &path, new_len)?;
         let temporary = self.file(self.gap.segment, TEMPORARY_SUFFIX);
         let new = self.fs.create(&temporary)?;
         copy_range(&*old, 0..position, &*new, 0)?;

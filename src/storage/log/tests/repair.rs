@@ -244,3 +244,19 @@ fn a_hole_waits_for_a_replica_that_is_down_unless_another_one_is_complete() {
     assert!(repair(&fs, &[back]).unwrap());
     assert!(reopen(&fs).unwrap() == all);
 }
+
+#[test]
+fn a_repair_may_take_half_of_the_reserve() {
+    let (source, mut log) = replica(1, [1; 10]);
+    log.close().unwrap();
+    // The reserve is 1 MiB.
+    for (free_kib, has_room) in [(600, true), (500, false)] {
+        let fs = source.restart();
+        fs.flip_bit(&Path::new(DIR).join(&segments(&fs)[0]), 70, 0);
+        let filler = fs.create(Path::new("/data/filler")).unwrap();
+        filler.set_len((8_192 - free_kib) << 10).unwrap();
+        fs.limit_capacity(Some(8 << 20));
+        let repaired = repair(&fs, std::slice::from_ref(&source));
+        assert_eq!(repaired.ok(), has_room.then_some(true));
+    }
+}
