@@ -121,17 +121,19 @@ impl PartitionFollower {
                 first_new,
                 log_start,
             } => {
-                if restart_at.or(truncate_at).is_some() {
-                    self.gauges.expect_cut(truncate_at.unwrap_or(Offset::ZERO));
-                }
                 let appending = Appending {
                     cut: truncate_at,
                     batches: batches[first_new..].to_vec(),
                     start: log_start,
                 };
-                let write = move |follower: &mut Self, context: &mut Context<Self>| match restart_at {
-                    Some(offset) => follower.begin_anew(offset, appending, context),
-                    None => follower.carry_out(appending, context),
+                let write = move |follower: &mut Self, context: &mut Context<Self>| {
+                    if restart_at.or(truncate_at).is_some() {
+                        (follower.gauges).expect_cut(truncate_at.unwrap_or(Offset::ZERO));
+                    }
+                    match restart_at {
+                        Some(offset) => follower.begin_anew(offset, appending, context),
+                        None => follower.carry_out(appending, context),
+                    }
                 };
                 match quarantine_from {
                     Some(offset) => self.quarantine(offset, write, context),
