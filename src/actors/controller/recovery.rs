@@ -11,7 +11,6 @@ use klamm_engine::controller::{Recoveries, SURVEYS_MAX};
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::elect_leaders::ElectionType;
 use klamm_engine::metadata::recover_partition::{LogReport, LossOfRecords, Survey};
-use klamm_engine::metadata::MetadataImage;
 use klamm_model::{plural, BrokerId, ErrorCode, PartitionId, TopicPartition, Uptime};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Leadership;
@@ -49,23 +48,18 @@ pub async fn keep_recovering(controller: &ControllerHandle) {
     }
 }
 
-fn name_of(image: &MetadataImage, id: PartitionId) -> Option<TopicPartition> {
-    let (topic, partition) = (image.topic(id.topic_id)?.name.clone(), id.partition);
-    Some(TopicPartition { topic, partition })
-}
-
 impl ControllerHandle {
     /// The partitions for which this controller can't elect a leader, with the reasons.
     pub fn stalled_elections(&self) -> Vec<(TopicPartition, String)> {
         let (image, stalled) = (self.latest_image(), self.stalled_elections.borrow().clone());
-        let named = |(id, reason)| Some((name_of(&image, id)?, reason));
+        let named = |(id, reason)| Some((image.name_of(id)?, reason));
         stalled.into_iter().filter_map(named).collect()
     }
 
     async fn recover_due(&self, recoveries: &mut Recoveries) {
         let image = self.latest_image();
         let due = recoveries.due(&image, Uptime::now());
-        let named = |(id, waited_ms)| Some((id, (name_of(&image, id)?, waited_ms)));
+        let named = |(id, waited_ms)| Some((id, (image.name_of(id)?, waited_ms)));
         let (ids, due): (Vec<_>, Vec<_>) = due.into_iter().filter_map(named).unzip();
         if due.is_empty() {
             return;

@@ -75,11 +75,8 @@ impl Integrity {
 
     /// The partition's name for messages, such as `orders-0`.
     fn name(&self, id: PartitionId) -> String {
-        let named = self
-            .image()
-            .topic(id.topic_id)
-            .map(|it| format!("{}-{}", it.name, id.partition));
-        named.unwrap_or_else(|| id.to_string())
+        let name = self.image().name_of(id);
+        name.map_or_else(|| id.to_string(), |it| it.to_string())
     }
 }
 

@@ -15,7 +15,9 @@ use super::voters::Voters;
 use super::{Partition, ProposalId, ReplicaCounts, Topic, TopicDelta, METADATA_VERSION};
 use crate::access::Access;
 use crate::quota::Quotas;
-use klamm_model::{BrokerId, ClusterId, DirectoryId, Incarnation, PartitionId, TopicId};
+use klamm_model::{
+    BrokerId, ClusterId, DirectoryId, Incarnation, PartitionId, TopicId, TopicPartition,
+};
 
 /// The listener on which nodes are clients of each other. Its endpoint is a node's address for the other nodes. Earlier
 /// builds don't register one, but its clients reach brokers by their ids, so any other endpoint can stand in for it in
@@ -283,6 +285,12 @@ impl MetadataImage {
     /// The partition with this id. `None` if there is no such topic or partition.
     pub fn partition(&self, id: PartitionId) -> Option<&Partition> {
         self.topic(id.topic_id)?.partition(id.partition)
+    }
+
+    /// A partition with its topic's name. `None` if the topic doesn't exist.
+    pub fn name_of(&self, id: PartitionId) -> Option<TopicPartition> {
+        let (topic, partition) = (self.topic(id.topic_id)?.name.clone(), id.partition);
+        Some(TopicPartition { topic, partition })
     }
 
     /// All partitions that have a replica on the broker.
