@@ -95,7 +95,7 @@ pub enum ClientError {
         message: String,
     },
     /// A request failed for this partition.
-    #[error("partition {topic}-{partition}: {code}{}{message}", separator(.message))]
+    #[error("partition {topic}-{partition}: {code}{}", explanation(*.code, .message))]
     Partition {
         /// The topic's name.
         topic: String,
@@ -208,6 +208,18 @@ fn separator(message: &str) -> &'static str {
         true => "",
         false => ": ",
     }
+}
+
+/// The broker's message about a partition. Fetch has no room for one, so the least obvious codes get their meaning.
+fn explanation(code: ErrorCode, message: &str) -> String {
+    let message = match (code, message) {
+        (ErrorCode::KafkaStorageError, "") => "its log is damaged, or its disk is full or failing",
+        (ErrorCode::OffsetNotAvailable, "") => {
+            "its leader has to hear from more replicas to know which records are committed"
+        }
+        _ => message,
+    };
+    format!("{}{message}", separator(message))
 }
 
 /// Why a record was not delivered, or may not have been.
