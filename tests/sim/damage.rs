@@ -23,6 +23,7 @@ pub struct Backup {
     high_watermark: i64,
     summary: Option<LogSummary>,
     registration: Option<BrokerEpoch>,
+    runs: Vec<u64>,
 }
 
 impl World {
@@ -60,7 +61,7 @@ impl World {
             (node.log, node.high_watermark) = (backup.log, backup.high_watermark);
             (node.sleep.summary, node.has_log) = (backup.summary, true);
             if self.random.one_in(2) {
-                node.registration = backup.registration;
+                (node.registration, node.runs) = (backup.registration, backup.runs);
             }
         }
         node.log.sync_all();
@@ -157,6 +158,7 @@ impl Node {
             high_watermark: self.high_watermark,
             summary: self.sleep.summary,
             registration: self.registration,
+            runs: self.runs.clone(),
         };
     }
 
@@ -264,15 +266,35 @@ fn run_with_a_replaced_epoch(seed: u64, broken: Broken) -> Checked {
     world.run(0)
 }
 
+/// Two disks are lost, and the third is restored to before its last restart. The partition has to stay offline.
+fn run_with_only_an_earlier_disk(seed: u64, broken: Broken) -> Checked {
+    let mut world = World::new(4 * seed + 3, broken);
+    world.run(STEPS / 8)?;
+    world.nodes[0].back_up();
+    world.end(0, End::Clean);
+    world.run(STEPS / 8)?;
+    for n in 1..NODES {
+        world.end(n, End::LosesDisk);
+        world.metadata.set_there(n, false);
+    }
+    world.lose_power();
+    let node = &mut world.nodes[0];
+    let backup = node.backup.clone();
+    (node.log, node.high_watermark) = (backup.log, backup.high_watermark);
+    (node.registration, node.runs) = (backup.registration, backup.runs);
+    (0..STEPS / 4).try_for_each(|_| world.step().and_then(|()| world.check_in_sync()))
+}
+
 #[test]
-fn the_complete_log_wins_after_the_worst_outages() {
+fn no_incomplete_log_wins_after_the_worst_outages() {
     type Run = fn(u64, Broken) -> Checked;
-    let outages: [(Run, Broken); 2] = [
+    let outages: [(Run, Broken); 3] = [
         (
             run_with_a_short_and_a_damaged_log,
             Broken::DamagedLogAnswers,
         ),
         (run_with_a_replaced_epoch, Broken::LatestEpochWins),
+        (run_with_only_an_earlier_disk, Broken::EarlierDiskCounts),
     ];
     for (run, broken) in outages {
         let found = (0..SEEDS_TO_FIND).find(|seed| run(*seed, broken).is_err());

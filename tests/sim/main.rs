@@ -52,6 +52,7 @@
 //! | 22 a damaged log is given up only after another replica has verified its own | `GivenUpUnverified` |
 //! | 23 a damaged log vouches for no other in an election | `DamagedLogAnswers` |
 //! | 24 a log that ends before the last leader's epoch needs a second one to confirm it | `LatestEpochWins` |
+//! | 25 a disk that has missed a run counts as another disk | `EarlierDiskCounts` |
 //!
 //! `KLAMM_SEEDS` sets the number of seeds, and `KLAMM_SEED` the first one.
 //!
@@ -84,7 +85,7 @@ const NODES: usize = 3;
 const STEPS: usize = 4_000;
 /// Seeds when nobody asks for more.
 const SEEDS: u64 = 300;
-/// Within so many seeds each broken rule is found: a few need thousands, the others a few hundred.
+/// The most seeds that are tried for a broken rule. Most rules need a few hundred, and some thousands.
 const SEEDS_TO_FIND: u64 = 20_000;
 /// Tried first, to save the longest searches. When the simulator changes, the test prints other ones. In the last, a
 /// deposed leader dies while it falls asleep.

@@ -62,7 +62,7 @@ impl Metadata {
             broken,
         };
         for node in 0..NODES {
-            metadata.register(node, node as u64, PreviousRun::Unknown, BTreeSet::new());
+            metadata.register(node, &[node as u64], PreviousRun::Unknown, BTreeSet::new());
             metadata.set_there(node, true);
         }
         metadata.commit(&[MetadataCommand::CreateTopic {
@@ -140,17 +140,18 @@ impl Metadata {
         decided
     }
 
+    /// `runs` are the lives that the node's disk remembers, ending with this one.
     pub fn register(
         &mut self,
         node: usize,
-        life: u64,
+        runs: &[u64],
         past: PreviousRun,
         lost: BTreeSet<PartitionId>,
     ) {
         let registration = BrokerRegistration {
             cluster_id: None,
             id: id(node),
-            incarnation: incarnation(life),
+            incarnation: incarnation(*runs.last().unwrap()),
             endpoints: vec![Endpoint {
                 listener: "native".into(),
                 host: "localhost".into(),
@@ -159,7 +160,10 @@ impl Metadata {
             rack: None,
             past,
             lost,
-            runs: Vec::new(),
+            runs: match self.broken {
+                Broken::EarlierDiskCounts => Vec::new(),
+                _ => runs.iter().copied().map(incarnation).collect(),
+            },
             metadata_version_max: Some(METADATA_VERSION),
         };
         let registered = self.decide(&Change::RegisterBroker(registration));

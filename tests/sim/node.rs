@@ -88,6 +88,8 @@ pub struct Node {
     pub replaced_log: Option<Log>,
     pub backup: Backup,
     pub registration: Option<BrokerEpoch>,
+    /// The lives that its disk remembers.
+    pub runs: Vec<u64>,
     /// Its clock is so much ahead.
     pub clock_ms: i64,
     pub has_slow_disk: bool,
@@ -128,6 +130,7 @@ impl Node {
             replaced_log: None,
             backup: Backup::default(),
             registration: None,
+            runs: vec![n as u64],
             clock_ms: 0,
             has_slow_disk: false,
             sync: None,
@@ -164,6 +167,7 @@ impl Node {
         if end == End::LosesDisk {
             self.disks_lost += 1;
             self.registration = None;
+            self.runs.clear();
             self.has_clean_mark = false;
         }
         self.high_watermark = (self.high_watermark.min(self.log.end())).max(self.log.start());
@@ -178,6 +182,7 @@ impl Node {
     ) -> (PreviousRun, BTreeSet<PartitionId>) {
         self.is_alive = true;
         self.life = life;
+        self.runs.push(life);
         self.restarts = 0;
         self.supervisor = Supervision::new(id(self.n), incarnation(life), defaults, SLEEP);
         let is_kept = self.has_clean_mark

@@ -64,10 +64,12 @@ pub enum Broken {
     AnyEpochRepairs,
     /// 22: a damaged log is given up because another replica is in sync, although that has damage too.
     GivenUpUnverified,
-    /// 23: a damaged log counts as the second answer in an election. Like the next, only found in an outage of its own.
+    /// 23: a damaged log counts as the second answer in an election. Like the next two, only found in an outage of its own.
     DamagedLogAnswers,
     /// 24: the log with the latest last epoch wins, although a later leader may have replaced that.
     LatestEpochWins,
+    /// 25: a disk from before its broker's last run counts as that run's disk.
+    EarlierDiskCounts,
 }
 
 impl Broken {

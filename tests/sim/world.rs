@@ -256,7 +256,7 @@ impl World {
         let life = self.next_life;
         self.next_life += 1;
         let (past, lost) = self.nodes[n].begin_life(life, self.metadata.defaults());
-        self.metadata.register(n, life, past, lost);
+        self.metadata.register(n, &self.nodes[n].runs, past, lost);
         let (image, number) = (self.metadata.latest().clone(), self.metadata.newest());
         let node = &mut self.nodes[n];
         node.registered(&image, number);
@@ -353,7 +353,7 @@ impl World {
     }
 
     /// Checks that every live in-sync replica has all committed records.
-    fn check_in_sync(&self) -> Checked {
+    pub(crate) fn check_in_sync(&self) -> Checked {
         for member in &self.metadata.partition().isr {
             let node = &self.nodes[member.0 as usize];
             let (end, committed) = (node.log.end(), self.truth.committed());
