@@ -112,6 +112,18 @@ fn stalled_consumers_do_not_hold_the_space_of_a_deleted_topic() {
 }
 
 #[test]
+fn a_response_that_is_being_read_outlives_its_topic() {
+    let broker = Setup::new().start();
+    let values = fill(&broker, 30);
+    let mut readers = stall(&broker, 2);
+    assert_eq!(broker.connect().delete_topic("orders"), ErrorCode::None);
+    for (from, wire) in readers.iter_mut().enumerate() {
+        let (_, response) = wire.receive::<fetch::Api>().unwrap();
+        assert_has_values(response.unwrap(), from, &values);
+    }
+}
+
+#[test]
 fn evicted_records_arrive_over_tls_and_in_the_order_of_their_requests() {
     let certificates = Certificates::new();
     let setup = with_smallest_budget().with_certificates(&certificates);

@@ -5,13 +5,14 @@ use std::path::Path;
 
 use klamm::model::BrokerId;
 use klamm_harness::binary::klamm;
+use klamm_harness::damage::Backup;
 use klamm_harness::node::free_address;
 use klamm_harness::{eventually, Cluster, Node, NODES};
 use tempfile::TempDir;
 
 use crate::command_line::succeeds;
 use crate::damaged_metadata::{
-    assert_first_node_votes, assert_has_the_order, await_healed, copy_of, grown, with_orders,
+    assert_first_node_votes, assert_has_the_order, await_healed, grown, with_orders,
     write_an_order, FIRST,
 };
 use crate::growth::{await_voters, json_of};
@@ -148,7 +149,7 @@ fn the_first_of_two_nodes_rejoins_with_an_empty_disk_however_late_the_second_sta
 fn a_copy_at_other_addresses_starts_only_when_it_is_separate_from_the_original() {
     let mut original = grown(&[SECRET]);
     original.stop();
-    let disks = NODES.map(|id| copy_of(original.node(id).data_dir()));
+    let disks = NODES.map(|id| Backup::of(original.node(id).data_dir()).restore_elsewhere());
     let addresses = NODES.map(|_| free_address());
     let listed = [0, 1, 2].map(|n| format!("{}@{}", NODES[n], addresses[n]));
     let settings = [0, 1, 2].map(|n| {

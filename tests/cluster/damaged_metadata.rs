@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use klamm::model::BrokerId;
+use klamm_harness::damage::Backup;
 use klamm_harness::{eventually, Cluster, NODES};
 use serde_json::Value;
-use tempfile::{NamedTempFile, TempDir};
+use tempfile::NamedTempFile;
 
 use crate::command_line::succeeds;
 use crate::growth::{await_voters, json_of};
@@ -47,22 +47,6 @@ pub fn assert_has_the_order(cluster: &Cluster) {
     assert!(read.contains("an order"), "{read}");
 }
 
-pub fn copy_of(dir: &Path) -> TempDir {
-    let copy = TempDir::new().unwrap();
-    restore(dir, copy.path());
-    copy
-}
-
-fn restore(from: &Path, to: &Path) {
-    fs::remove_dir_all(to).unwrap();
-    assert!(Command::new("cp")
-        .arg("-a")
-        .args([from, to])
-        .status()
-        .unwrap()
-        .success());
-}
-
 /// Waits until there are three voters that have all metadata, and all replicas are in sync.
 pub fn await_healed(cluster: &Cluster) {
     eventually("three voters are caught up", || {
@@ -100,7 +84,7 @@ fn a_voter_with_damaged_metadata_and_identity_heals_without_an_operator() {
     // The first node of a grown cluster has no other nodes in its config.
     for start in [|| with_orders(Cluster::start()), || grown(&[])] {
         let mut cluster = start();
-        NODES.iter().for_each(|id| cluster.node(*id).kill());
+        cluster.kill_all();
         let disk = cluster.node(FIRST).data_dir().to_owned();
         for name in ["metadata/db", "meta.properties", "registration"] {
             cut_in_half(&disk.join(name));
@@ -115,12 +99,12 @@ fn a_voter_with_damaged_metadata_and_identity_heals_without_an_operator() {
 fn a_voter_whose_disk_was_restored_notices_it_and_gets_its_vote_back() {
     let mut cluster = with_orders(Cluster::start());
     cluster.node(FIRST).stop();
-    let backup = copy_of(cluster.node(FIRST).data_dir());
+    let backup = Backup::of(cluster.node(FIRST).data_dir());
     cluster.node(FIRST).restart();
     await_healed(&cluster);
     succeeds(&cluster, &["topic", "create", "later"]);
-    NODES.iter().for_each(|id| cluster.node(*id).kill());
-    restore(backup.path(), cluster.node(FIRST).data_dir());
+    cluster.kill_all();
+    backup.restore();
     cluster.restart(&NODES);
     cluster.node(FIRST).wait_for_log("was rolled back");
     assert_first_node_votes(&mut cluster);
@@ -132,14 +116,14 @@ fn a_node_that_was_restored_to_the_time_when_it_was_alone_stops_and_then_rejoins
     let mut cluster = Cluster::start_single(&[]);
     succeeds(&cluster, &["topic", "list"]);
     cluster.node(FIRST).stop();
-    let backup = copy_of(cluster.node(FIRST).data_dir());
+    let backup = Backup::of(cluster.node(FIRST).data_dir());
     cluster.node(FIRST).restart();
     cluster.join();
     cluster.join();
     let mut cluster = with_orders(cluster);
     let first = cluster.node(FIRST);
     first.kill();
-    restore(backup.path(), first.data_dir());
+    backup.restore();
     first.launch();
     first.wait_for_log("in which it is the only voter");
     assert!(!first.wait().success());
@@ -154,11 +138,11 @@ fn a_single_node_starts_with_earlier_metadata_only_if_the_operator_accepts_that(
     let mut cluster = Cluster::start_single(&[]);
     succeeds(&cluster, &["topic", "create", "early"]);
     let disk = cluster.node(FIRST).data_dir().to_owned();
-    let backup = copy_of(&disk.join("metadata"));
+    let backup = Backup::of(&disk.join("metadata"));
     succeeds(&cluster, &["topic", "create", "late"]);
     let node = cluster.node(FIRST);
     node.kill();
-    restore(backup.path(), &disk.join("metadata"));
+    backup.restore();
     node.launch();
     assert!(node
         .wait_for_log("it is an earlier copy")

@@ -5,6 +5,8 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use tempfile::TempDir;
+
 const BLOCK_BYTES: u64 = 4096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,8 +77,24 @@ impl Backup {
             fs::remove_dir_all(&self.path).unwrap();
         }
         for (path, bytes) in &self.files {
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(path, bytes).unwrap();
+            write(path, bytes);
         }
     }
+
+    /// Restores a directory as a new one.
+    pub fn restore_elsewhere(&self) -> TempDir {
+        let copy = TempDir::new().unwrap();
+        for (path, bytes) in &self.files {
+            write(
+                &copy.path().join(path.strip_prefix(&self.path).unwrap()),
+                bytes,
+            );
+        }
+        copy
+    }
+}
+
+fn write(path: &Path, bytes: &[u8]) {
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(path, bytes).unwrap();
 }
