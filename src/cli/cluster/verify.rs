@@ -1,18 +1,23 @@
 //! `klamm cluster verify`: reads all replicas from their disks, and compares them.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
+use tokio::time::sleep;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{counted, inform, partitions, size, Output, Text};
-use klamm_client::{Admin, PartitionMetadata};
-use klamm_model::{ErrorCode, Offset};
-use klamm_protocol::describe_integrity::{Finding, DAMAGED};
-use klamm_protocol::verify_log::Request;
+use klamm_client::{Admin, ClientError, PartitionMetadata};
+use klamm_model::{BrokerId, ErrorCode, Offset};
+use klamm_protocol::describe_integrity::{Finding, DAMAGED, UNCHECKED};
+use klamm_protocol::verify_log::{Request, Response};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+/// How long a replica that can't be checked is asked again. It may just be waking up or falling asleep.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -38,6 +43,8 @@ struct Verification {
     report: Report,
     total: usize,
     last_progress: Instant,
+    /// The brokers that were waited for in vain.
+    unavailable: BTreeSet<BrokerId>,
 }
 
 pub async fn verify(args: Args) -> Result<(), CliError> {
@@ -56,6 +63,7 @@ pub async fn verify(args: Args) -> Result<(), CliError> {
         report: Report::default(),
         total,
         last_progress: Instant::now(),
+        unavailable: BTreeSet::new(),
     };
     for topic in &topics {
         for partition in &topic.partitions {
@@ -84,7 +92,7 @@ impl Verification {
         let (mut broker, mut end, mut findings) = (partition.leader, None, Vec::<Finding>::new());
         while request.from_offset != Offset::NONE && end.is_none_or(|end| request.from_offset < end)
         {
-            let part = match self.admin.verify_log(broker, &request).await {
+            let part = match self.verify_part(broker, &request).await {
                 Ok(part) => part,
                 // The leader may have stopped since.
                 Err(_) if broker.take().is_some() => continue,
@@ -113,6 +121,29 @@ impl Verification {
         self.report.partitions += 1;
         self.report.findings.extend(findings);
         Ok(())
+    }
+
+    async fn verify_part(
+        &mut self,
+        broker: Option<BrokerId>,
+        request: &Request,
+    ) -> Result<Response, ClientError> {
+        let began = Instant::now();
+        loop {
+            let part = self.admin.verify_log(broker, request).await?;
+            let unchecked = part.findings.iter().filter(|it| it.kind == UNCHECKED);
+            let unchecked = BTreeSet::from_iter(unchecked.map(|it| it.broker_id));
+            // Damage may be repaired before the next attempt, and would then go unreported.
+            let has_other_findings = part.findings.len() > unchecked.len();
+            if has_other_findings || unchecked.is_subset(&self.unavailable) {
+                return Ok(part);
+            }
+            if began.elapsed() >= RETRY_TIMEOUT {
+                self.unavailable.extend(unchecked);
+                return Ok(part);
+            }
+            sleep(RETRY_DELAY).await;
+        }
     }
 
     fn show_progress(&mut self) {
