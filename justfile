@@ -113,14 +113,20 @@ chaos-actors:
     cargo test --test broker chaos
     cargo test --package klamm-actors --features chaos
 
+# Unoptimised nodes spend most of a long run on catching up, so few faults happen
+_chaos-binary:
+    cargo build --release --bin klamm --features chaos --target-dir target/chaos
+
+chaos_binary := quote(justfile_directory() / 'target/chaos/release/klamm')
+
 # Three real nodes, and at times a fourth, under all kinds of faults for MINUTES, then faults while clusters grow; a seed repeats them
-chaos MINUTES='60' SEED='1':
-    KLAMM_CHAOS_POSTGRESQL=1 KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos -- --nocapture
+chaos MINUTES='60' SEED='1': _chaos-binary
+    KLAMM_BINARY={{chaos_binary}} KLAMM_CHAOS_POSTGRESQL=1 KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos -- --nocapture
     KLAMM_ROUNDS={{MINUTES}} KLAMM_SEED={{SEED}} cargo test --test cluster growth_completes -- --nocapture
 
 # Three real nodes with one damaged, restored or empty disk after the other, for MINUTES; a seed repeats the faults
-chaos-disks MINUTES='60' SEED='1':
-    KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos one_bad_disk -- --ignored --nocapture
+chaos-disks MINUTES='60' SEED='1': _chaos-binary
+    KLAMM_BINARY={{chaos_binary}} KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos one_bad_disk -- --ignored --nocapture
 
 # A stream application on three nodes while instances and nodes fail, for MINUTES; a seed repeats the faults
 chaos-streams MINUTES='60' SEED='1':
