@@ -3,6 +3,7 @@
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use klamm::client::{Client, ProducerConfig, ProducerRecord};
 use klamm::model::BrokerId;
@@ -10,6 +11,7 @@ use klamm::record::{checksum, BatchHeader};
 use klamm_harness::http::get;
 use klamm_harness::wire::Wire;
 use klamm_harness::{binary, eventually, Cluster, NODES};
+use tokio::time::interval;
 
 use crate::command_line::fails;
 
@@ -276,4 +278,23 @@ async fn the_same_hole_in_two_replicas_is_filled_when_the_third_returns() {
         .wait_for_log("it is kept as it is");
     orders.cluster.restart(&NODES[2..]);
     orders.await_healed().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn replicas_that_keep_waking_up_and_falling_asleep_pass_the_verification() {
+    let orders = Orders::start(&[("KLAMM__LOG__SLEEP_AFTER_MS", "10")]).await;
+    let producer = orders.client.producer(ProducerConfig::default());
+    let writer = tokio::spawn(async move {
+        let mut ticks = interval(Duration::from_millis(50));
+        loop {
+            ticks.tick().await;
+            let record = ProducerRecord::to("orders").value(b"wake up");
+            producer.send(record).await.unwrap().await.unwrap();
+        }
+    });
+    for _ in 0..50 {
+        let (is_intact, report) = orders.verify();
+        assert!(is_intact, "{report}");
+    }
+    assert!(!writer.is_finished());
 }
