@@ -100,6 +100,14 @@ failover ROUNDS='20':
 recovery *ARGS:
     cargo bench --bench recovery -- {{ARGS}}
 
+# How long three killed nodes take to serve again, for each binary
+bench-restart +BINARIES:
+    benches/restart.sh {{BINARIES}}
+
+# What scrubbing costs a producer
+bench-scrub:
+    benches/scrub.sh
+
 # Consumer groups: rebalances, failover of the coordinator, commits, loading
 groups *ARGS:
     cargo bench --bench groups -- {{ARGS}}
