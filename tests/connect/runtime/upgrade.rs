@@ -1,6 +1,7 @@
 //! Clusters that were started with an earlier build.
 
 use klamm::model::CONNECT_TOPIC;
+use klamm_harness::connect::{append, FEW_PARTITIONS};
 use klamm_harness::{binary, eventually, http, Connect, Node, NODES};
 
 use super::{file_source, start_cluster, wire};
@@ -49,4 +50,31 @@ fn a_cluster_of_release_0_2_keeps_a_users_topic_with_the_name_of_the_state() {
     assert_eq!(connect.await_texts(CONNECT_TOPIC, 2), ["before", "after"]);
     assert!(wire(&node).delete_topic(CONNECT_TOPIC).is_ok());
     connect.start("a", &file_source("input", "lines"));
+}
+
+#[test]
+#[ignore = "builds release 0.3.0 from the repository's history"]
+fn a_cluster_of_release_0_3_resumes_its_connectors_from_the_journal_of_a_killed_node() {
+    let files = tempfile::tempdir().unwrap();
+    let input = files.path().join("input");
+    let mut node = Node::start_with(&[
+        (binary::OVERRIDE, &binary::release("0.3.0")),
+        ("KLAMM__LOG__JOURNAL_MIN_LOGS", "1"),
+        (
+            "KLAMM__CONNECT__READ_DIRECTORIES",
+            files.path().to_str().unwrap(),
+        ),
+        FEW_PARTITIONS,
+    ]);
+    // The harness leaves this key out for earlier releases, since the first ones don't know it.
+    node.configure(&[("KLAMM__LISTENERS__HTTP__BIND", &node.http.to_string())]);
+    node.kill_and_restart();
+    let connect = Connect::of(&node);
+    append(&input, "before\n");
+    connect.start("a", &file_source(&input, "lines"));
+    connect.await_texts("lines", 1);
+    node.configure(&[(binary::OVERRIDE, binary::built().to_str().unwrap())]);
+    node.kill_and_restart();
+    append(&input, "after\n");
+    assert_eq!(connect.await_texts("lines", 2), ["before", "after"]);
 }
