@@ -42,7 +42,7 @@ pub enum ReplicationFactor {
 /// | refused with | because |
 /// |---|---|
 /// | UNKNOWN_TOPIC_OR_PARTITION | there is no such partition |
-/// | INVALID_REPLICA_ASSIGNMENT | no replicas, a duplicate, an unregistered broker, or no possible leader afterwards |
+/// | INVALID_REPLICA_ASSIGNMENT | no replicas, a duplicate, an unregistered broker, or no possible leader or too few complete replicas afterwards |
 /// | INVALID_REPLICATION_FACTOR | the number of replicas would change, which the request doesn't allow |
 /// | NO_REASSIGNMENT_IN_PROGRESS | there is no reassignment to cancel |
 /// | UNSUPPORTED_VERSION | the cluster's metadata version doesn't support reassignments |
@@ -69,12 +69,15 @@ pub fn reassign_partition(
     };
     let inherited = defaults.for_topic(&topic.name, topic.id);
     let allows_loss = TopicConfig::allows_unclean_election(&topic.configs, &inherited);
-    let loses_records = !allows_loss && drops_all_complete(now, &wanted.replicas);
+    let loses_records = !allows_loss && leaves_fewer_complete(now, &wanted.replicas, 1);
     // It is elected as soon as the logs are compared.
     let has_successor = (wanted.replicas.iter())
         .any(|id| image.is_active(*id) && (allows_loss || now.eligible_leaders.contains(id)));
     let sweep = Sweep::new(image, defaults);
-    let change = settle(name.partition, now, wanted, &sweep.terms(topic, None));
+    let terms = sweep.terms(topic, None);
+    let copies_min = wanted.min_in_sync(terms.min_insync_replicas);
+    let risks_records = !allows_loss && leaves_fewer_complete(now, &wanted.replicas, copies_min);
+    let change = settle(name.partition, now, wanted, &terms);
     let loses_leader =
         |leader| leader == BrokerId::NONE && now.leader != BrokerId::NONE && !has_successor;
     let loses_leader = (change.as_ref()).is_some_and(|it| it.leader.is_some_and(loses_leader));
@@ -84,14 +87,22 @@ pub fn reassign_partition(
         );
         return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
     }
+    if risks_records {
+        let message = format!(
+            "After this change, fewer than {copies_min} replicas would have all records of {name}. Wait until the \
+             original replicas are in sync, or reassign it to others."
+        );
+        return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
+    }
     let changes = change.into_iter().collect();
     Ok(of_topic(topic, changes).into_iter().collect())
 }
 
-/// Whether some replicas are known to have all committed records, but none of `replicas` is among them.
-fn drops_all_complete(now: &Partition, replicas: &[BrokerId]) -> bool {
-    let mut complete = now.isr.iter().chain(&now.eligible_leaders).peekable();
-    complete.peek().is_some() && !complete.any(|id| replicas.contains(id))
+/// Whether `replicas` lacks one that has all committed records, and keeps fewer than `min` of those.
+fn leaves_fewer_complete(now: &Partition, replicas: &[BrokerId], min: usize) -> bool {
+    let complete = now.isr.iter().chain(&now.eligible_leaders);
+    let kept = complete.clone().filter(|id| replicas.contains(id)).count();
+    kept < min.min(complete.count())
 }
 
 /// The partition at the start of its reassignment to these replicas.
