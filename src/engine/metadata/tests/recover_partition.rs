@@ -4,7 +4,10 @@ use super::decisions::settings;
 use super::*;
 use crate::controller::Recoveries;
 use crate::metadata::change::{Change, ChangeSettings};
+use crate::metadata::election::difference;
+use crate::metadata::reassign::{Reassignment, ReplicationFactor};
 use crate::metadata::recover_partition::{LogReport, LossOfRecords, Survey};
+use crate::metadata::sweep::of_topic;
 use crate::replica::LogTail;
 use klamm_model::{Incarnation, LeaderEpoch, Offset, PartitionId, TopicPartition, Uptime};
 
@@ -311,4 +314,47 @@ fn a_restored_log_does_not_win_with_records_that_a_later_leader_has_replaced() {
         .unwrap_err()
         .contains("either may have been committed"));
     assert_eq!(cluster.elect(&logs), Ok(2));
+}
+
+#[test]
+fn a_log_whose_records_are_all_deleted_confirms_no_replica_that_was_out_of_sync() {
+    let mut cluster = Cluster::after_outage_of(&[1, 2]);
+    let emptied = log(&[], 20, 20).map(|it| LogTail {
+        start: it.end,
+        ..it
+    });
+    let logs = [(1, emptied.clone()), (2, emptied), (3, written(30))];
+    assert_eq!(cluster.elect(&logs), Ok(1));
+}
+
+#[test]
+fn a_move_is_not_cancelled_while_its_new_replica_has_the_second_copy() {
+    for (isr, may_cancel) in [(&[1, 3][..], false), (&[1, 2, 3], true), (&[1], true)] {
+        let mut cluster = Cluster::with_replicas(&[1, 2, 3]);
+        let moving = Partition {
+            isr: brokers(isr).into_iter().collect(),
+            adding_replicas: [BrokerId(3)].into(),
+            removing_replicas: [BrokerId(1)].into(),
+            ..cluster.partition().clone()
+        };
+        let changes = Vec::from_iter(difference(0, cluster.partition(), &moving));
+        let command = of_topic(cluster.0.topic(id().topic_id).unwrap(), changes);
+        cluster.0.replay(&command.unwrap());
+        let cancel = Change::ReassignPartitions {
+            factor: ReplicationFactor::Stays,
+            partitions: vec![Reassignment {
+                partition: cluster.0.name_of(id()).unwrap(),
+                replicas: None,
+            }],
+        };
+        let defaults = BrokerDefaults::new([("min.insync.replicas", "2".to_owned())]).unwrap();
+        let decided = cancel.decide(
+            &cluster.0,
+            &ChangeSettings {
+                defaults,
+                ..settings()
+            },
+        );
+        assert_eq!(decided[0].is_ok(), may_cancel, "{isr:?}");
+    }
 }
