@@ -72,6 +72,8 @@ pub(super) struct Progress {
     /// one.
     mark: (Uptime, Offset),
     last_ack: Uptime,
+    /// Whether nothing was acknowledged since the last push. One without records isn't in `in_flight`, but can be lost too.
+    is_unanswered: bool,
 }
 
 impl Progress {
@@ -95,6 +97,7 @@ impl Progress {
             caught_up: now,
             mark: (now, log_end),
             last_ack: now,
+            is_unanswered: false,
         }
     }
 
@@ -183,6 +186,7 @@ impl Progress {
     ) {
         self.sent_bounds = bounds;
         self.last_sent = now;
+        self.is_unanswered = true;
         if let Stage::Asking(_) = self.stage {
             self.stage = Stage::Asking(Some(now));
             self.asked_with = (bytes > 0).then_some(pace);
@@ -234,6 +238,7 @@ impl Progress {
         });
         self.next = self.next.max(ack.written);
         self.last_ack = now;
+        self.is_unanswered = false;
         self.catch_up(rule, log_end, now);
     }
 
@@ -298,7 +303,8 @@ impl Progress {
         let silent_since = self.last_sent.max(self.last_ack);
         let lacks = self.position(rule).is_some_and(|has| has < self.next)
             || !self.has_deleted_below(self.sent_bounds.log_start);
-        let owes = !self.in_flight.is_empty() || (self.stage == Stage::Streaming && lacks);
+        let owes = !self.in_flight.is_empty()
+            || (self.stage == Stage::Streaming && (lacks || self.is_unanswered));
         if owes && now - silent_since > SILENCE_MAX_MS {
             self.forget_in_flight();
             self.next = self.acked.map_or(self.next, |acked| acked.written);
@@ -310,7 +316,7 @@ impl Progress {
         let has_all = self.acked.is_some_and(|acked| acked.synced >= log_end)
             && self.has_deleted_below(bounds.log_start);
         let is_sent = self.sent_bounds.high_watermark >= bounds.high_watermark;
-        self.stage == Stage::Streaming && has_all && is_sent
+        self.stage == Stage::Streaming && has_all && is_sent && !self.is_unanswered
     }
 
     fn forget_in_flight(&mut self) {
@@ -379,6 +385,34 @@ mod tests {
             assert_eq!(next_at(SILENCE_MAX_MS), None);
             let question = next_at(SILENCE_MAX_MS + 1);
             assert_eq!(question, asks.then_some((end, false)));
+        }
+    }
+
+    #[test]
+    fn a_high_watermark_that_is_not_acknowledged_is_sent_again() {
+        let (end, rule) = (Offset(10), CommitRule::Synced);
+        let ack = Ack {
+            leader_epoch: LeaderEpoch(0),
+            written: end,
+            synced: end,
+            log_start: Offset(0),
+        };
+        let bounds = LogBounds {
+            high_watermark: end,
+            ..BOUNDS
+        };
+        for is_lost in [true, false] {
+            let mut follower = Progress::new(BrokerId(2), end, Uptime(0));
+            follower.acked(ack, rule, end, Uptime(0));
+            follower.sent((end, end), 0, Pace::Live, bounds, Uptime(1));
+            if !is_lost {
+                follower.acked(ack, rule, end, Uptime(2));
+            }
+            assert_eq!(follower.has_everything(end, bounds), !is_lost);
+            let now = Uptime(2 * SILENCE_MAX_MS);
+            follower.tick(rule, now);
+            let next = follower.next(bounds, end, Pace::Live, Announce::AtOnce, now);
+            assert_eq!(next.is_some(), is_lost);
         }
     }
 

@@ -129,6 +129,7 @@ fn a_leader_is_not_at_rest_while_a_complete_follower_is_out_of_sync() {
     };
     replica.acked(other, ack, Uptime(1));
     replica.sent(other, end, 0, Uptime(1));
+    replica.acked(other, ack, Uptime(1));
     // The follower is still fenced, and will send nothing more.
     assert_eq!(replica.propose_isr(1_000, Uptime(1), |_| false), None);
     assert!(!replica.is_at_rest());
