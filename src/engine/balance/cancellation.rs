@@ -56,10 +56,7 @@ impl Balancer {
             is_too_full.then_some((*broker, percent))
         })?;
         Some(Cancellation {
-            partition: TopicPartition {
-                topic: self.image.topic(id.topic_id)?.name.clone(),
-                partition: id.partition,
-            },
+            partition: self.image.name_of(id)?,
             broker,
             disk_percent,
         })

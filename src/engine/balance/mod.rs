@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::metadata::change::Change;
 use crate::metadata::reassign::{Reassignment, ReplicationFactor};
 use crate::metadata::{BrokerList, MetadataImage, Partition, TopicDelta};
-use klamm_model::{BrokerId, PartitionId, TopicPartition, Uptime};
+use klamm_model::{BrokerId, PartitionId, Uptime};
 
 pub use cancellation::Cancellation;
 use loads::Loads;
@@ -291,12 +291,8 @@ impl Balancer {
     /// The change that starts these moves.
     pub fn change_for(&self, moves: &[Move]) -> Change {
         let reassignment = |it: &Move| {
-            let topic = self.image.topic(it.partition.topic_id)?.name.clone();
             Some(Reassignment {
-                partition: TopicPartition {
-                    topic,
-                    partition: it.partition.partition,
-                },
+                partition: self.image.name_of(it.partition)?,
                 replicas: Some(it.to.to_vec()),
             })
         };

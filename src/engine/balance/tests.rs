@@ -8,7 +8,7 @@ use crate::metadata::reassign::reassign_partition;
 use crate::metadata::{
     BrokerList, BrokerState, MetadataCommand, PartitionChange, METADATA_VERSION,
 };
-use klamm_model::{ClusterId, Incarnation, TopicId};
+use klamm_model::{ClusterId, Incarnation, TopicId, TopicPartition};
 
 const MIB: u64 = 1 << 20;
 const SETTINGS: BalanceSettings = BalanceSettings {
