@@ -246,10 +246,7 @@ impl<'a> Logs<'a> {
         // unclean election gave up. So it wins only by continuing the trusted log.
         let continues = |(id, log): &Candidate<'_>| {
             let is_current = self.partition.outage.keeps(log.epoch_before(log.end));
-            // A log whose records are all deleted can't confirm the ones that another still has.
-            let is_comparable =
-                trusted.start < trusted.end || log.start >= trusted.end || self.is_eligible(*id);
-            *id == leader || (is_current && is_comparable && log.covers(trusted, trusted.end))
+            *id == leader || (is_current && log.continues(trusted))
         };
         let winner = longest(viable.filter(continues)).ok_or(Obstacle::NoCompleteLog)?;
         let mut eligible = self.reports.iter().filter(|it| self.is_eligible(it.broker));
@@ -284,7 +281,7 @@ impl<'a> Logs<'a> {
         let mut eligible = self.reports.iter().filter(|it| self.is_eligible(it.broker));
         eligible.any(|report| match report.broker == id {
             true => report.has_stayed_up,
-            false => report.log.iter().any(|other| log.covers(other, other.end)),
+            false => report.log.iter().any(|other| log.continues(other)),
         })
     }
 

@@ -47,6 +47,13 @@ impl LogTail {
         let epochs = self.epoch_before(offset).zip(other.epoch_before(offset));
         self.end >= offset && epochs.is_none_or(|(ours, theirs)| ours == theirs)
     }
+
+    /// Whether this log is known to agree with all of `other`. A log whose records are all deleted can't confirm the
+    /// ones that this log still has in their place.
+    pub fn continues(&self, other: &LogTail) -> bool {
+        let is_comparable = other.start < other.end || self.start >= other.end;
+        is_comparable && self.covers(other, other.end)
+    }
 }
 
 impl From<LogSummary> for LogTail {

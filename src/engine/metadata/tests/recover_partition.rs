@@ -39,6 +39,14 @@ fn committed(end: i64) -> Option<LogTail> {
     log(&[(0, 0)], end, end)
 }
 
+/// All its records are deleted.
+fn emptied(end: i64) -> Option<LogTail> {
+    log(&[], end, end).map(|it| LogTail {
+        start: it.end,
+        ..it
+    })
+}
+
 /// Does what the active controller would if the eligible leaders had longer logs than the others.
 pub fn recover_all(image: &mut MetadataImage) {
     let (mut recoveries, at_first) = (Recoveries::default(), cluster(4));
@@ -319,12 +327,18 @@ fn a_restored_log_does_not_win_with_records_that_a_later_leader_has_replaced() {
 #[test]
 fn a_log_whose_records_are_all_deleted_confirms_no_replica_that_was_out_of_sync() {
     let mut cluster = Cluster::after_outage_of(&[1, 2]);
-    let emptied = log(&[], 20, 20).map(|it| LogTail {
-        start: it.end,
-        ..it
-    });
-    let logs = [(1, emptied.clone()), (2, emptied), (3, written(30))];
+    let logs = [(1, emptied(20)), (2, emptied(20)), (3, written(30))];
     assert_eq!(cluster.elect(&logs), Ok(1));
+}
+
+#[test]
+fn a_log_whose_records_are_all_deleted_confirms_no_restored_log() {
+    let mut cluster = Cluster::after_outage_of(&[1, 2, 3]);
+    let equal = [1, 2, 3].map(|id| (id, written(10)));
+    cluster.elect(&equal).unwrap();
+    cluster.fail(&[1, 2, 3]);
+    let logs = [(1, written(30)), (2, emptied(20)), (3, emptied(20))];
+    assert_eq!(cluster.elect(&logs), Ok(2));
 }
 
 #[test]
