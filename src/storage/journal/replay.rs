@@ -204,13 +204,7 @@ fn restore(fs: &dyn FileSystem, path: &Path, copies: &Copies<'_>) -> io::Result<
     let (mut restored, mut found) = (0, Vec::new());
     for &(position, bytes) in copies {
         found.resize(bytes.len(), 0);
-        let read = match file.read_at(&mut found, position) {
-            Err(error) if is_unreadable(&error) => {
-                file.sync_data()?;
-                return Err(io::Error::new(InvalidData, error));
-            }
-            read => read?,
-        };
+        let read = read_or_give_up(&*file, &mut found, position)?;
         if read == 0 && position > file.len()? {
             file.sync_data()?;
             return Err(io::Error::new(
@@ -232,6 +226,17 @@ fn restore(fs: &dyn FileSystem, path: &Path, copies: &Copies<'_>) -> io::Result<
     }
     file.sync_data()?;
     Ok(restored)
+}
+
+/// A block that can't be read is damage to this file alone. What was restored before it is synced.
+fn read_or_give_up(file: &dyn File, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+    match file.read_at(buffer, position) {
+        Err(error) if is_unreadable(&error) => {
+            file.sync_data()?;
+            Err(io::Error::new(InvalidData, error))
+        }
+        read => read,
+    }
 }
 
 /// Whether the file has a valid batch in the place of the copy's first one that differs from `found`. Then it was
@@ -258,7 +263,7 @@ fn has_other_batch(file: &dyn File, position: u64, copy: &[u8], found: &[u8]) ->
             break;
         }
         let mut batch = vec![0; there.size()];
-        file.read_at(&mut batch, position)?;
+        read_or_give_up(file, &mut batch, position)?;
         return Ok(Batch::parse(batch.into()).is_ok());
     }
     Ok(false)
