@@ -199,7 +199,12 @@ impl World {
                 .iter()
                 .filter_map(|node| node.sleep.proposed_isr()),
         );
-        is_covered(&counted) && asked.all(|isr| is_covered(&isr))
+        // Any two replicas whose reports are on their way may become the ISR.
+        let reported = Vec::from_iter(self.reports.iter().map(|it| it.broker));
+        let mut partners = reported.iter().filter(|it| **it != id(n));
+        is_covered(&counted)
+            && asked.all(|isr| is_covered(&isr))
+            && (!reported.contains(&id(n)) || partners.all(|it| is_covered(&[id(n), *it])))
     }
 
     fn fail(&mut self, n: usize) {
