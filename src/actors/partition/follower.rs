@@ -27,7 +27,7 @@ use klamm_engine::metadata::change::Change;
 use klamm_engine::replica::{self, CommitRule, FollowerReplica, LogEnds, LogTail, PushOutcome};
 use klamm_engine::supervision::Assignment;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Timestamp};
-use klamm_protocol::peer::{encode_body, Kind};
+use klamm_protocol::peer::{encode_body, Kind, ACKED_HIGH_WATERMARK_VERSION};
 use klamm_record::{Batch, BatchHeader, RecordError};
 use klamm_storage::log::LogError;
 use klamm_storage::syncer::abort_if_fatal;
@@ -279,6 +279,10 @@ impl PartitionFollower {
 
     fn send_ack(&mut self, mut ack: replica::Ack) {
         ack.written = self.keeper.flush_limits().written(ack.synced, ack.written);
+        let version = self.leader.as_ref().map(|it| it.peer().version);
+        if version < Some(ACKED_HIGH_WATERMARK_VERSION) {
+            ack.high_watermark = None;
+        }
         self.reply(FollowerReply::Ack(ack));
     }
 

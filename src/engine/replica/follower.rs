@@ -241,6 +241,7 @@ impl FollowerReplica {
             written: agreed,
             synced: log.synced.min(agreed),
             log_start: log.start,
+            high_watermark: Some(self.high_watermark),
         };
         self.last_ack = Some(ack);
         Some(ack)

@@ -138,6 +138,9 @@ pub struct Ack {
     pub synced: Offset,
     /// Where the follower's log starts. It may have deleted more than its leader.
     pub log_start: Offset,
+    /// The follower's, which tells the leader whether to send its own again. Absent before version 5 of the peer protocol.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub high_watermark: Option<Offset>,
 }
 
 /// A follower's log doesn't reach where a push begins, or has another record there.

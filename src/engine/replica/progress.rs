@@ -72,7 +72,7 @@ pub(super) struct Progress {
     /// one.
     mark: (Uptime, Offset),
     last_ack: Uptime,
-    /// Whether nothing was acknowledged since the last push. One without records isn't in `in_flight`, but can be lost too.
+    /// Whether the last push is still unacknowledged. One without records isn't in `in_flight`, but can be lost too.
     is_unanswered: bool,
 }
 
@@ -235,10 +235,12 @@ impl Progress {
             written: known.written.max(ack.written),
             synced: known.synced.max(ack.synced),
             log_start: known.log_start.max(ack.log_start),
+            high_watermark: known.high_watermark.max(ack.high_watermark),
         });
         self.next = self.next.max(ack.written);
         self.last_ack = now;
-        self.is_unanswered = false;
+        let announced = self.sent_bounds.high_watermark.min(ack.written);
+        self.is_unanswered = ack.high_watermark.is_some_and(|it| it < announced);
         self.catch_up(rule, log_end, now);
     }
 
@@ -375,6 +377,7 @@ mod tests {
                 written: end,
                 synced: Offset(8),
                 log_start: Offset(0),
+                high_watermark: None,
             };
             follower.acked(ack, rule, end, Uptime(0));
             let mut next_at = |ms| {
@@ -396,16 +399,27 @@ mod tests {
             written: end,
             synced: end,
             log_start: Offset(0),
+            high_watermark: None,
         };
         let bounds = LogBounds {
             high_watermark: end,
             ..BOUNDS
         };
-        for is_lost in [true, false] {
+        // No reply, a late one to an earlier push, the right one, and that of an earlier release.
+        for (reply, is_lost) in [
+            (None, true),
+            (Some(Some(Offset(4))), true),
+            (Some(Some(end)), false),
+            (Some(None), false),
+        ] {
             let mut follower = Progress::new(BrokerId(2), end, Uptime(0));
             follower.acked(ack, rule, end, Uptime(0));
             follower.sent((end, end), 0, Pace::Live, bounds, Uptime(1));
-            if !is_lost {
+            if let Some(high_watermark) = reply {
+                let ack = Ack {
+                    high_watermark,
+                    ..ack
+                };
                 follower.acked(ack, rule, end, Uptime(2));
             }
             assert_eq!(follower.has_everything(end, bounds), !is_lost);
@@ -429,6 +443,7 @@ mod tests {
                     written: end,
                     synced: Offset(synced_at(ms)),
                     log_start: Offset(0),
+                    high_watermark: None,
                 };
                 follower.acked(ack, rule, end, now);
             }

@@ -156,6 +156,7 @@ mod tests {
                 written: Offset(to),
                 synced: Offset(to),
                 log_start: Offset(0),
+                high_watermark: None,
             };
             self.replica.acked(FOLLOWER, ack, NOW);
         }

@@ -57,12 +57,15 @@ pub use refusal::{Refusal, RefusalCode};
 ///
 /// The format of the metadata log depends on the metadata version instead, on which all nodes agree.
 ///
-/// Version 2 added the largest frame size to the welcome, version 3 [`Lane::Client`], and version 4 its checksums.
-pub const VERSIONS: RangeInclusive<u16> = 1..=4;
+/// Version 2 added the largest frame size to the welcome, version 3 [`Lane::Client`], version 4 its checksums, and
+/// version 5 the high watermark in a follower's acknowledgement.
+pub const VERSIONS: RangeInclusive<u16> = 1..=5;
 /// The first version with [`Lane::Client`].
 pub const CLIENT_LANE_VERSION: u16 = 3;
 /// The first version in which that lane, unless it uses TLS, carries its bytes in frames of [`Kind::CLIENT_BYTES`].
 pub const CLIENT_CHECKSUMS_VERSION: u16 = 4;
+/// The first version in which a follower reports its high watermark.
+pub const ACKED_HIGH_WATERMARK_VERSION: u16 = 5;
 
 /// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

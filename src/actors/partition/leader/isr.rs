@@ -216,6 +216,7 @@ mod tests {
                 written: Offset(end),
                 synced: Offset(end),
                 log_start: Offset(0),
+                high_watermark: None,
             };
             leader.follower_replied(&from, FollowerReply::Ack(ack));
         };

@@ -126,6 +126,7 @@ fn a_leader_is_not_at_rest_while_a_complete_follower_is_out_of_sync() {
         written: end,
         synced: end,
         log_start: Offset(0),
+        high_watermark: None,
     };
     replica.acked(other, ack, Uptime(1));
     replica.sent(other, end, 0, Uptime(1));
@@ -156,6 +157,7 @@ fn a_consumer_can_read_from_followers_that_are_in_sync_and_have_what_it_wants() 
         written: Offset(8),
         synced: Offset(8),
         log_start: Offset(5),
+        high_watermark: None,
     };
     for other in others {
         replica.acked(other, ack, Uptime(7));
@@ -228,6 +230,7 @@ fn complete_followers_get_a_push_when_records_are_deleted() {
         written: Offset(10),
         synced: Offset(10),
         log_start: Offset(log_start),
+        high_watermark: None,
     };
     let push = |replica: &mut Replica, log: &Log, ms| {
         let plan = replica.next_push(other, log, Uptime(ms))?;
@@ -279,6 +282,7 @@ fn a_high_watermark_waits_for_the_next_records_unless_followers_need_it() {
             written: end,
             synced: end,
             log_start: Offset::ZERO,
+            high_watermark: None,
         };
         let mut replica = Replica::new(start, membership, now);
         replica.next_push(FOLLOWER, &log, now).unwrap();

@@ -140,6 +140,7 @@ fn acknowledge_nothing(leader: &PartitionHandle) {
         written: Offset(0),
         synced: Offset(0),
         log_start: Offset(0),
+        high_watermark: None,
     };
     leader.follower_replied(&from, FollowerReply::Ack(ack));
 }
