@@ -65,8 +65,8 @@ pub struct Node {
     /// Whether it has everything that the metadata take it to have.
     pub is_whole: bool,
     pub high_watermark: i64,
-    /// The final commit offset of a leader that has just stopped.
-    pub last_commit: Option<i64>,
+    /// The log and the final commit offset of a leader that has just stopped.
+    pub last_commit: Option<(Log, i64)>,
     /// Up to where what can be read was compared.
     pub checked: i64,
     pub work: Work,
@@ -256,7 +256,7 @@ impl Node {
                     if let Work::Leader(leader) = &mut self.work {
                         answered.extend(leader.synced(Offset(self.log.end())));
                         self.high_watermark = leader.high_watermark().0;
-                        self.last_commit = Some(self.high_watermark);
+                        self.last_commit = Some((self.log.clone(), self.high_watermark));
                     }
                     self.work = Work::None;
                     effects.extend(self.supervisor.released(id, restarts, Ok(())));
@@ -280,7 +280,7 @@ impl Node {
         self.work = Work::None;
         if cleanup == Cleanup::DeleteData {
             (self.log, self.has_log, self.sleep.summary) = (Log::default(), true, None);
-            (self.high_watermark, self.checked, self.last_commit) = (0, 0, None);
+            (self.high_watermark, self.checked) = (0, 0);
         }
     }
 

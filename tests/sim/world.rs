@@ -340,8 +340,8 @@ impl World {
             let to = node.high_watermark;
             self.truth.commits(&node.log, node.checked, to)?;
         }
-        if let Some(to) = node.last_commit.take() {
-            self.truth.commits(&node.log, node.checked, to)?;
+        if let Some((log, to)) = node.last_commit.take() {
+            self.truth.commits(&log, node.checked, to)?;
         }
         let to = node.high_watermark;
         self.truth.reads(&node.log, node.checked, to)?;
