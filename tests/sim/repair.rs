@@ -101,8 +101,8 @@ fn run(seed: u64, broken: Broken) -> Checked {
 #[test]
 fn replicas_with_damage_in_different_places_heal() {
     let first = env_number("KLAMM_SEED", 1);
-    // In the extra one, a late acknowledgement follows a lost high watermark.
-    for seed in (first..=first + env_number("KLAMM_SEEDS", SEEDS) / 3).chain([85_155]) {
+    // In the extra ones, a late acknowledgement follows a lost high watermark.
+    for seed in (first..=first + env_number("KLAMM_SEEDS", SEEDS) / 3).chain([85_155, 105_945]) {
         assert_eq!(run(seed, Broken::Nothing), Ok(()), "seed {seed}");
     }
 }

@@ -239,7 +239,7 @@ impl Progress {
         });
         self.next = self.next.max(ack.written);
         self.last_ack = now;
-        let announced = self.sent_bounds.high_watermark.min(ack.written);
+        let announced = self.sent_bounds.high_watermark.min(self.next);
         self.is_unanswered = ack.high_watermark.is_some_and(|it| it < announced);
         self.catch_up(rule, log_end, now);
     }
