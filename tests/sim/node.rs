@@ -86,6 +86,8 @@ pub struct Node {
     pub is_replaceable: bool,
     /// The log as it was when records of an earlier epoch last replaced those of a later one.
     pub replaced_log: Option<Log>,
+    /// The last log that was given up. The leader may still count what it has acknowledged.
+    pub lost_log: Log,
     pub backup: Backup,
     pub registration: Option<BrokerEpoch>,
     /// The lives that its disk remembers.
@@ -128,6 +130,7 @@ impl Node {
             awaits_examination: false,
             is_replaceable: false,
             replaced_log: None,
+            lost_log: Log::default(),
             backup: Backup::default(),
             registration: None,
             runs: vec![n as u64],
@@ -291,6 +294,7 @@ impl Node {
             return Err(OpenError::Missing("it was removed".into()));
         }
         if !self.has_log {
+            self.lost_log = self.log.clone();
             self.close(Cleanup::DeleteData);
         }
         if !self.log.is_intact() {

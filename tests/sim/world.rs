@@ -347,10 +347,11 @@ impl World {
         self.truth.reads(&node.log, node.checked, to)?;
         node.checked = to;
         for (value, at) in answered {
-            let has = |node: &&Node| {
-                let is_there = node.log.get(at).is_some_and(|record| record.value == value);
-                is_there && (self.rule == CommitRule::Written || node.log.synced().0 > at)
+            let is_in = |log: &Log| {
+                let is_there = log.get(at).is_some_and(|record| record.value == value);
+                is_there && (self.rule == CommitRule::Written || log.synced().0 > at)
             };
+            let has = |node: &&Node| is_in(&node.log) || is_in(&node.lost_log);
             let copies = self.nodes.iter().filter(has).count();
             self.truth.acknowledges(value, at, copies)?;
         }
