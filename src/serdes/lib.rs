@@ -21,6 +21,7 @@
 
 mod codec;
 mod error;
+mod plain;
 mod registry;
 
 pub use codec::{Decoder, Encoder, SchemaSource};
@@ -29,4 +30,5 @@ pub use klamm_rest::Login;
 pub use klamm_schema::{
     AvroJson, RecordPart, Reference, Schema, SchemaError, SchemaIdentifier, SchemaType,
 };
+pub use plain::{PlainError, PlainFormat};
 pub use registry::{Compatibility, NewSchema, RegistryClient, SchemaReference, SubjectVersion};
