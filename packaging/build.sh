@@ -63,7 +63,7 @@ Package: klamm
 Version: $version
 Architecture: $architecture
 Maintainer: The Klamm developers <klamm@localhost>
-Depends: ${libraries#shlibs:Depends=}, adduser, procps
+Depends: ${libraries#shlibs:Depends=}, adduser, procps, tzdata
 Recommends: ca-certificates
 Section: database
 Priority: optional

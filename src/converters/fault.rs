@@ -4,13 +4,12 @@ use std::fmt::{self, Display};
 
 use klamm_connect::{Error, Schema, Value};
 use klamm_schema::SchemaError;
+use klamm_value::json::Problem;
+pub use klamm_value::json::DEPTH_MAX;
 
 /// The most characters of a name, and the most steps of a path, that a message has.
 const QUOTE_MAX: usize = 100;
 const STEPS_MAX: usize = 20;
-
-/// How deeply values and schemas may be nested in a record that is read. Everything that handles them recurses.
-pub const DEPTH_MAX: usize = 200;
 
 /// The result of a conversion.
 pub type Converted<T> = Result<T, Fault>;
@@ -54,7 +53,7 @@ impl Fault {
     }
 
     pub(crate) fn too_deep() -> Fault {
-        Fault::new(format!("the nesting is deeper than {DEPTH_MAX} levels"))
+        Fault::new(Problem::TooDeep)
     }
 
     /// Puts a field before its path.
@@ -75,6 +74,12 @@ impl Fault {
 impl From<Error> for Fault {
     fn from(error: Error) -> Fault {
         Fault::new(error)
+    }
+}
+
+impl From<Box<Problem>> for Fault {
+    fn from(problem: Box<Problem>) -> Fault {
+        Fault::new(problem)
     }
 }
 

@@ -12,6 +12,7 @@ mod error;
 mod framing;
 #[cfg(test)]
 mod oracle;
+mod resolution;
 mod tags;
 
 use std::borrow::Cow;

@@ -7,7 +7,7 @@ use serde_json::{json, Value};
 use crate::server::{numbers, record, Server};
 use crate::user::assert_mentions;
 
-fn avro(fields: Value) -> String {
+pub fn avro(fields: Value) -> String {
     json!({"type": "record", "name": "Row", "fields": fields}).to_string()
 }
 

@@ -4,12 +4,17 @@
 
 mod chaos;
 mod continuous;
+mod evolution;
 mod failures;
 mod formats;
 mod grace;
+mod keys;
 mod launch;
 mod memory;
 mod output;
+mod postgres;
+#[path = "../connect/servers/postgresql.rs"]
+mod postgresql;
 mod rights;
 mod scans;
 mod scripts;

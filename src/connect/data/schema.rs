@@ -264,6 +264,11 @@ impl Schema {
         self.0.parameters.get(name).map(String::as_str)
     }
 
+    /// The logical type of Kafka Connect or Debezium that its name stands for.
+    pub fn meaning(&self) -> Option<klamm_value::Logical> {
+        klamm_value::Logical::of_connect(self.name()?, |name| self.parameter(name)?.parse().ok())
+    }
+
     /// The fields of a struct. Other types have none.
     pub fn fields(&self) -> &[Field] {
         match self.kind() {

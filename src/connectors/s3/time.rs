@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use jiff::civil::DateTime;
 use jiff::tz::{Offset, TimeZone};
 use jiff::Timestamp;
-use klamm_connect::{ConfigError, Error, Record, Result, Settings, Value};
+use klamm_connect::{ConfigError, Error, Record, Result, Schema, Settings, Value};
+use klamm_value::{Logical, Scalar, Unit};
 
 use super::layout;
 
@@ -68,7 +69,12 @@ impl Extractor {
             }
             Extractor::Field(name) => {
                 let value = layout::field(&record.value.value, name)?;
-                time_in(value).ok_or_else(|| {
+                let time = match (logical_type(record, name), value.as_i64(), value.as_str()) {
+                    (Some(logical), Some(number), _) => millis(logical, Scalar::Integer(number)),
+                    (Some(logical), _, Some(text)) => millis(logical, Scalar::String(text)),
+                    _ => time_in(value),
+                };
+                time.ok_or_else(|| {
                     Error::data(format!(
                         "the field {name:?} is {}, and neither milliseconds nor a time in ISO 8601",
                         value.description()
@@ -77,6 +83,20 @@ impl Extractor {
             }
         }
     }
+}
+
+fn logical_type(record: &Record, name: &str) -> Option<Logical> {
+    fn step<'a>(outer: &'a Schema, name: &str) -> Option<&'a Schema> {
+        Some(&outer.fields()[outer.field_index(name)?].schema)
+    }
+    let schema = record.value.schema.as_ref()?;
+    step(schema, name)
+        .or_else(|| name.split('.').try_fold(schema, step))?
+        .meaning()
+}
+
+fn millis(logical: Logical, stored: Scalar<'_>) -> Option<i64> {
+    logical.read(stored)?.since_epoch(Unit::Millis)
 }
 
 /// A time without an offset is in UTC.

@@ -9,7 +9,8 @@ use crate::fault::{Converted, Fault, DEPTH_MAX};
 use crate::logical;
 use crate::registry::expansion::{beyond_cut, is_cut};
 use klamm_connect::{Losses, Schema, Struct, Text, Type, Value};
-use klamm_schema::avro::model::{Kind, Place, Primitive, Reader, Record, TypeId, Types};
+use klamm_schema::avro::model::{Items, Kind, Place, Reader, Record, Token, TypeId, Types};
+use klamm_value::Scalar;
 
 /// For the reader's errors, whose places aren't used: a [`Fault`] collects its own.
 pub const HERE: &Place<'static> = &Place::ROOT;
@@ -75,52 +76,51 @@ impl<'a> Input<'a> {
 
     /// The items of an array or a map.
     pub fn blocks<T>(&mut self, read: impl Fn(&mut Self) -> Converted<T>) -> Converted<Vec<T>> {
-        let mut items = Vec::new();
-        while let Some(count) = self.reader.block(HERE)? {
-            for _ in 0..count {
-                items.push(read(self).map_err(|fault| fault.in_item(items.len()))?);
-            }
+        let (mut items, mut values) = (Items::default(), Vec::new());
+        while let Some(index) = self.reader.next_item(&mut items, HERE)? {
+            values.push(read(self).map_err(|fault| fault.in_item(index))?);
         }
-        Ok(items)
+        Ok(values)
     }
 
     fn value(&mut self, types: &Types, id: TypeId, schema: &Schema) -> Converted<Value> {
-        self.nested(|it| match (&types.get(id).kind, schema.kind()) {
-            (Kind::Primitive(primitive), _) => it.primitive(*primitive, schema),
-            (Kind::Union(branches), _) => it.union(types, branches, schema),
-            (Kind::Record(record), _) => it.record(types, record, schema),
-            (&Kind::Fixed(size), _) => {
-                let bytes = it.data.slice_ref(it.reader.fixed(size.into(), HERE)?);
-                it.allowance.admit(logical::from_bytes(schema, bytes)?)
-            }
-            (Kind::Enum(symbols), _) => it.allowance.admit(it.reader.symbol(symbols, HERE)?.into()),
-            (&Kind::Array(item), Type::Array(items)) => {
+        let source = types.get(id);
+        self.nested(|it| match (it.reader.token(source, HERE)?, schema.kind()) {
+            (Token::Scalar(value), _) => it.scalar(value, schema),
+            (Token::Symbol(symbol), _) => it.allowance.admit(symbol.into()),
+            (Token::Union(branch, all), _) => it.union(types, branch, all, schema),
+            (Token::Record(record), _) => it.record(types, record, schema),
+            (Token::Array(item), Type::Array(items)) => {
                 Ok(it.blocks(|it| it.value(types, item, items))?.into())
             }
-            (kind, Type::Map(keys, values)) => it.map(types, kind, keys, values),
+            (_, Type::Map(keys, values)) => it.map(types, &source.kind, keys, values),
             _ => unreachable!("the schema is translated from the type"),
         })
     }
 
-    fn primitive(&mut self, primitive: Primitive, schema: &Schema) -> Converted<Value> {
-        Ok(match primitive {
-            Primitive::Null => Value::Null,
-            Primitive::Boolean => self.reader.boolean(HERE)?.into(),
-            Primitive::Int | Primitive::Long => {
-                logical::from_integer(schema, self.reader.long(HERE)?)?
-            }
-            Primitive::Float => self.reader.float(HERE)?.into(),
-            Primitive::Double => self.reader.double(HERE)?.into(),
-            Primitive::Bytes => {
-                let value = logical::from_bytes(schema, self.bytes()?)?;
-                self.allowance.admit(value)?
-            }
-            Primitive::String => self.string()?.into(),
+    fn scalar(&mut self, value: Scalar<'_>, schema: &Schema) -> Converted<Value> {
+        Ok(match value {
+            Scalar::Null => Value::Null,
+            Scalar::Boolean(it) => it.into(),
+            Scalar::Integer(it) => logical::from_integer(schema, it)?,
+            Scalar::Float(it) => it.into(),
+            Scalar::Double(it) => it.into(),
+            Scalar::Bytes(it) => self
+                .allowance
+                .admit(logical::from_bytes(schema, self.data.slice_ref(it))?)?,
+            Scalar::String(it) => Text::try_from(self.data.slice_ref(it.as_bytes()))
+                .map_err(Fault::new)?
+                .into(),
         })
     }
 
-    fn union(&mut self, types: &Types, branches: &[TypeId], schema: &Schema) -> Converted<Value> {
-        let branch = self.reader.branch(branches, HERE)?;
+    fn union(
+        &mut self,
+        types: &Types,
+        branch: TypeId,
+        branches: &[TypeId],
+        schema: &Schema,
+    ) -> Converted<Value> {
         if types.is_null(branch) {
             return Ok(Value::Null);
         }

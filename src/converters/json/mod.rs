@@ -3,7 +3,7 @@
 //! Values are written straight into the caller's buffer, and read without an intermediate tree. An envelope's schema is
 //! often ten times as long as its payload, so each schema is written once and parsed once.
 
-pub mod lexer;
+pub mod encoding;
 pub mod read;
 mod schema;
 pub mod write;
@@ -17,7 +17,7 @@ use crate::cache::{Budget, Cache};
 use crate::fault::{Converted, Fault};
 use crate::nulls::Nulls;
 use klamm_connect::{ConfigError, Data, Error, Key, Losses, Result, Schema, Settings, Value};
-use lexer::Lexer;
+use klamm_value::json::Lexer;
 use read::Reader;
 use write::{Decimals, Writer};
 
@@ -58,7 +58,7 @@ fn write_plain(data: &Data, decimals: Decimals, out: &mut Vec<u8>) -> Result<()>
 
 /// Reads JSON as a schemaless value, as JsonConverter does with `schemas.enable=false`.
 pub fn read_json(bytes: Bytes) -> Result<Value> {
-    let text = lexer::text_of(bytes)?;
+    let text = encoding::text_of(bytes)?;
     Ok(Reader::new(&text, Nulls::Keep, Losses::IGNORED).whole(Reader::schemaless)?)
 }
 
@@ -70,7 +70,7 @@ pub struct JsonConverter {
     nulls: Nulls,
     /// Each schema's envelope, up to the payload.
     beginnings: Cache<Schema, Vec<u8>>,
-    parsed: ParsedSchemas,
+    parsed: EnvelopeSchemas,
 }
 
 impl JsonConverter {
@@ -84,7 +84,7 @@ impl JsonConverter {
             decimals: Decimals::of(settings),
             nulls,
             beginnings: Cache::default(),
-            parsed: ParsedSchemas::default(),
+            parsed: EnvelopeSchemas::default(),
         })
     }
 
@@ -123,7 +123,7 @@ impl JsonConverter {
         let Some(bytes) = bytes else {
             return Ok(Data::default());
         };
-        let text = lexer::text_of(bytes)?;
+        let text = encoding::text_of(bytes)?;
         let reader = Reader::new(&text, self.nulls, losses);
         Ok(match (self.has_schemas, &self.schema) {
             (false, _) if text.trim_ascii().is_empty() => Data::default(),
@@ -169,12 +169,26 @@ impl JsonConverter {
 /// Schemas by their texts. No JSON object is the beginning of another, so the greatest text that doesn't sort after the
 /// rest of a record is the only one with which that rest can begin.
 #[derive(Default)]
-struct ParsedSchemas {
+pub struct EnvelopeSchemas {
     schemas: BTreeMap<Box<str>, Schema>,
     budget: Budget,
 }
 
-impl ParsedSchemas {
+impl EnvelopeSchemas {
+    /// The schema and the payload's text, if the JSON is an envelope with a valid schema.
+    pub fn open<'a>(&mut self, json: &'a str) -> Option<(Schema, &'a str)> {
+        let (mut lexer, mut schema, mut payload) = (Lexer::new(json), None, None);
+        let mut members = (lexer.peek() == b'{').then(|| lexer.open())?.ok()?;
+        while let Some(name) = lexer.next_member(&mut members).ok()? {
+            match &*name {
+                "schema" => schema = self.next(&mut lexer, Nulls::Keep).ok()?,
+                "payload" => payload = Some(lexer.skip_value().ok()?),
+                _ => return None,
+            }
+        }
+        schema.zip(payload).filter(|_| lexer.end().is_ok())
+    }
+
     /// Reads a schema, or `null`.
     fn next(&mut self, lexer: &mut Lexer<'_>, nulls: Nulls) -> Converted<Option<Schema>> {
         if lexer.skip_word("null") {

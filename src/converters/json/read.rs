@@ -8,13 +8,13 @@ use base64::engine::general_purpose::{GeneralPurpose, PAD_INDIFFERENT};
 use base64::{alphabet, Engine};
 use foldhash::HashMap;
 
-use super::lexer::{Lexer, Number, Open};
 use crate::allowance::Allowance;
 use crate::fault::{Converted, Fault};
 use crate::json_schema;
 use crate::logical::{self, out_of_range};
 use crate::nulls::Nulls;
 use klamm_connect::{Decimal, Field, Losses, Schema, Struct, Text, Type, Value};
+use klamm_value::json::{Lexer, Number, Open};
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
@@ -50,13 +50,15 @@ impl<'a> Reader<'a> {
     /// Reads something that must be all of the text.
     pub fn whole<T>(mut self, read: impl FnOnce(&mut Self) -> Converted<T>) -> Converted<T> {
         let value = read(&mut self)?;
-        self.lexer.end().map(|()| value)
+        self.lexer.end()?;
+        Ok(value)
     }
 
     /// Skips a value whose schema isn't known yet, and returns where it begins.
     pub fn postpone(&mut self) -> Converted<Lexer<'a>> {
         let start = self.lexer.clone();
-        self.lexer.skip_value().map(|_| start)
+        self.lexer.skip_value()?;
+        Ok(start)
     }
 
     /// Reads a value that [`Reader::postpone`] has skipped.
@@ -123,7 +125,8 @@ impl<'a> Reader<'a> {
     }
 
     pub fn string(&mut self) -> Converted<Text> {
-        self.lexer.string().map(|string| self.share(string))
+        let string = self.lexer.string()?;
+        Ok(self.share(string))
     }
 
     fn share(&self, string: Cow<'_, str>) -> Text {
@@ -331,7 +334,8 @@ fn float<F: FromStr + Into<f64> + Copy>(number: &Number<'_>, kind: &Type) -> Con
     (value.filter(|&value| value.into().is_finite())).ok_or_else(|| out_of_range(kind))
 }
 
-fn base64(text: &str) -> Converted<Vec<u8>> {
+/// Reads bytes as Kafka Connect writes them in JSON.
+pub fn base64(text: &str) -> Converted<Vec<u8>> {
     let without_line_breaks = |_| BASE64.decode(text.replace([' ', '\t', '\r', '\n'], ""));
     let bytes = BASE64.decode(text).or_else(without_line_breaks);
     bytes.map_err(|_| Fault::new("bytes must be written in base64"))

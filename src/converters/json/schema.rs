@@ -2,13 +2,13 @@
 
 use std::collections::HashSet;
 
-use super::lexer::Lexer;
 use super::read::Reader;
 use super::write::Writer;
 use crate::allowance::Allowance;
 use crate::fault::{shorten, Converted, Fault};
 use crate::nulls::Nulls;
 use klamm_connect::{Field, Losses, Schema, Text, Type};
+use klamm_value::json::Lexer;
 
 const PRIMITIVES: &[(&str, Type)] = &[
     ("boolean", Type::Boolean),

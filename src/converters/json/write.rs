@@ -2,13 +2,13 @@
 
 use base64::prelude::{Engine, BASE64_STANDARD};
 
-use super::lexer::plain_length;
 use super::read::is_string;
 use crate::fault::{Converted, Fault};
 use crate::json_schema;
 use crate::logical;
 use crate::nulls::Nulls;
 use klamm_connect::{java, Key, Schema, Settings, Struct, Type, Value};
+use klamm_value::json::plain_length;
 
 /// How decimals are written. Both forms are read.
 #[derive(Clone, Copy, PartialEq)]

@@ -8,7 +8,7 @@ mod translate;
 mod union;
 
 use crate::fault::{Converted, Fault};
-use crate::json::lexer::text_of;
+use crate::json::encoding::text_of;
 use crate::json::read::Reader;
 use crate::json::write::{Decimals, Writer};
 use crate::logical::{is_decimal, scale};
@@ -68,6 +68,20 @@ struct Options {
     validates_writes: bool,
     allows_other_properties: bool,
     is_optional_unless_required: bool,
+}
+
+/// The schema of Kafka Connect from which JsonSchemaConverter has generated this one. `None` if it has another origin.
+pub fn connect_schema(source: &klamm_schema::json::JsonSchema) -> Option<Schema> {
+    let options = Options {
+        decimals: Decimals::Base64,
+        nulls: Nulls::Keep,
+        validates_reads: false,
+        validates_writes: false,
+        allows_other_properties: true,
+        is_optional_unless_required: true,
+    };
+    let is_generated = source.text().contains(r#""connect.index""#);
+    is_generated.then(|| translate::translate(source, None, options).ok())?
 }
 
 pub fn mapping(settings: &Settings) -> Box<dyn Mapping> {

@@ -3,12 +3,12 @@
 use super::union::choose_member;
 use super::{ANY, ONE_OF};
 use crate::fault::{Converted, Fault};
-use crate::json::lexer::Lexer;
 use crate::json::read::Reader;
 use crate::json::write::Writer;
 use crate::logical;
 use crate::registry::expansion::{beyond_cut, is_cut};
 use klamm_connect::{Schema, Type, Value};
+use klamm_value::json::Lexer;
 
 pub enum Special<'a> {
     /// A struct with one field set, which is written as that field's value.
@@ -35,6 +35,7 @@ impl Special<'_> {
     }
 }
 
+/// Whether JsonSchemaConverter writes its values in a form of its own, as it does for unions.
 pub fn is_special(schema: &Schema) -> bool {
     Special::of(schema).is_some()
 }

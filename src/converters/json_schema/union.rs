@@ -7,9 +7,9 @@ use foldhash::HashMap;
 use super::special::Special;
 use super::ENUM;
 use crate::fault::{Converted, Fault};
-use crate::json::lexer::Lexer;
 use crate::logical;
 use klamm_connect::{Field, Schema, Type};
+use klamm_value::json::Lexer;
 
 /// The first of the members that skip the least of the next value. One that allows anything comes after the others.
 pub fn choose_member(mut lexer: Lexer<'_>, members: &[Field]) -> Converted<usize> {

@@ -1,14 +1,15 @@
 //! The messages that stand for logical types, and the wrappers that stand for primitive values.
 
-use jiff::civil::{date, Date, Time};
+use jiff::civil::{date, Date};
 use jiff::SignedDuration;
 use prost_reflect::prost::encoding::{encode_key, encode_varint, WireType};
 use prost_reflect::{DynamicMessage, MessageDescriptor};
 
 use crate::fault::{Converted, Fault};
-use crate::logical::{self, DAY_MS};
+use crate::logical;
 use klamm_connect::logical::{DATE, TIME, TIMESTAMP};
 use klamm_connect::{Decimal, Schema, Type, Value};
+use klamm_value::{Typed, Unit};
 
 pub const WRAPPERS_FILE: &str = "google/protobuf/wrappers.proto";
 
@@ -146,23 +147,14 @@ impl Logical {
     }
 
     pub fn read(self, message: &DynamicMessage) -> Converted<Value> {
-        let number = |tag| number_in(message, tag);
-        let value = match self {
-            Logical::Decimal => {
-                let bytes = message
-                    .get_field_by_number(1)
-                    .and_then(|it| it.as_bytes().cloned());
-                Some(Decimal::from_bytes(&bytes.unwrap_or_default(), number(3) as i32)?.into())
-            }
-            Logical::Date => read_date([1, 2, 3].map(number)),
-            Logical::Time => read_time([1, 2, 3, 4].map(number)),
-            Logical::Timestamp => {
-                let millis = number(1).checked_mul(1000);
-                millis
-                    .and_then(|it| it.checked_add(number(2) / MS_NS))
-                    .map(Value::Timestamp)
-            }
-        };
+        let value = klamm_schema::protobuf::logical::read(message).and_then(|typed| {
+            Some(match typed {
+                Typed::Decimal(number) => Decimal(number).into(),
+                Typed::Date(days) => Value::Date(days),
+                Typed::Time(time) => Value::Time(Unit::Millis.count(time)? as i32),
+                Typed::Timestamp(time) => Value::Timestamp(Unit::Millis.count(time)?),
+            })
+        });
         value.ok_or_else(|| {
             Fault::new(format!(
                 "the {} is incomplete or out of range",
@@ -187,25 +179,6 @@ fn number_in(message: &DynamicMessage, tag: u32) -> i64 {
     let field = message.get_field_by_number(tag);
     let number = field.and_then(|it| it.as_i64().or(it.as_i32().map(i64::from)));
     number.unwrap_or(0)
-}
-
-fn read_date([year, month, day]: [i64; 3]) -> Option<Value> {
-    let year = year.try_into().ok().filter(|&year| year != 0)?;
-    let date = Date::new(year, month.try_into().ok()?, day.try_into().ok()?).ok()?;
-    Some(Value::Date(
-        (date.duration_since(EPOCH).as_hours() / 24) as i32,
-    ))
-}
-
-fn read_time(parts: [i64; 4]) -> Option<Value> {
-    if parts == [24, 0, 0, 0] {
-        return Some(Value::Time(DAY_MS as i32));
-    }
-    let part = |index: usize| i8::try_from(parts[index]).ok();
-    let time = Time::new(part(0)?, part(1)?, part(2)?, parts[3] as i32).ok()?;
-    Some(Value::Time(
-        time.duration_since(Time::midnight()).as_millis() as i32,
-    ))
 }
 
 fn out_of_years() -> Fault {

@@ -178,7 +178,7 @@ impl Mapping for Options {
                 "the data doesn't start with valid message indexes",
             ));
         }
-        let message = translate::with_options(source).message(message)?;
+        let message = klamm_schema::protobuf::logical::with_options(source).message(message)?;
         let schema = translate::translate(&message, version, *self)?;
         Ok((
             Some(schema.clone()),

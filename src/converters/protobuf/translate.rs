@@ -1,8 +1,6 @@
 //! Makes one of Kafka Connect's schemas from a message.
 
-use prost_reflect::{
-    Cardinality, FieldDescriptor, Kind, MapKey, MessageDescriptor, OneofDescriptor,
-};
+use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor};
 
 use super::known::{self, Logical};
 use super::{parameter, Options, UNION};
@@ -10,19 +8,7 @@ use crate::fault::Converted;
 use crate::registry::expansion::{self, Expansion};
 use crate::registry::names::PRECISION;
 use klamm_connect::{Field, Schema, Type};
-use klamm_schema::protobuf::ProtobufSchema;
-
-const FIELD_META: &str = "confluent.field_meta";
-
-/// Converters use [`FIELD_META`] without importing it, and then the descriptors lack it. Their files have no references.
-pub fn with_options(source: ProtobufSchema) -> ProtobufSchema {
-    let pool = source.file().parent_pool();
-    if !source.text().contains(FIELD_META) || pool.get_extension_by_name(FIELD_META).is_some() {
-        return source;
-    }
-    let text = format!("{}\nimport \"confluent/meta.proto\";", source.text());
-    ProtobufSchema::parse(&text, &[]).unwrap_or(source)
-}
+use klamm_schema::protobuf::logical::meta;
 
 pub fn translate(
     message: &MessageDescriptor,
@@ -214,17 +200,6 @@ fn logical_schema(logical: Logical, field: &FieldDescriptor) -> Schema {
             })
         }
     }
-}
-
-/// A parameter in the field's [`FIELD_META`].
-fn meta(field: &FieldDescriptor, name: &str) -> Option<String> {
-    let options = field.options();
-    let (_, meta) = options
-        .extensions()
-        .find(|(it, _)| it.full_name() == FIELD_META)?;
-    let parameters = meta.as_message()?.get_field_by_name("params")?;
-    let value = parameters.as_map()?.get(&MapKey::String(name.to_owned()))?;
-    value.as_str().map(String::from)
 }
 
 fn snake_case(name: &str) -> String {

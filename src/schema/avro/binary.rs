@@ -1,17 +1,39 @@
-//! Reads the parts of Avro's binary encoding.
+//! The one reader of Avro's binary encoding. Its users turn its tokens into JSON, connectors' values or SQL's rows.
 
 #![expect(missing_docs, reason = "the names are those of Avro's specification")]
 
 use super::place::Place;
-use super::types::{Enum, TypeId};
+use super::types::{Enum, Kind, Primitive, Record, Type, TypeId};
 use crate::SchemaError;
 use klamm_model::plural;
+use klamm_value::Scalar;
 use klamm_wire::varint;
 
 /// How deep values may be nested.
 const DEPTH_MAX: usize = 500;
 
+/// A whole value, or the beginning of one whose parts follow.
+pub enum Token<'data, 'schema> {
+    Scalar(Scalar<'data>),
+    Symbol(&'schema str),
+    /// Items of this type follow. See [`Reader::next_item`].
+    Array(TypeId),
+    /// Likewise, but each item comes after its key, which is a string.
+    Map(TypeId),
+    /// A value of the first type follows, which is one of the others.
+    Union(TypeId, &'schema [TypeId]),
+    Record(&'schema Record),
+}
+
+/// The position in an array or a map, whose items come in blocks.
+#[derive(Default)]
+pub struct Items {
+    pub count: usize,
+    left_in_block: u64,
+}
+
 /// The bytes of a record that aren't read yet.
+#[derive(Clone)]
 pub struct Reader<'a> {
     rest: &'a [u8],
     depth: usize,
@@ -44,14 +66,64 @@ impl<'a> Reader<'a> {
             let message = format!("values are nested more than {DEPTH_MAX} levels deep");
             return Err(place.error(message));
         }
-        self.values_left = (self.values_left.checked_sub(1))
-            .ok_or_else(|| place.error("there are too many zero-length values"))?;
+        self.spend(1, place)?;
         self.depth += 1;
         Ok(())
     }
 
     pub fn end_value(&mut self) {
         self.depth -= 1;
+    }
+
+    #[inline]
+    pub fn token<'s>(
+        &mut self,
+        of: &'s Type,
+        place: &Place<'_>,
+    ) -> Result<Token<'a, 's>, SchemaError> {
+        Ok(match &of.kind {
+            Kind::Primitive(kind) => Token::Scalar(self.scalar(*kind, place)?),
+            Kind::Fixed(size) => Token::Scalar(Scalar::Bytes(self.fixed((*size).into(), place)?)),
+            Kind::Enum(symbols) => Token::Symbol(self.symbol(symbols, place)?),
+            Kind::Array(item) => Token::Array(*item),
+            Kind::Map(item) => Token::Map(*item),
+            Kind::Union(branches) => Token::Union(self.branch(branches, place)?, branches),
+            Kind::Record(record) => Token::Record(record),
+        })
+    }
+
+    #[inline]
+    fn scalar(&mut self, kind: Primitive, place: &Place<'_>) -> Result<Scalar<'a>, SchemaError> {
+        Ok(match kind {
+            Primitive::Null => Scalar::Null,
+            Primitive::Boolean => Scalar::Boolean(self.boolean(place)?),
+            Primitive::Int => Scalar::Integer(self.int(place)?.into()),
+            Primitive::Long => Scalar::Integer(self.long(place)?),
+            Primitive::Float => Scalar::Float(self.float(place)?),
+            Primitive::Double => Scalar::Double(self.double(place)?),
+            Primitive::Bytes => Scalar::Bytes(self.bytes(place)?),
+            Primitive::String => Scalar::String(self.string(place)?),
+        })
+    }
+
+    /// A reader of a field's default. Its bytes count as values here, since each item of an array may repeat it.
+    pub fn of_default<'d>(
+        &mut self,
+        encoded: &'d [u8],
+        place: &Place<'_>,
+    ) -> Result<Reader<'d>, SchemaError> {
+        self.spend(encoded.len(), place)?;
+        Ok(Reader {
+            rest: encoded,
+            depth: self.depth,
+            values_left: self.values_left,
+        })
+    }
+
+    fn spend(&mut self, values: usize, place: &Place<'_>) -> Result<(), SchemaError> {
+        self.values_left = (self.values_left.checked_sub(values))
+            .ok_or_else(|| place.error("there are too many zero-length values"))?;
+        Ok(())
     }
 
     pub fn boolean(&mut self, place: &Place<'_>) -> Result<bool, SchemaError> {
@@ -89,35 +161,45 @@ impl<'a> Reader<'a> {
         self.fixed(size, place)
     }
 
-    pub fn fixed(&mut self, size: i64, place: &Place<'_>) -> Result<&'a [u8], SchemaError> {
+    fn fixed(&mut self, size: i64, place: &Place<'_>) -> Result<&'a [u8], SchemaError> {
         let size = usize::try_from(size).map_err(|_| place.error("a size is negative"))?;
         self.rest.split_off(..size).ok_or_else(|| truncated(place))
     }
 
-    pub fn symbol<'e>(&mut self, of: &'e Enum, place: &Place<'_>) -> Result<&'e str, SchemaError> {
+    fn symbol<'e>(&mut self, of: &'e Enum, place: &Place<'_>) -> Result<&'e str, SchemaError> {
         let index = self.long(place)?;
         let symbol = usize::try_from(index).ok();
         let symbol = symbol.and_then(|index| of.symbols.get_index(index));
         let missing = || place.error(format!("there is no symbol {index}"));
-        symbol.map(String::as_str).ok_or_else(missing)
+        let symbol = symbol.ok_or_else(missing)?;
+        Ok(of.replaced.get(symbol).unwrap_or(symbol))
     }
 
     /// The type of a union's value.
-    pub fn branch(&mut self, of: &[TypeId], place: &Place<'_>) -> Result<TypeId, SchemaError> {
+    fn branch(&mut self, of: &[TypeId], place: &Place<'_>) -> Result<TypeId, SchemaError> {
         let index = self.long(place)?;
         let branch = usize::try_from(index).ok().and_then(|index| of.get(index));
         let missing = || place.error(format!("the union has no type {index}"));
         branch.copied().ok_or_else(missing)
     }
 
-    /// The number of items in the next block of an array or a map. `None` after the last block.
-    pub fn block(&mut self, place: &Place<'_>) -> Result<Option<u64>, SchemaError> {
-        let count = self.long(place)?;
-        if count < 0 {
-            // The size of the block follows, for readers that skip it.
-            self.long(place)?;
+    /// The index of the item that follows. `None` after the last.
+    pub fn next_item(
+        &mut self,
+        items: &mut Items,
+        place: &Place<'_>,
+    ) -> Result<Option<usize>, SchemaError> {
+        if items.left_in_block == 0 {
+            items.left_in_block = match self.long(place)? {
+                0 => return Ok(None),
+                // The size of the block follows, for readers that skip it.
+                count @ ..0 => self.long(place).map(|_| count.unsigned_abs())?,
+                count => count.unsigned_abs(),
+            };
         }
-        Ok((count != 0).then_some(count.unsigned_abs()))
+        items.left_in_block -= 1;
+        items.count += 1;
+        Ok(Some(items.count - 1))
     }
 
     fn array<const N: usize>(&mut self, place: &Place<'_>) -> Result<[u8; N], SchemaError> {

@@ -6,46 +6,24 @@
 use jiff::civil::{date, DateTime};
 use jiff::fmt::temporal::Pieces;
 use jiff::{SignedDuration, Span};
+use klamm_value::Unit;
 
 use super::readable::Misfit;
 
 const EPOCH: DateTime = date(1970, 1, 1).at(0, 0, 0, 0);
 const SECONDS_PER_DAY: i64 = 24 * 60 * 60;
 
-/// What a time counts. Its number is that of its digits after the seconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names are those of Avro's specification")]
-pub enum Unit {
-    Millis = 3,
-    Micros = 6,
-    Nanos = 9,
-}
-
-impl Unit {
-    /// How many a day has.
-    pub fn per_day(self) -> i64 {
-        SECONDS_PER_DAY * 10_i64.pow(self as u32)
-    }
-
-    fn duration(self, count: i64) -> SignedDuration {
-        match self {
-            Unit::Millis => SignedDuration::from_millis(count),
-            Unit::Micros => SignedDuration::from_micros(count),
-            Unit::Nanos => SignedDuration::from_nanos(count),
-        }
-    }
-
-    fn count(self, duration: SignedDuration) -> Result<i64, Misfit> {
-        let (nanos, unit) = (duration.as_nanos(), self.duration(1).as_nanos());
-        if nanos % unit != 0 {
-            return Err(Misfit::value(format!(
-                "the seconds can have at most {} digits after the point",
-                self as u32
-            )));
-        }
-        i64::try_from(nanos / unit).map_err(|_| {
-            Misfit::value("a timestamp in nanoseconds must be between the years 1677 and 2262")
-        })
+/// Fails instead of rounding.
+fn count(unit: Unit, duration: SignedDuration) -> Result<i64, Misfit> {
+    match unit.count(duration) {
+        Some(count) if unit.duration(count) == duration => Ok(count),
+        Some(_) => Err(Misfit::value(format!(
+            "the seconds can have at most {} digits after the point",
+            unit as u32
+        ))),
+        None => Err(Misfit::value(
+            "a timestamp in nanoseconds must be between the years 1677 and 2262",
+        )),
     }
 }
 
@@ -95,13 +73,16 @@ pub fn parse_time(text: &str, unit: Unit) -> Result<i64, Misfit> {
 }
 
 pub fn parse_local(text: &str, unit: Unit) -> Result<i64, Misfit> {
-    unit.count(since_epoch(&without_offset(text)?))
+    count(unit, since_epoch(&without_offset(text)?))
 }
 
 pub fn parse_timestamp(text: &str, unit: Unit) -> Result<i64, Misfit> {
     let pieces = pieces(text)?;
     let offset = pieces.to_numeric_offset().ok_or(Misfit::Form)?;
-    unit.count(since_epoch(&pieces) - SignedDuration::from_secs(offset.seconds().into()))
+    count(
+        unit,
+        since_epoch(&pieces) - SignedDuration::from_secs(offset.seconds().into()),
+    )
 }
 
 pub fn parse_duration(text: &str) -> Result<Vec<u8>, Misfit> {
@@ -109,7 +90,7 @@ pub fn parse_duration(text: &str) -> Result<Vec<u8>, Misfit> {
     let months = 12 * i64::from(span.get_years()) + i64::from(span.get_months());
     let days = 7 * i64::from(span.get_weeks()) + i64::from(span.get_days());
     let time = SignedDuration::try_from(span.years(0).months(0).weeks(0).days(0));
-    let millis = Unit::Millis.count(time.map_err(|_| Misfit::Form)?)?;
+    let millis = count(Unit::Millis, time.map_err(|_| Misfit::Form)?)?;
     let beyond = |_| {
         Misfit::value(
             "a duration can't be negative, and its hours, minutes and seconds must add up to less than 2^32 ms",

@@ -340,7 +340,7 @@ fn check_names(reader: &Type, writer: &Type) -> Vec<Check> {
 }
 
 /// Namespaces count only for aliases. An alias without one, of a type that has one, never matches in Java.
-fn names_match(reader: &Type, writer: &Type) -> bool {
+pub fn names_match(reader: &Type, writer: &Type) -> bool {
     let (Some(reader), Some(writer)) = (&reader.named, &writer.named) else {
         return false;
     };
@@ -364,7 +364,7 @@ fn check_symbols(reader: &Enum, writer: &Enum) -> Option<Check> {
     (!missing.is_empty()).then(|| found(MISSING_ENUM_SYMBOLS, Step::Symbols, message))
 }
 
-fn reads(reader: Primitive, writer: Primitive) -> bool {
+pub fn reads(reader: Primitive, writer: Primitive) -> bool {
     use Primitive::{Bytes, Double, Float, Int, Long, String};
     reader == writer
         || matches!(

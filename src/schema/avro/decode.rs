@@ -6,13 +6,13 @@
 use std::fmt::Write;
 
 use base64::prelude::{Engine, BASE64_STANDARD};
+use klamm_value::{Logical, Scalar};
 
-use super::binary::Reader;
+use super::binary::{Items, Reader, Token};
 use super::json::Json;
-use super::logical::Logical;
 use super::place::Place;
-use super::readable::{self, Underlying};
-use super::types::{Kind, Primitive, Record, TypeId, Types};
+use super::readable;
+use super::types::{Origin, Record, TypeId, Types};
 use super::AvroJson;
 use crate::json::document::write_string;
 use crate::SchemaError;
@@ -29,7 +29,9 @@ pub fn decode(
     form: AvroJson,
 ) -> Result<String, SchemaError> {
     let mut reader = Reader::new(bytes, bytes.len() + EMPTY_VALUES_MAX);
-    let json = next_as_json(types, root, &mut reader, form)?;
+    let mut decoder = Decoder::new(types, &mut reader, form);
+    decoder.value(root, &Place::ROOT)?;
+    let json = decoder.json;
     reader.finish()?;
     Ok(json)
 }
@@ -41,14 +43,8 @@ pub fn next_as_json(
     reader: &mut Reader<'_>,
     form: AvroJson,
 ) -> Result<String, SchemaError> {
-    let mut decoder = Decoder {
-        types,
-        form,
-        reader,
-        json: String::with_capacity(USUAL_JSON_BYTES),
-        members: 0,
-    };
-    decoder.value(id, &Place::ROOT)?;
+    let mut decoder = Decoder::new(types, reader, form);
+    decoder.unnamed(id, &Place::ROOT)?;
     Ok(decoder.json)
 }
 
@@ -63,91 +59,64 @@ struct Decoder<'a, 'data> {
 
 type Done = Result<(), SchemaError>;
 
-impl Decoder<'_, '_> {
+impl<'a, 'data> Decoder<'a, 'data> {
+    fn new(types: &'a Types, reader: &'a mut Reader<'data>, form: AvroJson) -> Self {
+        Decoder {
+            types,
+            form,
+            reader,
+            json: String::with_capacity(USUAL_JSON_BYTES),
+            members: 0,
+        }
+    }
+
     fn value(&mut self, id: TypeId, place: &Place<'_>) -> Done {
+        let Some(branch) = &self.types.get(id).branch else {
+            return self.unnamed(id, place);
+        };
+        self.json.push('{');
+        write_string(branch, &mut self.json);
+        self.json.push(':');
+        self.unnamed(id, place).map(|()| self.json.push('}'))
+    }
+
+    /// Without the name that it has in a reader's union.
+    fn unnamed(&mut self, id: TypeId, place: &Place<'_>) -> Done {
         self.reader.begin_value(place)?;
         let known = self.types.get(id);
-        match Logical::of(known).filter(|_| self.form == AvroJson::Readable) {
-            Some(logical) => self.logical(logical, &known.kind, place)?,
-            None => self.underlying(&known.kind, place)?,
+        match self.reader.token(known, place)? {
+            Token::Scalar(value) => self.scalar(
+                value,
+                known.logical().filter(|_| self.form == AvroJson::Readable),
+            ),
+            Token::Symbol(symbol) => write_string(symbol, &mut self.json),
+            Token::Array(part) => self.array(part, place)?,
+            Token::Map(part) => self.map(part, place)?,
+            Token::Union(branch, branches) => self.union(branch, branches, place)?,
+            Token::Record(record) => self.record(record, place)?,
         }
         self.reader.end_value();
         Ok(())
     }
 
     /// A value that its logical type can't have is still shown, in a form that isn't mistaken for another value.
-    fn logical(&mut self, logical: Logical, kind: &Kind, place: &Place<'_>) -> Done {
-        let value = match kind {
-            Kind::Primitive(Primitive::Int) => Underlying::Number(self.reader.int(place)?.into()),
-            Kind::Primitive(Primitive::Long) => Underlying::Number(self.reader.long(place)?),
-            Kind::Primitive(Primitive::Bytes) => {
-                Underlying::Bytes(self.reader.bytes(place)?.into())
-            }
-            Kind::Fixed(size) => {
-                Underlying::Bytes(self.reader.fixed((*size).into(), place)?.into())
-            }
-            _ => return self.underlying(kind, place),
-        };
-        match (readable::print(logical, &value), value) {
-            (Some(text), _) => write_string(&text, &mut self.json),
-            (None, Underlying::Number(number)) => self.display(number),
-            (None, Underlying::Bytes(bytes)) => {
+    fn scalar(&mut self, value: Scalar<'_>, logical: Option<Logical>) {
+        if let Some(text) = logical.and_then(|it| readable::print(it, value)) {
+            return write_string(&text, &mut self.json);
+        }
+        match value {
+            Scalar::Null => self.json.push_str("null"),
+            Scalar::Boolean(is_true) => self.display(is_true),
+            Scalar::Integer(number) => self.display(number),
+            Scalar::Float(number) => self.float(number, number.into()),
+            Scalar::Double(number) => self.float(number, number),
+            Scalar::Bytes(bytes) if logical.is_some() => {
                 let base64 = BASE64_STANDARD.encode(bytes);
                 self.display(format_args!(r#"{{"base64":"{base64}"}}"#));
             }
+            Scalar::Bytes(bytes) => self.bytes(bytes),
+            Scalar::String(text) => write_string(text, &mut self.json),
         }
-        Ok(())
-    }
-
-    fn underlying(&mut self, kind: &Kind, place: &Place<'_>) -> Done {
-        match kind {
-            Kind::Primitive(primitive) => self.primitive(*primitive, place)?,
-            Kind::Fixed(size) => {
-                let bytes = self.reader.fixed((*size).into(), place)?;
-                self.bytes(bytes);
-            }
-            Kind::Enum(known) => write_string(self.reader.symbol(known, place)?, &mut self.json),
-            Kind::Array(part) => self.array(*part, place)?,
-            Kind::Map(part) => self.map(*part, place)?,
-            Kind::Union(branches) => self.union(branches, place)?,
-            Kind::Record(record) => self.record(record, place)?,
-        }
-        Ok(())
-    }
-
-    fn primitive(&mut self, primitive: Primitive, place: &Place<'_>) -> Done {
-        match primitive {
-            Primitive::Null => self.json.push_str("null"),
-            Primitive::Boolean => {
-                let is_true = self.reader.boolean(place)?;
-                self.display(is_true);
-            }
-            Primitive::Int => {
-                let number = self.reader.int(place)?;
-                self.display(number);
-            }
-            Primitive::Long => {
-                let number = self.reader.long(place)?;
-                self.display(number);
-            }
-            Primitive::Float => {
-                let number = self.reader.float(place)?;
-                self.float(number, number.into());
-            }
-            Primitive::Double => {
-                let number = self.reader.double(place)?;
-                self.float(number, number);
-            }
-            Primitive::Bytes => {
-                let bytes = self.reader.bytes(place)?;
-                self.bytes(bytes);
-            }
-            Primitive::String => {
-                let text = self.reader.string(place)?;
-                write_string(text, &mut self.json);
-            }
-        }
-        Ok(())
     }
 
     fn array(&mut self, part: TypeId, place: &Place<'_>) -> Done {
@@ -178,17 +147,14 @@ impl Decoder<'_, '_> {
         place: &Place<'_>,
         mut read: impl FnMut(&mut Self, usize) -> Done,
     ) -> Result<usize, SchemaError> {
-        let mut index = 0;
-        while let Some(count) = self.reader.block(place)? {
-            for _ in 0..count {
-                if index > 0 {
-                    self.json.push(',');
-                }
-                read(self, index)?;
-                index += 1;
+        let mut items = Items::default();
+        while let Some(index) = self.reader.next_item(&mut items, place)? {
+            if index > 0 {
+                self.json.push(',');
             }
+            read(self, index)?;
         }
-        Ok(index)
+        Ok(items.count)
     }
 
     fn record(&mut self, record: &Record, place: &Place<'_>) -> Done {
@@ -199,17 +165,23 @@ impl Decoder<'_, '_> {
             }
             write_string(name, &mut self.json);
             self.json.push(':');
-            self.value(field.field_type, &place.key(name))?;
+            match &field.origin {
+                Origin::Default(encoded) => {
+                    let mut reader = self.reader.of_default(encoded, place)?;
+                    self.json +=
+                        &next_as_json(self.types, field.field_type, &mut reader, self.form)?;
+                }
+                _ => self.value(field.field_type, &place.key(name))?,
+            }
         }
         self.json.push('}');
         self.members = record.fields.len();
         Ok(())
     }
 
-    fn union(&mut self, branches: &[TypeId], place: &Place<'_>) -> Done {
-        let branch = self.reader.branch(branches, place)?;
+    fn union(&mut self, branch: TypeId, branches: &[TypeId], place: &Place<'_>) -> Done {
         let is_null = |id: &&TypeId| self.types.is_null(**id);
-        if self.types.is_null(branch) {
+        if self.types.is_null(branch) || self.types.get(branch).branch.is_some() {
             return self.value(branch, place);
         }
         let nulls = branches.iter().filter(is_null).count();

@@ -7,7 +7,7 @@ use std::mem;
 
 use super::defaults::fits_primitive;
 use super::json::{Json, Properties};
-use super::logical::{self, Logical};
+use super::logical;
 use super::place::Place;
 use super::readable::{self, Underlying};
 use super::types::{Kind, Primitive, Record, Type, TypeId, Types};
@@ -91,7 +91,7 @@ impl Encoder<'_> {
             let reason = "the schema's precision or scale isn't valid for this decimal, so readers see only bytes";
             return Some(Err(reason.to_owned()));
         }
-        Some(readable::parse(Logical::of(known)?, &known.kind, value))
+        Some(readable::parse(known.logical()?, &known.kind, value))
     }
 
     fn underlying(&mut self, id: TypeId, value: &Json, place: &Place<'_>) -> Done {

@@ -1,36 +1,36 @@
 //! Logical types. Java's library ignores one that doesn't fit its type, so they are never an error in a schema.
 
-use super::calendar::Unit::{self, Micros, Millis, Nanos};
+use klamm_value::Logical;
+use klamm_value::Unit::{Micros, Millis, Nanos};
+
 use super::json::Json;
 use super::types::{Kind, Primitive, Type};
 
-/// A logical type that is valid for the type that has it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names are those of Avro's specification")]
-pub enum Logical {
-    Decimal {
-        precision: i32,
-        scale: i32,
-    },
-    /// Each value has its own scale.
-    BigDecimal,
-    Uuid,
-    Duration,
-    Date,
-    Time(Unit),
-    Timestamp(Unit),
-    LocalTimestamp(Unit),
-}
+impl Type {
+    /// Its [logical type](Type::logical), or else the one of Kafka Connect or Debezium that a converter has noted.
+    #[inline]
+    pub fn meaning(&self) -> Option<Logical> {
+        let parameter = |name: &str| {
+            self.properties
+                .get("connect.parameters")?
+                .get(name)?
+                .as_text()?
+                .parse()
+                .ok()
+        };
+        let of_connect =
+            || Logical::of_connect(self.properties.get("connect.name")?.as_text()?, parameter);
+        (!self.properties.is_empty()).then(|| self.logical().or_else(of_connect))?
+    }
 
-impl Logical {
-    /// `None` if the type has none, or an invalid one.
-    pub fn of(annotated: &Type) -> Option<Logical> {
+    /// The logical type of Avro's specification. `None` if it has none, or an invalid one.
+    pub fn logical(&self) -> Option<Logical> {
         use Primitive::{Bytes, Int, Long, String};
-        Some(match (word(annotated)?, &annotated.kind) {
-            ("decimal", Kind::Primitive(Bytes)) => decimal(annotated, f64::from(i32::MAX))?,
+        Some(match (word(self)?, &self.kind) {
+            ("decimal", Kind::Primitive(Bytes)) => decimal(self, f64::from(i32::MAX))?,
             ("decimal", Kind::Fixed(size)) => {
                 let bits = 8.0 * f64::from(*size) - 1.0;
-                decimal(annotated, (f64::log10(2.0) * bits).floor())?
+                decimal(self, (f64::log10(2.0) * bits).floor())?
             }
             ("big-decimal", Kind::Primitive(Bytes)) => Logical::BigDecimal,
             ("uuid", Kind::Primitive(String) | Kind::Fixed(16)) => Logical::Uuid,
@@ -51,7 +51,7 @@ impl Logical {
 
 /// The properties that make a valid logical type of a type, or none.
 pub fn keys(annotated: &Type) -> &'static [&'static str] {
-    match Logical::of(annotated) {
+    match annotated.logical() {
         None => &[],
         Some(Logical::Decimal { scale: 0, .. }) => &["logicalType", "precision"],
         Some(Logical::Decimal { .. }) => &["logicalType", "precision", "scale"],
@@ -65,7 +65,7 @@ pub fn is_invalid_decimal(annotated: &Type) -> bool {
         annotated.kind,
         Kind::Primitive(Primitive::Bytes) | Kind::Fixed(_)
     ) && word(annotated) == Some("decimal")
-        && Logical::of(annotated).is_none()
+        && annotated.logical().is_none()
 }
 
 fn word(annotated: &Type) -> Option<&str> {

@@ -18,6 +18,7 @@ mod parse;
 mod place;
 mod read;
 mod readable;
+mod resolve;
 mod tags;
 mod types;
 mod validate;
@@ -35,15 +36,13 @@ use write::{write, Form};
 
 /// The parts of a parsed schema, for codecs whose values aren't JSON.
 pub mod model {
-    pub use super::binary::Reader;
-    pub use super::calendar::Unit;
+    pub use super::binary::{Items, Reader, Token};
     pub use super::decode::next_as_json;
     pub use super::json::{Json, Properties};
-    pub use super::logical::Logical;
     pub use super::name::Name;
     pub use super::place::Place;
     pub use super::types::{
-        Enum, Field, Kind, Named, Order, Primitive, Record, Type, TypeId, Types,
+        Enum, Field, Kind, Named, Order, Origin, Primitive, Record, Type, TypeId, Types,
     };
     pub use super::validate::skip;
 }
@@ -135,6 +134,18 @@ impl AvroSchema {
         varint::append(&mut with_length, data.len() as i64);
         with_length.extend_from_slice(data);
         decode::decode(&self.types, self.root, &with_length, form)
+    }
+
+    pub(crate) fn read_as(
+        &self,
+        reader: &AvroSchema,
+        history: &[&AvroSchema],
+    ) -> Result<AvroSchema, SchemaError> {
+        // Such a value is framed differently, and has nothing to resolve.
+        match self.is_raw_bytes() || reader.is_raw_bytes() {
+            true => Ok(self.clone()),
+            false => resolve::resolve(self, reader, history),
+        }
     }
 
     /// See [`Schema::validate`](crate::Schema::validate).

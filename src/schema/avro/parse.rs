@@ -141,6 +141,7 @@ impl Parser {
             return undefined.substitute;
         }
         let substitute = self.types.add(Type {
+            branch: None,
             kind: Kind::Record(Record {
                 fields: IndexMap::new(),
                 is_error: false,
@@ -233,6 +234,7 @@ impl Parser {
         let mut properties = properties(json, SCHEMA_KEYS);
         properties.shift_remove("default");
         let kind = Kind::Enum(Enum {
+            replaced: Default::default(),
             symbols,
             default: default.map(str::to_owned),
         });
@@ -295,6 +297,7 @@ impl Parser {
         self.check_letters(name, &place.key("name"))?;
         let default = json.get("default").cloned();
         let field = Field {
+            origin: Default::default(),
             field_type,
             doc: json.get("doc").and_then(Json::as_text).map(str::to_owned),
             default: default
@@ -352,6 +355,7 @@ impl Parser {
     ) -> Parsed {
         let name = named.name.full().to_owned();
         let new = self.types.add(Type {
+            branch: None,
             kind,
             named: Some(named),
             properties,

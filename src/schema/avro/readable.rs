@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
+use klamm_value::{Logical, Scalar};
 use uuid::fmt::Hyphenated;
 use uuid::Uuid;
 
 use super::json::Json;
-use super::logical::Logical;
 use super::types::{Kind, Primitive};
 use super::{calendar, decimal};
 
@@ -19,19 +19,20 @@ pub enum Underlying<'a> {
 }
 
 /// `None` if the logical type has no such value, or if it is too large to be written out.
-pub fn print(logical: Logical, value: &Underlying<'_>) -> Option<String> {
-    use Underlying::{Bytes, Number};
+pub fn print(logical: Logical, value: Scalar<'_>) -> Option<String> {
+    use Scalar::{Bytes, Integer};
     match (logical, value) {
-        (Logical::Decimal { scale, .. }, Bytes(bytes)) => decimal::print(bytes, scale),
-        (Logical::BigDecimal, Bytes(bytes)) => decimal::print_with_scale(bytes),
+        (Logical::Decimal { .. } | Logical::BigDecimal, Bytes(bytes)) => {
+            decimal::print(logical, bytes)
+        }
         (Logical::Uuid, Bytes(bytes)) => Some(Uuid::from_slice(bytes).ok()?.to_string()),
         (Logical::Duration, Bytes(bytes)) => calendar::print_duration(bytes),
-        (Logical::Date, Number(days)) => calendar::print_date(*days),
-        (Logical::Time(unit), Number(count)) => calendar::print_time(*count, unit),
-        (Logical::Timestamp(unit), Number(count)) => {
-            Some(calendar::print_date_time(*count, unit)? + "Z")
+        (Logical::Date, Integer(days)) => calendar::print_date(days),
+        (Logical::Time(unit), Integer(count)) => calendar::print_time(count, unit),
+        (Logical::Timestamp(unit), Integer(count)) => {
+            Some(calendar::print_date_time(count, unit)? + "Z")
         }
-        (Logical::LocalTimestamp(unit), Number(count)) => calendar::print_date_time(*count, unit),
+        (Logical::LocalTimestamp(unit), Integer(count)) => calendar::print_date_time(count, unit),
         _ => None,
     }
 }

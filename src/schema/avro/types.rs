@@ -5,6 +5,7 @@
 use super::json::{Json, Properties};
 use super::name::{Name, PRIMITIVES};
 use indexmap::{IndexMap, IndexSet};
+use std::collections::BTreeMap;
 
 /// The position of a type in [`Types`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -14,6 +15,10 @@ impl TypeId {
     /// Whether it is a primitive type without properties. All uses of such a type share their id.
     pub fn is_shared(self) -> bool {
         self.position() < PRIMITIVES.len()
+    }
+
+    pub(super) fn shifted(self, by: u32) -> TypeId {
+        TypeId(self.0 + by)
     }
 
     /// For lists with an element for each type.
@@ -30,6 +35,8 @@ pub struct Type {
     pub named: Option<Box<Named>>,
     /// Everything that Avro gives no meaning, and the logical type.
     pub properties: Properties,
+    /// After resolution: the branch of the reader's union as which it is read, if that has several.
+    pub branch: Option<Box<str>>,
 }
 
 #[derive(Clone, Debug)]
@@ -61,6 +68,8 @@ pub struct Enum {
     pub symbols: IndexSet<String>,
     /// For symbols that a reader doesn't know.
     pub default: Option<String>,
+    /// After resolution: the symbols that the reader lacks, with its default.
+    pub replaced: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug)]
@@ -78,6 +87,18 @@ pub struct Field {
     pub order: Order,
     pub aliases: IndexSet<String>,
     pub properties: Properties,
+    pub origin: Origin,
+}
+
+/// Where a field gets its value. Only resolution changes that.
+#[derive(Clone, Debug, Default)]
+pub enum Origin {
+    #[default]
+    Data,
+    /// The data, whose writer had this name for it.
+    Renamed(String),
+    /// The data lacks it. This is the reader's default, encoded.
+    Default(Vec<u8>),
 }
 
 /// How records are sorted by a field.
@@ -127,11 +148,27 @@ impl Types {
         &self.0[id.position()]
     }
 
+    pub(super) fn get_mut(&mut self, id: TypeId) -> &mut Type {
+        &mut self.0[id.position()]
+    }
+
+    /// Appends another schema's types, and returns by how much their ids have shifted.
+    pub(super) fn append(&mut self, other: &Types) -> u32 {
+        let start = self.len();
+        self.0.extend_from_slice(&other.0);
+        self.redirect(start, |id| id.shifted(start as u32));
+        start as u32
+    }
+
     pub fn is_null(&self, id: TypeId) -> bool {
         matches!(self.get(id).kind, Kind::Primitive(Primitive::Null))
     }
 
-    pub(super) fn len(&self) -> usize {
+    #[expect(
+        clippy::len_without_is_empty,
+        reason = "it always has the primitive types"
+    )]
+    pub fn len(&self) -> usize {
         self.0.len()
     }
 
@@ -197,6 +234,7 @@ impl Type {
         Type {
             kind,
             named: None,
+            branch: None,
             properties,
         }
     }

@@ -1,5 +1,7 @@
-//! The parser of JSON text, for JSON schemas and their records, and for Avro's. `docs/adr/0040-schema-parsers.md` says
+//! Builds the tree of a JSON text, for JSON schemas and their records, and for Avro's. `docs/adr/0040-schema-parsers.md` says
 //! why it isn't `serde_json`.
+
+use klamm_value::json::{Lexed, Lexer, Problem};
 
 use super::document::{Document, Node, NodeId, Object, Value, ROOT};
 use super::number;
@@ -63,7 +65,7 @@ enum Children {
     Members(Vec<(Box<str>, NodeId)>),
 }
 
-impl Parser<'_> {
+impl<'a> Parser<'a> {
     fn run(&mut self) -> Parsed<()> {
         if self.text.len() > NodeId::MAX as usize {
             return Err("the text is longer than 4 GiB".to_owned());
@@ -144,7 +146,7 @@ impl Parser<'_> {
         let value = match self.peek() {
             Some(b'{') => self.open(node, Children::Members(Vec::new()))?,
             Some(b'[') => self.open(node, Children::Items(Vec::new()))?,
-            Some(b'"') => Value::String(self.string()?.into()),
+            Some(b'"') => Value::String(self.token(Lexer::string)?.into()),
             Some(b'-' | b'0'..=b'9') => self.number()?,
             _ => self.word()?,
         };
@@ -213,7 +215,7 @@ impl Parser<'_> {
         if self.peek() != Some(b'"') {
             return Err(format!("expected a name in quotes, but {}", self.found()));
         }
-        let name = self.string()?;
+        let name = self.token(Lexer::string)?;
         self.skip_space();
         if !self.skip(b':') {
             return Err(format!("expected ':', but {}", self.found()));
@@ -238,21 +240,13 @@ impl Parser<'_> {
     }
 
     fn number(&mut self) -> Parsed<Value> {
-        let start = self.position;
-        self.skip(b'-');
-        if !self.skip(b'0') {
-            self.digits()?;
-        } else if matches!(self.peek(), Some(b'0'..=b'9')) {
-            return Err("a number has a leading zero".to_owned());
+        let text = self.token(Lexer::number)?.text;
+        if let [b'0', rest @ ..] = text.trim_start_matches('-').as_bytes() {
+            if rest.first().is_some_and(u8::is_ascii_digit) {
+                self.position -= rest.len();
+                return Err("a number has a leading zero".to_owned());
+            }
         }
-        if self.skip(b'.') {
-            self.digits()?;
-        }
-        if self.skip(b'e') || self.skip(b'E') {
-            let _ = self.skip(b'+') || self.skip(b'-');
-            self.digits()?;
-        }
-        let text = &self.text[start..self.position];
         if self.dialect == Dialect::Avro {
             return Ok(Value::Number(text.into()));
         }
@@ -267,83 +261,16 @@ impl Parser<'_> {
         }
     }
 
-    fn digits(&mut self) -> Parsed<()> {
-        let start = self.position;
-        while matches!(self.peek(), Some(b'0'..=b'9')) {
-            self.position += 1;
-        }
-        if self.position == start {
-            return Err(format!("expected a digit, but {}", self.found()));
-        }
-        Ok(())
-    }
-
-    fn string(&mut self) -> Parsed<String> {
-        self.position += 1;
-        let mut string = String::new();
-        loop {
-            let rest = &self.text[self.position..];
-            let is_special = |byte| matches!(byte, b'"' | b'\\' | ..0x20);
-            let Some(end) = rest.bytes().position(is_special) else {
-                self.position = self.text.len();
-                return Err("the text ends inside a string".to_owned());
-            };
-            string.push_str(&rest[..end]);
-            self.position += end;
-            match rest.as_bytes()[end] {
-                b'"' => {
-                    self.position += 1;
-                    return Ok(string);
-                }
-                b'\\' => string.push(self.escape()?),
-                _ => {
-                    return Err(format!(
-                        "a string contains a control character: {}",
-                        self.found()
-                    ))
-                }
+    /// Reads a string or a number.
+    fn token<T>(&mut self, read: impl FnOnce(&mut Lexer<'a>) -> Lexed<T>) -> Parsed<T> {
+        let mut lexer = Lexer::new(&self.text[self.position..]);
+        let token = read(&mut lexer);
+        self.position += lexer.position();
+        token.map_err(|problem| match *problem {
+            Problem::Unexpected(what, _) | Problem::Truncated(what) => {
+                format!("expected {what}, but {}", self.found())
             }
-        }
-    }
-
-    fn escape(&mut self) -> Parsed<char> {
-        self.position += 1;
-        let character = match self.peek() {
-            Some(character @ (b'"' | b'\\' | b'/')) => char::from(character),
-            Some(b'b') => '\u{8}',
-            Some(b'f') => '\u{c}',
-            Some(b'n') => '\n',
-            Some(b'r') => '\r',
-            Some(b't') => '\t',
-            Some(b'u') => return self.unicode(),
-            _ => return Err(format!("unknown escape in a string: {}", self.found())),
-        };
-        self.position += 1;
-        Ok(character)
-    }
-
-    /// After `\`: one or two units of UTF-16.
-    fn unicode(&mut self) -> Parsed<char> {
-        let first = self.unit()?;
-        let mut units = vec![first];
-        if (0xd800..0xdc00).contains(&first) && self.text[self.position..].starts_with("\\u") {
-            self.position += 1;
-            units.push(self.unit()?);
-        }
-        match char::decode_utf16(units).next() {
-            Some(Ok(character)) => Ok(character),
-            _ => Err(format!("\\u{first:04x} is an unpaired surrogate")),
-        }
-    }
-
-    fn unit(&mut self) -> Parsed<u16> {
-        self.position += 1;
-        let digits = self.text.get(self.position..self.position + 4);
-        let unit = digits
-            .filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))
-            .and_then(|digits| u16::from_str_radix(digits, 16).ok())
-            .ok_or("expected four hexadecimal digits after \\u")?;
-        self.position += 4;
-        Ok(unit)
+            other => other.to_string(),
+        })
     }
 }

@@ -18,6 +18,7 @@ mod compile;
 mod descriptor;
 mod json;
 mod link;
+pub mod logical;
 mod map_entry;
 mod message_path;
 mod names;
@@ -26,6 +27,7 @@ mod numbers;
 mod parser;
 mod printer;
 mod reexport;
+mod resolve;
 mod serialized;
 mod source;
 mod strict;
@@ -39,7 +41,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use prost_reflect::{FileDescriptor, MessageDescriptor};
+use prost_reflect::{FieldDescriptor, FileDescriptor, MessageDescriptor};
 
 use crate::{Difference, Reference, SchemaError};
 use compile::Compiled;
@@ -55,6 +57,8 @@ pub struct ProtobufSchema {
     /// The file whose messages records hold: this one, or the one that it stands for.
     messages: Arc<tree::File>,
     compiled: Compiled,
+    /// After resolution, the descriptors by which records are decoded.
+    resolved: Option<FileDescriptor>,
 }
 
 impl ProtobufSchema {
@@ -68,6 +72,7 @@ impl ProtobufSchema {
             messages: reexport::imported_file(&tree, references).map_or(tree.clone(), Arc::new),
             tree,
             compiled,
+            resolved: None,
         })
     }
 
@@ -114,6 +119,20 @@ impl ProtobufSchema {
         json::decode(&message, data)
     }
 
+    pub(crate) fn read_as(&self, reader: &ProtobufSchema) -> Result<ProtobufSchema, SchemaError> {
+        Ok(ProtobufSchema {
+            resolved: Some(resolve::resolve(self.file(), reader.file())?),
+            ..self.clone()
+        })
+    }
+
+    /// A field with the name and the options that it had before resolution. `None` if only the reader has it.
+    pub fn as_written(&self, field: &FieldDescriptor) -> Option<FieldDescriptor> {
+        let pool = self.file().parent_pool();
+        pool.get_message_by_name(field.parent_message().full_name())?
+            .get_field(field.number())
+    }
+
     /// See [`Schema::validate`](crate::Schema::validate).
     pub fn validate(&self, data: &[u8]) -> Result<(), SchemaError> {
         let (message, data) = self.split(data)?;
@@ -137,7 +156,7 @@ impl ProtobufSchema {
     /// The message at a path from [`decode_message_path`].
     pub fn message(&self, path: &[i32]) -> Result<MessageDescriptor, SchemaError> {
         let name = self.message_name(path);
-        let pool = self.compiled.file.parent_pool();
+        let pool = self.resolved.as_ref().unwrap_or(self.file()).parent_pool();
         let message = name.and_then(|name| pool.get_message_by_name(&name));
         message.ok_or_else(|| SchemaError::new(format!("the schema has no message {path:?}"), "/"))
     }

@@ -7,11 +7,14 @@ use serde::Deserialize;
 
 use klamm_schema::{AvroJson, Reference, Schema, SchemaIdentifier, SchemaType};
 
-use super::{get_version, RegistryClient, Request, SchemaReference};
+use super::{get_version, NewSchema, RegistryClient, Request, SchemaReference};
 use crate::{Encoder, SchemaSource, SerdesError};
 
 /// How deeply references may be nested.
 const DEPTH_MAX: usize = 100;
+
+/// How many of a subject's latest versions its history has.
+const HISTORY_MAX: usize = 100;
 
 /// References are relative to the context of their schema, unless the registry names it in each.
 const QUALIFIED: &str = "referenceFormat=qualified";
@@ -27,6 +30,17 @@ struct Stored {
     schema_type: Option<String>,
     #[serde(default)]
     references: Vec<SchemaReference>,
+}
+
+impl Stored {
+    fn schema_type(&self) -> Result<SchemaType, SerdesError> {
+        match self.schema_type.as_deref().unwrap_or_default() {
+            "" => Ok(SchemaType::Avro),
+            name => SchemaType::from_name(name).ok_or_else(|| {
+                SerdesError::InvalidSchema(format!("the type {name} isn't supported"))
+            }),
+        }
+    }
 }
 
 /// A subject, and the number of one of its versions.
@@ -87,18 +101,56 @@ impl RegistryClient {
         Ok(Encoder::new(id, self.parse(stored).await?, form))
     }
 
+    /// The subject's latest versions with their ids, the oldest first, for [`Schema::read_as`]. Deleted ones count too.
+    pub async fn history(&mut self, subject: &str) -> Result<Vec<(u32, Schema)>, SerdesError> {
+        let request = Request::get(&["subjects", subject, "versions"], "deleted=true");
+        let versions: Vec<i32> = self.send(request).await?.found()?.unwrap_or_default();
+        let mut history = Vec::new();
+        for version in &versions[versions.len().saturating_sub(HISTORY_MAX)..] {
+            let stored = self.fetch_version(&(subject.into(), *version)).await?;
+            match (stored.id, self.parse(stored).await) {
+                (_, Err(SerdesError::InvalidSchema(_))) => {}
+                (id, schema) => history.push((id, schema?)),
+            }
+        }
+        Ok(history)
+    }
+
+    /// Registers one subject's latest version under another. Returns whether there is such a version.
+    pub async fn copy_latest(&self, from: &str, to: &str) -> Result<bool, SerdesError> {
+        let Some::<Stored>(stored) = self
+            .send(get_version(from, None, QUALIFIED))
+            .await?
+            .found()?
+        else {
+            return Ok(false);
+        };
+        let schema = NewSchema {
+            schema_type: stored.schema_type()?,
+            text: stored.schema,
+            references: stored.references,
+        };
+        self.register(to, &schema).await.map(|_| true)
+    }
+
+    /// Parses a schema without registering it. Only its references come from the registry.
+    pub async fn parse_new(&mut self, schema: NewSchema) -> Result<Schema, SerdesError> {
+        let stored = Stored {
+            id: 0,
+            schema: schema.text,
+            schema_type: Some(schema.schema_type.name().into()),
+            references: schema.references,
+        };
+        self.parse(stored).await
+    }
+
     async fn parse(&mut self, stored: Stored) -> Result<Schema, SerdesError> {
-        let invalid = SerdesError::InvalidSchema;
+        let schema_type = stored.schema_type()?;
         let references = self
             .resolve(stored.references, &mut Referenced::new(), 0)
             .await?;
-        let schema_type = match stored.schema_type.as_deref().unwrap_or_default() {
-            "" => SchemaType::Avro,
-            name => SchemaType::from_name(name)
-                .ok_or_else(|| invalid(format!("the type {name} isn't supported")))?,
-        };
         let schema = Schema::parse_stored(schema_type, &stored.schema, &references);
-        schema.map_err(|error| invalid(error.to_string()))
+        schema.map_err(|error| SerdesError::InvalidSchema(error.to_string()))
     }
 
     /// Formats use the shallowest reference of a name, so a version is resolved again only closer to the top.

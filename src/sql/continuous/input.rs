@@ -11,8 +11,15 @@ use super::Change;
 use crate::data::{Row, Value};
 use crate::read::{Decoder, Schemas};
 
-/// A record's key, and its changes with the index of their scan.
-pub type Read = Record<Option<Vec<u8>>, Vec<(usize, Change)>>;
+/// What a stream's result can inherit.
+#[derive(Clone)]
+pub struct InputRecord {
+    pub key: Option<Vec<u8>>,
+    pub is_tombstone: bool,
+}
+
+/// A record, and its changes with the index of their scan.
+pub type Read = Record<InputRecord, Vec<(usize, Change)>>;
 
 #[derive(Default)]
 pub struct Input(Vec<(Scan, Decoder, Vec<Step>)>);
@@ -75,7 +82,10 @@ impl Input {
             None => record.timestamp.0.max(0),
         };
         Ok(Some(Record::new(
-            record.key.map(Vec::from),
+            InputRecord {
+                key: record.key.map(Vec::from),
+                is_tombstone: record.value.is_none(),
+            },
             changes,
             timestamp,
         )))

@@ -7,6 +7,8 @@ use klamm_schema::SchemaIdentifier;
 use klamm_wire::varint;
 use serde_json::{json, Value as Json};
 
+use super::input::InputRecord;
+use super::Change;
 use crate::data::{Field, Float, Type, Value};
 use crate::language::Kind;
 use crate::read::Metadata;
@@ -19,7 +21,7 @@ const STREAM_NAMESPACE: &str = "klamm.sql.stream.";
 pub struct Results {
     pub kind: Kind,
     pub schema: String,
-    /// Whether rows have the column `_key` after their fields.
+    /// Whether the key is the column `_key`, which rows have after their fields.
     pub(super) has_key: bool,
     fields: Vec<Field>,
 }
@@ -31,7 +33,8 @@ impl Results {
         for (table, field) in selected.iter() {
             let (name, column) = (field.name(), Expr::from((table, field)));
             if (Metadata::named(name), kind, &key) == (Some(Metadata::Key), Kind::Stream, &None) {
-                key = Some(column.cast_to(&Type::Text.to_arrow(), selected)?);
+                let kind = Type::from_arrow(field.data_type()).filter(|it| *it == Type::Bytes);
+                key = Some(column.cast_to(&kind.unwrap_or(Type::Text).to_arrow(), selected)?);
                 continue;
             }
             let is_free =
@@ -65,7 +68,29 @@ impl Results {
         Ok((results, columns))
     }
 
-    pub(super) fn encode(&self, schema_id: u32, row: &[Value<'_>]) -> Vec<u8> {
+    /// The key and the value of a change's record. `input` is the record that it comes from, unless it has passed state.
+    pub(super) fn record(
+        &self,
+        schema_id: u32,
+        input: Option<InputRecord>,
+        Change { id, new, .. }: Change,
+    ) -> (Option<Vec<u8>>, Option<Vec<u8>>) {
+        let input = input.filter(|_| self.kind == Kind::Stream);
+        let is_tombstone = input.as_ref().is_some_and(|it| it.is_tombstone);
+        let key = match (new.iter().flatten().last().filter(|_| self.has_key), input) {
+            (Some(Value::Text(selected)), _) => Some(selected.as_bytes().into()),
+            (Some(Value::Bytes(selected)), _) => Some(selected.to_vec()),
+            (Some(_), _) => None,
+            (None, Some(input)) => input.key,
+            (None, None) => Some(Value::List(id).to_json().to_string().into()),
+        };
+        // A tombstone is read as a row of nulls, so it stays one unless the query has computed something for it.
+        let row =
+            new.filter(|row| !is_tombstone || !row[..self.fields.len()].iter().all(Value::is_null));
+        (key, row.map(|row| self.encode(schema_id, &row)))
+    }
+
+    fn encode(&self, schema_id: u32, row: &[Value<'_>]) -> Vec<u8> {
         let mut out = SchemaIdentifier::Id(schema_id).frame(&[]);
         write_fields(row, &self.fields, &mut out);
         out

@@ -8,12 +8,11 @@ use std::sync::Arc;
 use klamm_streams::format::{Ignored, Nullable, Raw, Text};
 use klamm_streams::{Stream, Topic, Topology};
 
-use super::input::Input;
+use super::input::{Input, InputRecord};
 use super::operators::Latest;
 use super::plan::{Branch, Flow, Origin};
 use super::{step, Change, Outcome, Plan};
 use crate::data::{Row, Value};
-use crate::language::Kind;
 use crate::read::Schemas;
 
 /// Where a query writes.
@@ -25,15 +24,10 @@ pub struct Destination<'a> {
     pub failed_rows: Arc<AtomicU64>,
 }
 
-/// What a stream's result has as its key, unless the query selects one.
-#[derive(Clone)]
-enum Key {
-    OfInput(Option<Vec<u8>>),
-    Id,
-}
-
+/// `None` after an operator with state.
+type Key = Option<InputRecord>;
 type Changes = Stream<Key, Change>;
-type Records = Stream<Option<Vec<u8>>, Vec<(usize, Change)>>;
+type Records = Stream<InputRecord, Vec<(usize, Change)>>;
 
 impl Plan {
     pub fn topology(&self, schemas: &Schemas, destination: &Destination<'_>) -> Topology {
@@ -58,15 +52,7 @@ impl Plan {
         let (results, schema_id) = (self.results.clone(), destination.schema_id);
         let records = wiring
             .flow(&self.flow, false)
-            .map(move |key, Change { id, new, .. }| {
-                let key = match (new.iter().flatten().last().filter(|_| results.has_key), key) {
-                    (Some(Value::Text(selected)), _) => Some(selected.as_bytes().into()),
-                    (Some(_), _) => None,
-                    (None, Key::OfInput(key)) if results.kind == Kind::Stream => key,
-                    (None, _) => Some(Value::List(id).to_json().to_string().into()),
-                };
-                (key, new.map(|row| results.encode(schema_id, &row)))
-            });
+            .map(move |input, change| results.record(schema_id, input, change));
         records.to(&Topic::new(destination.topic, Nullable(Raw), Nullable(Raw)));
         topology
     }
@@ -108,7 +94,7 @@ impl Wiring<'_> {
                 (records, Origin::Scan(_)) if meets_state || flow.has_state() => records
                     .key_by(|_, it| it.id.clone())
                     .repartition(&self.name("scan"))
-                    .key_by(|_, _| Key::Id),
+                    .key_by(|_, _| None),
                 (changes, _) => changes,
             });
         branches
@@ -142,7 +128,7 @@ impl Wiring<'_> {
                 Ok(change) => step::run(&steps, change, &mut outcomes),
                 failure => outcomes.push(failure),
             }
-            outcomes.into_iter().map(|it| (Key::Id, it))
+            outcomes.into_iter().map(|it| (None, it))
         }))
     }
 
@@ -153,7 +139,7 @@ impl Wiring<'_> {
             let own = changes
                 .into_iter()
                 .filter(move |(index, _)| Some(*index) == scan);
-            own.map(move |(_, change)| (Key::OfInput(key.clone()), change))
+            own.map(move |(_, change)| (Some(key.clone()), change))
         })
     }
 

@@ -5,5 +5,5 @@ mod types;
 mod value;
 
 pub use arrays::{array_of, batch_of, value_at};
-pub use types::{Field, Struct, Type, DECIMAL_DIGITS_MAX};
+pub use types::{Field, Struct, TimeKind, Type, DECIMAL_DIGITS_MAX};
 pub use value::{Float, Row, Value};

@@ -47,6 +47,24 @@ pub struct Field {
     pub is_inferred: bool,
     /// A query has declared it without quotes.
     pub ignores_case: bool,
+    /// Set if `name` is from an earlier version of the schema.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub current_name: Option<String>,
+    /// For a timestamp, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_kind: Option<TimeKind>,
+    /// The struct in which a date or a decimal is stored, for a query that names its fields.
+    #[serde(skip)]
+    pub parts: Option<Type>,
+}
+
+/// What a timestamp stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TimeKind {
+    Instant,
+    /// A date and a time without a zone.
+    Local,
 }
 
 impl Field {
@@ -56,7 +74,20 @@ impl Field {
             kind,
             is_inferred: false,
             ignores_case: false,
+            current_name: None,
+            time_kind: None,
+            parts: None,
         }
+    }
+
+    /// The field, and the same under its former name if it has one.
+    pub fn with_former_name(self, former: Option<&str>) -> Vec<Field> {
+        let former = former.map(|name| Field {
+            name: name.into(),
+            current_name: Some(self.name.clone()),
+            ..self.clone()
+        });
+        [self].into_iter().chain(former).collect()
     }
 
     #[inline]
@@ -86,11 +117,23 @@ impl Struct {
             .or_else(|| before.iter().position(is_it))
     }
 
+    /// Whether it has each of the other's fields, at any depth.
+    pub fn has_names_of(&self, other: &Struct) -> bool {
+        other.fields.iter().all(|wanted| {
+            let found = self.fields.iter().find(|it| wanted.has_name(&it.name));
+            found.is_some_and(|it| it.kind.has_names_of(&wanted.kind))
+        })
+    }
+
     /// Adds the fields that it lacks, and widens the others.
     pub fn merge(&mut self, fields: Vec<Field>) {
         for field in fields {
             match self.find(&field.name, 0) {
-                Some(index) => self.fields[index].kind.widen(field.kind),
+                Some(index) => {
+                    let known = &mut self.fields[index];
+                    known.time_kind = known.time_kind.filter(|it| Some(*it) == field.time_kind);
+                    known.kind.widen(field.kind);
+                }
                 None => self.fields.push(field),
             }
         }
@@ -116,6 +159,16 @@ impl Type {
         }
     }
 
+    fn has_names_of(&self, other: &Type) -> bool {
+        match (self, other) {
+            (Type::Struct(one), Type::Struct(other)) => one.has_names_of(other),
+            (Type::List(one), Type::List(other)) | (Type::Map(one), Type::Map(other)) => {
+                one.has_names_of(other)
+            }
+            _ => true,
+        }
+    }
+
     /// Makes it hold the other type's values too.
     pub fn widen(&mut self, other: Type) {
         match (self, other) {
@@ -124,8 +177,9 @@ impl Type {
             (Type::List(one), Type::List(other)) | (Type::Map(one), Type::Map(other)) => {
                 one.widen(*other)
             }
-            (Type::Double, Type::Bigint) => {}
-            (one @ Type::Bigint, Type::Double) => *one = Type::Double,
+            (Type::Double, Type::Bigint | Type::Decimal(..)) | (Type::Timestamp, Type::Date) => {}
+            (one @ Type::Date, Type::Timestamp) => *one = Type::Timestamp,
+            (one @ (Type::Bigint | Type::Decimal(..)), Type::Double) => *one = Type::Double,
             (Type::Decimal(digits, scale), Type::Decimal(_, other)) => {
                 (*digits, *scale) = (DECIMAL_DIGITS_MAX, other.max(*scale))
             }

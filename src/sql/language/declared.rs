@@ -14,6 +14,7 @@ pub fn declare(fields: &mut Vec<Field>, mut declared: Field) -> Result<()> {
         Some(index) => {
             declared.name = fields[index].name.clone();
             declared.ignores_case |= fields[index].ignores_case;
+            declared.current_name = fields[index].current_name.take();
             fields[index] = declared;
         }
         None => fields.push(declared),

@@ -73,11 +73,16 @@ impl AnalyzerRule for ExactNumbers {
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        plan.transform_up_with_subqueries(rewrite_node).data()
+        plan.transform_up_with_subqueries(|node| rewrite_node(node, rewrite))
+            .data()
     }
 }
 
-fn rewrite_node(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+/// Rewrites each of the node's expressions. Its columns keep their names and types.
+pub fn rewrite_node(
+    plan: LogicalPlan,
+    rewrite: fn(Expr, &DFSchema) -> Result<Transformed<Expr>>,
+) -> Result<Transformed<LogicalPlan>> {
     let (input, output) = (merge_schema(&plan.inputs()), plan.schema().clone());
     let names = NamePreserver::new(&plan);
     let rewritten = plan.map_expressions(|expr| {

@@ -5,6 +5,8 @@ mod exact;
 mod select;
 mod spelling;
 mod statement;
+mod table_function;
+mod time;
 mod windows;
 
 use std::sync::Arc;
@@ -18,6 +20,7 @@ use datafusion::logical_expr::planner::TypePlanner;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
 use datafusion::sql::sqlparser::ast;
+use serde::{Deserialize, Serialize};
 
 pub use exact::checked_operator;
 pub use select::{Select, Sources};
@@ -27,6 +30,23 @@ pub use windows::{interval_micros, time_of, window_of};
 
 use crate::data::Type;
 use crate::read::Source;
+
+/// The rules by which a query is planned. A stored query keeps them, since its state, keys and schema depend on them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub enum Dialect {
+    /// Times are computed as in DataFusion, and a stream writes the column `_key` as text.
+    #[default]
+    #[serde(rename = "0.3")]
+    First,
+    #[serde(rename = "0.4")]
+    Current,
+}
+
+impl Dialect {
+    pub fn is_first(&self) -> bool {
+        *self == Dialect::First
+    }
+}
 
 /// A context for one statement.
 pub fn context(mut config: SessionConfig, runtime: Arc<RuntimeEnv>) -> SessionContext {
@@ -60,8 +80,12 @@ impl Select {
         for (name, source) in sources {
             context.register_table(TableReference::bare(&**name), table(source))?;
         }
-        let statement =
-            datafusion::sql::parser::Statement::Statement(self.spelled_as_in(sources).into());
+        let mut statement = self.spelled_as_in(sources);
+        if !self.dialect.is_first() {
+            time::install(context)?;
+            time::rewrite(&mut statement, sources)?;
+        }
+        let statement = datafusion::sql::parser::Statement::Statement(statement.into());
         let plan = context.state().statement_to_plan(statement).await?;
         let queries_only = SQLOptions::new()
             .with_allow_ddl(false)

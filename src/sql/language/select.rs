@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use anyhow::{anyhow, bail, ensure, Context, Result};
+use anyhow::{anyhow, ensure, Context, Result};
 use datafusion::common::DFSchema;
 use datafusion::logical_expr::ExprSchemable;
 use datafusion::sql::sqlparser::ast::{
@@ -16,8 +16,10 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::declared::{declare, have_same_name};
 use super::exact::check_set_operations;
 use super::statement::tokenize;
+use super::{table_function, time, Dialect};
 use crate::data::{Field, Struct, Type};
-use crate::read::{Metadata, Source};
+use crate::read::connect::{PAYLOAD, SCHEMA};
+use crate::read::{Envelopes, Formats, Metadata, Source};
 
 /// By the names that a query has for them.
 pub type Sources = BTreeMap<String, Source>;
@@ -26,6 +28,7 @@ pub struct Select {
     pub text: String,
     pub(super) statement: Box<ast::Statement>,
     pub uses: Uses,
+    pub dialect: Dialect,
 }
 
 #[derive(Default)]
@@ -34,14 +37,16 @@ pub struct Uses {
     /// For each query around the one that is being visited, the names after its `WITH`, and how many of them are defined so far.
     scopes: Vec<(Vec<Ident>, usize)>,
     pub(super) has_wildcard: bool,
-    /// All words in lower case, and those of them that aren't followed by one of their fields.
+    /// All words in lower case, those that occur without one of their fields, and those that occur with one.
     words: BTreeSet<String>,
     whole_words: BTreeSet<String>,
+    outer_words: BTreeSet<String>,
 }
 
 /// What `FROM` says about a table.
 pub struct Table {
     pub topic: Ident,
+    pub formats: Formats,
     is_latest: Option<bool>,
     declared: Vec<Field>,
 }
@@ -68,6 +73,7 @@ impl Select {
                 text,
                 statement: statement.into(),
                 uses,
+                dialect: Dialect::Current,
             }),
         }
     }
@@ -90,6 +96,7 @@ impl Uses {
     /// Adapts what a sample has shown to this query.
     pub fn apply(&self, table: &Table, mut source: Source) -> Result<Source> {
         source.is_latest = table.is_latest.unwrap_or(source.is_latest);
+        self.open_envelopes(&mut source);
         self.close(&mut source.value, self.has_wildcard);
         let fields = &mut source.value.fields;
         for declared in &table.declared {
@@ -102,9 +109,45 @@ impl Uses {
         Ok(source)
     }
 
+    fn names(&self, field: &str) -> bool {
+        self.words.contains(&field.to_lowercase())
+    }
+
+    /// A query may name a payload's fields directly, unless it names the envelope's.
+    fn open_envelopes(&self, source: &mut Source) {
+        let fields = &mut source.value.fields;
+        let payload = fields.iter().find(|it| it.name == PAYLOAD);
+        let inner = payload.map_or(Vec::new(), |it| it.kind.clone().into_fields());
+        let names_envelope = self.names(PAYLOAD) || self.outer_words.contains(SCHEMA);
+        match source.envelopes {
+            Envelopes::Removed if names_envelope => source.envelopes = Envelopes::Kept,
+            Envelopes::Kept if !names_envelope && inner.iter().any(|it| self.names(&it.name)) => {
+                let plain = fields
+                    .drain(..)
+                    .filter(|it| ![PAYLOAD, SCHEMA].contains(&&*it.name));
+                let plain =
+                    Vec::from_iter(plain.filter(|it| inner.iter().all(|own| own.name != it.name)));
+                (*fields, source.envelopes) = ([inner, plain].concat(), Envelopes::Removed);
+            }
+            _ => {}
+        }
+    }
+
     fn close(&self, value: &mut Struct, is_whole: bool) {
         value.is_closed = is_whole;
-        for Field { name, kind, .. } in &mut value.fields {
+        value
+            .fields
+            .retain(|it| it.current_name.is_none() || self.names(&it.name));
+        for Field {
+            name, kind, parts, ..
+        } in &mut value.fields
+        {
+            if let Some(parts) = parts
+                .take()
+                .filter(|_| self.outer_words.contains(&name.to_lowercase()))
+            {
+                *kind = parts;
+            }
             if let Some(inner) = kind.inner_struct() {
                 self.close(
                     inner,
@@ -123,11 +166,13 @@ impl Uses {
                 _ => continue,
             };
             self.words.insert(word.to_lowercase());
-            match rest {
-                [Token::Period, ..] | [Token::LBracket, Token::SingleQuotedString(_), ..] => {}
-                [Token::LBracket, _, Token::RBracket, Token::Period, ..] => {}
-                _ => _ = self.whole_words.insert(word.to_lowercase()),
-            }
+            let words = match rest {
+                [Token::Period, ..]
+                | [Token::LBracket, Token::SingleQuotedString(_), ..]
+                | [Token::LBracket, _, Token::RBracket, Token::Period, ..] => &mut self.outer_words,
+                _ => &mut self.whole_words,
+            };
+            words.insert(word.to_lowercase());
         }
         Ok(())
     }
@@ -158,22 +203,16 @@ impl Uses {
             return Ok(());
         }
         let function = name.to_string().to_lowercase();
-        let (topic, is_latest) = match (args.as_ref().map(|it| &it.args[..]), &*function) {
-            (None, _) => (joined(name), None),
-            (Some([topic]), "latest" | "records") => {
-                let mut parser = parser(&topic.to_string())?;
-                let topic = joined(&parser.parse_object_name(false)?);
-                ensure!(
-                    parser.peek_token() == Token::EOF,
-                    "{function} takes a topic, in double quotes if it has a hyphen"
-                );
-                (topic, Some(function == "latest"))
-            }
-            (_, "latest" | "records") => bail!("{function} takes one topic"),
+        let ((topic, formats), is_latest) = match (&args, &*function) {
+            (None, _) => ((joined(name), Formats::default()), None),
+            (Some(it), "latest" | "records") => (
+                table_function::arguments(&function, &it.args)?,
+                Some(function == "latest"),
+            ),
             _ => return Ok(()),
         };
         let written = match args.take() {
-            Some(_) => Ident::with_quote('"', format!("{function}({})", topic.value)),
+            Some(_) => Ident::with_quote('"', format!("{function}({}{formats})", topic.value)),
             None => topic.clone(),
         };
         if is_latest.is_some() || name.0.len() > 1 {
@@ -189,15 +228,18 @@ impl Uses {
         let table = self.tables.entry(written.value).or_insert(Table {
             topic,
             is_latest,
+            formats,
             declared: Vec::new(),
         });
         for column in alias
             .iter_mut()
             .flat_map(|it| it.columns.extract_if(.., |it| it.data_type.is_some()))
         {
-            let kind = declared_type(&column.data_type.context("it has a type")?)?;
+            let written = column.data_type.context("it has a type")?;
+            let kind = declared_type(&written)?;
             let field = Field {
                 ignores_case: column.name.quote_style.is_none(),
+                time_kind: time::kind_of_type(&written),
                 ..Field::new(column.name.value, kind)
             };
             let differs = |it: &Field| have_same_name(it, &field) && it.kind != field.kind;
@@ -272,12 +314,12 @@ impl VisitorMut for Uses {
     }
 }
 
-fn parser(text: &str) -> Result<Parser<'static>> {
+pub fn parser(text: &str) -> Result<Parser<'static>> {
     Ok(Parser::new(&GenericDialect).try_with_sql(text)?)
 }
 
 /// A dot is a part of a topic's name.
-fn joined(name: &ObjectName) -> Ident {
+pub fn joined(name: &ObjectName) -> Ident {
     let parts = Vec::from_iter(name.0.iter().filter_map(|it| it.as_ident()));
     let value = Vec::from_iter(parts.iter().map(|it| &*it.value)).join(".");
     Ident {

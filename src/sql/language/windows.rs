@@ -17,6 +17,8 @@ use crate::data::Type;
 
 const MICROS_PER_DAY: i64 = 86_400_000_000;
 pub const MILLISECONDS: DataType = DataType::Timestamp(TimeUnit::Millisecond, None);
+/// The start of the year 10000.
+const MICROS_MAX: i64 = 253_402_300_800_000_000;
 /// How many windows of `hop` may have the same time.
 const OVERLAP_MAX: i64 = 10_000;
 
@@ -143,8 +145,10 @@ impl ScalarUDFImpl for Windows {
             .cast_to(&Type::Timestamp.to_arrow(), None)?
             .into_array(call.number_rows)?;
         let times = times.as_primitive::<TimestampMicrosecondType>();
+        let is_number = call.args[0].data_type() == MILLISECONDS;
         let last_starts: TimestampMicrosecondArray =
             times.try_unary(|time| match time.checked_sub(size) {
+                _ if is_number && time >= MICROS_MAX => plan_err!("as milliseconds, a window's time is after the year 9999; for microseconds, use to_timestamp_micros"),
                 Some(_) => Ok(time - time.rem_euclid(step)),
                 None => Err(plan_datafusion_err!("a window's time is out of range")),
             })?;

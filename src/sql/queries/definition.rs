@@ -6,7 +6,7 @@ use klamm_model::TopicId;
 use serde::{Deserialize, Serialize};
 
 use crate::continuous::Plan;
-use crate::language::{Kind, Options, Select, Sources};
+use crate::language::{Dialect, Kind, Options, Select, Sources};
 
 pub use klamm_inspect::queries::State;
 
@@ -21,6 +21,8 @@ pub struct Definition {
     pub schema_id: u32,
     pub kind: Kind,
     pub select: String,
+    #[serde(default, skip_serializing_if = "Dialect::is_first")]
+    pub dialect: Dialect,
     pub sources: Sources,
     pub options: Options,
     pub state: State,
@@ -28,13 +30,9 @@ pub struct Definition {
 
 impl Definition {
     pub async fn plan(&self) -> Result<Plan> {
-        Plan::new(
-            self.kind,
-            &Select::parse(&self.select)?,
-            &self.sources,
-            &self.options,
-        )
-        .await
+        let mut select = Select::parse(&self.select)?;
+        select.dialect = self.dialect;
+        Plan::new(self.kind, &select, &self.sources, &self.options).await
     }
 
     /// The name of its group and of its state directory, and the beginning of its internal topics' names.

@@ -56,6 +56,10 @@ impl Catalog {
             SerdesError::Refused(409 | 40901, _) => anyhow!("an earlier topic has left another schema: remove it with `klamm schema delete {subject}`"),
             error => error.into(),
         })?;
+        self.cluster
+            .schemas
+            .copy_key_subject(&plan.key_topics, name)
+            .await?;
         let policy = (
             "cleanup.policy",
             if *kind == Kind::Table {
@@ -82,6 +86,7 @@ impl Catalog {
             schema_id,
             kind: *kind,
             select: select.text.clone(),
+            dialect: select.dialect,
             sources,
             options: options.clone(),
             state: State::Active,
@@ -159,16 +164,14 @@ impl Catalog {
             }
             None => {}
         }
-        match self
-            .cluster
-            .schemas
-            .registry
-            .delete(&format!("{}-value", query.name), None)
-            .await
-        {
-            Ok(_) | Err(SerdesError::Refused(40400..40500, _)) => Ok(()),
-            Err(error) => Err(error.into()),
+        for part in ["key", "value"] {
+            let subject = format!("{}-{part}", query.name);
+            match self.cluster.schemas.registry.delete(&subject, None).await {
+                Ok(_) | Err(SerdesError::Refused(40400..40500, _)) => {}
+                Err(error) => return Err(error.into()),
+            }
         }
+        Ok(())
     }
 
     async fn set_state(&mut self, name: &str, state: State) -> Result<Definition> {

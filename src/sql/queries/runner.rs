@@ -12,7 +12,7 @@ use klamm_client::{ClientError, Producer, ProducerConfig, ProducerRecord, Transa
 use klamm_model::{Offset, Timestamp};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_streams::{Config, Counters, Error, Instance};
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, timeout, Instant};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
@@ -23,6 +23,7 @@ use crate::continuous::Destination;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
+const KEY_SUBJECT_INTERVAL: Duration = Duration::from_secs(10);
 /// A broker that has just started may not know a topic yet.
 const TOPIC_LOOKUPS: usize = 4;
 
@@ -87,11 +88,8 @@ impl Runner {
             dead_letters: self.query.options.dead_letters.as_deref(),
             failed_rows: self.failed_rows.clone(),
         };
-        let topology = self
-            .query
-            .plan()
-            .await?
-            .topology(&self.catalog.cluster.schemas, &destination);
+        let mut plan = self.query.plan().await?;
+        let topology = plan.topology(&self.catalog.cluster.schemas, &destination);
         for _ in 0..self.args.threads.get() {
             self.instances.push(
                 topology
@@ -99,7 +97,12 @@ impl Runner {
                     .await?,
             );
         }
+        let mut key_check = Instant::now();
         loop {
+            if key_check <= Instant::now() {
+                self.copy_key_subject(&mut plan.key_topics).await;
+                key_check = Instant::now() + KEY_SUBJECT_INTERVAL;
+            }
             let failures = select_all(self.instances.iter().map(|it| it.failed().boxed()));
             if let Ok((error, ..)) = timeout(REPORT_INTERVAL, failures).await {
                 return Err(error.into());
@@ -113,6 +116,16 @@ impl Runner {
             .await;
             // The instances get past an outage by themselves.
             self.check_topics().await.unwrap_or(Ok(()))?;
+        }
+    }
+
+    /// An input may get its first key schema after the query was created. Clears `inputs` when that is done.
+    async fn copy_key_subject(&self, inputs: &mut Vec<String>) {
+        let (schemas, name) = (&self.catalog.cluster.schemas, &self.query.name);
+        match schemas.copy_key_subject(inputs, name).await {
+            Ok(true) => inputs.clear(),
+            Ok(false) => {}
+            Err(error) => log::warn!("can't look for a schema of the keys of {name}: {error}"),
         }
     }
 

@@ -2,12 +2,14 @@
 
 use klamm_converters::{Converted, Fault};
 use klamm_schema::avro::model::{
-    next_as_json, skip, Kind, Logical, Place, Primitive, Reader, Record, TypeId, Types, Unit,
+    self as model, next_as_json, skip, Items, Kind, Origin, Place, Primitive, Reader, Record,
+    Token, TypeId, Types,
 };
 use klamm_schema::avro::{AvroJson, AvroSchema};
+use klamm_value::Scalar;
 
-use super::{json, Nesting};
-use crate::data::{Field, Struct, Type, Value, DECIMAL_DIGITS_MAX};
+use super::{json, logical, Nesting};
+use crate::data::{Field, Struct, Type, Value};
 
 /// For the reader's errors, whose places aren't used: a [`Fault`] collects its own.
 const HERE: &Place<'static> = &Place::ROOT;
@@ -22,43 +24,47 @@ pub fn type_of(schema: &AvroSchema) -> Type {
         _ => vec![schema.root()],
     };
     for id in events {
-        all.merge(translate(types, id, &mut Nesting::new()).into_fields());
+        all.merge(
+            translate("", types, id, &mut Nesting::new())
+                .kind
+                .into_fields(),
+        );
     }
     Type::Struct(all)
 }
 
-fn translate(types: &Types, id: TypeId, nesting: &mut Nesting<TypeId>) -> Type {
-    match (Logical::of(types.get(id)), &types.get(id).kind) {
-        (Some(Logical::Decimal { precision, scale }), _) if scale <= DECIMAL_DIGITS_MAX.into() => {
-            Type::Decimal(precision.min(DECIMAL_DIGITS_MAX.into()) as u8, scale as i8)
-        }
-        (Some(Logical::Date), _) => Type::Date,
-        (Some(Logical::Time(_)), _) => Type::Time,
-        (Some(Logical::Timestamp(_) | Logical::LocalTimestamp(_)), _) => Type::Timestamp,
-        (Some(_), _)
-        | (_, Kind::Enum(_) | Kind::Primitive(Primitive::Null | Primitive::String)) => Type::Text,
-        (_, Kind::Primitive(Primitive::Boolean)) => Type::Boolean,
-        (_, Kind::Primitive(Primitive::Int | Primitive::Long)) => Type::Bigint,
-        (_, Kind::Primitive(Primitive::Float | Primitive::Double)) => Type::Double,
-        (_, Kind::Primitive(Primitive::Bytes) | Kind::Fixed(_)) => Type::Bytes,
-        (_, Kind::Array(item)) => {
-            nesting.enter(id, |it| Type::List(translate(types, *item, it).into()))
-        }
-        (_, Kind::Map(item)) => {
-            nesting.enter(id, |it| Type::Map(translate(types, *item, it).into()))
-        }
-        (_, Kind::Union(branches)) => {
+fn translate(name: &str, types: &Types, id: TypeId, nesting: &mut Nesting<TypeId>) -> Field {
+    let stored = match &types.get(id).kind {
+        Kind::Enum(_) | Kind::Primitive(Primitive::Null | Primitive::String) => Type::Text,
+        Kind::Primitive(Primitive::Boolean) => Type::Boolean,
+        Kind::Primitive(Primitive::Int | Primitive::Long) => Type::Bigint,
+        Kind::Primitive(Primitive::Float | Primitive::Double) => Type::Double,
+        Kind::Primitive(Primitive::Bytes) | Kind::Fixed(_) => Type::Bytes,
+        Kind::Array(item) => nesting.enter(id, |it| {
+            Type::List(translate("", types, *item, it).kind.into())
+        }),
+        Kind::Map(item) => nesting.enter(id, |it| {
+            Type::Map(translate("", types, *item, it).kind.into())
+        }),
+        Kind::Union(branches) => {
             match Vec::from_iter(branches.iter().filter(|it| !types.is_null(**it)))[..] {
-                [only] => translate(types, *only, nesting),
+                [only] => return translate(name, types, *only, nesting),
                 _ => Type::Text,
             }
         }
-        (_, Kind::Record(record)) => nesting.enter(id, |nesting| {
-            let fields = record.fields.iter();
-            Type::of_fields(
-                fields.map(|(name, it)| Field::new(name, translate(types, it.field_type, nesting))),
-            )
+        Kind::Record(record) => nesting.enter(id, |nesting| {
+            Type::of_fields(record.fields.iter().flat_map(|(name, it)| {
+                translate(name, types, it.field_type, nesting).with_former_name(former_name(it))
+            }))
         }),
+    };
+    logical::field(name, stored, types.get(id).meaning())
+}
+
+fn former_name(field: &model::Field) -> Option<&str> {
+    match &field.origin {
+        Origin::Renamed(former) => Some(former),
+        _ => None,
     }
 }
 
@@ -68,126 +74,132 @@ pub fn read<'a>(
     fields: &Struct,
     row: &mut [Value<'a>],
 ) -> Converted<()> {
-    let reader = Reader::new(data, VALUES_PER_BYTE_MAX * (data.len() + 100));
+    let reader = Reader::new(
+        data,
+        VALUES_PER_BYTE_MAX * (data.len() + schema.types().len() + 100),
+    );
     let mut input = Input {
         types: schema.types(),
         reader,
     };
-    match &schema.types().get(input.choose(schema.root())?).kind {
-        Kind::Record(record) => input.record(record, fields, row)?,
-        Kind::Primitive(Primitive::Null) => {}
-        _ => return Err(Fault::new("its schema isn't a record")),
-    }
+    input.root(schema.root(), fields, row)?;
     Ok(input.reader.finish()?)
 }
 
+#[derive(Clone)]
 struct Input<'a, 'schema> {
     types: &'schema Types,
     reader: Reader<'a>,
 }
 
 impl<'a> Input<'a, '_> {
-    /// The branch that follows, if the type is a union.
-    fn choose(&mut self, id: TypeId) -> Converted<TypeId> {
-        match &self.types.get(id).kind {
-            Kind::Union(branches) => Ok(self.reader.branch(branches, HERE)?),
-            _ => Ok(id),
+    fn root(&mut self, id: TypeId, fields: &Struct, row: &mut [Value<'a>]) -> Converted<()> {
+        match self.reader.token(self.types.get(id), HERE)? {
+            Token::Record(record) => self.record(record, fields, row),
+            Token::Union(branch, _) => self.root(branch, fields, row),
+            Token::Scalar(Scalar::Null) => Ok(()),
+            _ => Err(Fault::new("its schema isn't a record")),
         }
     }
 
     fn record(&mut self, record: &Record, of: &Struct, row: &mut [Value<'a>]) -> Converted<()> {
-        let mut next = 0;
+        let (mut next, has_former_names) =
+            (0, of.fields.iter().any(|it| it.current_name.is_some()));
         for (name, field) in &record.fields {
+            if has_former_names || former_name(field).is_some() {
+                self.fill_former_columns(name, field, of, row)?;
+            }
             match of.find(name, next) {
                 Some(index) => {
-                    row[index] = (self.value(field.field_type, &of.fields[index].kind))
-                        .map_err(|it| it.in_field(name))?;
-                    next = index + 1;
+                    (row[index], next) = (self.field(field, &of.fields[index])?, index + 1)
                 }
+                None if matches!(field.origin, Origin::Default(_)) => {}
                 None => skip(self.types, field.field_type, &mut self.reader, HERE)?,
             }
         }
         Ok(())
     }
 
+    /// Reads the next field, without consuming it, into the columns that have one of its former names.
+    fn fill_former_columns(
+        &self,
+        name: &String,
+        field: &model::Field,
+        of: &Struct,
+        row: &mut [Value<'a>],
+    ) -> Converted<()> {
+        for (column, cell) in of.fields.iter().zip(row) {
+            if column.current_name.as_ref() == Some(name)
+                || former_name(field).is_some_and(|it| column.has_name(it))
+            {
+                *cell = self.clone().field(field, column)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn field(&mut self, field: &model::Field, column: &Field) -> Converted<Value<'a>> {
+        let value = match &field.origin {
+            Origin::Default(encoded) => {
+                let (types, reader) = (self.types, self.reader.of_default(encoded, HERE)?);
+                Input { types, reader }
+                    .value(field.field_type, &column.kind)
+                    .map(Value::into_owned)
+            }
+            _ => self.value(field.field_type, &column.kind),
+        };
+        value.map_err(|it| it.in_field(&column.name))
+    }
+
     fn value(&mut self, id: TypeId, kind: &Type) -> Converted<Value<'a>> {
         self.reader.begin_value(HERE)?;
-        let (types, id) = (self.types, self.choose(id)?);
-        let value = match (Logical::of(types.get(id)), &types.get(id).kind, kind) {
-            (Some(Logical::Date), _, Type::Date) => Value::Integer(self.reader.int(HERE)?.into()),
-            (Some(Logical::Time(unit)), _, Type::Time)
-            | (
-                Some(Logical::Timestamp(unit) | Logical::LocalTimestamp(unit)),
-                _,
-                Type::Timestamp,
-            ) => micros(self.reader.long(HERE)?, unit)?,
-            (_, Kind::Primitive(Primitive::Null), _) => Value::Null,
-            (_, Kind::Primitive(Primitive::Boolean), Type::Boolean) => {
-                Value::Boolean(self.reader.boolean(HERE)?)
+        let (source, start) = (self.types.get(id), self.reader.clone());
+        let meaning = source.meaning().filter(|it| logical::applies(*it, kind));
+        let value = match (self.reader.token(source, HERE)?, meaning, kind) {
+            (Token::Union(branch, _), ..) => self.value(branch, kind)?,
+            (Token::Scalar(stored), Some(meaning), _) => {
+                logical::convert(meaning.read(stored), kind)?
             }
-            (_, Kind::Primitive(Primitive::Int | Primitive::Long), Type::Bigint) => {
-                Value::Integer(self.reader.long(HERE)?)
+            (Token::Record(_), Some(_), _) => {
+                let parts = self.value(id, &logical::decimal_parts())?;
+                logical::convert(logical::join_decimal(&parts), kind)?
             }
-            (_, Kind::Primitive(Primitive::Double), Type::Double) => {
-                Value::float(self.reader.double(HERE)?)
+            (Token::Scalar(Scalar::Null), ..) => Value::Null,
+            (Token::Scalar(Scalar::Boolean(it)), _, Type::Boolean) => Value::Boolean(it),
+            (Token::Scalar(Scalar::Integer(it)), _, Type::Bigint) => Value::Integer(it),
+            (Token::Scalar(Scalar::Double(it)), _, Type::Double) => Value::float(it),
+            (Token::Scalar(Scalar::String(it)), _, Type::Text) => Value::text(it),
+            (Token::Scalar(Scalar::Bytes(it)), _, Type::Bytes) => Value::bytes(it),
+            (Token::Scalar(Scalar::Bytes(it)), _, Type::Text) if source.named.is_none() => {
+                Value::readable(it)
             }
-            (_, Kind::Primitive(Primitive::String), Type::Text) => {
-                Value::text(self.reader.string(HERE)?)
-            }
-            (None, Kind::Primitive(Primitive::Bytes), Type::Text) => {
-                Value::readable(self.reader.bytes(HERE)?)
-            }
-            (_, Kind::Primitive(Primitive::Bytes), Type::Bytes) => {
-                Value::bytes(self.reader.bytes(HERE)?)
-            }
-            (_, &Kind::Fixed(size), Type::Bytes) => {
-                Value::bytes(self.reader.fixed(size.into(), HERE)?)
-            }
-            (_, &Kind::Array(id), Type::List(kind)) => self.blocks(|it| it.value(id, kind))?,
-            (_, &Kind::Map(id), Type::Map(kind)) => self.blocks(|it| {
-                Ok(Value::List(vec![
-                    Value::text(it.reader.string(HERE)?),
-                    it.value(id, kind)?,
-                ]))
+            (Token::Array(id), _, Type::List(kind)) => self.items(|it| it.value(id, kind))?,
+            (Token::Map(id), _, Type::Map(kind)) => self.items(|it| {
+                let key = Value::text(it.reader.string(HERE)?);
+                Ok(Value::List(vec![key, it.value(id, kind)?]))
             })?,
-            (_, Kind::Record(record), Type::Struct(of)) => {
+            (Token::Record(record), _, Type::Struct(of)) => {
                 let mut fields = vec![Value::Null; of.fields.len()];
                 self.record(record, of, &mut fields)?;
                 Value::List(fields)
             }
-            (Some(Logical::Decimal { scale, .. }), _, &Type::Decimal(_, kept))
-                if scale > kept.into() =>
-            {
-                return Err(Fault::new(format!(
-                    "it has more digits after the point than {kind}"
-                )));
+            _ => {
+                self.reader = start;
+                json::convert(
+                    &next_as_json(self.types, id, &mut self.reader, AvroJson::Readable)?,
+                    kind,
+                )?
             }
-            _ => json::convert(
-                &next_as_json(types, id, &mut self.reader, AvroJson::Readable)?,
-                kind,
-            )?,
         };
         self.reader.end_value();
         Ok(value)
     }
 
-    fn blocks(&mut self, read: impl Fn(&mut Self) -> Converted<Value<'a>>) -> Converted<Value<'a>> {
-        let mut items = Vec::new();
-        while let Some(count) = self.reader.block(HERE)? {
-            for _ in 0..count {
-                items.push(read(self).map_err(|it| it.in_item(items.len()))?);
-            }
+    fn items(&mut self, read: impl Fn(&mut Self) -> Converted<Value<'a>>) -> Converted<Value<'a>> {
+        let (mut items, mut values) = (Items::default(), Vec::new());
+        while let Some(index) = self.reader.next_item(&mut items, HERE)? {
+            values.push(read(self).map_err(|it| it.in_item(index))?);
         }
-        Ok(Value::List(items))
+        Ok(Value::List(values))
     }
-}
-
-fn micros(count: i64, unit: Unit) -> Converted<Value<'static>> {
-    Ok(Value::Integer(match unit {
-        Unit::Millis => count
-            .checked_mul(1000)
-            .ok_or_else(|| Fault::new("the time is out of range"))?,
-        Unit::Micros => count,
-        Unit::Nanos => count.div_euclid(1000),
-    }))
 }

@@ -1,13 +1,15 @@
 //! [`Decoder`]: reads some of a source's columns from its records.
 
 use std::borrow::Cow;
+use std::sync::{Mutex, PoisonError};
 
-use klamm_converters::{text_of, Converted, Fault};
+use klamm_converters::{text_of, Converted, EnvelopeSchemas, Fault};
 use klamm_record::RecordView;
 use klamm_schema::{AvroJson, Framed, RecordPart, Schema};
 use klamm_streams::format::FormatError;
 
-use super::{avro, json, protobuf, Metadata, Schemas, Source};
+use super::writers::{Writer, Writers};
+use super::{avro, connect, json, protobuf, Envelopes, Metadata, Schemas, Source};
 use crate::data::Value;
 
 pub struct Decoder {
@@ -15,6 +17,8 @@ pub struct Decoder {
     pub source: Source,
     members: json::KnownMembers,
     schemas: Schemas,
+    writers: Writers,
+    envelopes: Mutex<EnvelopeSchemas>,
 }
 
 impl Decoder {
@@ -24,6 +28,8 @@ impl Decoder {
             members: json::KnownMembers::new(&whole.value, &source.value),
             source,
             schemas,
+            writers: Writers::default(),
+            envelopes: Mutex::default(),
         }
     }
 
@@ -71,35 +77,66 @@ impl Decoder {
         let Some(bytes) = record.value else {
             return Ok(());
         };
-        let (fields, members) = (&self.source.value, &self.members);
+        if let Some(format) = self.source.formats.value {
+            let json = format.to_json(bytes);
+            return json
+                .and_then(|json| copied(row, |row| self.read_json(&json, row)))
+                .map_err(FormatError::malformed);
+        }
         let read = match unframe(RecordPart::Value, record) {
             Some(framed) => {
-                let schema = self.schemas.get(framed.schema)?;
+                let writer = self
+                    .writers
+                    .get(framed.schema, &self.source, &self.schemas)?;
                 match framed.data() {
-                    Cow::Borrowed(data) => self.read_registered(&schema, data, row),
+                    Cow::Borrowed(data) => self.read_registered(&writer, data, row),
                     Cow::Owned(data) => {
-                        copied(row, |row| self.read_registered(&schema, &data, row))
+                        copied(row, |row| self.read_registered(&writer, &data, row))
                     }
                 }
             }
             None => match (str::from_utf8(bytes), bytes) {
-                (Ok(text), [b'{', 1..=255, ..]) => json::read(text, fields, members, false, row),
-                _ => (text_of(bytes.to_vec().into()).map_err(Fault::from)).and_then(|text| {
-                    copied(row, |row| json::read(&text, fields, members, false, row))
-                }),
+                (Ok(text), [b'{', 1..=255, ..]) => self.read_json(text, row),
+                _ => (text_of(bytes.to_vec().into()).map_err(Fault::from))
+                    .and_then(|text| copied(row, |row| self.read_json(&text, row))),
             },
         };
         read.map_err(FormatError::malformed)
     }
 
+    #[inline]
+    fn read_json<'a>(&self, text: &'a str, row: &mut [Value<'a>]) -> Converted<()> {
+        let open = || {
+            self.envelopes
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .open(text)
+        };
+        let (schema, text) = match self.source.envelopes {
+            Envelopes::None => (None, text),
+            Envelopes::Kept => (open().map(|(schema, _)| connect::envelope_of(schema)), text),
+            Envelopes::Removed => {
+                open().map_or((None, text), |(schema, payload)| (Some(schema), payload))
+            }
+        };
+        json::read(
+            text,
+            &self.source.value,
+            &self.members,
+            schema.is_some(),
+            schema.as_ref(),
+            row,
+        )
+    }
+
     fn read_registered<'a>(
         &self,
-        schema: &Schema,
+        writer: &Writer,
         data: &'a [u8],
         row: &mut [Value<'a>],
     ) -> Converted<()> {
         let fields = &self.source.value;
-        match schema {
+        match &writer.schema {
             Schema::Avro(schema) => avro::read(schema, data, fields, row),
             Schema::Protobuf(schema) => protobuf::read(schema, data, fields, row),
             Schema::Json(_) => json::read(
@@ -107,6 +144,7 @@ impl Decoder {
                 fields,
                 &self.members,
                 true,
+                writer.connect.as_ref(),
                 row,
             ),
         }
@@ -119,15 +157,19 @@ impl Decoder {
         partition: i32,
     ) -> Result<Value<'a>, FormatError> {
         let nullable = |bytes: Option<&'a [u8]>| bytes.map_or(Value::Null, Value::readable);
-        let whole = |part, bytes, has_schema| match unframe(part, record).filter(|_| has_schema) {
-            Some(framed) => {
+        let whole = |part, bytes, has_schema| match (
+            self.source.format_of(column).zip(bytes),
+            unframe(part, record).filter(|_| has_schema),
+        ) {
+            (Some((format, bytes)), _) => format.read(bytes).map_err(FormatError::malformed),
+            (_, Some(framed)) => {
                 let json = self
                     .schemas
                     .get(framed.schema)?
                     .decode(&framed.data(), AvroJson::Readable);
                 json.map(json::unquoted).map_err(FormatError::malformed)
             }
-            None => Ok(nullable(bytes)),
+            _ => Ok(nullable(bytes)),
         };
         Ok(match column {
             Metadata::Key => whole(RecordPart::Key, record.key, self.source.has_key_schema)?,

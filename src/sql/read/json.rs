@@ -6,8 +6,13 @@ use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::compute::kernels::cast_utils::{parse_decimal, string_to_datetime, Parser};
 use datafusion::arrow::datatypes::{Date32Type, Decimal128Type, Time64MicrosecondType};
 use indexmap::IndexMap;
-use klamm_converters::{Converted, Fault, Lexer};
+use klamm_connect::{Schema, Type as Stored};
+use klamm_converters::{base64, Converted, Fault};
+use klamm_value::json::Lexer;
+use klamm_value::{Logical, Scalar, Typed};
 
+use super::connect::part_of;
+use super::logical;
 use crate::data::{Field, Struct, Type, Value};
 
 /// A double holds all integers up to here.
@@ -37,12 +42,13 @@ impl KnownMembers {
     }
 }
 
-/// With `has_schema`, unknown members are skipped, even for `SELECT *`.
+/// With `has_schema`, unknown members are skipped, even for `SELECT *`. `connect` is the schema of a connector's record.
 pub fn read<'a>(
     text: &'a str,
     fields: &Struct,
     members: &KnownMembers,
     has_schema: bool,
+    connect: Option<&Schema>,
     row: &mut [Value<'a>],
 ) -> Converted<()> {
     let mut reader = Reader {
@@ -50,12 +56,12 @@ pub fn read<'a>(
         allows_unknown: has_schema,
     };
     match reader.lexer.peek() {
-        b'{' => reader.record(fields, members, row)?,
+        b'{' => reader.record(fields, members, connect, row)?,
         // An empty line, or a tombstone as some serialisers write it.
         _ if reader.lexer.rest().is_empty() || reader.lexer.skip_word("null") => {}
         _ => return Err(Fault::new("the value isn't a JSON object")),
     }
-    reader.lexer.end()
+    Ok(reader.lexer.end()?)
 }
 
 /// JSON as a value of [`Type::Text`], in which a string has no quotes.
@@ -76,15 +82,21 @@ impl<'a> Reader<'a> {
         &mut self,
         of: &Struct,
         KnownMembers(known): &KnownMembers,
+        connect: Option<&Schema>,
         row: &mut [Value<'a>],
     ) -> Converted<()> {
         let (mut object, mut next) = (self.lexer.open()?, 0);
         loop {
-            for member in known[next..].values() {
+            for (name, member) in &known[next..] {
                 if !self.lexer.skip_name(&mut object, &member.name_and_colon) {
                     break;
                 }
-                self.member(of, member.column, row)?;
+                self.member(
+                    of,
+                    member.column,
+                    connect.and_then(|it| part_of(it, name)),
+                    row,
+                )?;
                 next += 1;
             }
             let Some(name) = self.lexer.next_member(&mut object)? else {
@@ -97,15 +109,20 @@ impl<'a> Reader<'a> {
                 }
                 None => self.find(of, &name, 0)?,
             };
-            self.member(of, column, row)?;
+            self.member(of, column, connect.and_then(|it| part_of(it, &name)), row)?;
         }
     }
 
-    fn object(&mut self, of: &Struct, row: &mut [Value<'a>]) -> Converted<()> {
+    fn object(
+        &mut self,
+        of: &Struct,
+        connect: Option<&Schema>,
+        row: &mut [Value<'a>],
+    ) -> Converted<()> {
         let (mut object, mut next) = (self.lexer.open()?, 0);
         while let Some(name) = self.lexer.next_member(&mut object)? {
             let column = self.find(of, &name, next)?;
-            self.member(of, column, row)?;
+            self.member(of, column, connect.and_then(|it| part_of(it, &name)), row)?;
             next = column.map_or(next, |index| index + 1);
         }
         Ok(())
@@ -128,18 +145,57 @@ impl<'a> Reader<'a> {
         &mut self,
         of: &Struct,
         column: Option<usize>,
+        connect: Option<&Schema>,
         row: &mut [Value<'a>],
     ) -> Converted<()> {
         let Some(index) = column else {
-            return self.lexer.discard_value();
+            return Ok(self.lexer.discard_value()?);
         };
         let field = &of.fields[index];
-        row[index] =
-            (self.value(&field.kind, field.is_inferred)).map_err(|it| it.in_field(&field.name))?;
+        row[index] = (self.value(&field.kind, field.is_inferred, connect))
+            .map_err(|it| it.in_field(&field.name))?;
         Ok(())
     }
 
-    fn value(&mut self, kind: &Type, is_inferred: bool) -> Converted<Value<'a>> {
+    /// Reads the next value if the connector's schema gives it a meaning that plain JSON lacks.
+    fn encoded(&mut self, kind: &Type, schema: &Schema) -> Converted<Option<Value<'a>>> {
+        let meaning = schema.meaning().filter(|it| logical::applies(*it, kind));
+        let typed = match (self.lexer.peek(), schema.kind(), meaning) {
+            (b'"', Stored::Bytes, _) if *kind == Type::Bytes => {
+                return Ok(Some(Value::bytes(&base64(&self.lexer.string()?)?)))
+            }
+            (b'"', Stored::Bytes, Some(meaning)) => {
+                meaning.read(Scalar::Bytes(&base64(&self.lexer.string()?)?))
+            }
+            (b'"', _, Some(meaning)) => meaning.read(Scalar::String(&self.lexer.string()?)),
+            (b'-' | b'0'..=b'9', _, Some(Logical::Decimal { .. })) => {
+                self.lexer.number()?.text.parse().ok().map(Typed::Decimal)
+            }
+            (b'-' | b'0'..=b'9', _, Some(meaning)) => {
+                let number = self.lexer.number()?.text.parse().ok();
+                number.and_then(|it| meaning.read(Scalar::Integer(it)))
+            }
+            (b'{', _, Some(_)) => logical::join_decimal(&self.value(
+                &logical::decimal_parts(),
+                false,
+                Some(schema),
+            )?),
+            _ => return Ok(None),
+        };
+        logical::convert(typed, kind).map(Some)
+    }
+
+    fn value(
+        &mut self,
+        kind: &Type,
+        is_inferred: bool,
+        connect: Option<&Schema>,
+    ) -> Converted<Value<'a>> {
+        if let Some(schema) = connect {
+            if let Some(value) = self.encoded(kind, schema)? {
+                return Ok(value);
+            }
+        }
         let misfit = |found: &str| match is_inferred {
             true => Fault::new(format!(
                 "the sample suggested {kind}, but this is {found}: {ADVICE}"
@@ -175,14 +231,14 @@ impl<'a> Reader<'a> {
                 .ok_or_else(|| misfit("a string that doesn't fit"))?,
             (b'{', Type::Struct(of)) => {
                 let mut fields = vec![Value::Null; of.fields.len()];
-                self.object(of, &mut fields)?;
+                self.object(of, connect, &mut fields)?;
                 Value::List(fields)
             }
             (b'{', Type::Map(item)) => {
                 let (mut object, mut pairs) = (self.lexer.open()?, Vec::new());
                 while let Some(name) = self.lexer.next_member(&mut object)? {
                     let value = self
-                        .value(item, is_inferred)
+                        .value(item, is_inferred, connect.and_then(|it| part_of(it, "")))
                         .map_err(|it| it.in_field(&name))?;
                     pairs.push(Value::List(vec![Value::Text(name), value]));
                 }
@@ -192,7 +248,7 @@ impl<'a> Reader<'a> {
                 let (mut array, mut items) = (self.lexer.open()?, Vec::new());
                 while self.lexer.next_item(&mut array)? {
                     items.push(
-                        self.value(item, is_inferred)
+                        self.value(item, is_inferred, connect.and_then(|it| part_of(it, "")))
                             .map_err(|it| it.in_item(items.len()))?,
                     );
                 }
@@ -209,7 +265,7 @@ pub fn convert(json: &str, kind: &Type) -> Converted<Value<'static>> {
         lexer: Lexer::new(json),
         allows_unknown: true,
     };
-    reader.value(kind, false).map(Value::into_owned)
+    reader.value(kind, false, None).map(Value::into_owned)
 }
 
 #[inline]

@@ -1,11 +1,15 @@
 //! The columns that a JSON Schema describes.
 
+use klamm_converters::connect_schema;
 use klamm_schema::json::{JsonSchema, Part};
 
-use super::Nesting;
-use crate::data::{Field, Type};
+use super::{connect, Nesting};
+use crate::data::{Field, TimeKind, Type};
 
 pub fn type_of(schema: &JsonSchema) -> Type {
+    if let Some(schema) = connect_schema(schema) {
+        return connect::field_of("", &schema).kind;
+    }
     schema
         .outline()
         .map_or(Type::Text, |it| translate(it.root(), &mut Nesting::new()))
@@ -71,7 +75,7 @@ fn of_name<'a>(name: &str, part: Part<'a>, nesting: &mut Nesting<Part<'a>>) -> T
             Some(properties) => Type::of_fields(
                 properties
                     .members()
-                    .map(|(name, it)| Field::new(name, translate(it, nesting))),
+                    .map(|(name, it)| field(name, translate(it, nesting))),
             ),
             None if part.get("additionalProperties").is_some_and(says_type) => {
                 Type::Map(inner("additionalProperties").into())
@@ -79,5 +83,13 @@ fn of_name<'a>(name: &str, part: Part<'a>, nesting: &mut Nesting<Part<'a>>) -> T
             None => Type::Text,
         },
         _ => Type::Text,
+    }
+}
+
+/// A `date-time` always has an offset.
+fn field(name: &str, kind: Type) -> Field {
+    Field {
+        time_kind: (kind == Type::Timestamp).then_some(TimeKind::Instant),
+        ..Field::new(name, kind)
     }
 }

@@ -1,18 +1,24 @@
 //! Turns records into rows, whatever their format.
 
 mod avro;
+pub mod connect;
 mod decoder;
 mod infer;
 pub mod json;
 mod json_schema;
+mod logical;
+mod plain;
 mod protobuf;
 mod schemas;
+mod shape;
 mod source;
+mod writers;
 
 pub use decoder::Decoder;
 pub use infer::Sample;
+pub use plain::{Format, Formats};
 pub use schemas::Schemas;
-pub use source::{Metadata, Source};
+pub use source::{Envelopes, Metadata, Source};
 
 use crate::data::Type;
 

@@ -1,24 +1,28 @@
 //! Protobuf's types as columns, and its messages as rows.
 
 use klamm_converters::{Converted, Fault};
-use klamm_schema::protobuf::ProtobufSchema;
+use klamm_schema::protobuf::{logical as well_known, ProtobufSchema};
 use prost_reflect::prost::encoding::{decode_key, skip_field, DecodeContext};
 use prost_reflect::prost::{DecodeError, Message};
 use prost_reflect::{
     DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value as Proto,
 };
 
-use super::{json, Nesting};
+use super::{json, logical, Nesting};
 use crate::data::{Field, Struct, Type, Value};
 
 /// The digits of the largest `uint64`.
 const UINT64_DIGITS: u8 = 20;
 
-pub fn type_of(message: MessageDescriptor) -> Type {
-    translate(Kind::Message(message), &mut Nesting::new())
+pub fn type_of(schema: &ProtobufSchema, message: MessageDescriptor) -> Type {
+    translate(schema, Kind::Message(message), &mut Nesting::new())
 }
 
-fn translate(kind: Kind, nesting: &mut Nesting<MessageDescriptor>) -> Type {
+fn translate(
+    schema: &ProtobufSchema,
+    kind: Kind,
+    nesting: &mut Nesting<MessageDescriptor>,
+) -> Type {
     let message = match kind {
         Kind::Message(message) => message,
         Kind::Bool => return Type::Boolean,
@@ -32,25 +36,43 @@ fn translate(kind: Kind, nesting: &mut Nesting<MessageDescriptor>) -> Type {
         message.full_name().strip_prefix("google.protobuf."),
         wrapped(&message),
     ) {
-        (_, Some(field)) => translate(field.kind(), nesting),
+        (_, Some(field)) => translate(schema, field.kind(), nesting),
         (Some("Timestamp"), _) => Type::Timestamp,
         (Some("Duration" | "FieldMask" | "ListValue" | "Struct" | "Value"), _) => Type::Text,
+        _ if message.fields().len() == 0 => Type::Text,
         _ if message.is_map_entry() => {
-            Type::Map(translate(message.map_entry_value_field().kind(), nesting).into())
+            let values = columns_of(schema, &message.map_entry_value_field(), nesting).pop();
+            Type::Map(values.map_or(Type::Text, |it| it.kind).into())
         }
-        _ => {
-            nesting.enter(message.clone(), |nesting| {
-                Type::of_fields(message.fields().map(|field| {
-                    match translate(field.kind(), nesting) {
-                        item if field.is_list() => {
-                            Field::new(field.name(), Type::List(item.into()))
-                        }
-                        kind => Field::new(field.name(), kind),
-                    }
-                }))
+        _ => nesting.enter(message.clone(), |nesting| {
+            Type::Struct(Struct {
+                fields: message
+                    .fields()
+                    .flat_map(|it| columns_of(schema, &it, nesting))
+                    .collect(),
+                is_closed: false,
             })
-        }
+        }),
     }
+}
+
+/// None for a field that only the reader has, and two for a renamed one.
+fn columns_of(
+    schema: &ProtobufSchema,
+    field: &FieldDescriptor,
+    nesting: &mut Nesting<MessageDescriptor>,
+) -> Vec<Field> {
+    let Some(written) = schema.as_written(field) else {
+        return Vec::new();
+    };
+    let stored = translate(schema, field.kind(), nesting);
+    let mut column = logical::field(field.name(), stored, well_known::of_field(&written));
+    if field.is_list() {
+        let list = |item: Type| Type::List(item.into());
+        (column.kind, column.parts) = (list(column.kind), column.parts.map(list));
+    }
+    let is_unused = |name: &&str| field.parent_message().get_field_by_name(name).is_none();
+    column.with_former_name(Some(written.name()).filter(is_unused))
 }
 
 /// The only field of a wrapper such as `StringValue`.
@@ -67,11 +89,12 @@ pub fn read(
     row: &mut [Value<'_>],
 ) -> Converted<()> {
     let (descriptor, content) = schema.split(data)?;
-    let message = decode_only(fields, descriptor, content).map_err(Fault::new)?;
-    fill(&message, fields, row)
+    let message = decode_only(schema, fields, descriptor, content).map_err(Fault::new)?;
+    fill(schema, &message, fields, row)
 }
 
 fn decode_only(
+    schema: &ProtobufSchema,
     columns: &Struct,
     descriptor: MessageDescriptor,
     mut data: &[u8],
@@ -80,7 +103,7 @@ fn decode_only(
     for field in columns
         .fields
         .iter()
-        .filter_map(|it| field_of(&descriptor, it))
+        .filter_map(|it| field_of(schema, &descriptor, it))
     {
         match field.containing_oneof() {
             // Each member clears the others.
@@ -101,26 +124,49 @@ fn decode_only(
     Ok(message)
 }
 
-fn field_of(message: &MessageDescriptor, column: &Field) -> Option<FieldDescriptor> {
-    match message.get_field_by_name(&column.name) {
-        None if column.ignores_case => message.fields().find(|it| column.has_name(it.name())),
-        found => found,
-    }
+fn field_of(
+    schema: &ProtobufSchema,
+    message: &MessageDescriptor,
+    column: &Field,
+) -> Option<FieldDescriptor> {
+    let had_name = |it: &FieldDescriptor| {
+        schema
+            .as_written(it)
+            .is_some_and(|it| column.has_name(it.name()))
+    };
+    (message.get_field_by_name(column.current_name.as_ref().unwrap_or(&column.name)))
+        .or_else(|| message.fields().find(|it| column.has_name(it.name())))
+        .or_else(|| message.fields().find(had_name))
 }
 
-fn fill(message: &DynamicMessage, of: &Struct, row: &mut [Value<'_>]) -> Converted<()> {
+fn fill(
+    schema: &ProtobufSchema,
+    message: &DynamicMessage,
+    of: &Struct,
+    row: &mut [Value<'_>],
+) -> Converted<()> {
     let descriptor = message.descriptor();
     for (column, cell) in of.fields.iter().zip(row) {
-        let field = field_of(&descriptor, column);
+        let field = field_of(schema, &descriptor, column);
         if let Some(field) = field.filter(|it| !it.supports_presence() || message.has_field(it)) {
-            *cell = convert(&message.get_field(&field), &field.kind(), &column.kind)
-                .map_err(|it| it.in_field(&column.name))?;
+            *cell = convert(
+                schema,
+                &message.get_field(&field),
+                &field.kind(),
+                &column.kind,
+            )
+            .map_err(|it| it.in_field(&column.name))?;
         }
     }
     Ok(())
 }
 
-fn convert(value: &Proto, declared: &Kind, kind: &Type) -> Converted<Value<'static>> {
+fn convert(
+    schema: &ProtobufSchema,
+    value: &Proto,
+    declared: &Kind,
+    kind: &Type,
+) -> Converted<Value<'static>> {
     let as_json = match (value, declared, kind) {
         (&Proto::I32(number), _, Type::Bigint) => return Ok(Value::Integer(number.into())),
         (&Proto::I64(number), _, Type::Bigint) => return Ok(Value::Integer(number)),
@@ -131,25 +177,34 @@ fn convert(value: &Proto, declared: &Kind, kind: &Type) -> Converted<Value<'stat
         (Proto::List(items), _, Type::List(kind)) => {
             return items
                 .iter()
-                .map(|it| convert(it, declared, kind))
+                .map(|it| convert(schema, it, declared, kind))
                 .collect::<Converted<_>>()
                 .map(Value::List);
         }
         (Proto::Map(entries), Kind::Message(entry), Type::Map(kind)) => {
             let (declared, mut pairs) = (entry.map_entry_value_field().kind(), Vec::new());
             for (key, value) in entries {
-                let key = convert(&key.clone().into(), &Kind::String, &Type::Text)?;
-                pairs.push(Value::List(vec![key, convert(value, &declared, kind)?]));
+                let key = convert(schema, &key.clone().into(), &Kind::String, &Type::Text)?;
+                pairs.push(Value::List(vec![
+                    key,
+                    convert(schema, value, &declared, kind)?,
+                ]));
             }
             pairs.sort();
             return Ok(Value::List(pairs));
         }
+        (Proto::Message(message), ..)
+            if well_known::of_message(&message.descriptor())
+                .is_some_and(|it| logical::applies(it, kind)) =>
+        {
+            return logical::convert(well_known::read(message), kind);
+        }
         (Proto::Message(message), _, Type::Struct(of)) => {
             let mut fields = vec![Value::Null; of.fields.len()];
-            return fill(message, of, &mut fields).map(|()| Value::List(fields));
+            return fill(schema, message, of, &mut fields).map(|()| Value::List(fields));
         }
         (Proto::Message(message), ..) => match wrapped(&message.descriptor()) {
-            Some(field) => return convert(&message.get_field(&field), &field.kind(), kind),
+            Some(field) => return convert(schema, &message.get_field(&field), &field.kind(), kind),
             None => serde_json::to_string(message).map_err(Fault::new)?,
         },
         (&Proto::EnumNumber(number), Kind::Enum(symbols), Type::Text) => {

@@ -6,7 +6,8 @@ use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use klamm_model::TopicId;
 use serde::{Deserialize, Serialize};
 
-use crate::data::{Field, Struct, Type};
+use super::{Format, Formats};
+use crate::data::{Field, Struct, TimeKind, Type};
 
 /// A continuous query stores it, so that its columns stay the same.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -18,9 +19,28 @@ pub struct Source {
     /// Other keys can begin with a zero byte too, as most numbers do.
     pub has_key_schema: bool,
     pub has_value_schema: bool,
+    /// The ids of the schemas as which values are read, the newest first. Each kind of record has one.
+    #[serde(default)]
+    pub readers: Vec<u32>,
+    #[serde(default)]
+    pub formats: Formats,
+    #[serde(default)]
+    pub envelopes: Envelopes,
     pub value: Struct,
     /// The columns after the value's fields.
     pub metadata: Vec<Metadata>,
+}
+
+/// Whether the values are in JsonConverter's envelope, and how the query sees them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Envelopes {
+    #[default]
+    None,
+    /// The columns are `schema` and `payload`.
+    Kept,
+    /// The columns are the payload's fields.
+    Removed,
 }
 
 /// A column that every topic has.
@@ -52,7 +72,10 @@ impl Metadata {
             Metadata::Headers => Field::new("_headers", Type::Map(Type::Text.into())),
             Metadata::Partition => Field::new("_partition", Type::Bigint),
             Metadata::Offset => Field::new("_offset", Type::Bigint),
-            Metadata::Timestamp => Field::new("_timestamp", Type::Timestamp),
+            Metadata::Timestamp => Field {
+                time_kind: Some(TimeKind::Instant),
+                ..Field::new("_timestamp", Type::Timestamp)
+            },
         }
     }
 }
@@ -67,7 +90,18 @@ impl Source {
                 Some(_) => Field::new(format!("value.{}", field.name), field.kind.clone()),
                 None => field.clone(),
             });
-        fields.chain(self.metadata.iter().map(|it| it.field()))
+        fields.chain(self.metadata.iter().map(|it| match self.format_of(*it) {
+            Some(format) => Field::new(it.field().name, format.column_type()),
+            None => it.field(),
+        }))
+    }
+
+    pub fn format_of(&self, column: Metadata) -> Option<Format> {
+        match column {
+            Metadata::Key => self.formats.key,
+            Metadata::Value => self.formats.value,
+            _ => None,
+        }
     }
 
     pub fn schema(&self) -> SchemaRef {

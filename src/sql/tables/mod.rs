@@ -21,7 +21,7 @@ pub use snapshot::snapshot;
 pub use table::{Scans, TopicTable};
 
 use crate::language::{resolve, Select, Sources};
-use crate::read::{Sample, Schemas, Source};
+use crate::read::{Formats, Sample, Schemas, Source};
 
 /// With more partitions, each gives a smaller sample.
 const FULLY_SAMPLED_PARTITIONS: i64 = 16;
@@ -49,7 +49,7 @@ impl Cluster {
                 );
             }
             let source = self
-                .sample(&topic, &snapshots[&*topic.name], sample_size)
+                .sample(&topic, table.formats, &snapshots[&*topic.name], sample_size)
                 .await?;
             sources.insert(name.clone(), select.uses.apply(table, source)?);
         }
@@ -83,9 +83,16 @@ impl Cluster {
         }
     }
 
-    async fn sample(&self, topic: &TopicMetadata, slices: &[Slice], size: i64) -> Result<Source> {
+    async fn sample(
+        &self,
+        topic: &TopicMetadata,
+        formats: Formats,
+        slices: &[Slice],
+        size: i64,
+    ) -> Result<Source> {
         let size = (size / (1 + slices.len() as i64 / FULLY_SAMPLED_PARTITIONS)).max(1);
-        let (mut reader, mut sample) = (Reader::new(&self.client, &topic.name), Sample::default());
+        let (mut reader, mut sample) =
+            (Reader::new(&self.client, &topic.name), Sample::new(formats));
         for slice in slices {
             let mut rest = slice.clone();
             // The first records, however many offsets they span, and then the last offsets.

@@ -54,7 +54,7 @@ fn members_are_found_and_damage_is_noticed() {
     let mut rng = Rng::with_seed(1);
     for _ in 0..20_000 {
         let (text, mut row) = (random_record(&mut rng), [Value::Null]);
-        let outcome = read(&text, &columns, &members, false, &mut row);
+        let outcome = read(&text, &columns, &members, false, None, &mut row);
         let expected = serde_json::from_str::<Json>(&text);
         assert_eq!(outcome.is_ok(), expected.is_ok(), "{text}");
         let Ok(expected) = expected else { continue };

@@ -6,6 +6,7 @@ mod language;
 mod random;
 mod rig;
 mod stored;
+mod time;
 
 #[track_caller]
 fn assert_fails<T>(outcome: anyhow::Result<T>, reason: &str) {

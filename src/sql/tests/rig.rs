@@ -94,11 +94,11 @@ impl Rig {
 
         let results = driver.read(&Topic::new("out", Nullable(Text), Nullable(Raw)))?;
         let values = match create.kind {
-            Kind::Stream => Vec::from_iter(results.iter().map(|it| it.value.as_deref().unwrap())),
+            Kind::Stream => Vec::from_iter(results.iter().map(|it| it.value.as_deref())),
             Kind::Table => {
                 BTreeMap::from_iter(results.iter().map(|it| (&it.key, it.value.as_deref())))
                     .into_values()
-                    .flatten()
+                    .filter(Option::is_some)
                     .collect()
             }
         };
@@ -108,7 +108,7 @@ impl Rig {
             &schemas.add(SchemaIdentifier::Id(SCHEMA_ID), schema),
             &Default::default(),
         );
-        let records = Vec::from_iter(values.into_iter().map(|it| record("", Some(it), 0)));
+        let records = Vec::from_iter(values.into_iter().map(|it| record("", it, 0)));
         Ok(Written {
             rows: as_json(&[decode(&source, &records, &schemas)]),
             keys: results.iter().map(|it| it.key.clone()).collect(),
@@ -155,7 +155,8 @@ impl Rig {
     pub async fn sources(&self, select: &Select) -> Result<Sources> {
         let mut sources = Sources::new();
         for (name, table) in &select.uses.tables {
-            let (topic, mut sample) = (table.topic.value.to_lowercase(), Sample::default());
+            let (topic, mut sample) =
+                (table.topic.value.to_lowercase(), Sample::new(table.formats));
             self.records(&topic, false)
                 .iter()
                 .flatten()

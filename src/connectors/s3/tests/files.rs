@@ -116,6 +116,32 @@ async fn directories_by_time() {
 }
 
 #[tokio::test]
+async fn debeziums_dates_and_timestamps_are_read_in_their_units() {
+    use klamm_connect::{Field, Schema, Struct, Type};
+    for (name, kind, value) in [
+        ("Date", Type::Int32, Value::Int32(20_635)),
+        (
+            "MicroTimestamp",
+            Type::Int64,
+            Value::Int64(1_782_871_200_000_000),
+        ),
+    ] {
+        let time = Schema::of(kind).with_name(format!("io.debezium.time.{name}"));
+        let schema = Schema::of_struct([Field::new("timestamp", time)]);
+        let settings = format!("partitioner.class={BY_DAY} timestamp.extractor=RecordField");
+        let (bucket, _) = write(
+            &settings,
+            records([Struct::new(&schema, vec![value]).into()]),
+        )
+        .await;
+        assert_eq!(
+            bucket.paths().await,
+            ["topics/t/year=2026/month=07/day=01/t+0+0000000000.json"]
+        );
+    }
+}
+
+#[tokio::test]
 async fn files_end_by_the_time_of_their_records() {
     let daily = format!("partitioner.class={BY_DAY} rotate.interval.ms=1000");
     let cases = [

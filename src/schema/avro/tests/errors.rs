@@ -21,7 +21,7 @@ fn text_that_is_no_json() {
         ("string", "a value, but found 's'", "line 1, column 1"),
         (
             "{\"type\":\r\n\"record",
-            "ends inside a string",
+            "closing quote",
             "line 2, column 8",
         ),
         (
@@ -34,7 +34,7 @@ fn text_that_is_no_json() {
         ("\"int\" 1", "unexpected text", "line 1, column 7"),
         ("{type:\"int\"}", "name in quotes", "line 1, column 2"),
         ("\"a\tb\"", "control character", "line 1, column 3"),
-        (r#""\x""#, "unknown escape", "line 1, column 3"),
+        (r#""\x""#, "expected an escape", "line 1, column 3"),
         (r#""\ud800""#, "surrogate", "line 1, column 8"),
         ("/* \"int\"", "unterminated comment", "line 1, column 1"),
         (

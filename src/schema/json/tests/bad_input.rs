@@ -35,7 +35,7 @@ fn bad_json() {
         ),
         (
             "{\"a",
-            "the text ends inside a string (at line 1, column 4)",
+            "expected a closing quote, or an escape for a control character, but the text ends (at line 1, column 4)",
         ),
         (
             "{\"a\":01}",
@@ -47,11 +47,11 @@ fn bad_json() {
         ),
         (
             "{\"a\":\"\\ud800\"}",
-            "\\ud800 is an unpaired surrogate (at line 1, column 13)",
+            "a string has half of a surrogate pair (at line 1, column 13)",
         ),
         (
             "{\"a\":\"\\x\"}",
-            "unknown escape in a string: found 'x' (at line 1, column 8)",
+            "expected an escape, but found 'x' (at line 1, column 8)",
         ),
         (
             "/**/{}",

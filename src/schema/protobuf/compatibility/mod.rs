@@ -3,7 +3,7 @@
 //! The rules and names are those of Confluent's registry. It also knows differences that do no harm, such as an added
 //! field; they aren't told here.
 
-mod fields;
+pub mod fields;
 
 use std::collections::{HashMap, HashSet};
 

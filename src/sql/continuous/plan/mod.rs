@@ -3,6 +3,7 @@
 mod aggregate;
 mod clock;
 mod join;
+mod keys;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,13 +19,15 @@ use super::expression::Expression;
 use super::operators::{Aggregate, Join};
 use super::results::Results;
 use super::step::Step;
-use crate::language::{self, time_of, window_of, Kind, Options, Select, Sources};
+use crate::language::{self, time_of, window_of, Dialect, Kind, Options, Select, Sources};
 use crate::read::Source;
 use crate::tables::{Bounds, TopicTable};
 
 pub struct Plan {
     pub logical: LogicalPlan,
     pub results: Results,
+    /// The inputs whose keys the results have, byte for byte.
+    pub key_topics: Vec<String>,
     pub(super) flow: Flow,
 }
 
@@ -102,6 +105,7 @@ impl Plan {
             session: context.state(),
             sources,
             kind,
+            dialect: select.dialect,
             grace: options.grace,
             uses_grace: false,
         };
@@ -113,6 +117,7 @@ struct Planner<'a> {
     session: SessionState,
     sources: &'a Sources,
     kind: Kind,
+    dialect: Dialect,
     grace: Option<Duration>,
     uses_grace: bool,
 }
@@ -129,11 +134,24 @@ impl Planner<'_> {
             self.grace.is_none() || self.uses_grace,
             "a grace needs GROUP BY with tumble or hop, or a join that limits time in both directions, directly on records"
         );
-        let (results, columns) = Results::new(self.kind, logical.schema())?;
+        let selected = logical
+            .schema()
+            .fields()
+            .find("_key")
+            .map(|(index, _)| index);
+        let key_topics = match self.kind {
+            Kind::Stream if selected.is_none() || !self.dialect.is_first() => {
+                flow.key_topics(selected)
+            }
+            _ => Vec::new(),
+        };
+        let (mut results, columns) = Results::new(self.kind, logical.schema())?;
+        results.has_key &= key_topics.is_empty();
         let flow = flow.then(self.projection(&columns, logical.schema())?);
         Ok(Plan {
             logical,
             results,
+            key_topics,
             flow,
         })
     }

@@ -2,32 +2,31 @@
 
 use std::borrow::Cow;
 
-use bytes::Bytes;
-use encoding_rs::{UTF_16BE, UTF_16LE};
-
-use crate::fault::{Converted, Fault, DEPTH_MAX};
-use crate::string::Charset;
-use klamm_connect::{Error, Result, Text};
-
+/// How deeply values and schemas may be nested in a record that is read. Everything that handles them recurses.
+pub const DEPTH_MAX: usize = 200;
 /// The most characters of a number: those of the longest decimal that PostgreSQL can store.
 const NUMBER_LENGTH_MAX: usize = 150_000;
 /// A word whose bytes are all `0x01`.
 const ONES: u64 = u64::MAX / 255;
 
-/// Recognises the encoding by the first bytes, and drops a byte order mark.
-pub fn text_of(bytes: Bytes) -> Result<Text> {
-    match bytes[..] {
-        [0, 0, _, _, _, ..] => Err(Error::data(
-            "the record isn't JSON, but seems to begin with a schema's id; \
-             it needs AvroConverter, JsonSchemaConverter or ProtobufConverter",
-        )),
-        [0xef, 0xbb, 0xbf, ..] => Charset::Utf8.decode(bytes.slice(3..)),
-        [0xfe, 0xff, ..] | [0xff, 0xfe, ..] => Charset::Utf16.decode(bytes),
-        [0, _, ..] => Charset::Other(UTF_16BE).decode(bytes),
-        [_, 0, ..] => Charset::Other(UTF_16LE).decode(bytes),
-        _ => Charset::Utf8.decode(bytes),
-    }
+/// Why a text can't be read. It never quotes the text, which might be confidential.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say it")]
+pub enum Problem {
+    #[error("invalid JSON: expected {0} at byte {1}")]
+    Unexpected(&'static str, usize),
+    #[error("invalid JSON: expected {0}, but the text ends")]
+    Truncated(&'static str),
+    #[error("the nesting is deeper than {DEPTH_MAX} levels")]
+    TooDeep,
+    #[error("a number has more than {NUMBER_LENGTH_MAX} digits")]
+    LongNumber,
+    #[error("a string has half of a surrogate pair")]
+    UnpairedSurrogate,
 }
+
+/// The box keeps results small, which makes reading faster.
+pub type Lexed<T> = Result<T, Box<Problem>>;
 
 /// The number of bytes before the first quote, backslash or control character. With `STOP_AT_NON_ASCII`, also before the
 /// first character beyond ASCII. It looks at eight bytes at a time.
@@ -139,7 +138,7 @@ impl<'a> Lexer<'a> {
 
     /// Fails unless only white space is left.
     #[inline]
-    pub fn end(&mut self) -> Converted<()> {
+    pub fn end(&mut self) -> Lexed<()> {
         self.peek();
         match self.position == self.text.len() {
             true => Ok(()),
@@ -149,21 +148,23 @@ impl<'a> Lexer<'a> {
 
     /// The error for anything else at this place.
     #[cold]
-    pub fn expected(&self, what: &str) -> Fault {
-        Fault::new(match self.position < self.text.len() {
-            true => format!(
-                "invalid JSON: expected {what} at byte {}",
-                self.position + 1
-            ),
-            false => format!("invalid JSON: expected {what}, but the text ends"),
+    pub fn expected(&self, what: &'static str) -> Box<Problem> {
+        Box::new(match self.position < self.text.len() {
+            true => Problem::Unexpected(what, self.position + 1),
+            false => Problem::Truncated(what),
         })
+    }
+
+    /// The number of bytes that are consumed.
+    pub fn position(&self) -> usize {
+        self.position
     }
 
     /// Consumes the bracket that [`Lexer::peek`] has returned.
     #[inline]
-    pub fn open(&mut self) -> Converted<Open> {
+    pub fn open(&mut self) -> Lexed<Open> {
         if self.depth == DEPTH_MAX {
-            return Err(Fault::too_deep());
+            return Err(Problem::TooDeep.into());
         }
         self.depth += 1;
         self.position += 1;
@@ -171,13 +172,13 @@ impl<'a> Lexer<'a> {
     }
 
     /// Whether the array has another item. If not, it is closed.
-    pub fn next_item(&mut self, array: &mut Open) -> Converted<bool> {
+    pub fn next_item(&mut self, array: &mut Open) -> Lexed<bool> {
         self.next_child(array, b']', "',' or ']'")
     }
 
     /// The name of the object's next member, whose value follows. `None` closes the object.
     #[inline]
-    pub fn next_member(&mut self, object: &mut Open) -> Converted<Option<Cow<'a, str>>> {
+    pub fn next_member(&mut self, object: &mut Open) -> Lexed<Option<Cow<'a, str>>> {
         if !self.next_child(object, b'}', "',' or '}'")? {
             return Ok(None);
         }
@@ -206,7 +207,7 @@ impl<'a> Lexer<'a> {
     }
 
     #[inline]
-    fn next_child(&mut self, open: &mut Open, close: u8, expected: &str) -> Converted<bool> {
+    fn next_child(&mut self, open: &mut Open, close: u8, expected: &'static str) -> Lexed<bool> {
         self.peek();
         if self.skip(close) {
             self.depth -= 1;
@@ -219,7 +220,7 @@ impl<'a> Lexer<'a> {
     }
 
     /// Reads `true` or `false`.
-    pub fn boolean(&mut self) -> Converted<bool> {
+    pub fn boolean(&mut self) -> Lexed<bool> {
         let is_true = self.skip_word("true");
         match is_true || self.skip_word("false") {
             true => Ok(is_true),
@@ -229,7 +230,7 @@ impl<'a> Lexer<'a> {
 
     /// Reads the number that [`Lexer::peek`] has found.
     #[inline]
-    pub fn number(&mut self) -> Converted<Number<'a>> {
+    pub fn number(&mut self) -> Lexed<Number<'a>> {
         let start = self.position;
         self.skip(b'-');
         self.digits()?;
@@ -242,9 +243,7 @@ impl<'a> Lexer<'a> {
             self.digits()?;
         }
         if self.position - start > NUMBER_LENGTH_MAX {
-            return Err(Fault::new(format!(
-                "a number has more than {NUMBER_LENGTH_MAX} digits"
-            )));
+            return Err(Problem::LongNumber.into());
         }
         Ok(Number {
             text: &self.text[start..self.position],
@@ -253,7 +252,7 @@ impl<'a> Lexer<'a> {
     }
 
     #[inline]
-    fn digits(&mut self) -> Converted<()> {
+    fn digits(&mut self) -> Lexed<()> {
         match digits_length(&self.text.as_bytes()[self.position..]) {
             0 => return Err(self.expected("a digit")),
             length => self.position += length,
@@ -263,7 +262,7 @@ impl<'a> Lexer<'a> {
 
     /// Borrowed unless it has escapes.
     #[inline]
-    pub fn string(&mut self) -> Converted<Cow<'a, str>> {
+    pub fn string(&mut self) -> Lexed<Cow<'a, str>> {
         if self.peek() != b'"' {
             return Err(self.expected("a string"));
         }
@@ -282,7 +281,7 @@ impl<'a> Lexer<'a> {
         &self.text[start..self.position]
     }
 
-    fn escaped_string(&mut self, mut string: String) -> Converted<String> {
+    fn escaped_string(&mut self, mut string: String) -> Lexed<String> {
         while self.skip(b'\\') {
             string.push(self.escape()?);
             string.push_str(self.plain());
@@ -293,7 +292,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    fn escape(&mut self) -> Converted<char> {
+    fn escape(&mut self) -> Lexed<char> {
         let character = match self.current() {
             same @ (b'"' | b'\\' | b'/') => same.into(),
             b'b' => '\u{8}',
@@ -308,17 +307,17 @@ impl<'a> Lexer<'a> {
         Ok(character)
     }
 
-    fn unicode_escape(&mut self) -> Converted<char> {
+    fn unicode_escape(&mut self) -> Lexed<char> {
         let first = self.code_unit()?;
         let is_pair = (0xd800..0xdc00).contains(&first) && self.skip(b'\\');
         let second = is_pair.then(|| self.code_unit()).transpose()?;
         match char::decode_utf16([first].into_iter().chain(second)).next() {
             Some(Ok(character)) => Ok(character),
-            _ => Err(Fault::new("a string has half of a surrogate pair")),
+            _ => Err(Problem::UnpairedSurrogate.into()),
         }
     }
 
-    fn code_unit(&mut self) -> Converted<u16> {
+    fn code_unit(&mut self) -> Lexed<u16> {
         let digits = self.text[self.position..].strip_prefix('u');
         let digits = digits.and_then(|rest| rest.get(..4));
         let digits = digits.filter(|digits| !digits.starts_with('+'));
@@ -330,7 +329,7 @@ impl<'a> Lexer<'a> {
 
     /// Like [`Lexer::skip_value`], but faster for strings without escapes and for natural numbers.
     #[inline(always)]
-    pub fn discard_value(&mut self) -> Converted<()> {
+    pub fn discard_value(&mut self) -> Lexed<()> {
         let first = self.peek();
         let rest = &self.text.as_bytes()[self.position..];
         if first == b'"' {
@@ -349,7 +348,7 @@ impl<'a> Lexer<'a> {
     }
 
     /// Checks the next value's syntax, and returns its text.
-    pub fn skip_value(&mut self) -> Converted<&'a str> {
+    pub fn skip_value(&mut self) -> Lexed<&'a str> {
         let first = self.peek();
         let start = self.position;
         match first {
@@ -374,7 +373,7 @@ impl<'a> Lexer<'a> {
     }
 
     /// Skips the next value, and says what it was, for a message.
-    pub fn describe_value(&mut self) -> Converted<&'static str> {
+    pub fn describe_value(&mut self) -> Lexed<&'static str> {
         Ok(match self.skip_value()?.as_bytes()[0] {
             b'{' => "an object",
             b'[' => "an array",

@@ -1,0 +1,151 @@
+//! Corrections that depend on the operands' types, most of them for intervals.
+
+use std::mem::take;
+use std::sync::{Arc, LazyLock};
+
+use datafusion::arrow::array::AsArray;
+use datafusion::arrow::datatypes::{
+    DataType, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
+};
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TransformedResult};
+use datafusion::common::{exec_datafusion_err, DFSchema, Result, ScalarValue};
+use datafusion::functions::expr_fn::{date_part, round};
+use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
+use datafusion::logical_expr::{
+    cast, create_udf, lit, ColumnarValue, Expr, ExprSchemable, LogicalPlan, ScalarUDF, Volatility,
+};
+use datafusion::optimizer::AnalyzerRule;
+
+use crate::data::Type;
+use crate::language::exact::rewrite_node;
+
+const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
+const NANOS_PER_DAY: i128 = 86_400_000_000_000;
+/// A year has 365.25 days, and its twelve months only 360.
+const EXTRA_SECONDS_PER_YEAR: f64 = 5.25 * 86_400.0;
+
+#[derive(Debug)]
+pub struct Intervals;
+
+impl ExprPlanner for Intervals {
+    /// A date plus some hours is a timestamp. Arrow would drop the hours.
+    fn plan_binary_op(
+        &self,
+        mut sum: RawBinaryExpr,
+        input: &DFSchema,
+    ) -> Result<PlannerResult<RawBinaryExpr>> {
+        let may_have_hours = |it: &Expr| match it.as_literal() {
+            Some(ScalarValue::IntervalMonthDayNano(Some(it))) => it.nanoseconds != 0,
+            _ => matches!(
+                it.get_type(input),
+                Ok(DataType::Interval(_) | DataType::Duration(_))
+            ),
+        };
+        let is_date = |it: &Expr| matches!(it.get_type(input), Ok(DataType::Date32));
+        if may_have_hours(&sum.right) && is_date(&sum.left) {
+            sum.left = cast(sum.left, Type::Timestamp.to_arrow());
+        } else if is_date(&sum.right) && may_have_hours(&sum.left) {
+            sum.right = cast(sum.right, Type::Timestamp.to_arrow());
+        }
+        Ok(PlannerResult::Original(sum))
+    }
+}
+
+impl AnalyzerRule for Intervals {
+    fn name(&self) -> &str {
+        "intervals"
+    }
+
+    fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
+        plan.transform_up_with_subqueries(|node| rewrite_node(node, rewrite))
+            .data()
+    }
+}
+
+fn rewrite(mut expr: Expr, input: &DFSchema) -> Result<Transformed<Expr>> {
+    if let Some(corrected) = correct_call(&expr, input) {
+        return Ok(Transformed::yes(corrected));
+    }
+    // Arrow compares intervals field by field, so that 25 hours would be less than a day.
+    let compared: Vec<&mut Expr> = match &mut expr {
+        Expr::BinaryExpr(it) if it.op.negate().is_some() => vec![&mut it.left, &mut it.right],
+        Expr::Between(it) => vec![&mut it.expr, &mut it.low, &mut it.high],
+        Expr::InList(it) => it.list.iter_mut().chain([&mut *it.expr]).collect(),
+        Expr::ScalarFunction(it) if ["greatest", "least"].contains(&it.name()) => {
+            it.args.iter_mut().collect()
+        }
+        _ => return Ok(Transformed::no(expr)),
+    };
+    if !compared
+        .iter()
+        .all(|it| matches!(it.get_type(input), Ok(DataType::Interval(_))))
+    {
+        return Ok(Transformed::no(expr));
+    }
+    compared.into_iter().for_each(|it| *it = in_days(take(it)));
+    Ok(Transformed::yes(expr))
+}
+
+fn correct_call(expr: &Expr, input: &DFSchema) -> Option<Expr> {
+    let Expr::ScalarFunction(call) = expr else {
+        return None;
+    };
+    let is_epoch = |part: &Expr| {
+        part.as_literal()
+            .is_some_and(|it| it.to_string().eq_ignore_ascii_case("epoch"))
+    };
+    Some(
+        match (
+            call.name(),
+            &call.args[..],
+            call.args.last()?.get_type(input).ok()?,
+        ) {
+            // The hours of a difference are those beyond its whole days.
+            ("date_part", [part, span], DataType::Duration(_)) if !is_epoch(part) => {
+                date_part(part.clone(), in_days(span.clone()))
+            }
+            ("date_part", [part, span], DataType::Interval(_)) if is_epoch(part) => {
+                let years = cast(date_part(lit("year"), span.clone()), DataType::Float64);
+                expr.clone() + years * lit(EXTRA_SECONDS_PER_YEAR)
+            }
+            // A double's digits end at about microseconds.
+            ("to_timestamp", [seconds], DataType::Float64) => {
+                let micros = cast(round(vec![seconds.clone() * lit(1e6)]), DataType::Int64);
+                cast(
+                    cast(micros, Type::Timestamp.to_arrow()),
+                    expr.get_type(input).ok()?,
+                )
+            }
+            _ => return None,
+        },
+    )
+}
+
+/// The same length as whole days and a remainder. A month has 30 days.
+fn in_days(interval: Expr) -> Expr {
+    static IN_DAYS: LazyLock<ScalarUDF> = LazyLock::new(|| {
+        create_udf(
+            "in_days",
+            vec![INTERVAL],
+            INTERVAL,
+            Volatility::Immutable,
+            Arc::new(normalize),
+        )
+    });
+    IN_DAYS.call(vec![cast(interval, INTERVAL)])
+}
+
+fn normalize(arguments: &[ColumnarValue]) -> Result<ColumnarValue> {
+    let intervals = arguments[0].to_array(1)?;
+    let normalized = intervals
+        .as_primitive::<IntervalMonthDayNanoType>()
+        .try_unary::<_, IntervalMonthDayNanoType, _>(|it| {
+        let days = 30 * i128::from(it.months) + i128::from(it.days);
+        let nanos = days * NANOS_PER_DAY + i128::from(it.nanoseconds);
+        let days = i32::try_from(nanos / NANOS_PER_DAY)
+            .map_err(|_| exec_datafusion_err!("an interval is out of range"));
+        days.map(|days| IntervalMonthDayNano::new(0, days, (nanos % NANOS_PER_DAY) as i64))
+    })?;
+    Ok(ColumnarValue::Array(Arc::new(normalized)))
+}

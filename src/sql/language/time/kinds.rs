@@ -1,0 +1,173 @@
+//! [`Kinds`]: whether an expression is an instant or a local time, as far as its syntax and the sources show.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    self, BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments,
+    SelectItem, TimezoneInfo, Visit, Visitor,
+};
+
+use super::functions::is_utc;
+use crate::data::TimeKind::{self, Instant, Local};
+use crate::data::{Field, Type};
+use crate::language::Sources;
+use crate::read::Source;
+
+/// By the names of fields and aliases, in whichever scope. `None` if it is unknown, or differs between them.
+#[derive(Default)]
+pub struct Kinds(BTreeMap<String, Option<TimeKind>>);
+
+impl Kinds {
+    pub fn new(statement: &ast::Statement, sources: &Sources) -> Kinds {
+        let mut kinds = Kinds::default();
+        sources
+            .values()
+            .flat_map(Source::columns)
+            .for_each(|mut it| kinds.add_field(&mut it));
+        _ = statement.visit(&mut kinds);
+        kinds
+    }
+
+    fn add_field(&mut self, field: &mut Field) {
+        let kind = match field.kind {
+            Type::Bigint => Some(Instant),
+            _ => field.time_kind,
+        };
+        self.add(&field.name, kind);
+        let inner = field
+            .kind
+            .inner_struct()
+            .into_iter()
+            .flat_map(|it| &mut it.fields);
+        inner.for_each(|it| self.add_field(it));
+    }
+
+    fn add(&mut self, name: &str, kind: Option<TimeKind>) {
+        let known = self.0.entry(name.into()).or_insert(kind);
+        *known = known.filter(|it| Some(*it) == kind);
+    }
+
+    fn add_aliases(&mut self, query: &ast::SetExpr) {
+        match query {
+            ast::SetExpr::Select(select) => {
+                for item in &select.projection {
+                    if let SelectItem::ExprWithAlias { expr, alias } = item {
+                        self.add(&alias.value, self.of(expr));
+                    }
+                }
+            }
+            ast::SetExpr::SetOperation { left, .. } => self.add_aliases(left),
+            ast::SetExpr::Query(inner) => self.add_aliases(&inner.body),
+            _ => {}
+        }
+    }
+
+    /// That of `time AT TIME ZONE zone`. For a column and UTC it is an instant, since `DESCRIBE` calls both kinds `TIMESTAMP`.
+    pub fn in_zone(&self, time: &Expr, zone: &Expr) -> Option<TimeKind> {
+        let is_column = matches!(time, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
+        match self.of(time) {
+            kind if (is_column || kind.is_none())
+                && text_of(zone).is_some_and(|it| is_utc(&it)) =>
+            {
+                Some(Instant)
+            }
+            kind => kind.map(|it| if it == Local { Instant } else { Local }),
+        }
+    }
+
+    fn of(&self, expr: &Expr) -> Option<TimeKind> {
+        match expr {
+            Expr::Identifier(name) => *self.0.get(&name.value)?,
+            Expr::CompoundIdentifier(path) => *self.0.get(&path.last()?.value)?,
+            Expr::Nested(inner) => self.of(inner),
+            Expr::Value(_) => Some(Instant),
+            Expr::Cast { data_type, .. } => kind_of_type(data_type),
+            Expr::TypedString(literal) => kind_of_type(&literal.data_type),
+            Expr::AtTimeZone {
+                timestamp,
+                time_zone,
+            } => self.in_zone(timestamp, time_zone),
+            Expr::BinaryOp {
+                left,
+                op: BinaryOperator::Plus | BinaryOperator::Minus,
+                ..
+            } => self.of(left),
+            Expr::Function(call) => match (&*name_of(call), &arguments_of(call)[..]) {
+                ("now" | "current_timestamp" | "from_unixtime", _) => Some(Instant),
+                (name, _) if name.starts_with("to_timestamp") => Some(Instant),
+                ("timezone", [zone, time]) => self.in_zone(time, zone),
+                ("date_trunc" | "date_bin", [_, time, ..])
+                | ("min" | "max" | "lag" | "lead" | "tumble" | "hop" | "unnest", [time, ..]) => {
+                    self.of(time)
+                }
+                ("coalesce" | "greatest" | "least", [first, others @ ..]) => self
+                    .of(first)
+                    .filter(|kind| others.iter().all(|it| self.of(it) == Some(*kind))),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+}
+
+/// Collects the columns of subqueries, the innermost first.
+impl Visitor for Kinds {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, query: &ast::Query) -> ControlFlow<()> {
+        for subquery in query.with.iter().flat_map(|it| &it.cte_tables) {
+            self.add_aliases(&subquery.query.body);
+            subquery
+                .alias
+                .columns
+                .iter()
+                .for_each(|it| self.add(&it.name.value, None));
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_table_factor(&mut self, table: &ast::TableFactor) -> ControlFlow<()> {
+        if let ast::TableFactor::Derived {
+            subquery, alias, ..
+        } = table
+        {
+            self.add_aliases(&subquery.body);
+            alias
+                .iter()
+                .flat_map(|it| &it.columns)
+                .for_each(|it| self.add(&it.name.value, None));
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+pub fn kind_of_type(kind: &DataType) -> Option<TimeKind> {
+    match kind {
+        DataType::Timestamp(_, TimezoneInfo::Tz | TimezoneInfo::WithTimeZone) => Some(Instant),
+        DataType::Timestamp(..) => Some(Local),
+        _ => None,
+    }
+}
+
+pub fn name_of(call: &ast::Function) -> String {
+    call.name.to_string().to_lowercase()
+}
+
+pub fn arguments_of(call: &ast::Function) -> Vec<&Expr> {
+    let FunctionArguments::List(list) = &call.args else {
+        return Vec::new();
+    };
+    Vec::from_iter(list.args.iter().filter_map(|it| match it {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(argument)) => Some(argument),
+        _ => None,
+    }))
+}
+
+/// That of a literal.
+pub fn text_of(expr: &Expr) -> Option<String> {
+    match expr {
+        Expr::Value(literal) => literal.clone().into_string(),
+        _ => None,
+    }
+}

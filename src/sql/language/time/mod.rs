@@ -1,0 +1,28 @@
+//! Gives expressions with times the results that PostgreSQL gives in a session whose zone is UTC.
+//!
+//! Instants and local times have the same type here, which makes a difference only in `AT TIME ZONE`.
+
+mod functions;
+mod intervals;
+mod kinds;
+mod patterns;
+mod syntax;
+
+use std::sync::Arc;
+
+use datafusion::common::Result;
+use datafusion::execution::FunctionRegistry;
+use datafusion::prelude::SessionContext;
+
+pub use kinds::kind_of_type;
+pub use syntax::rewrite;
+
+pub fn install(context: &SessionContext) -> Result<()> {
+    functions::all()
+        .into_iter()
+        .for_each(|it| context.register_udf(it));
+    context.add_analyzer_rule(Arc::new(intervals::Intervals));
+    context
+        .clone()
+        .register_expr_planner(Arc::new(intervals::Intervals))
+}

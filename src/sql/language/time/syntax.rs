@@ -1,0 +1,153 @@
+//! Corrections that are made before planning, which forgets whether a cast was to `TIMESTAMP` or to `TIMESTAMPTZ`.
+
+use std::ops::ControlFlow;
+
+use datafusion::common::{plan_err, DataFusionError, Result};
+use datafusion::sql::sqlparser::ast::{
+    self, visit_expressions_mut, CastKind, DataType, Expr, VisitMut, VisitorMut,
+};
+use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::parser::Parser;
+
+use super::functions::Target;
+use super::kinds::{arguments_of, kind_of_type, name_of, text_of, Kinds};
+use super::patterns;
+use crate::data::TimeKind;
+use crate::language::Sources;
+
+pub fn rewrite(statement: &mut ast::Statement, sources: &Sources) -> Result<()> {
+    let mut rewriter = Rewriter(Kinds::new(statement, sources));
+    statement
+        .visit(&mut rewriter)
+        .break_value()
+        .map_or(Ok(()), Err)
+}
+
+struct Rewriter(Kinds);
+
+impl VisitorMut for Rewriter {
+    type Break = DataFusionError;
+
+    /// The kind of a time is judged before its own parts are rewritten.
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Self::Break> {
+        replace(self.in_zone(expr), expr)
+    }
+
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Self::Break> {
+        replace(corrected(expr), expr)
+    }
+}
+
+fn replace(new: Result<Option<Expr>>, expr: &mut Expr) -> ControlFlow<DataFusionError> {
+    match new {
+        Ok(Some(new)) => *expr = new,
+        Ok(None) => {}
+        Err(error) => return ControlFlow::Break(error),
+    }
+    ControlFlow::Continue(())
+}
+
+impl Rewriter {
+    fn in_zone(&self, expr: &Expr) -> Result<Option<Expr>> {
+        let (time, zone) = match expr {
+            Expr::AtTimeZone {
+                timestamp,
+                time_zone,
+            } => (&**timestamp, &**time_zone),
+            Expr::Function(call) => match (&*name_of(call), &arguments_of(call)[..]) {
+                ("timezone", &[zone, time]) => (time, zone),
+                _ => return Ok(None),
+            },
+            _ => return Ok(None),
+        };
+        let function = match self.0.in_zone(time, zone) {
+            Some(TimeKind::Local) => "utc_to_local",
+            Some(TimeKind::Instant) => "local_to_utc",
+            None => return plan_err!("cast {time} to TIMESTAMPTZ if it is an instant, or to TIMESTAMP if it is a local time in {zone}"),
+        };
+        Ok(Some(fill(
+            &format!("{function}($0::TIMESTAMPTZ, $1)"),
+            &[time, zone],
+        )))
+    }
+}
+
+fn corrected(expr: &Expr) -> Result<Option<Expr>> {
+    Ok(match expr {
+        Expr::Cast {
+            kind: CastKind::Cast | CastKind::DoubleColon,
+            expr,
+            data_type,
+            format: None,
+            ..
+        } => cast(expr, data_type),
+        Expr::TypedString(it) => cast(&Expr::Value(it.value.clone()), &it.data_type),
+        Expr::Extract { field, expr, .. } => fractional_part(&field.to_string(), expr),
+        Expr::Function(call) => match (&*name_of(call), &arguments_of(call)[..]) {
+            ("date_part", [part, time]) => text_of(part).and_then(|it| fractional_part(&it, time)),
+            (name @ ("to_char" | "to_date" | "to_timestamp"), [time, pattern]) => {
+                with_pattern(name, time, pattern)?
+            }
+            _ => None,
+        },
+        _ => None,
+    })
+}
+
+fn cast(value: &Expr, to: &DataType) -> Option<Expr> {
+    let target = match (to, kind_of_type(to)) {
+        (_, Some(TimeKind::Instant)) => Target::Instant,
+        (_, Some(TimeKind::Local)) | (DataType::Date, _) => Target::Local,
+        (DataType::Time(..), _) => Target::Time,
+        (DataType::Interval { .. }, _) => Target::Interval,
+        _ => return None,
+    };
+    Some(fill(&format!("{}($0)::{to}", target.function()), &[value]))
+}
+
+/// DataFusion cuts these to integers.
+fn fractional_part(part: &str, time: &Expr) -> Option<Expr> {
+    let micros = match part.to_lowercase().trim_matches('\'').trim_end_matches('s') {
+        "second" => "1e6",
+        "millisecond" => "1e3",
+        _ => return None,
+    };
+    Some(fill(
+        &format!("(date_part('microsecond', $0) / {micros})"),
+        &[time],
+    ))
+}
+
+/// A pattern with `%` is DataFusion's already, as are its two names for the formats of durations.
+fn with_pattern(function: &str, time: &Expr, pattern: &Expr) -> Result<Option<Expr>> {
+    let is_native = |it: &String| it.contains('%') || ["ISO8601", "pretty"].contains(&it.as_str());
+    let Some(pattern) = text_of(pattern).filter(|it| !is_native(it)) else {
+        return Ok(None);
+    };
+    let pattern = Expr::value(ast::Value::SingleQuotedString(patterns::translate(
+        &pattern,
+    )?));
+    Ok(Some(fill(
+        &format!("{function}($0, $1)"),
+        &[time, &pattern],
+    )))
+}
+
+/// The template's expression, with the operands in place of `$0` and `$1`.
+fn fill(template: &str, operands: &[&Expr]) -> Expr {
+    let parser = Parser::new(&GenericDialect).try_with_sql(template);
+    let mut expr = parser
+        .and_then(|mut it| it.parse_expr())
+        .expect("the templates are valid");
+    _ = visit_expressions_mut(&mut expr, |part| {
+        if let Expr::Value(ast::ValueWithSpan {
+            value: ast::Value::Placeholder(name),
+            ..
+        }) = part
+        {
+            *part = operands[usize::from(name == "$1")].clone();
+        }
+        ControlFlow::<()>::Continue(())
+    });
+    expr
+}

@@ -1,0 +1,10 @@
+//! What a value means, whichever format stores it. Schemas, converters, connectors and SQL all ask here, so that they agree.
+//!
+//! A format yields a [`Scalar`], its schema may name a [`Logical`] type, and together they give a [`Typed`] value.
+
+mod decimal;
+pub mod json;
+mod logical;
+
+pub use decimal::{Decimal, DecimalError};
+pub use logical::{Logical, Scalar, Typed, Unit};

@@ -1,0 +1,127 @@
+//! Values mean the same in PostgreSQL, in each converter's records, in queries, and in a sink's table.
+
+use serde_json::{json, Value};
+
+use crate::postgresql::PostgreSql;
+use crate::server::Server;
+use crate::user::retry;
+
+const TABLE: &str = r"
+    CREATE TABLE t (id int PRIMARY KEY, price numeric(10, 2), exact numeric, fee money, day date, clock time,
+        local timestamp, instant timestamptz, ratio float8, paid boolean, name text, data bytea, prices numeric(4, 1)[]);
+    INSERT INTO t VALUES (1, -19.99, 12345678901234567890.125, 0.50, '1969-12-31', '23:59:59.5',
+        '2026-07-01 02:00:00.25', '2026-07-01 02:00:00.000001+02', 0.1, true, 'Zoë', '\x00ff', '{0.5,500}')";
+const COLUMNS: &str = "price, exact, fee, day, clock, local, instant, ratio, paid, name, data";
+const ROW: &str = r"-19.99,12345678901234567890.125000000,0.50,1969-12-31,23:59:59.500,2026-07-01T02:00:00.250Z,2026-07-01T00:00:00.000001Z,0.1,true,Zoë,\x00ff,500.0";
+
+fn writers() -> [(&'static str, Value); 5] {
+    [
+        ("defaults", json!({})),
+        (
+            "texts",
+            json!({"value.converter": "JsonConverter", "value.converter.decimal.format": "NUMERIC", "time.precision.mode": "isostring"}),
+        ),
+        ("avro", json!({"value.converter": "AvroConverter"})),
+        (
+            "json_schema",
+            json!({"value.converter": "JsonSchemaConverter", "time.precision.mode": "nanoseconds"}),
+        ),
+        // Its schemas have no place for the names of Debezium's own types.
+        (
+            "protobuf",
+            json!({"value.converter": "ProtobufConverter", "time.precision.mode": "connect"}),
+        ),
+    ]
+}
+
+fn apply(server: &Server, config: &Value) {
+    server.write_file("connector.json", &config.to_string());
+    let url = format!("http://{}", server.node.http);
+    server
+        .klamm(&["connect", "apply", "connector.json", "--url", &url], "")
+        .stdout();
+}
+
+fn start_source(server: &Server, database: &PostgreSql, name: &str, settings: Value) {
+    let mut config = json!({
+        "name": name, "topic.prefix": name, "slot.name": name, "publication.name": name, "table.include.list": "public.t",
+        "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
+        "database.hostname": "127.0.0.1", "database.port": database.port().to_string(), "database.dbname": "postgres",
+        "database.user": PostgreSql::USER, "database.password": PostgreSql::PASSWORD,
+    });
+    config
+        .as_object_mut()
+        .unwrap()
+        .extend(settings.as_object().unwrap().clone());
+    server.create(&format!("{name}.public.t"), 1);
+    apply(server, &config);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, and `cargo build -p klamm-sql`"]
+fn each_type_passes_each_converter_a_query_and_the_sink() {
+    let (server, database) = (Server::start(), PostgreSql::start());
+    database.sql(TABLE);
+    let fields = COLUMNS.split(", ").map(|it| format!("after.{it} AS {it}"));
+    let fields = Vec::from_iter(fields)
+        .join(", ")
+        .replace("after.instant", "after.instant::timestamptz");
+    let selects = writers().map(|(name, settings)| {
+        start_source(&server, &database, name, settings);
+        server.await_rows(&format!("SELECT count(*) FROM {name}.public.t"), &["1"]);
+        format!("SELECT {fields}, array_max(after.prices) AS highest FROM {name}.public.t")
+    });
+    for select in &selects {
+        assert_eq!(server.rows(select), [ROW], "{select}");
+    }
+    let in_envelope =
+        "SELECT payload.after.price * 2, payload.after.exact.scale FROM defaults.public.t";
+    assert_eq!(server.rows(in_envelope), ["-39.98,3"]);
+
+    server.run(&format!(
+        "CREATE STREAM copies AS {}",
+        selects.join(" UNION ALL ")
+    ));
+    let _worker = server.worker("state");
+    database.sql("ALTER TABLE t ADD note text, ALTER id TYPE bigint; UPDATE t SET note = 'new'");
+    server.await_rows("SELECT * FROM copies", &[ROW; 10]);
+    assert_eq!(server.consume("copies")[0]["value"]["price"], "-19.99");
+
+    database.sql("CREATE TABLE copies AS SELECT *, 0.0 AS highest FROM t LIMIT 0");
+    apply(
+        &server,
+        &json!({
+            "name": "sink", "connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "topics": "copies",
+            "connection.url": format!("jdbc:postgresql://127.0.0.1:{}/postgres", database.port()),
+            "connection.user": PostgreSql::USER, "connection.password": PostgreSql::PASSWORD, "value.converter": "AvroConverter",
+        }),
+    );
+    retry(|| {
+        match &*database.sql(&format!(
+            "SELECT count(*) FROM copies JOIN t USING ({COLUMNS})"
+        )) {
+            "10" => Ok(()),
+            _ => Err(database.sql("TABLE copies")),
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn the_expected_times_are_those_of_postgresql() {
+    let row = "SELECT timestamptz '2026-07-01T02:00:00.75Z' z, timestamp '2026-07-01 02:00:00.75' l, date '2026-01-31' d, text '2026-07-01T01:00:00+02:00' s";
+    let cases = include_str!("../../src/sql/tests/time.txt")
+        .lines()
+        .filter_map(|it| it.split_once(" → "));
+    let (queries, expected): (String, Vec<_>) = cases
+        .filter(|(_, result)| *result != "refused")
+        .map(|(expression, result)| {
+            (
+                format!("SELECT ({expression})::text FROM ({row}) t;"),
+                result,
+            )
+        })
+        .unzip();
+    let found = PostgreSql::start().sql(&format!("SET timezone = UTC; {queries}"));
+    assert_eq!(Vec::from_iter(found.lines()), expected);
+}
