@@ -97,3 +97,17 @@ fn nested_protobuf_is_read_into_the_type_that_wrote_it() {
     format.encode(&cart, &mut bytes).unwrap();
     assert_eq!(cart, format.decode(&bytes).unwrap());
 }
+
+#[test]
+fn another_version_is_read_as_the_own_schema() {
+    let broker = Setup::new().start();
+    let registry = RegistryClient::new(&http_address(&broker).to_string());
+    let [old, new] = ["amt", "amount"].map(|name| {
+        let schema = format!("syntax = 'proto3'; message Row {{ int32 {name} = 1; }}");
+        Registered::values(&registry, "t").schema(NewSchema::new(SchemaType::Protobuf, schema))
+    });
+    let row = |name: &str| BTreeMap::from([(name.to_owned(), 10)]);
+    let mut bytes = Vec::new();
+    old.encode(&row("amt"), &mut bytes).unwrap();
+    assert_eq!(new.decode(&bytes), Ok(row("amount")));
+}

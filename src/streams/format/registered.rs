@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::future::Future;
-use std::sync::{OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use klamm_serdes::{
     AvroJson, Encoder, NewSchema, RecordPart, RegistryClient, Schema, SchemaIdentifier,
@@ -26,7 +26,7 @@ pub struct Registered {
     part: RecordPart,
     own_schema: Option<NewSchema>,
     encoder: OnceLock<Encoder>,
-    schemas: RwLock<HashMap<SchemaIdentifier, Schema>>,
+    schemas: RwLock<HashMap<SchemaIdentifier, Arc<Schema>>>,
 }
 
 impl Registered {
@@ -51,7 +51,8 @@ impl Registered {
         }
     }
 
-    /// Writes with this schema, and registers it first.
+    /// Writes with this schema, and registers it first. Records of other versions are read as this one, so renamed and added
+    /// fields match the type.
     pub fn schema(mut self, schema: NewSchema) -> Registered {
         self.own_schema = Some(schema);
         self
@@ -65,13 +66,31 @@ impl Registered {
             Some(schema) => wait_for(self.registry.register(&self.subject, schema))?,
             None => wait_for(self.registry.get(&self.subject, None))?.id,
         };
-        let schema = self.look_up(SchemaIdentifier::Id(id))?;
+        let schema = self.fetch(SchemaIdentifier::Id(id))?;
         Ok(self
             .encoder
             .get_or_init(|| Encoder::new(id, schema, AvroJson::Readable)))
     }
 
-    fn look_up(&self, id: SchemaIdentifier) -> Result<Schema, FormatError> {
+    fn fetch(&self, id: SchemaIdentifier) -> Result<Schema, FormatError> {
+        let schema = wait_for(self.registry.clone().schema(id))?;
+        schema.ok_or_else(|| FormatError::malformed(SerdesError::UnknownSchema(id)))
+    }
+
+    fn resolve(&self, writer: Schema) -> Result<Schema, FormatError> {
+        let Some(own) = self.own_schema.clone() else {
+            return Ok(writer);
+        };
+        let reader = wait_for(self.registry.clone().parse_new(own))?;
+        let history = wait_for(self.registry.clone().history(&self.subject))?;
+        let history = Vec::from_iter(history.iter().map(|(_, version)| version));
+        writer
+            .read_as(&reader, &history)
+            .map_err(FormatError::malformed)
+    }
+
+    /// The schema by which records with this id are decoded.
+    fn look_up(&self, id: SchemaIdentifier) -> Result<Arc<Schema>, FormatError> {
         let known = self
             .schemas
             .read()
@@ -81,9 +100,7 @@ impl Registered {
         if let Some(schema) = known {
             return Ok(schema);
         }
-        let schema = wait_for(self.registry.clone().schema(id))?;
-        let schema =
-            schema.ok_or_else(|| FormatError::malformed(SerdesError::UnknownSchema(id)))?;
+        let schema = Arc::new(self.resolve(self.fetch(id)?)?);
         let mut schemas = self.schemas.write().unwrap_or_else(PoisonError::into_inner);
         Ok(schemas.entry(id).or_insert(schema).clone())
     }

@@ -11,7 +11,7 @@ use crate::state::codec::{KEY_BYTES_MAX, NIL};
 use crate::state::{Bytes, Key, Section, Store};
 use crate::{Error, Result};
 
-/// They describe the input's bytes, so results must not inherit them.
+/// They describe the input's bytes, so a result inherits them only with those bytes.
 const SCHEMA_HEADERS: [&str; 2] = ["__key_schema_id", "__value_schema_id"];
 /// The time between two warnings of one kind from one task.
 const WARNING_INTERVAL_MS: i64 = 60_000;
@@ -164,10 +164,15 @@ impl<'a> Context<'a> {
     ) {
         let origin = self.origin.filter(|(_, raw)| !raw.headers.is_empty());
         let headers = origin.map_or(0..0, |(_, raw)| {
-            let inherited = raw
-                .headers
-                .iter()
-                .filter(|it| !SCHEMA_HEADERS.contains(&it.key));
+            let is_changed = [(&key, raw.key), (&value, raw.value)]
+                .map(|(sent, read)| self.outbox.slice(sent) != read);
+            let is_outdated = |name| {
+                SCHEMA_HEADERS
+                    .into_iter()
+                    .zip(is_changed)
+                    .any(|it| it == (name, true))
+            };
+            let inherited = raw.headers.iter().filter(|it| !is_outdated(it.key));
             self.outbox.add_headers(inherited)
         });
         self.outbox.records.push(Outgoing {
