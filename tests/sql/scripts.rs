@@ -34,7 +34,17 @@ fn results_equal_those_of_duckdb_on_real_data() {
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]
 fn the_example_counts_errors_through_a_kill() {
-    let mut example = Command::new(file("examples/errors/run"));
+    run_example("examples/errors/run");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, and `cargo build -p klamm-sql`"]
+fn the_example_reports_the_same_revenue_as_postgresql() {
+    run_example("examples/revenue/run");
+}
+
+fn run_example(path: &str) {
+    let mut example = Command::new(file(path));
     println!(
         "{}",
         run(example
