@@ -74,6 +74,15 @@ impl Charset {
         }
     }
 
+    /// The length without the NUL characters at the end.
+    pub fn unpadded_len(self, bytes: &[u8]) -> usize {
+        let len = bytes
+            .iter()
+            .rposition(|byte| *byte != 0)
+            .map_or(0, |last| last + 1);
+        len.next_multiple_of(self.width()).min(bytes.len())
+    }
+
     /// `None` if the bytes are invalid. UTF-8 isn't copied.
     pub fn decode(self, bytes: Bytes) -> Option<Text> {
         if self.0 == UTF_8 {

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use crc32c::crc32c;
 
+use super::charset::Charset;
 use super::disk::{OpenFile, Stat};
 use super::names::Compression;
 
 /// How many bytes each checksum of a [`Mark`] covers. Stored offsets depend on it.
 pub const MARK_BYTES: usize = 1024;
-/// How much of a compressed file is decompressed at a time on the way to its end.
+/// How much is read at a time in search of the end.
 const SKIP_BYTES: usize = 1 << 20;
 
 /// A position, with checksums of the first and the last bytes before it. The default is the beginning of any file.
@@ -109,8 +110,24 @@ impl Content {
         Ok(mark.has_head(&self.head()?) && self.mark_at(mark.position)? == Some(*mark))
     }
 
-    /// The mark at the end. A compressed file has to be read whole for it.
-    pub fn end(&mut self) -> io::Result<Mark> {
+    /// Where the text of an uncompressed file of this size ends. The rest is NULs, which may yet be overwritten.
+    pub fn text_end(&mut self, size: u64, charset: Charset) -> io::Result<u64> {
+        let (mut end, mut step) = (size, 2);
+        while end > 0 {
+            let start = end.saturating_sub(step as u64) & !1;
+            let bytes = self.read(start, (end - start) as usize)?;
+            match charset.unpadded_len(&bytes) {
+                _ if start + (bytes.len() as u64) < end => return Err(changed()),
+                0 => (end, step) = (start, SKIP_BYTES.min(step * 16)),
+                len if len == bytes.len() => break,
+                _ => return Ok(start + charset.of_file(&self.head()?).unpadded_len(&bytes) as u64),
+            }
+        }
+        Ok(end)
+    }
+
+    /// The mark at the end of the text. A compressed file has to be read whole for it, and its padding counts.
+    pub fn end(&mut self, charset: Charset) -> io::Result<Mark> {
         let mut end = 0;
         if self.is_compressed() {
             loop {
@@ -122,7 +139,7 @@ impl Content {
                 }
             }
         } else {
-            end = self.stat()?.size;
+            end = self.text_end(self.stat()?.size, charset)?;
         }
         self.mark_at(end)?.ok_or_else(changed)
     }

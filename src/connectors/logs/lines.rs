@@ -10,9 +10,13 @@ use klamm_connect::Text;
 use regex::Regex;
 
 use super::charset::{Charset, CR, LF};
+use super::content::MARK_BYTES;
 
 /// Fewer NUL bytes at the beginning of a file are data, such as the id of a schema.
-const HOLE_BYTES_MIN: usize = 8;
+pub const HOLE_BYTES_MIN: usize = 8;
+/// Further on, this many end a line and are skipped. A crash leaves them. After them a block has only NULs before its cursor,
+/// so the rest is skipped like a hole at the beginning.
+const GAP: [u8; MARK_BYTES] = [0; MARK_BYTES];
 
 /// The longest character of any encoding, in bytes.
 const CHARACTER_BYTES_MAX: usize = 4;
@@ -83,6 +87,8 @@ pub enum Flaw {
     /// UTF-16 without a byte order mark, or UTF-32, would pass as text with many NULs.
     WideEncoding,
     LongLine,
+    /// See [`GAP`].
+    Gap,
     /// A line continues after it was delivered without its line break.
     ResumedLine,
 }
@@ -127,10 +133,19 @@ impl Splitter<'_> {
         let (bytes, charset) = (&self.block.bytes, self.block.charset);
         let line_bytes_max = self.format.line_bytes_max;
         while self.split.entries.len() < self.block.entries_max {
-            let found = charset.find_break(&bytes[self.index..]);
-            let len = found.unwrap_or(bytes.len() - self.index);
+            let rest = &bytes[self.index..];
+            if rest.starts_with(&GAP) {
+                self.skip_gap();
+                continue;
+            }
+            let found = charset.find_break(rest);
+            let len = found.unwrap_or(rest.len());
+            let gap = find_gap(&rest[..len], charset);
+            let len = gap.unwrap_or(len);
             let end = self.index + len;
-            let next = found.map(|_| charset.after_break(bytes, end));
+            let next = gap
+                .map(|_| end)
+                .or(found.map(|_| charset.after_break(bytes, end)));
             if self.split.in_long_line && self.format.long_lines == LongLines::Truncate {
                 self.skip(next.unwrap_or(end - len % charset.width()));
                 self.split.in_long_line = next.is_none();
@@ -177,11 +192,22 @@ impl Splitter<'_> {
         match (previous, charset.unit(bytes, self.index)) {
             _ if self.block.in_long_line => {}
             (Some(CR), Some(LF)) => self.skip(self.index + charset.width()),
-            (Some(CR | LF), _) | (_, None) => {}
+            (Some(CR | LF), _) | (_, None | Some(0)) => {}
             (_, Some(CR | LF)) => self.skip(charset.after_break(bytes, self.index)),
             _ => self.tolerate(Flaw::ResumedLine),
         }
         Ok(())
+    }
+
+    fn skip_gap(&mut self) {
+        self.finish_entry();
+        self.tolerate(Flaw::Gap);
+        let len = self.block.bytes[self.index..]
+            .iter()
+            .take_while(|byte| **byte == 0)
+            .count();
+        self.skip(self.index + len - len % self.block.charset.width());
+        self.split.in_long_line = false;
     }
 
     fn add_line(&mut self, line: Text, end: usize, next: usize) {
@@ -258,4 +284,11 @@ impl Splitter<'_> {
     fn tolerate(&mut self, flaw: Flaw) {
         self.split.tolerated.get_or_insert((self.index, flaw));
     }
+}
+
+/// The index of the first [`GAP`] in a line.
+fn find_gap(line: &[u8], charset: Charset) -> Option<usize> {
+    let first_nul = memchr::memchr(0, line.get(..=line.len().checked_sub(GAP.len())?)?)?;
+    let index = first_nul + memchr::memmem::find(&line[first_nul..], &GAP)?;
+    Some(index.next_multiple_of(charset.width()))
 }

@@ -56,7 +56,8 @@ impl Tail {
 
     pub(super) fn end_of(&mut self, candidate: &Candidate) -> Result<Option<Mark>, Postponed> {
         if self.known(candidate).end.is_none() {
-            self.known(candidate).end = self.examine(candidate, Content::end)?;
+            let charset = self.rules.format.charset;
+            self.known(candidate).end = self.examine(candidate, |it| it.end(charset))?;
         }
         Ok(self.known(candidate).end)
     }

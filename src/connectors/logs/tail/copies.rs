@@ -50,6 +50,9 @@ impl Tail {
             }
             if kinship != Kinship::Copy {
                 let is_skipped = kinship == Kinship::Backup || self.is_history(candidate);
+                if !is_skipped {
+                    self.warn_of_ambiguous_name(candidate);
+                }
                 let mark = match is_skipped {
                     true => self.mark_after(candidate),
                     false => self.first_mark(candidate)?,
@@ -58,6 +61,17 @@ impl Tail {
             }
         }
         Ok(())
+    }
+
+    /// `node.1.log` may be a rotation of `node.log`, or another program's log.
+    fn warn_of_ambiguous_name(&mut self, Candidate { path, origin, .. }: &Candidate) {
+        if !names::file_name(path).starts_with(names::file_name(origin))
+            && self.rules.selection.matches(path)
+        {
+            self.problems.warn(format!(
+                "{path} is named like a rotation of {origin}, so its lines get that path; if it is another log, rename it"
+            ));
+        }
     }
 
     fn find_copies(&mut self, series: &mut Series) -> Result<(), Postponed> {
@@ -238,7 +252,8 @@ impl Tail {
         let Some(head) = self.head_of(candidate)? else {
             return Ok(Kinship::Unrelated);
         };
-        if self.inspect(id, |it| Ok(it.head()?.starts_with(&head)))? != Some(true) {
+        let head = &head[..self.rules.format.charset.unpadded_len(&head)];
+        if self.inspect(id, |it| Ok(it.head()?.starts_with(head)))? != Some(true) {
             return Ok(Kinship::Unrelated);
         }
         let has_waited = self.known(candidate).changed_at + COPY_WAIT <= self.now;

@@ -269,6 +269,7 @@ impl Tail {
         (file.cursor.inode, file.cursor.created) = (stat.inode, stat.created.unwrap_or(0));
         if file.state != State::Present {
             (file.state, file.changed_at, file.absences) = (State::Present, now, 0);
+            file.padding = None;
         }
         file.observe(*stat, now);
         file.due_at = Some(now);

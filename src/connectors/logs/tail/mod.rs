@@ -10,13 +10,14 @@
 //! - [`listing`] finds the files.
 //! - [`identify`] follows their inodes.
 //! - [`replacement`] and [`copies`] compare the content of the rest, and [`start`] makes new cursors.
-//! - [`read`] reads them in order.
+//! - [`read`] reads them in order, up to their [`padding`].
 //! - [`problems`] decides when to report one that can't be read.
 
 mod candidate;
 mod copies;
 mod identify;
 mod listing;
+mod padding;
 mod problems;
 mod read;
 mod replacement;
@@ -35,6 +36,7 @@ use super::lines::Format;
 use super::names::{self, Compression};
 use super::selection::Selection;
 use candidate::Unidentified;
+use padding::Padding;
 use problems::{Postponed, Problems};
 
 /// How long the first scan is repeated while files are changing their names or can't be read.
@@ -118,6 +120,7 @@ struct Followed {
     series: String,
     state: State,
     stat: Stat,
+    padding: Option<Padding>,
     /// When the file was last seen to change.
     changed_at: Duration,
     /// When it is read next.
@@ -350,6 +353,7 @@ impl Followed {
             },
             cursor,
             changed_at: Duration::ZERO,
+            padding: None,
             due_at: None,
             next_origin: None,
             absences: 0,
@@ -378,7 +382,7 @@ impl Followed {
         match self.compression() {
             _ if self.cursor.finished => 0,
             Some(_) => self.stat.size,
-            None => self.stat.size.saturating_sub(self.cursor.position),
+            None => self.text_size().saturating_sub(self.cursor.position),
         }
     }
 

@@ -20,7 +20,7 @@ const BLOCK_BYTES: usize = 256 * 1024;
 const BATCH_BYTES: u64 = 1 << 20;
 const BATCH_READS_MAX: usize = 512;
 /// A file is read once more after this time. Times are coarse, so a rewrite may have left its metadata as they were.
-const RECHECK_AFTER: Duration = Duration::from_secs(1);
+pub(super) const RECHECK_AFTER: Duration = Duration::from_secs(1);
 /// Programs that buffer their output stop in the middle of a line, at a multiple of this size.
 const WRITE_BUFFER_BYTES: u64 = 4096;
 /// How many times longer the rest of such a line is waited for.
@@ -51,7 +51,7 @@ impl Tail {
         for file in self
             .files
             .values_mut()
-            .filter(|file| started.contains(&file.cursor.origin))
+            .filter(|file| file.padding.is_some() || started.contains(&file.cursor.origin))
         {
             file.due_at = Some(self.now);
         }
@@ -101,7 +101,7 @@ impl Tail {
                 Some(Progress::Refused(_) | Progress::Truncated) | None => continue,
             };
             let file = &self.files[&id];
-            bytes += file.cursor.position - position;
+            bytes += file.cursor.position.saturating_sub(position);
             room = room.saturating_sub(entries.len());
             output
                 .entries
@@ -164,20 +164,28 @@ impl Tail {
         content: &mut Content,
         entries_max: usize,
     ) -> io::Result<Progress> {
-        let now = self.now;
+        let (now, charset) = (self.now, self.rules.format.charset);
         let stat = content.stat()?;
         let file = self.file_mut(id);
         file.observe(stat, now);
+        let position = file.cursor.position;
+        if !content.is_compressed() {
+            file.find_padding(content, charset, now)?;
+        }
+        if file.cursor.position != position {
+            self.changed.insert(id);
+        }
+        let file = &self.files[&id];
         let (mark, in_long_line) = (file.cursor.mark(), file.cursor.in_long_line);
         let start = Mark::covered(mark.position);
         let from = mark.position - start as u64;
         let available = match content.is_compressed() {
             true => usize::MAX,
-            false => usize::try_from(stat.size.saturating_sub(from)).unwrap_or(usize::MAX),
+            false => usize::try_from(file.text_size().saturating_sub(from)).unwrap_or(usize::MAX),
         };
         let mut len = start + BLOCK_BYTES;
         loop {
-            let bytes = Bytes::from(content.read(from, len.min(available))?);
+            let mut bytes = Bytes::from(content.read(from, len.min(available))?);
             // After the block, so that a truncation during the read is noticed.
             let head = content.head()?;
             let is_intact =
@@ -185,11 +193,14 @@ impl Tail {
             if !is_intact {
                 return Ok(Progress::Truncated);
             }
-            let is_at_end = bytes.len() < len;
+            let (is_at_end, charset) = (bytes.len() < len, charset.of_file(&head));
+            if is_at_end && content.is_compressed() {
+                bytes.truncate(start + charset.unpadded_len(&bytes[start..]));
+            }
             let block = Block {
                 bytes,
                 start,
-                charset: self.rules.format.charset.of_file(&head),
+                charset,
                 in_long_line,
                 flush: if is_at_end {
                     self.flush(id)
@@ -281,7 +292,7 @@ impl Tail {
         let is_successor = |other: &Followed| {
             other.cursor.origin == file.cursor.origin
                 && other.is_readable()
-                && other.stat.size > 0
+                && other.text_size() > 0
                 && other.age() > file.age()
         };
         let quiet = self.now.saturating_sub(file.changed_at);
@@ -306,7 +317,7 @@ impl Tail {
             timeout if file.state == State::Detached => {
                 Some(timeout.unwrap_or(DETACHED_WAIT).min(DETACHED_WAIT))
             }
-            Some(timeout) if file.stat.size.is_multiple_of(WRITE_BUFFER_BYTES) => {
+            Some(timeout) if file.text_size().is_multiple_of(WRITE_BUFFER_BYTES) => {
                 Some(timeout * WRITE_BUFFER_PATIENCE)
             }
             timeout => timeout,
@@ -333,6 +344,7 @@ impl Tail {
             Flaw::LongLine if self.rules.format.long_lines == LongLines::Truncate => {
                 "it is truncated"
             }
+            Flaw::Gap => "they are skipped",
             _ => "it arrives in several records",
         };
         let file = self.file_mut(id);
@@ -353,6 +365,7 @@ impl Tail {
                 "looks like UTF-16 without a byte order mark, UTF-32 or binary data".into()
             }
             Flaw::LongLine => format!("is longer than {} bytes", self.rules.format.line_bytes_max),
+            Flaw::Gap => "has a long run of NUL bytes".into(),
             Flaw::ResumedLine => "was continued after line.timeout.ms".into(),
         }
     }

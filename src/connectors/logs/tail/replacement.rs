@@ -12,7 +12,7 @@ use super::copies::UNMISTAKABLE_BYTES;
 use super::identify::Series;
 use super::problems::Postponed;
 use super::{CursorId, Followed, Loss, State, Tail};
-use crate::logs::content::{Content, Mark};
+use crate::logs::content::Mark;
 use crate::logs::names;
 
 /// A scan may fall between the removal of a file and the creation of its replacement. It lists the files twice.
@@ -90,8 +90,9 @@ impl Tail {
 
     /// The end of a cursor's file, or of what has been read if the rest is gone.
     fn known_end(&mut self, id: CursorId) -> Result<Option<Mark>, Postponed> {
+        let charset = self.rules.format.charset;
         match &self.files[&id] {
-            file if file.is_readable() => self.inspect(id, Content::end),
+            file if file.is_readable() => self.inspect(id, |it| it.end(charset)),
             file => Ok(Some(file.cursor.mark())),
         }
     }

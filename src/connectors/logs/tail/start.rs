@@ -21,7 +21,7 @@ impl Tail {
     /// The end of a file that is skipped, by which a later copy of it is recognised. `None` if that is costly or impossible.
     pub(super) fn mark_after(&self, candidate: &Candidate) -> Option<Mark> {
         let mut content = self.open_listed(&candidate.path, &candidate.stat).ok()?;
-        (!content.is_compressed()).then(|| content.end().ok())?
+        (!content.is_compressed()).then(|| content.end(self.rules.format.charset).ok())?
     }
 
     /// Where to start in a new file. `None` skips it.
@@ -42,6 +42,10 @@ impl Tail {
         };
         let format = self.rules.format.clone();
         let found = self.examine(candidate, |content| {
+            let position = match start {
+                Start::At(_) => position,
+                Start::End => content.text_end(position, format.charset)?,
+            };
             if content.mark_at(position)?.is_none() {
                 return Ok(Mark::default());
             }

@@ -2,6 +2,7 @@
 
 mod histories;
 mod lines;
+mod padding;
 mod replacement;
 mod rotation;
 mod selection;

@@ -176,3 +176,17 @@ async fn config_errors_name_their_key() {
         );
     }
 }
+
+#[test]
+fn a_log_with_a_similar_name_keeps_its_path_or_gets_a_warning() {
+    let home = Home::new();
+    for name in ["host.log", "host-10.0.0.11.log", "host-483920.log"] {
+        home.write(name, format!("{name}\n"));
+    }
+    let mut run = Run::new(&home, &[]);
+    assert_eq!(run.read().len(), 3);
+    assert_eq!(run.paths, run.entries);
+    home.write("host.1.log", "one\n");
+    assert_eq!(run.read(), ["one"]);
+    assert!(run.has_warned("host.1.log is named like a rotation of host.log"));
+}
