@@ -173,7 +173,11 @@ fn group_blocker(
     activity: Activity,
     quiet: Duration,
 ) -> Option<Blocker> {
-    let (kind, text) = if group.is_active_at_source {
+    let (kind, text) = if group.is_share_group {
+        let text = "is a share group with members at the source. \
+                    Stop them, or name it in --exclude-groups if it reads none of these topics";
+        (BlockerKind::Reads, text.to_owned())
+    } else if group.is_active_at_source {
         let named = group.members.iter().take(MEMBERS_NAMED_MAX);
         let named = named.map(|it| format!(", {} at {}", it.client_id, it.host));
         let more = group.members.len().checked_sub(MEMBERS_NAMED_MAX + 1);

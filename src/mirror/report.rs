@@ -100,12 +100,17 @@ pub struct GroupReport {
     #[serde(skip)]
     pub(crate) has_offsets_to_copy: bool,
     #[serde(skip)]
+    pub(crate) is_share_group: bool,
+    #[serde(skip)]
     pub(crate) source_offsets: BTreeMap<TopicPartition, Offset>,
 }
 
 impl GroupReport {
     /// How the target's offsets differ from the source's, such as "behind in 2 partitions". Empty if they don't.
     pub fn difference(&self) -> String {
+        if self.is_share_group {
+            return "not copied".into();
+        }
         let counts = [
             ("ahead", self.partitions_ahead),
             ("behind", self.partitions_behind),

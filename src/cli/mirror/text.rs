@@ -38,6 +38,7 @@ pub fn status(report: &Report) -> Text {
         .right("LAG", |it| thousands(it.lag as u64))
         .text();
     let at_source = |group: &GroupReport| match group.is_active_at_source {
+        true if group.members.is_empty() => "active".into(),
         true => counted(group.members.len() as u64, "member"),
         false => "idle".into(),
     };

@@ -22,12 +22,11 @@ pub async fn observe(
     }
     let (at_source, at_target) = (&list(source).await?, &list(target).await?);
     let selected = at_source.values().filter(|it| selection.has(&it.group_id));
-    let (shared, selected): (Vec<_>, Vec<_>) = selected.partition(|it| it.group_type == "share");
-    for group in shared {
+    for group in selected.clone().filter(|it| is_share_group(it)) {
         let name = &group.group_id;
         report.note(format_args!("group {name}"), "Klamm has no share groups");
     }
-    let mut names = BTreeSet::from_iter(selected.into_iter().map(|it| &it.group_id));
+    let mut names = BTreeSet::from_iter(selected.map(|it| &it.group_id));
     // These may be copies of groups that the source has deleted.
     names.extend(at_target.iter().filter_map(|(name, group)| {
         let is_left = group.protocol_type.is_empty() && !at_source.contains_key(name);
@@ -54,6 +53,9 @@ async fn observe_one(
     [at_source, at_target]: [Option<&ListedGroup>; 2],
     ends: &Ends,
 ) -> Result<Option<Group>, Error> {
+    if let Some(listed) = at_source.filter(|it| is_share_group(it)) {
+        return Ok(active_share_group(listed));
+    }
     let has_moved = at_target.is_some_and(|group| !group.protocol_type.is_empty());
     // The target is read first, so that none of its copies is newer than what is known of the source.
     let at_target = match at_target {
@@ -110,6 +112,29 @@ async fn observe_one(
     }))
 }
 
+fn is_share_group(listed: &ListedGroup) -> bool {
+    listed.group_type.eq_ignore_ascii_case("share") || listed.protocol_type == "share"
+}
+
+fn is_idle(listed: &ListedGroup) -> bool {
+    ["Empty", "Dead"].contains(&listed.group_state.as_str())
+}
+
+/// A share group has no offsets to copy, but its members would miss all that is written after the cut-over.
+fn active_share_group(listed: &ListedGroup) -> Option<Group> {
+    (!is_idle(listed)).then(|| Group {
+        report: GroupReport {
+            name: listed.group_id.clone(),
+            is_active_at_source: true,
+            is_share_group: true,
+            ..GroupReport::default()
+        },
+        is_at_source: true,
+        wanted: Offsets::new(),
+        at_target: Offsets::new(),
+    })
+}
+
 /// The members of a group that read mirror topics.
 enum Readers {
     Known(Vec<Member>),
@@ -118,8 +143,7 @@ enum Readers {
 }
 
 async fn readers(source: &Cluster, listed: &ListedGroup, ends: &Ends) -> Result<Readers, Error> {
-    let is_idle = |state: &str| ["Empty", "Dead"].contains(&state);
-    if is_idle(&listed.group_state) {
+    if is_idle(listed) {
         return Ok(Readers::Known(Vec::new()));
     }
     let described = source.client.admin().group_members(&listed.group_id).await;
@@ -141,4 +165,26 @@ async fn readers(source: &Cluster, listed: &ListedGroup, ends: &Ends) -> Result<
         true => Readers::Known(members),
         false => Readers::Unassigned(members),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::blockers::Watch;
+    use crate::BlockerKind;
+
+    #[test]
+    fn a_share_group_blocks_the_cut_over_while_it_has_members() {
+        for (state, expected) in [("Stable", vec![BlockerKind::Reads]), ("Empty", vec![])] {
+            let listed = ListedGroup {
+                group_state: state.into(),
+                ..ListedGroup::default()
+            };
+            let (mut report, now) = (Report::default(), tokio::time::Instant::now());
+            crate::groups::report(active_share_group(&listed).as_slice(), &mut report);
+            let blockers = Watch::new(Default::default(), Selection::new(&[], &[]).unwrap())
+                .blockers(&report, now..now);
+            assert_eq!(Vec::from_iter(blockers.iter().map(|it| it.kind)), expected);
+        }
+    }
 }
