@@ -160,7 +160,7 @@ impl Reader<'_> {
 fn symbol(kind: &Kind, number: i32) -> Option<String> {
     let known = kind.as_enum()?;
     Some(match known.get_value(number) {
-        Some(symbol) => symbol.name().to_owned(),
+        Some(symbol) => klamm_schema::protobuf::written_name(symbol.name()).to_owned(),
         None => format!("UNKNOWN_ENUM_VALUE_{}_{number}", known.name()),
     })
 }

@@ -154,7 +154,7 @@ fn write_scalar(kind: &Kind, schema: &Schema, value: &Value, out: &mut Vec<u8>) 
         (Kind::Bytes, Value::Bytes(bytes)) => out.extend_from_slice(bytes),
         (Kind::Enum(known), Value::String(text)) => {
             let unknown = || Fault::new("the string isn't a symbol of the Protobuf schema's enum");
-            let symbol = known.get_value_by_name(text).ok_or_else(unknown)?;
+            let symbol = klamm_schema::protobuf::enum_value(known, text).ok_or_else(unknown)?;
             encode_varint(symbol.number() as u64, out);
         }
         _ => {

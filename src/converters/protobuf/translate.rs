@@ -148,7 +148,11 @@ impl Translator {
                     schema.with_parameter(parameter::ENUM, known.name()),
                     |schema, it| {
                         schema.with_parameter(
-                            format!("{}.{}", parameter::ENUM, it.name()),
+                            format!(
+                                "{}.{}",
+                                parameter::ENUM,
+                                klamm_schema::protobuf::written_name(it.name())
+                            ),
                             it.number().to_string(),
                         )
                     },

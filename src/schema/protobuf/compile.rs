@@ -12,7 +12,7 @@ use super::link::{defined_types, link};
 use super::source::Source;
 use super::strict::{remove_inessential_options, strict};
 use super::tree::File;
-use super::{builtin, printer};
+use super::{builtin, printer, symbols};
 use crate::{Reference, SchemaError};
 
 /// A name for the schema itself, which has none.
@@ -210,6 +210,7 @@ impl Compiler<'_> {
         })?;
         // The places of all names are large, and only an error needs them.
         let places = file.source_code_info.take().unwrap_or_default();
+        symbols::separate(&mut file, &self.pool);
         self.pool.add_file_descriptor_proto(file).map_err(|error| {
             let [line, column] = place_of(&error, &places);
             let place = format!("line {}, column {}", line + 1, column + 1);

@@ -10,8 +10,8 @@ use prost_reflect::{DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMess
 use serde::Serialize;
 use serde_path_to_error::{Path, Segment, Track};
 
-use super::numbers;
 use super::validate::validate;
+use super::{enum_value, numbers, written_name};
 use crate::json::document::escape_step;
 use crate::SchemaError;
 
@@ -52,18 +52,43 @@ pub fn decode(message: &MessageDescriptor, data: &[u8]) -> Result<String, Schema
 
 /// The bytes of the message that the JSON text describes.
 pub fn encode(descriptor: &MessageDescriptor, json: &str) -> Result<Vec<u8>, SchemaError> {
-    let mut reader = serde_json::Deserializer::from_str(json);
+    let mut tree = serde_json::from_str(json);
+    let renamed = tree
+        .as_mut()
+        .ok()
+        .and_then(|tree| with_compiled_symbols(descriptor, tree));
+    let mut reader = serde_json::Deserializer::from_str(renamed.as_deref().unwrap_or(json));
     let mut track = Track::new();
     let tracked = serde_path_to_error::Deserializer::new(&mut reader, &mut track);
     let message = DynamicMessage::deserialize(descriptor.clone(), tracked);
     let message = message.and_then(|message| reader.end().map(|()| message));
     let message = message.map_err(|error| located(&error, &track.path()))?;
-    let tree = serde_json::from_str(json).map_err(|error| located(&error, &Track::new().path()))?;
-    numbers::check(descriptor, &tree, "")?;
+    let mut tree = tree.map_err(|error| located(&error, &Track::new().path()))?;
+    numbers::visit(descriptor, &mut tree, "", &mut |kind, json, path| {
+        numbers::check(kind, json, path)
+    })?;
     let data = message.encode_to_vec();
     // The library doesn't check that required fields are there.
     validate(descriptor, &data)?;
     Ok(data)
+}
+
+/// The JSON text with the names by which the library knows its enum values, if any of them differs.
+fn with_compiled_symbols(
+    descriptor: &MessageDescriptor,
+    tree: &mut serde_json::Value,
+) -> Option<String> {
+    let mut is_changed = false;
+    let visited = numbers::visit(descriptor, tree, "", &mut |kind, json, _| {
+        let value = kind
+            .as_enum()
+            .and_then(|known| enum_value(known, json.as_str()?));
+        if let Some(value) = value.filter(|it| *json != it.name()) {
+            (*json, is_changed) = (value.name().into(), true);
+        }
+        Ok(())
+    });
+    (visited.is_ok() && is_changed).then(|| tree.to_string())
 }
 
 /// At its line and column if the text is no JSON, and otherwise at its field.
@@ -164,7 +189,7 @@ impl Printer {
             Value::EnumNumber(number) => {
                 match kind.as_enum().and_then(|it| it.get_value(*number)) {
                     Some(known) if known.parent_enum().full_name() == NULL_VALUE => self.plain(()),
-                    Some(known) => self.plain(known.name()),
+                    Some(known) => self.plain(written_name(known.name())),
                     None => self.plain(number),
                 }
             }

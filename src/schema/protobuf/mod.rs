@@ -31,6 +31,7 @@ mod resolve;
 mod serialized;
 mod source;
 mod strict;
+mod symbols;
 mod tags;
 mod tree;
 mod validate;
@@ -48,6 +49,8 @@ use compile::Compiled;
 use source::Source;
 
 pub use message_path::{decode_message_path, encode_message_path};
+pub use strict::written_name;
+pub use symbols::enum_value;
 
 /// A valid schema with its references.
 #[derive(Clone, Debug)]

@@ -8,12 +8,20 @@ use crate::SchemaError;
 /// From here on, a floating-point number can't tell neighbouring integers apart.
 const EXACT_INTEGERS_END: f64 = (1_u64 << 53) as f64;
 
-/// `json` is a message that the library has accepted, and `path` leads to it.
-pub fn check(message: &MessageDescriptor, json: &Value, path: &str) -> Result<(), SchemaError> {
+/// Gets a scalar with its type and its path.
+type Visitor<'a> = &'a mut dyn FnMut(&Kind, &mut Value, &str) -> Result<(), SchemaError>;
+
+/// Visits the scalars of a message, to which `path` leads.
+pub fn visit(
+    message: &MessageDescriptor,
+    json: &mut Value,
+    path: &str,
+    visitor: Visitor,
+) -> Result<(), SchemaError> {
     let Value::Object(members) = json else {
         // A wrapper, such as Int64Value, is written as its only field.
         let wrapped = message.get_field_by_name("value");
-        return wrapped.map_or(Ok(()), |field| check_value(&field.kind(), json, path));
+        return wrapped.map_or(Ok(()), |field| visitor(&field.kind(), json, path));
     };
     let packed = members.get("@type").and_then(Value::as_str);
     let packed = packed.and_then(|url| {
@@ -32,28 +40,40 @@ pub fn check(message: &MessageDescriptor, json: &Value, path: &str) -> Result<()
             (Kind::Message(entry), Value::Object(entries)) if field.is_map() => {
                 let kind = entry.map_entry_value_field().kind();
                 for (key, value) in entries {
-                    check_value(&kind, value, &format!("{path}/{key}"))?;
+                    visit_value(&kind, value, &format!("{path}/{key}"), visitor)?;
                 }
             }
             (kind, Value::Array(items)) if field.is_list() => {
-                for (index, item) in items.iter().enumerate() {
-                    check_value(&kind, item, &format!("{path}/{index}"))?;
+                for (index, item) in items.iter_mut().enumerate() {
+                    visit_value(&kind, item, &format!("{path}/{index}"), visitor)?;
                 }
             }
-            (kind, value) => check_value(&kind, value, &path)?,
+            (kind, value) => visit_value(&kind, value, &path, visitor)?,
         }
     }
     Ok(())
 }
 
-fn check_value(kind: &Kind, json: &Value, path: &str) -> Result<(), SchemaError> {
+fn visit_value(
+    kind: &Kind,
+    json: &mut Value,
+    path: &str,
+    visitor: Visitor,
+) -> Result<(), SchemaError> {
+    match kind {
+        Kind::Message(message) => visit(message, json, path, visitor),
+        _ => visitor(kind, json, path),
+    }
+}
+
+/// `json` is a scalar that the library has accepted.
+pub fn check(kind: &Kind, json: &Value, path: &str) -> Result<(), SchemaError> {
     let float = json.as_f64().filter(|_| json.is_f64());
     let is_inexact = float.is_some_and(|it| it.abs() >= EXACT_INTEGERS_END);
     let digits = json
         .as_str()
         .filter(|text| text.contains(|c: char| c.is_ascii_digit()));
     let problem = match kind {
-        Kind::Message(message) => return check(message, json, path),
         Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 | Kind::Uint64 | Kind::Fixed64 if is_inexact => {
             "the number is out of range, or too large to be exact with a decimal point or an exponent"
         }

@@ -21,7 +21,7 @@ pub fn serialize(schema: &Compiled) -> String {
             if !schema.missing_imports.is_empty() {
                 remove_imports(&mut file, &schema.missing_imports);
             }
-            for field in ["message_type", "extension"] {
+            for field in ["message_type", "enum_type", "extension"] {
                 clean_fields(&mut file, field);
             }
             file.encode_to_vec()
@@ -62,14 +62,18 @@ fn clean_fields(parent: &mut DynamicMessage, field: &str) {
     let mut children = take_list(parent, field);
     for child in children.iter_mut().filter_map(Value::as_message_mut) {
         if child.descriptor().name() == "DescriptorProto" {
-            for field in ["field", "nested_type", "extension"] {
+            for field in ["field", "nested_type", "enum_type", "extension"] {
                 clean_fields(child, field);
             }
             continue;
         }
-        if let Some(Value::String(name)) = child.get_field_by_name_mut("name") {
-            name.truncate(written_name(name).len());
+        if child.descriptor().name() == "EnumDescriptorProto" {
+            clean_fields(child, "value");
         }
+        if child.has_field_by_name("type_name") && child.has_field_by_name("default_value") {
+            restore_name(child, "default_value");
+        }
+        restore_name(child, "name");
         if has_derived_name(child) {
             child.clear_field_by_name("json_name");
         }
@@ -78,6 +82,12 @@ fn clean_fields(parent: &mut DynamicMessage, field: &str) {
         }
     }
     parent.set_field_by_name(field, Value::List(children));
+}
+
+fn restore_name(descriptor: &mut DynamicMessage, field: &str) {
+    if let Some(Value::String(name)) = descriptor.get_field_by_name_mut(field) {
+        name.truncate(written_name(name).len());
+    }
 }
 
 fn has_derived_name(field: &DynamicMessage) -> bool {

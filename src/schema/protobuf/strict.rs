@@ -21,8 +21,8 @@ use super::{builtin, visit};
 /// The import for Confluent's options.
 const CONFLUENT_META: &str = "confluent/meta.proto";
 
-/// Between the name and the number of a field that had to be renamed.
-const RENAMED: &str = "__renamed__";
+/// Follows the written name of a field or an enum value that had to be renamed.
+pub const RENAMED: &str = "__renamed__";
 
 /// The file means the same for records afterwards.
 pub fn strict(file: &mut File) {
@@ -68,7 +68,7 @@ pub fn remove_inessential_options(file: &mut File) {
     });
 }
 
-/// The name that a field has in the schema's text.
+/// The name that a field or an enum value has in the schema's text.
 pub fn written_name(compiled: &str) -> &str {
     compiled
         .rsplit_once(RENAMED)

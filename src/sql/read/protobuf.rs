@@ -209,9 +209,9 @@ fn convert(
         },
         (&Proto::EnumNumber(number), Kind::Enum(symbols), Type::Text) => {
             return Ok(Value::text(
-                symbols
-                    .get_value(number)
-                    .map_or(number.to_string(), |it| it.name().into()),
+                symbols.get_value(number).map_or(number.to_string(), |it| {
+                    klamm_schema::protobuf::written_name(it.name()).into()
+                }),
             ));
         }
         (Proto::Bool(it), ..) => it.to_string(),

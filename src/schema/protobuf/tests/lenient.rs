@@ -123,3 +123,28 @@ fn the_descriptor_of_a_file_with_an_edition_is_read_as_proto2() {
         proto2.text()
     );
 }
+
+#[test]
+fn enums_can_have_values_of_the_same_name() {
+    let dep = [reference(
+        "dep.proto",
+        "enum A { UNKNOWN = 0; } enum B { X = 0; UNKNOWN = 1; }",
+    )];
+    let text = r#"import "dep.proto";
+        enum C { M = 0; UNKNOWN = 2; }
+        message M {
+            enum D { UNKNOWN = 3; }
+            enum E { Y = 0; UNKNOWN = 4; }
+            optional B b = 1 [default = UNKNOWN];
+            repeated C c = 2;
+            optional E e = 3 [default = UNKNOWN];
+        }"#;
+    let schema = parse_with(text, &dep);
+    let json = r#"{"b":"UNKNOWN","c":["M","UNKNOWN"],"e":"UNKNOWN"}"#;
+    assert_eq!(schema.encode(json).unwrap(), [0, 8, 1, 16, 0, 16, 2, 24, 4]);
+    assert_round_trip(&schema, json);
+    let served = parse_with(&schema.serialized(), &dep);
+    assert_eq!(served.normalized_text(), schema.normalized_text());
+    parse(&proto3("enum A { UNKNOWN = 0; } enum B { UNKNOWN = 0; }"));
+    assert!(ProtobufSchema::parse("enum A { X = 0; X = 1; }", &[]).is_err());
+}
