@@ -3,9 +3,11 @@
 //! | File | Purpose |
 //! |---|---|
 //! | `passwords` | hides them in configs that users read, and restores them in configs that users send back |
+//! | `paths` | finds those in the path of a URL |
 //! | `placeholders` | resolves `${file:…}`, `${directory:…}` and `${env:…}` |
 
 mod passwords;
+mod paths;
 mod placeholders;
 #[cfg(test)]
 mod tests;

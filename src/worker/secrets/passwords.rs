@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::{placeholders, HIDDEN};
+use super::{paths, placeholders, HIDDEN};
 use klamm_connect::{Config, ConfigError, Key, KeyType, Usage};
 
 /// Parts of names that suggest a secret, without punctuation.
@@ -13,6 +13,8 @@ const SECRET_WORDS: &[&str] = &[
     "cookie",
     "credential",
     "jaas",
+    "keystorekey",
+    "license",
     "passphrase",
     "passwd",
     "password",
@@ -38,6 +40,9 @@ const DESTINATION_WORDS: &[&str] = &[
     "uri",
     "url",
 ];
+
+/// The key with the path at which a source receives requests.
+const PATH: &str = "path";
 
 /// The passwords of configs with these declared keys.
 pub struct Passwords(pub Vec<(String, &'static Key)>);
@@ -79,7 +84,9 @@ impl Passwords {
             let is_unchanged = shown.get(key) == Some(value);
             let is_hidden = match is_unchanged {
                 true => stored[key] != *value,
-                false => value == HIDDEN || (value.contains(HIDDEN) && is_url(value)),
+                false => {
+                    value == HIDDEN || (value.contains(HIDDEN) && (key == PATH || is_url(value)))
+                }
             };
             match &redirecting {
                 _ if !is_hidden => {}
@@ -106,6 +113,7 @@ impl Passwords {
     fn secrets(&self, key: &str, value: &str) -> Vec<Range<usize>> {
         let mut secrets = match self.is_password(key) {
             true => Vec::from_iter(Some(0..value.len())),
+            false if key == PATH => paths::secrets(value),
             false => secrets_in_urls(value),
         };
         secrets.retain(|range| {
@@ -161,6 +169,15 @@ fn secrets_in_urls(value: &str) -> Vec<Range<usize>> {
     for part in value.split("://") {
         let password = password_in_authority(part).filter(|_| start > 0);
         found.extend(password.map(|range| start + range.start..start + range.end));
+        let scheme =
+            value.as_bytes()[start.saturating_sub("https://".len())..start].to_ascii_lowercase();
+        if scheme.ends_with(b"http://") || scheme == b"https://" {
+            found.extend(
+                paths::secrets(part)
+                    .into_iter()
+                    .map(|range| start + range.start..start + range.end),
+            );
+        }
         start += part.len() + "://".len();
     }
     found.sort_by_key(|range| range.start);

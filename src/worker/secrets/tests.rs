@@ -202,3 +202,41 @@ fn nothing_remains_of_secrets_that_overlap() {
         "([hidden]) ([hidden]) ([hidden])"
     );
 }
+
+#[test]
+fn secrets_in_paths_are_hidden_and_restored() {
+    for (key, marked) in [
+        (
+            "url",
+            "https://hooks.example/<services>/<T01>/<B02>/<abcdef>",
+        ),
+        (
+            "url",
+            "https://h/api/webhooks/<123>/<open-sesame>?wait=true",
+        ),
+        ("url", "HTTPS://h/<bot110201543:AAHdqTcvCH1vGW>/sendMessage"),
+        (
+            "url",
+            "http://h/v1/<0a1b2c3d-0000-4000-8000-123456789abc>/${key}",
+        ),
+        (
+            "url",
+            "http://h/in/<XXXXXXXXXXXXXXXX>?t=<qZwXkPLmRt>&page=2",
+        ),
+        ("url", "http://h/hook/${file:/run/a1b2:c}/${topic}"),
+        (
+            "url",
+            "http://a1b2c3:8080/api/v2/order-events/2025-01-31/größe",
+        ),
+        ("url", "jdbc:postgresql://h/a1b2c3"),
+        ("path", "/in/<9f86d081884c>"),
+    ] {
+        let stored = config(&[(key, &marked.replace(['<', '>'], ""))]);
+        let shown = passwords().hide(&stored);
+        assert_eq!(
+            shown[key],
+            Vec::from_iter(marked.split(['<', '>']).step_by(2)).join(HIDDEN)
+        );
+        assert_eq!(passwords().restore(&stored, shown).unwrap(), stored);
+    }
+}
