@@ -45,6 +45,12 @@ impl TaskContext {
         self.reporter.reject(record, error).await
     }
 
+    /// Writes the outcome of a record to a sink's `reporter.result.topic.name` or `reporter.error.topic.name`, if its
+    /// connector declares that key and it is set. The report is durable before the group's offset passes the record.
+    pub async fn publish(&self, record: &Record, report: Report) -> Result<()> {
+        self.reporter.publish(record, report).await
+    }
+
     /// Sets a number that `klamm actors` and the metrics show, such as `lag_bytes`.
     pub fn gauge(&self, name: &'static str, value: i64) {
         self.reporter.gauge(name, value);
@@ -56,12 +62,30 @@ impl TaskContext {
     }
 }
 
+/// What [`TaskContext::publish`] writes. The runtime adds headers with the place of the record.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Report {
+    /// Chooses the topic. The runtime removes the config's secrets from the value and the headers of an error.
+    pub is_error: bool,
+    /// The key, as it is stored.
+    pub key: Option<Vec<u8>>,
+    /// The value, as it is stored.
+    pub value: Vec<u8>,
+    /// Names and values.
+    pub headers: Vec<(&'static str, Option<String>)>,
+}
+
 /// The runtime's side of a [`TaskContext`], whose methods of the same names describe it.
 #[async_trait]
 #[expect(missing_docs, reason = "TaskContext has them")]
 pub trait Reporter: Send + Sync {
     async fn reject(&self, _record: &Record, error: Error) -> Result<()> {
         Err(error)
+    }
+
+    async fn publish(&self, _record: &Record, _report: Report) -> Result<()> {
+        Ok(())
     }
 
     fn gauge(&self, _name: &'static str, _value: i64) {}

@@ -55,12 +55,13 @@ pub use async_trait::async_trait;
 
 pub use config::{Config, ConfigError, Key, KeyType, Plugin, Settings, Usage};
 pub use connector::{Connector, Direction, SinkFactory, SourceFactory};
-pub use context::{Reporter, TaskContext};
+pub use context::{Report, Reporter, TaskContext};
 pub use data::{logical, Data, Decimal, Field, Schema, Struct, Text, Type, Value};
 pub use error::{Error, ErrorKind, Result};
 pub use record::{Header, Origin, Record, TopicPartition};
 pub use sandbox::{
-    Access, AddressRule, AddressRules, Directories, HttpClient, Place, Sandbox, RESPONSE_BYTES_MAX,
+    Access, AddressRule, AddressRules, Directories, HttpClient, Place, Proxy, Sandbox,
+    RESPONSE_BYTES_MAX,
 };
 pub use sink::{Positions, Sink};
 pub use source::{Batch, Properties, Source, SourceOffsets};

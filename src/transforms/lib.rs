@@ -21,4 +21,4 @@ mod transform;
 pub use catalogue::{PredicateClass, TransformClass, PREDICATES, TRANSFORMS};
 pub use chain::{Chain, Failure};
 pub use config::{keys, owns};
-pub use pattern::Pattern;
+pub use pattern::{Pattern, Substitution};

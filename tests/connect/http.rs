@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 
-use klamm_harness::connect::{start_node, STRING_CONVERTER};
+use klamm_harness::connect::{start_node, Stored, STRING_CONVERTER};
 use klamm_harness::node::{free_address, Node};
 use klamm_harness::{eventually, Connect};
 use serde_json::{json, Value};
@@ -81,7 +81,7 @@ fn an_accepted_webhook_survives_a_kill_and_a_faulty_one_goes_back_to_its_sender(
 }
 
 #[test]
-fn the_sink_delivers_in_order_and_a_refused_record_becomes_a_dead_letter() {
+fn the_sink_delivers_in_order_with_reports_and_dead_letters() {
     let node = Node::start();
     let connect = Connect::of(&node);
     let address = start_source(&connect, "received");
@@ -90,7 +90,13 @@ fn the_sink_delivers_in_order_and_a_refused_record_becomes_a_dead_letter() {
     let config = json!({
         "connector.class": "io.confluent.connect.http.HttpSinkConnector",
         "topics": "orders",
-        "http.api.url": format!("http://{address}/${{topic}}"),
+        "http.api.url": format!("http://{address}/${{topic}}/9f86d081884c"),
+        "_comment": "as published configs have it",
+        "confluent.license": "",
+        "reporter.bootstrap.servers": address,
+        "reporter.result.topic.name": "${connector}-results",
+        "reporter.error.topic.name": "errors",
+        "reporter.error.topic.value.format": "string",
         "key.converter": STRING_CONVERTER,
         "value.converter": STRING_CONVERTER,
         "errors.tolerance": "all",
@@ -106,6 +112,28 @@ fn the_sink_delivers_in_order_and_a_refused_record_becomes_a_dead_letter() {
     );
     assert!(stored[1].key.as_ref().unwrap().starts_with(b"orders:0:2:"));
     assert_eq!(connect.await_texts("refused", 1), ["no JSON"]);
+
+    let header = |record: &Stored, name: &str| {
+        let (_, value) = record.headers.iter().find(|it| it.0 == name).unwrap();
+        String::from_utf8(value.clone().unwrap()).unwrap()
+    };
+    let results = connect.await_records("out-results", 2);
+    assert_eq!(
+        Vec::from_iter(results.iter().map(|it| header(it, "input_record_offset"))),
+        ["0", "2"]
+    );
+    assert!(results[0].json().is_string());
+    let error = &connect.await_records("errors", 1)[0];
+    assert!(error.text().starts_with("the server answered 400"));
+    assert_eq!(
+        ["input_record_offset", "status_code", "payload", "url"].map(|name| header(error, name)),
+        [
+            "1",
+            "400",
+            "no JSON",
+            &format!("http://{address}/orders/[hidden]")
+        ]
+    );
 }
 
 #[test]
@@ -176,4 +204,30 @@ fn a_target_that_hangs_holds_up_only_its_own_sink_which_stops_fetching() {
             .unwrap();
         tasks.status.success() && !String::from_utf8_lossy(&tasks.stdout).contains("stuck")
     });
+}
+
+#[test]
+fn a_value_that_two_protobuf_enums_have_keeps_its_name_in_a_sink_and_in_sql() {
+    let node = Node::start();
+    let connect = Connect::of(&node);
+    let text = "enum A { UNKNOWN = 0; } enum B { UNKNOWN = 1; } message M { optional B b = 1; }";
+    let schema = json!({"schemaType": "PROTOBUF", "schema": text});
+    connect.ok("POST", "/subjects/orders-value/versions", &schema);
+    connect.create_topic("orders", 1);
+    connect.produce("orders", ["\0\0\0\0\x01\0\x08\x01"]);
+    let mut config = sink("orders", &start_source(&connect, "received"));
+    config["value.converter"] = "ProtobufConverter".into();
+    connect.start("out", &config);
+    assert_eq!(
+        connect.await_records("received", 1)[0].json()["b"],
+        "UNKNOWN"
+    );
+    let output = connect
+        .klamm(&["sql", "SELECT b || '!' FROM orders"])
+        .output()
+        .unwrap();
+    assert!(
+        String::from_utf8_lossy(&output.stdout).contains("UNKNOWN!"),
+        "{output:?}"
+    );
 }

@@ -69,6 +69,11 @@ impl AddressRules {
             .any(|hosts| matches!(hosts, Hosts::Network(_)) || hosts.include_name(name))
     }
 
+    /// Whether a rule for names allows this host.
+    pub(super) fn allow_name(&self, name: &str, port: u16) -> bool {
+        self.for_port(port).any(|hosts| hosts.include_name(name))
+    }
+
     fn for_port(&self, port: u16) -> impl Iterator<Item = &Hosts> {
         let rules = self
             .0

@@ -12,7 +12,7 @@ use hyper::client::conn::http1::{handshake, SendRequest};
 use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
 
-use crate::{Error, Result, Sandbox};
+use crate::{Error, Proxy, Result, Sandbox};
 use klamm_transport::{ClientTls, Stream};
 
 /// The largest body of a response.
@@ -23,12 +23,12 @@ const IDLE_CONNECTIONS_MAX: usize = 8;
 type Server = (Scheme, Authority);
 type Connection = SendRequest<Full<Bytes>>;
 
-/// Sends requests over connections that it keeps open. It follows no redirects and uses no proxy. Clones share the
-/// connections.
+/// Sends requests over connections that it keeps open. It follows no redirects. Clones share the connections.
 #[derive(Clone, Debug)]
 pub struct HttpClient {
     sandbox: Sandbox,
     timeout: Duration,
+    proxy: Option<Proxy>,
     tls: Arc<OnceLock<ClientTls>>,
     idle: Arc<Mutex<Vec<(Server, Connection)>>>,
 }
@@ -39,6 +39,7 @@ impl HttpClient {
         HttpClient {
             sandbox,
             timeout,
+            proxy: None,
             tls: Arc::default(),
             idle: Arc::default(),
         }
@@ -52,10 +53,20 @@ impl HttpClient {
         }
     }
 
+    /// Sends all requests through this proxy. The environment's settings are never used.
+    pub fn with_proxy(self, proxy: Option<Proxy>) -> HttpClient {
+        HttpClient { proxy, ..self }
+    }
+
     /// Sends a request to its absolute URL, and returns the response whatever its status. After a retriable error the
     /// server may have received the request. Errors name the host, but nothing else of the URL.
     pub async fn send(&self, mut request: Request<Bytes>) -> Result<Response<Bytes>> {
+        let url = request.uri().clone();
         let server = address_to_server(&mut request)?;
+        if let Some(proxy) = self.proxy.as_ref().filter(|_| server.0 == Scheme::HTTP) {
+            *request.uri_mut() = url;
+            proxy.authorize(&mut request);
+        }
         let exchange = timeout(self.timeout, self.exchange(&server, request.map(Full::new))).await;
         exchange.unwrap_or_else(|_| {
             Err(Error::retriable(format!(
@@ -104,7 +115,11 @@ impl HttpClient {
             .1
             .port_u16()
             .unwrap_or(if is_encrypted { 443 } else { 80 });
-        let socket = self.sandbox.connect(host, port).await?;
+        let socket = match &self.proxy {
+            None => self.sandbox.connect(host, port).await?,
+            Some(proxy) if is_encrypted => proxy.tunnel(&self.sandbox, host, port).await?,
+            Some(proxy) => proxy.connect(&self.sandbox, host, port).await?,
+        };
         let stream = match is_encrypted {
             true => (self.tls()?.connect(host, socket).await).map_err(|error| {
                 Error::retriable(format!(

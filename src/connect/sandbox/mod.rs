@@ -6,6 +6,7 @@
 mod addresses;
 mod directories;
 mod http;
+mod proxy;
 #[cfg(test)]
 mod tests;
 
@@ -24,6 +25,7 @@ use klamm_transport::{Resolver, TlsFile};
 pub use self::http::{HttpClient, RESPONSE_BYTES_MAX};
 pub use addresses::{AddressRule, AddressRules};
 pub use directories::{Access, Directories, Place};
+pub use proxy::Proxy;
 
 /// How long a host may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -84,16 +86,11 @@ impl Sandbox {
             true => format!("[{host}]:{port}"),
             false => format!("{host}:{port}"),
         };
-        let refusal = || {
-            Error::fatal(format!(
-                "connecting to {address} isn't allowed; see connect.hosts in the node's config"
-            ))
-        };
         let unreachable = |cause: &dyn std::fmt::Display| {
             Error::retriable(format!("can't connect to {address}: {cause}"))
         };
         if !self.dial.may_allow(host, port) {
-            return Err(refusal());
+            return Err(refusal(&address));
         }
         let resolved = Resolver::system()
             .resolve(&address)
@@ -101,12 +98,26 @@ impl Sandbox {
             .map_err(|error| unreachable(&error))?;
         let allowed = resolved
             .filter(|address| self.dial.allow(Some(host), address))
-            .ok_or_else(refusal)?;
+            .ok_or_else(|| refusal(&address))?;
         let connected = timeout(CONNECT_TIMEOUT, allowed.connect(CONNECT_TIMEOUT)).await;
         let socket = connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         socket
             .and_then(|socket| socket.set_nodelay(true).map(|()| socket))
             .map_err(|error| unreachable(&error))
+    }
+
+    /// Fails unless a proxy may be asked for this host. A name that only the proxy can resolve needs a rule for names.
+    async fn check_behind_proxy(&self, host: &str, port: u16) -> Result<()> {
+        let (address, name) = (format!("{host}:{port}"), host.trim_matches(['[', ']']));
+        let is_allowed = self.dial.may_allow(name, port)
+            && match Resolver::system().resolve(&address).await {
+                // The proxy may choose any of the addresses.
+                Ok(resolved) => resolved
+                    .filter(|it| !self.dial.allow(Some(name), it))
+                    .is_none(),
+                Err(_) => self.dial.allow_name(name, port),
+            };
+        is_allowed.then_some(()).ok_or_else(|| refusal(&address))
     }
 
     /// Fails unless connectors may listen on this address.
@@ -134,6 +145,12 @@ impl Sandbox {
             .await
             .map_err(|error| bind_error(address, error))
     }
+}
+
+fn refusal(address: &str) -> Error {
+    Error::fatal(format!(
+        "connecting to {address} isn't allowed; see connect.hosts in the node's config"
+    ))
 }
 
 /// An address in use is retriable, since the task's predecessor may still be stopping.

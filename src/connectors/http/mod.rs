@@ -3,7 +3,7 @@
 mod sink;
 mod source;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub use sink::SINK;
 pub use source::SOURCE;

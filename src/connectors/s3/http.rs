@@ -1,11 +1,17 @@
 //! [`Transport`]: carries the requests of `object_store` through the sandbox.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
 use std::time::Duration;
 
+use base64::prelude::{Engine, BASE64_STANDARD};
 use bytes::Bytes;
-use http::{Request, Response};
+use http::{Method, Request, Response};
 use http_body_util::BodyExt;
-use klamm_connect::{async_trait, Error, ErrorKind, HttpClient, Result, Sandbox};
+use klamm_connect::{
+    async_trait, ConfigError, Error, ErrorKind, HttpClient, Proxy, Result, Sandbox, Settings,
+};
+use md5::{Digest, Md5};
 use object_store::client::{
     self, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
@@ -16,23 +22,76 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const BYTES_PER_SECOND_MIN: usize = 256 << 10;
 /// How much of the store's explanation an error quotes.
 const MESSAGE_CHARS_MAX: usize = 300;
+/// The codes of client errors that pass. A task that starts again reads a renewed token from its placeholder.
+const TRANSIENT_CODES: &[&str] = &[
+    "BadDigest",
+    "ExpiredToken",
+    "ExpiredTokenException",
+    "IncompleteBody",
+    "KMS.KMSInternalException",
+    "KMS.ThrottlingException",
+    "RequestExpired",
+    "RequestTimeTooSkewed",
+    "RequestTimeout",
+    "SlowDown",
+    "Throttling",
+    "ThrottlingException",
+    "TokenRefreshRequired",
+    "XAmzContentSHA256Mismatch",
+];
+/// The codes for wrong credentials. If they have worked, they may have been replaced since. An answer to HEAD has no code.
+const CREDENTIAL_CODES: &[&str] = &[
+    "",
+    "InvalidAccessKeyId",
+    "InvalidToken",
+    "InvalidTokenId",
+    "SignatureDoesNotMatch",
+];
 
 /// Its errors have an [`Error`] as their source, which says whether another attempt can help.
 #[derive(Clone, Debug)]
-pub struct Transport(HttpClient);
+pub struct Transport {
+    client: HttpClient,
+    sends_digest: bool,
+    /// Whether the store has accepted the credentials before.
+    has_succeeded: Arc<AtomicBool>,
+}
 
 impl Transport {
-    pub fn new(sandbox: &Sandbox) -> Transport {
-        Transport(HttpClient::new(sandbox.clone(), Duration::MAX))
+    pub fn new(settings: &Settings, sandbox: &Sandbox) -> Result<Transport, ConfigError> {
+        let proxy = settings.get("s3.proxy.url").map(|url| {
+            Proxy::new(
+                url,
+                settings.get("s3.proxy.user"),
+                settings.text("s3.proxy.password"),
+            )
+        });
+        let proxy = proxy
+            .transpose()
+            .map_err(|error| ConfigError::new("s3.proxy.url", error))?;
+        Ok(Transport {
+            client: HttpClient::new(sandbox.clone(), Duration::MAX).with_proxy(proxy),
+            sends_digest: settings.boolean("s3.send.digest"),
+            has_succeeded: Arc::default(),
+        })
     }
 
-    async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>> {
+    async fn send(&self, mut request: Request<Bytes>) -> Result<Response<Bytes>> {
+        if self.sends_digest && request.method() == Method::PUT {
+            let digest = BASE64_STANDARD.encode(Md5::digest(request.body()));
+            request
+                .headers_mut()
+                .insert("content-md5", digest.try_into().expect("base64 is ASCII"));
+        }
         let upload_seconds = request.body().len() / BYTES_PER_SECOND_MIN;
         let limit = TIMEOUT + Duration::from_secs(upload_seconds as u64);
-        let response = tokio::time::timeout(limit, self.0.send(request)).await;
+        let response = tokio::time::timeout(limit, self.client.send(request)).await;
         let response = response
             .map_err(|_| Error::retriable(format!("the store didn't answer within {limit:?}")))??;
-        failure(&response).map_or(Ok(response), Err)
+        let has_succeeded = self
+            .has_succeeded
+            .fetch_or(response.status().is_success(), Ordering::Relaxed);
+        failure(&response, has_succeeded).map_or(Ok(response), Err)
     }
 }
 
@@ -60,7 +119,7 @@ impl HttpService for Transport {
 
 /// A missing object and a failed condition are no failures. The rest of the body is left out, since it may repeat the
 /// request's session token.
-fn failure(response: &Response<Bytes>) -> Option<Error> {
+fn failure(response: &Response<Bytes>, has_succeeded: bool) -> Option<Error> {
     let status = response.status();
     if status.is_success() {
         return None;
@@ -80,8 +139,13 @@ fn failure(response: &Response<Bytes>) -> Option<Error> {
         (_, "NoSuchBucket") => Some(Error::fatal(format!("{message}; see s3.bucket.name"))),
         (304 | 404 | 409 | 412, _) => None,
         (300..=399, _) => Some(Error::fatal(format!("{message}; see s3.region"))),
-        (408 | 429 | 500 | 502.., _)
-        | (_, "RequestTimeout" | "RequestTimeTooSkewed" | "IncompleteBody") => {
+        (408 | 429 | 500 | 502.., _) => Some(Error::retriable(message)),
+        (_, code) if TRANSIENT_CODES.contains(&code) => Some(Error::retriable(message)),
+        // An answer to HEAD.
+        (400, "") if body.is_empty() => Some(Error::retriable(format!(
+            "{message}; aws.session.token may have expired, or s3.region may be wrong"
+        ))),
+        (400 | 401 | 403, code) if has_succeeded && CREDENTIAL_CODES.contains(&code) => {
             Some(Error::retriable(message))
         }
         _ => Some(Error::fatal(message)),

@@ -9,11 +9,13 @@ mod http;
 mod journal;
 mod keys;
 mod layout;
+mod projection;
 mod store;
 #[cfg(test)]
 mod tests;
 mod time;
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::time::{Duration, Instant};
@@ -21,7 +23,7 @@ use std::time::{Duration, Instant};
 use futures_util::{stream, StreamExt, TryStreamExt};
 use klamm_connect::{
     async_trait, ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result,
-    Sandbox, Settings, Sink, TaskContext, TopicPartition,
+    Sandbox, Schema, Settings, Sink, TaskContext, TopicPartition,
 };
 use tokio::task::spawn_blocking;
 
@@ -60,6 +62,7 @@ struct Options {
     formats: Formats,
     rotation: Rotation,
     ignores_tombstones: bool,
+    converted_versions: Option<Ordering>,
     buffer_bytes: usize,
 }
 
@@ -70,6 +73,7 @@ impl Options {
             formats: Formats::new(settings)?,
             rotation: Rotation::new(settings)?,
             ignores_tombstones: settings.text("behavior.on.null.values") == "ignore",
+            converted_versions: projection::converted_versions(settings),
             buffer_bytes: settings.integer("klamm.buffer.bytes"),
         })
     }
@@ -78,6 +82,8 @@ impl Options {
 struct Partition {
     journal: Journal,
     batch: Batch,
+    /// What `schema.compatibility` converts records to.
+    schema: Option<Schema>,
     /// When the journal got its offset, if that was by a commit without files.
     empty_commit: Option<Instant>,
 }
@@ -87,6 +93,7 @@ impl Partition {
         Partition {
             journal,
             batch: Batch::default(),
+            schema: None,
             empty_commit: None,
         }
     }
@@ -138,11 +145,14 @@ impl S3Sink {
     }
 
     /// Adds a record to its partition's batch. After a data error the batch doesn't contain it.
-    async fn add(&mut self, record: &Record, now: Now) -> Result<()> {
+    async fn add(&mut self, record: &mut Record, now: Now) -> Result<()> {
         let (origin, partition) = (record.origin.as_ref())
             .and_then(|origin| Some((origin, self.partitions.get_mut(&origin.partition)?)))
             .ok_or_else(|| Error::fatal("a record is from a partition that isn't open"))?;
         let options = &self.options;
+        if let Some(converted) = options.converted_versions {
+            projection::conform(&mut record.value, &mut partition.schema, converted);
+        }
         let contents = options.formats.contents(record)?;
         let time = options.rotation.time_of(record, now)?;
         let entry = Entry {
@@ -208,11 +218,11 @@ impl Sink for S3Sink {
 
     async fn put(&mut self, records: Vec<Record>) -> Result<()> {
         let now = Now::read();
-        for record in records {
+        for mut record in records {
             if self.options.ignores_tombstones && record.value.value.is_null() {
                 continue;
             }
-            match self.add(&record, now).await {
+            match self.add(&mut record, now).await {
                 Err(error) if error.kind() == ErrorKind::Data => {
                     self.context.reject(&record, error).await?;
                 }

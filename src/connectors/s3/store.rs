@@ -49,7 +49,7 @@ impl Store {
         let is_in_host = !settings.boolean("s3.path.style.access.enabled");
         let mut builder = AmazonS3Builder::new()
             .with_credentials(Arc::new(credentials))
-            .with_http_connector(Transport::new(sandbox))
+            .with_http_connector(Transport::new(settings, sandbox)?)
             .with_client_options(client_options(settings))
             .with_retry(retries(settings))
             .with_bucket_name(bucket)
@@ -171,7 +171,16 @@ fn lacks_versions() -> Error {
 }
 
 fn credentials(settings: &Settings) -> Result<AwsCredential, ConfigError> {
-    if settings.get("s3.credentials.provider.class").is_some() {
+    // As in Java, the access key takes precedence over these.
+    let is_of_sdk = |class: &str| {
+        ["com.amazonaws.auth.", "software.amazon.awssdk.auth."]
+            .iter()
+            .any(|it| class.starts_with(it))
+    };
+    if !settings
+        .get("s3.credentials.provider.class")
+        .is_none_or(is_of_sdk)
+    {
         return Err(ConfigError::new(
             "s3.credentials.provider.class",
             "providers aren't supported; set aws.access.key.id and aws.secret.access.key, \

@@ -65,14 +65,25 @@ enum Piece {
 }
 
 impl Substitution {
-    pub fn from_keys(
+    pub(crate) fn from_keys(
         settings: &Settings,
         pattern_key: &str,
         replacement_key: &str,
     ) -> Result<Substitution, ConfigError> {
+        Substitution::new(
+            (pattern_key, settings.text(pattern_key)),
+            (replacement_key, settings.text(replacement_key)),
+        )
+    }
+
+    /// Takes each text with the config key that an error names.
+    pub fn new(
+        (pattern_key, pattern): (&str, &str),
+        (replacement_key, replacement): (&str, &str),
+    ) -> Result<Substitution, ConfigError> {
         let invalid = |cause| ConfigError::new(pattern_key, cause);
-        let translation = translate(settings.text(pattern_key)).map_err(invalid)?;
-        let replacement = parse_replacement(settings.text(replacement_key), &translation.groups);
+        let translation = translate(pattern).map_err(invalid)?;
+        let replacement = parse_replacement(replacement, &translation.groups);
         Ok(Substitution {
             pattern: Pattern::of(&translation).map_err(invalid)?,
             first: compile(&translation.pattern).map_err(invalid)?,
@@ -90,16 +101,51 @@ impl Substitution {
             return Ok(None);
         };
         let mut result = String::new();
+        self.expand(|number| Some(groups.get(number)?.as_str()), &mut result);
+        result.extend(groups.get(0).map(|matched| &text[matched.end()..]));
+        Ok(Some(result.into()))
+    }
+
+    /// Replaces each match, like Java's `replaceAll`. Fails if the result would exceed `bytes_max`.
+    pub fn replace_all(&self, text: &str, bytes_max: usize) -> Result<String> {
+        let (mut result, mut copied, mut next) = (String::new(), 0, Some(0));
+        // The library's iterator skips an empty match that follows another match, and Java doesn't.
+        while let Some(start) = next.filter(|_| result.len() <= bytes_max) {
+            let Some(groups) = self
+                .first
+                .captures_from_pos(text, start)
+                .map_err(too_slow)?
+            else {
+                break;
+            };
+            let matched = groups.get(0).expect("group 0 is the match").range();
+            result.push_str(&text[copied..matched.start]);
+            self.expand(|number| Some(groups.get(number)?.as_str()), &mut result);
+            copied = matched.end;
+            next = match matched.is_empty() {
+                true => text[copied..]
+                    .chars()
+                    .next()
+                    .map(|it| copied + it.len_utf8()),
+                false => Some(copied),
+            };
+        }
+        result.push_str(&text[copied..]);
+        match result.len() <= bytes_max {
+            true => Ok(result),
+            false => Err(Error::data(format!(
+                "the replacements result in more than {bytes_max} bytes"
+            ))),
+        }
+    }
+
+    fn expand<'a>(&self, group: impl Fn(usize) -> Option<&'a str>, result: &mut String) {
         for piece in &self.replacement {
             match *piece {
                 Piece::Literal(c) => result.push(c),
-                Piece::Group(number) => {
-                    result.extend(groups.get(number).map(|group| group.as_str()))
-                }
+                Piece::Group(number) => result.extend(group(number)),
             }
         }
-        result.extend(groups.get(0).map(|matched| &text[matched.end()..]));
-        Ok(Some(result.into()))
     }
 }
 

@@ -13,7 +13,7 @@ pub const GROUP_ID: &str = "consumer.override.group.id";
 
 const INT_MAX: i64 = i32::MAX as i64;
 
-/// Any other setting of a client. It may be a login, so it is never shown.
+/// Any other setting of a client, unless it is [unused](super::unused). It may be a login, so it is never shown.
 const fn client_override(name: &'static str) -> Key {
     Key::password(
         name,
@@ -37,22 +37,6 @@ pub static COMMON: Plugin = Plugin::new(
         Key::integer("errors.retry.delay.max.ms", 1, i64::MAX, "The longest pause between two attempts.").default("60000"),
         Key::boolean("errors.log.enable", "Whether each failed record is logged. Otherwise one is logged every ten seconds.").default("false"),
         Key::boolean("errors.log.include.messages", "Whether the log shows the key and the value of a failed record.").default("false"),
-        Key::ignored("producer.override.acks"),
-        Key::ignored("producer.override.batch.size"),
-        Key::ignored("producer.override.buffer.memory"),
-        Key::ignored("producer.override.delivery.timeout.ms"),
-        Key::ignored("producer.override.enable.idempotence"),
-        Key::ignored("producer.override.linger.ms"),
-        Key::ignored("producer.override.max.block.ms"),
-        Key::ignored("producer.override.max.in.flight.requests.per.connection"),
-        Key::ignored("producer.override.max.request.size"),
-        Key::ignored("producer.override.metadata.max.age.ms"),
-        Key::ignored("producer.override.request.timeout.ms"),
-        Key::ignored("producer.override.retries"),
-        Key::ignored("producer.override.retry.backoff.ms"),
-        Key::ignored("producer.override.send.buffer.bytes"),
-        Key::ignored("admin.override.default.api.timeout.ms"),
-        Key::ignored("admin.override.request.timeout.ms"),
     ],
 );
 
@@ -91,19 +75,6 @@ pub static SINK: Plugin = Plugin::new(
         Key::integer("consumer.override.session.timeout.ms", 1_000, INT_MAX, "How long the partitions of a failed task wait for its successor. Ten seconds by default."),
         Key::string("consumer.override.client.id", "The client id whose quotas apply."),
         Key::boolean("consumer.override.enable.auto.commit", "Offsets are committed when the other system has the records.").default("false").only_default(),
-        Key::ignored("consumer.override.client.rack"),
-        Key::ignored("consumer.override.default.api.timeout.ms"),
-        Key::ignored("consumer.override.fetch.max.bytes"),
-        Key::ignored("consumer.override.fetch.max.wait.ms"),
-        Key::ignored("consumer.override.fetch.min.bytes"),
-        Key::ignored("consumer.override.group.protocol"),
-        Key::ignored("consumer.override.heartbeat.interval.ms"),
-        Key::ignored("consumer.override.max.partition.fetch.bytes"),
-        Key::ignored("consumer.override.max.poll.interval.ms"),
-        Key::ignored("consumer.override.metadata.max.age.ms"),
-        Key::ignored("consumer.override.partition.assignment.strategy"),
-        Key::ignored("consumer.override.receive.buffer.bytes"),
-        Key::ignored("consumer.override.request.timeout.ms"),
         Key::ignored("producer.override.compression.type"),
         client_override("producer.override.*"),
         client_override("consumer.override.*"),

@@ -10,6 +10,7 @@ mod sink;
 #[cfg(test)]
 mod tests;
 mod topic_creation;
+mod unused;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,7 @@ use klamm_record::Codec;
 pub use converters::ConverterConfigs;
 pub use keys::{CLASS, NODE};
 pub use plugins::Plugins;
-pub use sink::{SinkConfig, StartPolicy, Topics};
+pub use sink::{SideTopicConfig, SinkConfig, StartPolicy, Topics};
 pub use topic_creation::{TopicCreation, TopicTemplate};
 
 use crate::task::{Host, Owner};
@@ -40,6 +41,8 @@ pub struct ConnectorConfig {
     /// The client id that the user has chosen, for quotas.
     pub client_id: Option<String>,
     pub role: Role,
+    /// Names the keys that have no effect, although their author may expect one.
+    pub warning: Option<String>,
 }
 
 /// The settings that are specific to sources or to sinks.

@@ -1,16 +1,21 @@
 //! [`Plugins`]: finds the owner of each key of a config, and lets it check its keys.
 
+use std::collections::BTreeMap;
+
 use klamm_connect::{Config, ConfigError, Connector, Direction, Key, Plugin, Settings, Usage};
 use klamm_model::TopicName;
 use klamm_transforms::Chain;
 
 use super::keys::{CLASS, COMMON, NAME, SINK, SOURCE};
+use super::unused::Unused;
 use super::{
     converters, ConnectorConfig, ConverterConfigs, ErrorPolicy, Role, SinkConfig, SourceConfig,
 };
 
 /// The key in which most sources name their topic.
 const TOPIC: &str = "topic";
+/// Stands for the declaration of a key that is [`Unused::Harmless`].
+static HARMLESS: Key = Key::ignored("");
 
 /// The connectors of a node, and its default converters.
 pub struct Plugins {
@@ -26,6 +31,7 @@ struct Parts {
     of_role: Config,
     transforms: Config,
     own: Config,
+    unused: BTreeMap<Unused, Vec<String>>,
 }
 
 impl Plugins {
@@ -57,6 +63,17 @@ impl Plugins {
                     .iter()
                     .any(|it| it.key(name).is_some())
             };
+            // These come before the wildcards, which would hide them.
+            let is_harmless = |(key, value): &(&String, &String)| {
+                unused(connector, key, value) == Some(Unused::Harmless)
+            };
+            keys.extend(
+                config
+                    .iter()
+                    .filter(is_harmless)
+                    .map(|(key, _)| (key.clone(), &HARMLESS))
+                    .filter(|(key, _)| !key.ends_with('*')),
+            );
             keys.extend(named(keys_of_role(connector)));
             keys.extend(named(&connector.plugin).filter(|(name, _)| !is_runtimes(name)));
         }
@@ -77,8 +94,14 @@ impl Plugins {
         let converters = collect(&mut errors, self.defaults.overridden_by(config));
         let chain = collect(&mut errors, Chain::new(&parts.transforms));
         let settings = collect(&mut errors, check_own(connector, &parts.own));
-        let (Some(common), Some(of_role), Some(role), Some(converters), Some(_), Some(settings)) =
-            (common, of_role, role, converters, chain, settings)
+        let (
+            Some(common),
+            Some(of_role),
+            Some(mut role),
+            Some(converters),
+            Some(_),
+            Some(settings),
+        ) = (common, of_role, role, converters, chain, settings)
         else {
             return Err(errors);
         };
@@ -91,6 +114,10 @@ impl Plugins {
             {
                 return Err(vec![ConfigError::new(TOPIC, error)]);
             }
+        }
+        if let Role::Sink(sink) = &mut role {
+            sink.add_reporter(common.text(NAME), &settings)
+                .map_err(|error| vec![error])?;
         }
         let tasks_max = common.integer("tasks.max");
         let (tasks, client_id) = match &role {
@@ -105,6 +132,7 @@ impl Plugins {
             connector,
             settings,
             tasks,
+            warning: parts.warning(),
             transforms: parts.transforms,
             converters,
             errors: ErrorPolicy::new(&common),
@@ -134,6 +162,10 @@ impl Parts {
     fn new(config: &Config, connector: &Connector) -> Parts {
         let mut parts = Parts::default();
         for (key, value) in config.iter().filter(|(key, _)| !converters::owns(key)) {
+            if let Some(unused) = unused(connector, key, value) {
+                parts.unused.entry(unused).or_default().push(key.clone());
+                continue;
+            }
             let part = match key {
                 _ if klamm_transforms::owns(key) => Some(&mut parts.transforms),
                 _ if COMMON.key(key).is_some() => Some(&mut parts.common),
@@ -148,6 +180,25 @@ impl Parts {
             }
         }
         parts
+    }
+
+    fn warning(&self) -> Option<String> {
+        let sentences = self.unused.iter().filter_map(|(unused, keys)| {
+            Some(format!(
+                "{}: no effect, since {}",
+                keys.join(", "),
+                unused.reason()?
+            ))
+        });
+        Some(Vec::from_iter(sentences).join("; ")).filter(|it| !it.is_empty())
+    }
+}
+
+fn unused(connector: &Connector, key: &str, value: &str) -> Option<Unused> {
+    match (connector.plugin.key(key), keys_of_role(connector).key(key)) {
+        (Some(_), _) => (key == "reporter.bootstrap.servers").then_some(Unused::ReportsStayHere),
+        (_, Some(declared)) if declared.name == key => None,
+        _ => Unused::of(key, value),
     }
 }
 

@@ -7,7 +7,7 @@ use klamm_connect::{ConfigError, Settings, SinkFactory};
 use klamm_model::{Isolation, TopicName, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC};
 use klamm_transforms::Pattern;
 
-use super::keys::{DEAD_LETTER_REPLICAS, DEAD_LETTER_TOPIC, GROUP_ID, TOPICS, TOPICS_REGEX};
+use super::keys::{GROUP_ID, TOPICS, TOPICS_REGEX};
 use super::{duration_if_set, TopicTemplate};
 use crate::task::check_writable;
 
@@ -20,7 +20,10 @@ pub struct SinkConfig {
     /// The most records in one call of `put`.
     pub records_max: usize,
     pub session_timeout: Option<Duration>,
-    pub dead_letters: Option<DeadLetterConfig>,
+    pub dead_letters: Option<Box<SideTopicConfig>>,
+    pub has_context_headers: bool,
+    pub result_reports: Option<Box<SideTopicConfig>>,
+    pub error_reports: Option<Box<SideTopicConfig>>,
 }
 
 /// What a sink reads.
@@ -41,10 +44,10 @@ pub enum StartPolicy {
     Fail,
 }
 
-pub struct DeadLetterConfig {
+/// A topic that a sink writes: for dead letters or for reports.
+pub struct SideTopicConfig {
     pub topic: String,
     pub template: TopicTemplate,
-    pub has_context_headers: bool,
 }
 
 impl SinkConfig {
@@ -57,7 +60,16 @@ impl SinkConfig {
         let chosen_group = keys.get(GROUP_ID);
         Ok(SinkConfig {
             factory,
-            dead_letters: DeadLetterConfig::new(keys, &topics)?,
+            dead_letters: SideTopicConfig::new(
+                keys,
+                "errors.deadletterqueue",
+                "dead letters",
+                name,
+                &topics,
+            )?,
+            has_context_headers: keys.boolean("errors.deadletterqueue.context.headers.enable"),
+            result_reports: None,
+            error_reports: None,
             topics,
             group: chosen_group.map_or_else(|| format!("connect-{name}"), str::to_owned),
             start: match keys.text("consumer.override.auto.offset.reset") {
@@ -73,6 +85,14 @@ impl SinkConfig {
             records_max: keys.integer("consumer.override.max.poll.records"),
             session_timeout: duration_if_set(keys, "consumer.override.session.timeout.ms"),
         })
+    }
+
+    /// Takes the topics for reports from the connector's own keys.
+    pub(super) fn add_reporter(&mut self, name: &str, own: &Settings) -> Result<(), ConfigError> {
+        let topic = |prefix| SideTopicConfig::new(own, prefix, "reports", name, &self.topics);
+        (self.result_reports, self.error_reports) =
+            (topic("reporter.result")?, topic("reporter.error")?);
+        Ok(())
     }
 }
 
@@ -120,36 +140,50 @@ fn check_readable(topic: &str) -> Result<(), String> {
     }
 }
 
-impl DeadLetterConfig {
-    fn new(keys: &Settings, read: &Topics) -> Result<Option<DeadLetterConfig>, ConfigError> {
-        let Some(topic) = keys.get(DEAD_LETTER_TOPIC) else {
+impl SideTopicConfig {
+    /// `prefix` is that of the topic's keys, and `contents` says what it is for.
+    fn new(
+        keys: &Settings,
+        prefix: &str,
+        contents: &str,
+        connector: &str,
+        read: &Topics,
+    ) -> Result<Option<Box<SideTopicConfig>>, ConfigError> {
+        let [name, replicas, partitions] =
+            ["name", "replication.factor", "partitions"].map(|key| format!("{prefix}.topic.{key}"));
+        if !keys.contains(&name) || keys.get(&name).is_none() {
             return Ok(None);
-        };
-        let invalid = |message: String| ConfigError::new(DEAD_LETTER_TOPIC, message);
+        }
+        let topic = keys.text(&name).replace("${connector}", connector);
+        let invalid = |message: String| ConfigError::new(&name, message);
         topic
             .parse::<TopicName>()
             .map_err(|error| invalid(error.to_string()))?;
-        check_writable(topic).map_err(|error| invalid(error.to_string()))?;
-        if read.include(topic) {
+        check_writable(&topic).map_err(|error| invalid(error.to_string()))?;
+        if read.include(&topic) {
             return Err(invalid(format!(
-                "the connector reads {topic}, so it would get its own dead letters again"
+                "the connector reads {topic}, so it would get its own {contents} again"
             )));
         }
-        let replication_factor = keys.integer(DEAD_LETTER_REPLICAS);
-        if replication_factor == 0 {
+        let template = TopicTemplate {
+            partitions: if keys.contains(&partitions) {
+                keys.integer(&partitions)
+            } else {
+                1
+            },
+            replication_factor: if keys.contains(&replicas) {
+                keys.integer(&replicas)
+            } else {
+                -1
+            },
+            ..TopicTemplate::default()
+        };
+        if template.replication_factor == 0 {
             return Err(ConfigError::new(
-                DEAD_LETTER_REPLICAS,
+                replicas,
                 "must be positive, or -1 for the cluster's default",
             ));
         }
-        Ok(Some(DeadLetterConfig {
-            topic: topic.to_owned(),
-            template: TopicTemplate {
-                partitions: 1,
-                replication_factor,
-                ..TopicTemplate::default()
-            },
-            has_context_headers: keys.boolean("errors.deadletterqueue.context.headers.enable"),
-        }))
+        Ok(Some(Box::new(SideTopicConfig { topic, template })))
     }
 }

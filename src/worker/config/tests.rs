@@ -295,3 +295,45 @@ fn the_first_matching_group_creates_a_topic() {
     assert_eq!(of("x1"), (-1, Config::new()));
     assert_eq!(of("yy"), (3, config("retention.ms=9")));
 }
+
+#[test]
+fn unused_keys_are_accepted_with_a_warning_if_they_seem_to_act() {
+    let harmless = "_comment=x //=x confluent.license=x confluent.topic.replication.factor=1 \
+                    consumer.override.client.dns.lookup=x consumer.override.max.poll.records=5";
+    for base in [SOURCE, SINK] {
+        assert_eq!(parse(base, harmless).unwrap().warning, None);
+        for key in [
+            "producer.override.sasl.jaas.config",
+            "offset.flush.interval.ms",
+            "consumer.max.poll.records",
+            "reporter.error.topic.name",
+        ] {
+            let warning = parse(base, &format!("{key}=x")).unwrap().warning.unwrap();
+            assert!(
+                warning.starts_with(&format!("{key}: no effect")),
+                "{warning}"
+            );
+        }
+        for key in [
+            "producer.override.interceptor.classes",
+            "producer.override.partitioner.class",
+            "consumer.auto.offset.reset",
+        ] {
+            assert!(errors(base, &format!("{key}=x")).starts_with(key));
+        }
+    }
+    assert!(
+        matches!(parse(SINK, harmless).unwrap().role, Role::Sink(sink) if sink.records_max == 5)
+    );
+}
+
+#[test]
+fn unused_keys_are_shown_unless_they_are_secret() {
+    let config = config(&format!(
+        "{SINK} _comment=shown consumer.override.fetch.min.bytes=shown confluent.license=s3cret \
+         confluent.topic.ssl.keystore.key=s3cret consumer.override.sasl.jaas.config=s3cret kafka.api.secret=s3cret"
+    ));
+    let shown = crate::secrets::Passwords(plugins("").keys(&config)).hide(&config);
+    let count = |text| shown.values().filter(|it| *it == text).count();
+    assert_eq!(["shown", "s3cret"].map(count), [2, 0]);
+}

@@ -97,6 +97,9 @@ pub async fn run(task: Task) -> Result<()> {
     let rights = Rights::new(&task.host, &task.owner);
     rights.check_user().await?;
     let attempt = Attempt::new(&task, &rights);
+    if let Some(warning) = &task.config.warning {
+        attempt.errors.warn(warning);
+    }
     let work = async {
         match &task.config.role {
             Role::Source(config) => source::run(&attempt, config).await,

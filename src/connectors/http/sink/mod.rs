@@ -4,6 +4,8 @@
 //! server has accepted or refused each record.
 
 mod keys;
+mod oauth;
+mod reports;
 mod requests;
 mod retry;
 mod secrets;
@@ -14,12 +16,14 @@ use std::time::SystemTime;
 use bytes::Bytes;
 use http::Response;
 use klamm_connect::{
-    async_trait, ConfigError, Connector, Error, ErrorKind, HttpClient, Plugin, Record, Result,
-    Sandbox, Settings, Sink, TaskContext,
+    async_trait, ConfigError, Connector, Error, HttpClient, Plugin, Proxy, Record, Result, Sandbox,
+    Settings, Sink, TaskContext,
 };
 use klamm_transport::{ClientTls, TlsFile};
 use tokio::time::sleep;
 
+use oauth::OAuth;
+use reports::{Refusal, Reports};
 use requests::{Item, Requests};
 use retry::{Outcome, Policy};
 
@@ -36,6 +40,8 @@ struct HttpSink {
     client: HttpClient,
     requests: Requests,
     policy: Policy,
+    oauth: Option<OAuth>,
+    reports: Reports,
     on_null: OnNull,
     /// Whether `behavior.on.error` decides about refused records, instead of `errors.tolerance`.
     skips_errors: bool,
@@ -53,6 +59,13 @@ enum OnNull {
 #[async_trait]
 impl Sink for HttpSink {
     async fn start(settings: &Settings, context: TaskContext) -> Result<HttpSink> {
+        let is_plain = settings
+            .text("http.api.url")
+            .to_lowercase()
+            .starts_with("http:");
+        if is_plain && settings.text("ssl.enabled") == "true" {
+            context.warn("ssl.enabled is true, but requests aren't encrypted, since http.api.url begins with http://");
+        }
         Ok(HttpSink::new(settings, context)?)
     }
 
@@ -82,7 +95,7 @@ impl Sink for HttpSink {
             }
             match item {
                 Ok(item) => batch.push(item),
-                Err(error) => self.reject(record, error).await?,
+                Err(error) => self.reject(record, error, None).await?,
             }
         }
         self.deliver(&batch).await
@@ -101,13 +114,16 @@ impl HttpSink {
         let client = HttpClient::new(
             context.sandbox.clone(),
             settings.duration_ms("http.request.timeout.ms"),
-        );
+        )
+        .with_proxy(proxy(settings)?);
         let requests = Requests::new(settings, context.connector.clone())?;
         Ok(HttpSink {
             client: tls(settings, &context.sandbox)?
                 .into_iter()
                 .fold(client, HttpClient::with_tls),
             policy: Policy::new(settings, &requests)?,
+            oauth: OAuth::new(settings)?,
+            reports: Reports::new(settings),
             on_null: match settings.text("behavior.on.null.values") {
                 "ignore" => OnNull::Ignore,
                 "log" => OnNull::Log,
@@ -125,29 +141,50 @@ impl HttpSink {
     }
 
     /// A batch that the server refuses is halved, until the records that it refuses are alone.
-    async fn deliver(&self, batch: &[Item<'_>]) -> Result<()> {
+    async fn deliver(&mut self, batch: &[Item<'_>]) -> Result<()> {
         let mut pending = vec![batch];
         while let Some(batch) = pending.pop().filter(|batch| !batch.is_empty()) {
-            match (self.send(batch).await, batch) {
-                (Err(error), [item]) if error.kind() == ErrorKind::Data => {
-                    self.reject(item.record, error).await?
+            match (self.send(batch).await?, batch) {
+                ((Outcome::Refused, response), [item]) => {
+                    let refusal = Refusal {
+                        url: self.hide(item.url.to_string().as_bytes()),
+                        payload: String::from_utf8_lossy(item.body.as_deref().unwrap_or_default())
+                            .into(),
+                        status: response.status(),
+                        body: self.hide(response.body()),
+                    };
+                    self.reject(
+                        item.record,
+                        Error::data(self.describe(&response)),
+                        Some(&refusal),
+                    )
+                    .await?;
                 }
-                (Err(error), _) if error.kind() == ErrorKind::Data => {
+                ((Outcome::Refused, _), _) => {
                     let (first, second) = batch.split_at(batch.len() / 2);
                     pending.extend([second, first]);
                 }
-                (result, _) => result?,
+                ((_, response), _) => {
+                    for item in batch {
+                        if let Some(report) = self.reports.result(item.record, response.body())? {
+                            self.context.publish(item.record, report).await?;
+                        }
+                    }
+                }
             }
         }
         Ok(())
     }
 
-    /// Repeats the request as long as the policy says. A refusal of its records is a data error.
-    async fn send(&self, batch: &[Item<'_>]) -> Result<()> {
+    /// Repeats the request as long as the policy says, until its records are delivered or refused.
+    async fn send(&mut self, batch: &[Item<'_>]) -> Result<(Outcome, Response<Bytes>)> {
         let request = self.requests.request(batch);
         let mut retries = 0;
         loop {
-            let answer = self.client.send(request.clone()).await;
+            let answer = match &mut self.oauth {
+                Some(oauth) => oauth.send(&self.client, &request).await,
+                None => self.client.send(request.clone()).await,
+            };
             let cause = || {
                 answer
                     .as_ref()
@@ -157,8 +194,7 @@ impl HttpSink {
                 .policy
                 .judge(request.method(), &answer, retries, SystemTime::now())
             {
-                Outcome::Delivered => return Ok(()),
-                Outcome::Refused => return Err(Error::data(cause())),
+                outcome @ (Outcome::Delivered | Outcome::Refused) => return Ok((outcome, answer?)),
                 Outcome::Misconfigured => return Err(Error::fatal(cause())),
                 Outcome::Unavailable => return Err(Error::retriable(cause())),
                 Outcome::RetryAfter(delay) => {
@@ -174,11 +210,18 @@ impl HttpSink {
         }
     }
 
+    fn hide(&self, text: &[u8]) -> String {
+        let text = String::from_utf8_lossy(text).into_owned();
+        let secrets = self
+            .oauth
+            .iter()
+            .map(|it| &it.secrets)
+            .chain([&self.requests.secrets]);
+        secrets.fold(text, |text, it| it.hide(&text))
+    }
+
     fn describe(&self, response: &Response<Bytes>) -> String {
-        let body = self
-            .requests
-            .secrets
-            .hide(&String::from_utf8_lossy(response.body()));
+        let body = self.hide(response.body());
         let excerpt: String = body.trim().chars().take(EXCERPT_CHARS_MAX).collect();
         match response.status() {
             status if status.is_redirection() => format!(
@@ -189,7 +232,10 @@ impl HttpSink {
         }
     }
 
-    async fn reject(&self, record: &Record, error: Error) -> Result<()> {
+    async fn reject(&self, record: &Record, error: Error, refusal: Option<&Refusal>) -> Result<()> {
+        if let Some(report) = self.reports.error(record, &error, refusal)? {
+            self.context.publish(record, report).await?;
+        }
         if !self.skips_errors {
             return self.context.reject(record, error).await;
         }
@@ -207,6 +253,20 @@ fn place(record: &Record) -> String {
             it.offset, it.partition.topic, it.partition.partition
         )
     })
+}
+
+fn proxy(settings: &Settings) -> Result<Option<Proxy>, ConfigError> {
+    let proxy = settings.get("http.proxy.host").map(|host| {
+        let address = format!("{host}:{}", settings.text("http.proxy.port"));
+        Proxy::new(
+            &address,
+            settings.get("http.proxy.user"),
+            settings.text("http.proxy.password"),
+        )
+    });
+    proxy
+        .transpose()
+        .map_err(|error| ConfigError::new("http.proxy.host", error))
 }
 
 /// `None` for the operating system's authorities and no certificate of our own.

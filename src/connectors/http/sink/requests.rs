@@ -8,8 +8,9 @@ use http::header::{
     ACCEPT, AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HOST, TRANSFER_ENCODING, USER_AGENT,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri};
-use klamm_connect::{ConfigError, Record, Result, Settings, TopicPartition, Value};
+use klamm_connect::{ConfigError, Error, Record, Result, Settings, TopicPartition, Value};
 use klamm_converters::write_json;
+use klamm_transforms::Substitution;
 use sha2::{Digest, Sha256};
 
 use super::secrets::Secrets;
@@ -17,6 +18,8 @@ use super::template::Template;
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const JSON: &str = "application/json";
+/// By how much `regex.replacements` may lengthen a record.
+const GROWTH_BYTES_MAX: usize = 1 << 20;
 
 pub struct Requests {
     method: Method,
@@ -24,6 +27,8 @@ pub struct Requests {
     headers: Vec<(HeaderName, Template)>,
     is_json: bool,
     records_max: usize,
+    batch_key: Template,
+    substitutions: Vec<Substitution>,
     /// What precedes, separates and follows the records.
     framing: [String; 3],
     pub secrets: Secrets,
@@ -33,10 +38,10 @@ pub struct Requests {
 /// One record's part of a request.
 pub struct Item<'a> {
     pub record: &'a Record,
-    url: Uri,
+    pub url: Uri,
     headers: HeaderMap,
     /// `None` for a tombstone, which is a DELETE.
-    body: Option<Bytes>,
+    pub body: Option<Bytes>,
 }
 
 impl Item<'_> {
@@ -70,6 +75,9 @@ impl Requests {
             headers: Vec::new(),
             is_json,
             records_max: settings.integer("batch.max.size"),
+            batch_key: Template::new(settings.text("batch.key.pattern"))
+                .map_err(|cause| ConfigError::new("batch.key.pattern", cause))?,
+            substitutions: substitutions(settings)?,
             framing: framing.map(String::from),
             secrets: Secrets::default(),
             connector,
@@ -112,13 +120,21 @@ impl Requests {
     }
 
     fn add_credentials(&mut self, settings: &Settings) -> Result<(), ConfigError> {
+        if settings.text("auth.type") != "NONE"
+            && self.headers.iter().any(|(name, _)| name == AUTHORIZATION)
+        {
+            return Err(ConfigError::new(
+                "auth.type",
+                "must be NONE if the headers include Authorization",
+            ));
+        }
         let (user, password) = (
             settings.get("connection.user"),
             settings.get("connection.password"),
         );
         let token = Some(settings.text("bearer.token").trim()).filter(|token| !token.is_empty());
         let (scheme, credentials) = match (settings.text("auth.type"), user, token) {
-            ("NONE", None, None) if password.is_none() => return Ok(()),
+            ("NONE" | "OAUTH2", None, None) if password.is_none() => return Ok(()),
             ("BASIC", Some(user), None) if !user.contains(':') => (
                 "Basic",
                 BASE64_STANDARD.encode(format!("{user}:{}", password.unwrap_or_default())),
@@ -126,7 +142,7 @@ impl Requests {
             ("BEARER", None, Some(token)) if token.bytes().all(|byte| byte.is_ascii_graphic()) => {
                 ("Bearer", token.into())
             }
-            ("NONE", ..) => {
+            ("NONE" | "OAUTH2", ..) => {
                 return Err(ConfigError::new(
                     "auth.type",
                     "must be BASIC for connection.user, or BEARER for bearer.token",
@@ -145,12 +161,6 @@ impl Requests {
                 ))
             }
         };
-        if self.headers.iter().any(|(name, _)| name == AUTHORIZATION) {
-            return Err(ConfigError::new(
-                "auth.type",
-                "must be NONE if the headers include Authorization",
-            ));
-        }
         self.headers.push((
             AUTHORIZATION,
             Template::literal(format!("{scheme} {credentials}")),
@@ -199,14 +209,27 @@ impl Requests {
             record,
             url: self.url.url(record)?,
             headers,
-            body: body.map(|(bytes, _)| bytes),
+            body: body.map(|(bytes, _)| self.substitute(bytes)).transpose()?,
         })
+    }
+
+    fn substitute(&self, body: Bytes) -> Result<Bytes> {
+        let bytes_max = body.len() + GROWTH_BYTES_MAX;
+        self.substitutions
+            .iter()
+            .try_fold(body, |body, substitution| {
+                let text = std::str::from_utf8(&body).map_err(|_| {
+                    Error::data("regex.patterns needs text, but the value isn't UTF-8")
+                })?;
+                Ok(substitution.replace_all(text, bytes_max)?.into())
+            })
     }
 
     /// A batch has consecutive records of one partition with the same URL and headers. A tombstone is always alone.
     pub fn may_join(&self, batch: &[Item], item: &Item) -> bool {
         batch.last().is_none_or(|last| {
             batch.len() < self.records_max
+                && self.batch_key.agrees(last.record, item.record)
                 && last.body.is_some()
                 && item.body.is_some()
                 && last.place().map(|(partition, _)| partition)
@@ -266,4 +289,24 @@ impl Requests {
         .try_into()
         .ok()
     }
+}
+
+fn substitutions(settings: &Settings) -> Result<Vec<Substitution>, ConfigError> {
+    if settings.get("regex.patterns").is_none() {
+        return Ok(Vec::new());
+    }
+    let separator = settings.get("regex.separator").unwrap_or("\n");
+    let [patterns, replacements] = ["regex.patterns", "regex.replacements"]
+        .map(|key| Vec::from_iter(settings.text(key).split(separator).map(|text| (key, text))));
+    if patterns.len() != replacements.len() {
+        return Err(ConfigError::new(
+            "regex.replacements",
+            "must have one replacement for each of regex.patterns",
+        ));
+    }
+    patterns
+        .into_iter()
+        .zip(replacements)
+        .map(|(pattern, replacement)| Substitution::new(pattern, replacement))
+        .collect()
 }

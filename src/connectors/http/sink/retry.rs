@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use http::header::RETRY_AFTER;
+use http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{Method, Response};
 use klamm_connect::{ConfigError, ErrorKind, Result, Settings};
 
@@ -78,6 +78,8 @@ impl Policy {
                 self.backoff(retries)
                     .max(retry_after(response, now).unwrap_or_default()),
             ),
+            // A task that starts again reads a renewed token from its placeholder.
+            401 if says_expired(response) && !self.refused.contains(401) => Outcome::Unavailable,
             status if self.refused.contains(status) => Outcome::Refused,
             ..400 | 401 | 403 | 405 | 407 => Outcome::Misconfigured,
             404 | 410 if !self.has_record_urls => Outcome::Misconfigured,
@@ -124,6 +126,15 @@ fn parse_range(text: &str) -> Option<RangeInclusive<u16>> {
     };
     let range = status(first)?..=if last.is_empty() { 999 } else { status(last)? };
     (!range.is_empty()).then_some(range)
+}
+
+fn says_expired(response: &Response<Bytes>) -> bool {
+    let challenge = response
+        .headers()
+        .get(WWW_AUTHENTICATE)
+        .map(|it| it.as_bytes());
+    let mut texts = challenge.into_iter().chain([&response.body()[..]]);
+    texts.any(|text| memchr::memmem::find(&text.to_ascii_lowercase(), b"expired").is_some())
 }
 
 /// The header has seconds or a date.

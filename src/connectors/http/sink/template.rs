@@ -22,7 +22,7 @@ pub struct Template {
 
 impl Template {
     /// The errors don't quote the text, which may be secret.
-    fn new(text: &str) -> Result<Template, &'static str> {
+    pub fn new(text: &str) -> Result<Template, &'static str> {
         let mut pieces = text.split("${");
         let start = pieces.next().unwrap_or_default().into();
         let rest = pieces.map(|piece| match piece.split_once('}') {
@@ -83,6 +83,14 @@ impl Template {
     /// Whether it can differ between the records of a topic.
     pub fn depends_on_record(&self) -> bool {
         self.rest.iter().any(|(name, _)| name != "topic")
+    }
+
+    /// Whether each placeholder stands for the same in both records.
+    pub fn agrees(&self, first: &Record, second: &Record) -> bool {
+        self.rest.iter().all(|(name, _)| match name.as_str() {
+            "key" => first.key.value == second.key.value,
+            _ => look_up(name, first).ok() == look_up(name, second).ok(),
+        })
     }
 
     /// The text with `0` for each placeholder.

@@ -1,6 +1,7 @@
 //! The source and the sink with real sockets on loopback.
 
-mod sink;
+mod options;
+pub(crate) mod sink;
 mod source;
 
 use std::path::Path;

@@ -23,14 +23,14 @@ use crate::sink_fixtures::{context, partition, record_at, Reports};
 /// Gets a request's number and the request. `None` closes the connection instead of answering.
 type Script = fn(usize, &Request<String>) -> Option<Response<Full<Bytes>>>;
 
-struct Server {
-    address: SocketAddr,
+pub struct Server {
+    pub address: SocketAddr,
     requests: Arc<Mutex<Vec<Request<String>>>>,
-    reports: Arc<Reports>,
+    pub reports: Arc<Reports>,
 }
 
 impl Server {
-    async fn start(script: Script) -> Server {
+    pub async fn start(script: Script) -> Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = Server {
             address: listener.local_addr().unwrap(),
@@ -61,12 +61,12 @@ impl Server {
         server
     }
 
-    async fn accepting() -> Server {
+    pub async fn accepting() -> Server {
         Server::start(|_, _| status(200, "")).await
     }
 
     /// With a task that tolerates errors.
-    async fn put(&self, path: &str, keys: &str, records: Vec<Record>) -> Result<()> {
+    pub async fn put(&self, path: &str, keys: &str, records: Vec<Record>) -> Result<()> {
         put(
             self.reports.context(),
             &format!(
@@ -79,7 +79,7 @@ impl Server {
     }
 
     /// The requests since the last call, as `METHOD TARGET BODY`.
-    fn take(&self) -> Vec<String> {
+    pub fn take(&self) -> Vec<String> {
         let requests = std::mem::take(&mut *self.requests.lock().unwrap());
         requests
             .iter()
@@ -88,7 +88,7 @@ impl Server {
     }
 
     /// One header of each request.
-    fn headers(&self, name: &str) -> Vec<String> {
+    pub fn headers(&self, name: &str) -> Vec<String> {
         let text = |request: &Request<String>| {
             String::from_utf8(request.headers()[name].as_bytes().into()).unwrap()
         };
@@ -96,7 +96,7 @@ impl Server {
     }
 }
 
-async fn put(context: TaskContext, keys: &str, records: Vec<Record>) -> Result<()> {
+pub async fn put(context: TaskContext, keys: &str, records: Vec<Record>) -> Result<()> {
     let Direction::Sink(factory) = SINK.direction else {
         unreachable!()
     };
@@ -107,7 +107,7 @@ async fn put(context: TaskContext, keys: &str, records: Vec<Record>) -> Result<(
         .await
 }
 
-fn status(status: u16, body: &str) -> Option<Response<Full<Bytes>>> {
+pub fn status(status: u16, body: &str) -> Option<Response<Full<Bytes>>> {
     Response::builder()
         .status(status)
         .body(body.to_owned().into())
@@ -115,14 +115,14 @@ fn status(status: u16, body: &str) -> Option<Response<Full<Bytes>>> {
 }
 
 /// At the offsets from 0.
-fn records<V: Into<Value>>(values: impl IntoIterator<Item = V>) -> Vec<Record> {
+pub fn records<V: Into<Value>>(values: impl IntoIterator<Item = V>) -> Vec<Record> {
     (0..)
         .zip(values)
         .map(|(offset, value)| record_at(&partition("orders", 3), offset, Data::schemaless(value)))
         .collect()
 }
 
-fn keyed<K: Into<Value>>(keys: impl IntoIterator<Item = K>) -> Vec<Record> {
+pub fn keyed<K: Into<Value>>(keys: impl IntoIterator<Item = K>) -> Vec<Record> {
     let keyed = |(record, key): (Record, K)| record.with_key(Data::schemaless(key));
     records(["v"; 20])
         .into_iter()

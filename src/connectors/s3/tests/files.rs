@@ -189,7 +189,7 @@ async fn files_end_by_the_clock_without_another_record() {
             wall: "2026-03-01T22:10:00Z".parse().unwrap(),
             ..Now::read()
         };
-        sink.add(&numbers(&orders, [0])[0], now).await.unwrap();
+        sink.add(&mut numbers(&orders, [0])[0], now).await.unwrap();
         let deadline = now.instant + Duration::from_secs(minutes * 60);
         assert_eq!(sink.flush_deadline(), Some(deadline), "{changes}");
         for (time, files) in [(now.instant, 0), (deadline, 1)] {
@@ -337,4 +337,30 @@ async fn a_wrong_config_names_its_key() {
             "{changes}"
         );
     }
+}
+
+#[tokio::test]
+async fn older_records_get_the_newest_schema_unless_they_would_lose_a_field() {
+    let data = |version, fields: &[&str]| {
+        let field =
+            |name: &&str| klamm_connect::Field::new(*name, Schema::of(Type::Int32).with_default(7));
+        let schema = Schema::of_struct(fields.iter().map(field)).with_version(version);
+        Data::from(klamm_connect::Struct::new(
+            &schema,
+            vec![version.into(); fields.len()],
+        ))
+    };
+    let mixed = [data(3, &["a", "b"]), data(2, &["a"]), data(1, &["a", "c"])];
+    for (mode, files) in [("NONE", 3), ("BACKWARD", 2), ("FULL", 2), ("FORWARD", 3)] {
+        let changes = format!("format.class={AVRO} schema.compatibility={mode}");
+        let (bucket, reports) = write(&changes, records(mixed.clone())).await;
+        assert_eq!(bucket.paths().await.len(), files, "{mode}");
+        reports.assert_rejected(&[]);
+    }
+    let [mut newest, mut older, _] = mixed;
+    projection::conform(&mut older, &mut newest.schema, Ordering::Less);
+    assert_eq!(
+        ["a", "b"].map(|name| older.value.get(name).unwrap().as_i64()),
+        [Some(2), Some(7)]
+    );
 }

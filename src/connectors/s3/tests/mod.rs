@@ -6,6 +6,7 @@ mod files;
 #[path = "../../../../tests/connect/servers/minio.rs"]
 mod minio;
 mod real_store;
+mod requests;
 
 use std::sync::Arc;
 

@@ -236,7 +236,11 @@ async fn a_zombie_and_a_killed_store_double_nothing() {
 #[ignore = "needs MinIO"]
 async fn reads_objects_beyond_the_limit_of_a_response_and_explains_refusals() {
     let server = Minio::start();
-    let store = Store::new(&settings_for(&server, ""), &context().sandbox).unwrap();
+    let store = Store::new(
+        &settings_for(&server, "s3.send.digest=true"),
+        &context().sandbox,
+    )
+    .unwrap();
     let large = bytes::Bytes::from("seven..".repeat(klamm_connect::RESPONSE_BYTES_MAX / 6));
     let version = store
         .write(&"large".into(), None, large.clone(), None)

@@ -1,10 +1,11 @@
 //! A sink task: a static member of its connector's group, which hands the records of its partitions to the sink.
 //!
-//! An offset is committed when the sink has flushed the records before it, and their dead letters are written.
+//! An offset is committed when the sink has flushed the records before it, and their dead letters and reports are written.
 
 mod member;
 mod rejects;
 mod session;
+mod side_topic;
 mod subscription;
 
 use std::sync::Arc;

@@ -1,23 +1,18 @@
-//! [`Rejects`]: the records that a sink task can't handle, and its dead letter topic.
+//! [`Rejects`]: the records that a sink task can't handle, and its topics for dead letters and reports.
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
-use klamm_client::{Batches, FetchedBatch, ProduceError, Producer, ProducerConfig, ProducerRecord};
-use klamm_connect::{async_trait, Error, ErrorKind, Record, Reporter, Result, TopicPartition};
-use klamm_model::{cut_message, Operation, Timestamp};
-use klamm_record::{Codec, Header, RecordView};
+use klamm_client::{Batches, FetchedBatch, ProducerRecord};
+use klamm_connect::{async_trait, Error, Record, Report, Reporter, Result, TopicPartition};
+use klamm_model::cut_message;
+use klamm_record::{Header, RecordView};
 
+use super::side_topic::SideTopic;
 use crate::config::SinkConfig;
 use crate::lock;
 use crate::task::errors::{Contents, ErrorHandler, Fault, Stage};
-use crate::task::target::Target;
-use crate::task::{Attempt, Host, Rights};
+use crate::task::Attempt;
 
-/// How long a dead letter is retried. Then the task starts again, which also creates a deleted topic.
-const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
-/// The size of the dead letters that are on their way, besides a large one.
-const BUFFER_BYTES: usize = 4 * 1024 * 1024;
 /// What Kafka Connect's converters and transforms throw for a record that they can't handle.
 const EXCEPTION: &str = "org.apache.kafka.connect.errors.DataException";
 
@@ -26,46 +21,36 @@ pub struct Rejects {
     /// The connector's class.
     class: &'static str,
     dead_letters: Option<DeadLetters>,
+    result_reports: Option<SideTopic>,
+    error_reports: Option<SideTopic>,
     /// The current poll, which has the bytes of the records that the sink may reject.
     polled: Mutex<Batches>,
 }
 
 struct DeadLetters {
-    host: Host,
-    rights: Rights,
-    producer: Producer,
-    topic: String,
+    topic: SideTopic,
     connector: Arc<str>,
     task: usize,
     has_context_headers: bool,
 }
 
 impl Rejects {
-    /// Creates the dead letter topic if it is missing.
+    /// Creates the topics that are missing.
     pub(super) async fn open(attempt: &Attempt<'_>, config: &SinkConfig) -> Result<Rejects> {
         let task = attempt.task;
-        let mut dead_letters = None;
-        if let Some(config) = &config.dead_letters {
-            let target = Target::open(attempt, &config.topic, Some(&config.template)).await?;
-            dead_letters = Some(DeadLetters {
-                host: task.host.clone(),
-                rights: Rights::new(&task.host, &task.owner),
-                producer: attempt.client.producer(ProducerConfig {
-                    buffer_bytes: BUFFER_BYTES + target.batch_bytes_max,
-                    record_bytes_max: usize::MAX,
-                    delivery_timeout: DELIVERY_TIMEOUT,
-                    ..ProducerConfig::default()
-                }),
-                topic: config.topic.clone(),
-                connector: task.config.name.clone(),
-                task: task.number,
-                has_context_headers: config.has_context_headers,
-            });
-        }
+        let dead_letters = SideTopic::open(attempt, config.dead_letters.as_deref()).await?;
+        let dead_letters = dead_letters.map(|topic| DeadLetters {
+            topic,
+            connector: task.config.name.clone(),
+            task: task.number,
+            has_context_headers: config.has_context_headers,
+        });
         Ok(Rejects {
             errors: attempt.errors.clone(),
             class: task.config.connector.plugin.class,
             dead_letters,
+            result_reports: SideTopic::open(attempt, config.result_reports.as_deref()).await?,
+            error_reports: SideTopic::open(attempt, config.error_reports.as_deref()).await?,
             polled: Mutex::default(),
         })
     }
@@ -76,7 +61,7 @@ impl Rejects {
     }
 
     /// Succeeds if the task skips the record. As in Kafka Connect, it becomes a dead letter even if the task fails. That may
-    /// not be written before [`Rejects::await_dead_letters`].
+    /// not be written before [`Rejects::flush`].
     pub async fn report(
         &self,
         partition: &TopicPartition,
@@ -103,17 +88,17 @@ impl Rejects {
             .tolerate(fault, place, || Contents::new(read.key, read.value))
     }
 
-    /// Returns when all dead letters so far are durable.
-    pub async fn await_dead_letters(&self) -> Result<()> {
-        let Some(dead_letters) = &self.dead_letters else {
-            return Ok(());
-        };
-        dead_letters.producer.flush().await;
-        dead_letters
-            .producer
-            .first_error()
-            .map(undelivered)
-            .map_or(Ok(()), Err)
+    /// Returns when all dead letters and reports so far are durable.
+    pub async fn flush(&self) -> Result<()> {
+        let topics = [
+            self.dead_letters.as_ref().map(|it| &it.topic),
+            self.result_reports.as_ref(),
+            self.error_reports.as_ref(),
+        ];
+        for topic in topics.into_iter().flatten() {
+            topic.flush().await?;
+        }
+        Ok(())
     }
 }
 
@@ -157,7 +142,6 @@ impl DeadLetters {
     }
 
     async fn send(&self, read: &RecordView<'_>, context: &[(&str, String)]) -> Result<()> {
-        self.rights.access(Operation::Write, &self.topic)?;
         let context = context.iter().map(|(key, value)| Header {
             key,
             value: Some(value.as_bytes()),
@@ -168,28 +152,10 @@ impl DeadLetters {
             value: read.value,
             headers: &headers,
             timestamp: Some(read.timestamp).filter(|timestamp| timestamp.0 >= 0),
-            ..ProducerRecord::to(&self.topic)
+            ..ProducerRecord::to(&self.topic.name)
         };
-        let target = Target::find(&self.host, &self.topic)?;
-        if !target.accepts_at_once(&record, Timestamp::now()) {
-            target
-                .check(&self.host, &record, Codec::None)
-                .await
-                .map_err(|error| match error.kind() {
-                    ErrorKind::Data => Error::fatal(error),
-                    _ => error,
-                })?;
-        }
-        self.producer
-            .send_with_limit(record, target.batch_bytes)
-            .await
-            .map_err(undelivered)?;
-        Ok(())
+        self.topic.send(record).await
     }
-}
-
-fn undelivered(error: ProduceError) -> Error {
-    Error::retriable(format!("can't write to the dead letter topic: {error}"))
 }
 
 #[async_trait]
@@ -222,7 +188,59 @@ impl Reporter for Rejects {
                 &Fault::new(Stage::Put, self.class, Error::data(&error)),
             )
             .await;
-        self.await_dead_letters().await.and(reported)
+        self.flush().await.and(reported)
+    }
+
+    async fn publish(&self, record: &Record, mut report: Report) -> Result<()> {
+        let topic = if report.is_error {
+            &self.error_reports
+        } else {
+            &self.result_reports
+        };
+        let (Some(topic), Some(origin)) = (topic, &record.origin) else {
+            return Ok(());
+        };
+        if report.is_error {
+            let observer = &self.errors.observer;
+            report.value = observer
+                .redact(&String::from_utf8_lossy(&report.value))
+                .into();
+            for text in report.headers.iter_mut().filter_map(|it| it.1.as_mut()) {
+                *text = observer.redact(text);
+            }
+        }
+        let (offset, read) = (origin.offset, &origin.partition);
+        let place = [
+            ("input_record_offset", Some(offset.to_string())),
+            (
+                "input_record_timestamp",
+                record.timestamp.map(|it| it.to_string()),
+            ),
+            ("input_record_partition", Some(read.partition.to_string())),
+            ("input_record_topic", Some(read.topic.to_string())),
+        ];
+        let headers =
+            Vec::from_iter(
+                place
+                    .iter()
+                    .chain(&report.headers)
+                    .map(|(key, value)| Header {
+                        key,
+                        value: value.as_deref().map(str::as_bytes),
+                    }),
+            );
+        let sent = topic.send(ProducerRecord {
+            key: report.key.as_deref(),
+            value: Some(&report.value),
+            headers: &headers,
+            ..ProducerRecord::to(&topic.name)
+        });
+        sent.await.map_err(|error| {
+            error.context(format_args!(
+                "can't write the report for offset {offset} of partition {}-{}",
+                read.topic, read.partition
+            ))
+        })
     }
 
     fn gauge(&self, name: &'static str, value: i64) {

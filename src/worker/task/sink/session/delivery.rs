@@ -118,11 +118,12 @@ impl Session<'_> {
 
     /// Waits for the dead letters first, since a sink may store the offsets behind them.
     async fn put(&mut self) -> Result<()> {
-        self.pipeline.rejects.await_dead_letters().await?;
+        self.pipeline.rejects.flush().await?;
         if !self.pending.is_empty() {
             let count = self.pending.len();
             let records = std::mem::replace(&mut self.pending, Vec::with_capacity(count));
-            self.pipeline.sink.put(records).await?;
+            let delivered = self.pipeline.sink.put(records).await;
+            delivered.and(self.pipeline.rejects.flush().await)?;
             self.attempt.errors.count("records_written", count);
             // Heartbeats share the thread with a sink that may never wait.
             tokio::task::yield_now().await;

@@ -1,0 +1,119 @@
+//! The keys that published configs carry, and that change no record. They are accepted unless the connector declares them.
+
+/// The settings of a client that concern its login, after `consumer.override.` and the like.
+const LOGIN: &[&str] = &["sasl.*", "security.*", "ssl.*"];
+/// Those that tune it.
+const TUNING: &[&str] = &[
+    "acks",
+    "auto.commit.interval.ms",
+    "batch.size",
+    "buffer.memory",
+    "check.crcs",
+    "client.dns.lookup",
+    "client.rack",
+    "confluent.monitoring.*",
+    "connections.max.idle.ms",
+    "default.api.timeout.ms",
+    "delivery.timeout.ms",
+    "enable.idempotence",
+    "enable.metrics.push",
+    "fetch.*",
+    "group.protocol",
+    "heartbeat.interval.ms",
+    "linger.ms",
+    "max.block.ms",
+    "max.in.flight.requests.per.connection",
+    "max.partition.fetch.bytes",
+    "max.poll.*",
+    "max.request.size",
+    "metadata.*",
+    "metric*",
+    "partition.assignment.strategy",
+    "receive.buffer.bytes",
+    "reconnect.*",
+    "request.timeout.ms",
+    "retries",
+    "retry.*",
+    "send.buffer.bytes",
+    "session.timeout.ms",
+    "socket.*",
+];
+/// Comments, and the licence and the deployment of Confluent's connectors.
+const ANNOTATIONS: &[&str] = &[
+    "_*",
+    "#*",
+    "//*",
+    "$comment",
+    "comment*",
+    "description",
+    "confluent.*",
+];
+/// The settings of a Java worker.
+const OF_WORKERS: &[&str] = &[
+    "internal.key.converter*",
+    "internal.value.converter*",
+    "offset.flush.*",
+    "offset.storage.*",
+    "plugin.path",
+];
+
+/// Why a key has no effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Unused {
+    Harmless,
+    Login,
+    Misplaced,
+    NoReports,
+    ReportsStayHere,
+}
+
+impl Unused {
+    /// For a key that nobody declares by its name.
+    pub fn of(key: &str, value: &str) -> Option<Unused> {
+        let of_client = ["producer.", "consumer.", "admin."]
+            .iter()
+            .find_map(|it| key.strip_prefix(it));
+        let is_monitor = |class: &str| class.trim().starts_with("io.confluent.monitoring.");
+        Some(
+            match of_client.and_then(|rest| rest.strip_prefix("override.")) {
+                Some(name) if is_among(name, TUNING) => Unused::Harmless,
+                Some(name) if is_among(name, LOGIN) => Unused::Login,
+                Some("interceptor.classes") if value.split(',').all(is_monitor) => Unused::Harmless,
+                Some(_) => return None,
+                None if is_among(key, ANNOTATIONS) => Unused::Harmless,
+                None if is_among(
+                    key,
+                    &["principal.service.*", "kafka.api.*", "kafka.auth.mode"],
+                ) =>
+                {
+                    Unused::Login
+                }
+                None if of_client.is_some_and(|name| is_among(name, TUNING))
+                    || is_among(key, OF_WORKERS)
+                    || key.starts_with("max.poll.") =>
+                {
+                    Unused::Misplaced
+                }
+                None if key.starts_with("reporter.") => Unused::NoReports,
+                None => return None,
+            },
+        )
+    }
+
+    /// What its author should be told.
+    pub fn reason(self) -> Option<&'static str> {
+        match self {
+            Unused::Harmless => None,
+            Unused::Login => Some("tasks have the rights of the connector's user"),
+            Unused::Misplaced => Some("only a Java worker's own properties can set this"),
+            Unused::NoReports => Some("this connector writes no reports"),
+            Unused::ReportsStayHere => Some("reports are written to this cluster"),
+        }
+    }
+}
+
+fn is_among(name: &str, patterns: &[&'static str]) -> bool {
+    patterns
+        .iter()
+        .any(|pattern| klamm_connect::Key::ignored(pattern).matches(name))
+}
