@@ -1,6 +1,6 @@
 //! [`Offset`]: where to continue. It is stored in Debezium's form, with more keys: `lsn_resume`, `snapshot_cursor`,
-//! `snapshot_repeated`, `system_id`, `timeline`, `publication`, `row_keys`, `witness_lsn` and `witness`. Before a snapshot creates
-//! the slot, it is only a claim.
+//! `snapshot_repeated`, `system_id`, `timeline`, `publication`, `row_keys`, `witness_lsn`, `witness` and
+//! `changes_before_message`. Before a snapshot creates the slot, it is only a claim.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -18,6 +18,7 @@ use super::witness::Witness;
 pub const CLAIMED_SLOT: &str = "claimed_slot";
 pub const CLAIMED_LSN: &str = "claimed_lsn";
 pub const REPEATED: &str = "snapshot_repeated";
+const BEFORE_MESSAGE: &str = "changes_before_message";
 const COUNT_PREFIX: &str = "transaction_data_collection_order_";
 
 /// A position in the write-ahead log.
@@ -89,9 +90,11 @@ pub struct Partial {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     pub lsn: Lsn,
-    /// Counts the changes at this position from 1, since `COPY` logs many at once. A logical message has 0: its position is
-    /// its end, where the next change may begin.
+    /// Counts the changes of rows at this position, since `COPY` logs many at once.
     pub number: u64,
+    /// Whether it is the logical message after so many changes. A message's position is its end, where the next change may
+    /// begin. If the two are in different subtransactions, the server may send either first.
+    pub is_message: bool,
 }
 
 /// How far a snapshot has come. It reads the tables in the order of their OIDs, and each table's rows sorted.
@@ -195,7 +198,8 @@ impl Stored {
             .into_iter()
             .find(|kind| offset.get("messageType").is_some_and(|it| it == kind));
         let number_at_last = match kind {
-            Some("BEGIN" | "MESSAGE") => 0,
+            Some("BEGIN") => 0,
+            Some("MESSAGE") => number(BEFORE_MESSAGE)?.unwrap_or(0),
             _ => number("lsn_events_processed")?.unwrap_or(1),
         };
         let counts = (offset.iter()).filter_map(|(key, count)| {
@@ -206,6 +210,7 @@ impl Stored {
             place: Place {
                 lsn: last,
                 number: number_at_last,
+                is_message: kind == "MESSAGE",
             },
             kind,
             counts: counts.collect(),
@@ -306,6 +311,9 @@ impl Offset {
                 put("messageType", partial.kind.into());
                 put("txId", partial.xid.into());
                 put("lsn_events_processed", partial.place.number.into());
+                if partial.place.is_message {
+                    put(BEFORE_MESSAGE, partial.place.number.into());
+                }
                 for (table, count) in &partial.counts {
                     put(&format!("{COUNT_PREFIX}{table}"), (*count).into());
                 }

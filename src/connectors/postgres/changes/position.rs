@@ -34,7 +34,10 @@ impl Position {
 
     /// Begins a transaction, and tells whether it is new.
     pub fn begin(&mut self, xid: u32, lsn: Lsn, time_us: i64) -> bool {
-        let place = Place { lsn, number: 0 };
+        let place = Place {
+            lsn,
+            ..Place::default()
+        };
         (self.received, self.origin, self.offset.time_us) = (Some(place), None, time_us);
         let is_new = self.offset.partial.as_ref().is_none_or(|it| it.xid != xid);
         if is_new {
@@ -50,14 +53,12 @@ impl Position {
 
     /// Notes a change, and tells whether it is new.
     pub fn change(&mut self, lsn: Lsn, kind: &'static str) -> bool {
-        let before = self
-            .received
-            .filter(|it| it.lsn == lsn)
-            .map_or(0, |it| it.number);
+        let number = self.changes_at(lsn) + 1;
         self.advance(
             Place {
                 lsn,
-                number: before + 1,
+                number,
+                is_message: false,
             },
             kind,
         )
@@ -65,13 +66,26 @@ impl Position {
 
     /// Notes a logical message within a transaction, and tells whether it is new.
     pub fn message(&mut self, lsn: Lsn) -> bool {
-        self.advance(Place { lsn, number: 0 }, "MESSAGE")
+        let number = self.changes_at(lsn);
+        self.advance(
+            Place {
+                lsn,
+                number,
+                is_message: true,
+            },
+            "MESSAGE",
+        )
+    }
+
+    fn changes_at(&self, lsn: Lsn) -> u64 {
+        let last = self.received.filter(|it| it.lsn == lsn);
+        last.map_or(0, |it| it.number)
     }
 
     fn advance(&mut self, place: Place, kind: &'static str) -> bool {
         self.received = Some(place);
         match &mut self.offset.partial {
-            // A transaction that opens with a logical message begins at that message's place.
+            // Whatever follows a transaction's beginning is new.
             Some(partial) if place <= partial.place && partial.kind != "BEGIN" => return false,
             Some(partial) => (partial.place, partial.kind) = (place, kind),
             None => {}

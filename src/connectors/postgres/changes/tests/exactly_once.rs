@@ -301,17 +301,29 @@ async fn a_snapshot_continues_only_if_its_rows_have_the_same_order() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
-async fn a_message_that_opens_a_transaction_is_written_once() {
+async fn messages_that_share_a_position_with_changes_are_written_once() {
     let server = PostgreSql::start();
     server.sql("CREATE TABLE items (id int PRIMARY KEY)");
     let mut task = Task::new(&server, &[("max.batch.size", "1")]);
     task.step().await;
-    server.sql("SELECT pg_logical_emit_message(true, 'outbox', 'x'); INSERT INTO items VALUES (1)");
-    for (index, expected) in ["m", "c"].into_iter().enumerate() {
-        task.read(index + 1).await;
-        assert_eq!(operation(&task.records[index]), Some(expected));
+    let emit = |prefix| format!("SELECT pg_logical_emit_message(true, '{prefix}', 'x')");
+    let [a, b, c, d] = ["a", "b", "c", "d"].map(emit);
+    server.sql(&format!(
+        "{a};
+         BEGIN; SAVEPOINT s; {b}; RELEASE s; INSERT INTO items VALUES (1); {c}; INSERT INTO items VALUES (2); COMMIT;
+         BEGIN; SAVEPOINT s; {d}; RELEASE s; COPY items FROM STDIN;\n3\n4\n\\.\nCOMMIT;
+         INSERT INTO items VALUES (5)"
+    ));
+    while !task.summary().contains(&"c 5".into()) && task.records.len() < 9 {
+        task.read(task.records.len() + 1).await;
         task.stop();
     }
+    assert_eq!(task.summary(), ["c 1", "c 2", "c 3", "c 4", "c 5"]);
+    let prefixes = task
+        .records
+        .iter()
+        .filter_map(|it| it.key.value.get("prefix")?.as_str());
+    assert_eq!(prefixes.collect::<String>(), "abcd");
 }
 
 #[tokio::test]

@@ -22,13 +22,15 @@ fn restart(position: &Position) -> Position {
 
 #[test]
 fn a_restart_anywhere_in_a_transaction_repeats_and_skips_nothing() {
-    // A message ends where the next change begins.
+    // A message ends where the next change begins, and may be sent before or after it.
     let steps = [
         (10, "INSERT"),
         (10, "INSERT"),
         (10, "INSERT"),
         (20, "MESSAGE"),
         (20, "UPDATE"),
+        (30, "DELETE"),
+        (30, "MESSAGE"),
         (30, "DELETE"),
     ];
     let feed = |position: &mut Position, steps: &[(u64, &'static str)]| -> Vec<bool> {
