@@ -210,6 +210,10 @@ fn primitive_schema(primitive: Primitive, source: &avro::Type) -> Schema {
             (Primitive::Int, Some("date")) => return Schema::date(),
             (Primitive::Int, Some("time-millis")) => return Schema::time(),
             (Primitive::Long, Some("timestamp-millis")) => return Schema::timestamp(),
+            // Kafka Connect has no types for Avro's other times. The parameter tells a sink what the number means.
+            (Primitive::Long, Some(name)) if name.contains("time") => {
+                return Schema::of(Type::Int64).with_parameter("logicalType", name)
+            }
             (Primitive::Bytes, _) => return bytes(source),
             // Kafka Connect has no type for it.
             (Primitive::Null, _) => return Schema::of(Type::String).optional(),

@@ -146,7 +146,7 @@ impl Selection {
         let is_listed = self.timestamps.iter().any(|it| it == name);
         match (Meaning::of(schema), schema.kind()) {
             (Meaning::Plain, Type::Int64) if is_listed => Meaning::Instant(self.timestamp_unit),
-            (Meaning::Plain, Type::String) if is_listed => Meaning::Iso("timestamp"),
+            (Meaning::Plain, Type::String) if is_listed => Meaning::TimestampText,
             (meaning, _) => meaning,
         }
     }

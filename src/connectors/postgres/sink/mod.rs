@@ -9,6 +9,7 @@ mod names;
 mod offsets;
 mod placeholder;
 mod plan;
+mod spelling;
 mod suspects;
 mod table;
 #[cfg(test)]

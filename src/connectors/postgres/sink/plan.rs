@@ -134,7 +134,7 @@ impl<'a, 'r> Planner<'a, 'r> {
                 }
                 // Later tombstones have a table now.
                 self.plans.retain(|_, plan| !matches!(plan, Ok(None)));
-                let sql = table::create(&name, &fields, &options.zone)?;
+                let sql = table::create(&name, &fields, &options.calendar)?;
                 Table::change(connection, &name, &sql).await?
             }
         };
@@ -186,7 +186,7 @@ impl<'a, 'r> Planner<'a, 'r> {
             Some(field) if field.is_key => "is part of the primary key",
             Some(_) if !self.options.adds_columns => "isn't added, since auto.evolve is false",
             Some(_) => {
-                let sql = table::add_columns(name, &missing, &self.options.zone)?;
+                let sql = table::add_columns(name, &missing, &self.options.calendar)?;
                 return Table::change(connection, name, &sql).await;
             }
         };
@@ -293,28 +293,30 @@ fn parameter(
         schema: &field.schema,
         meaning: field.meaning,
         target: column.target,
-        zone: &options.zone,
+        calendar: &options.calendar,
     };
     encoder.text(default.unwrap_or(value))
 }
 
-/// A statement with one parameter for each field. They have no casts, which would silently cut a text that is too long.
+/// A statement with one parameter for each field.
 fn sql(action: Action, table: &TableName, columns: &[&(Field, Column)]) -> String {
     type Choice = fn(&Field, &Column) -> bool;
     let (all, keys): (Choice, Choice) = (|_, _| true, |field, _| field.is_key);
     let assignable: Choice = |field, column| !field.is_key && !column.is_always_identity;
-    let list = |is_chosen: Choice, separator, item: fn(&Field, usize) -> String| {
+    let list = |is_chosen: Choice, separator, item: fn(&Field, String) -> String| {
         let chosen = columns
             .iter()
             .zip(1..)
             .filter(|((field, column), _)| is_chosen(field, column));
         let items: Vec<_> = chosen
-            .map(|((field, _), number)| item(field, number))
+            .map(|((field, column), number)| {
+                item(field, format!("${number}{}", column.target.cast()))
+            })
             .collect();
         items.join(separator)
     };
     let name = |field: &Field, _| field.column.to_string();
-    let equation = |field: &Field, number| format!("{} = ${number}", field.column);
+    let equation = |field: &Field, parameter| format!("{} = {parameter}", field.column);
     let (condition, assignments) = (
         list(keys, " AND ", equation),
         list(assignable, ", ", equation),
@@ -322,7 +324,7 @@ fn sql(action: Action, table: &TableName, columns: &[&(Field, Column)]) -> Strin
     let insert = format!(
         "INSERT INTO {table} AS target ({}) OVERRIDING SYSTEM VALUE VALUES ({})",
         list(all, ", ", name),
-        list(all, ", ", |_, number| format!("${number}")),
+        list(all, ", ", |_, parameter| parameter),
     );
     match action {
         Action::Write(InsertMode::Insert) => insert,

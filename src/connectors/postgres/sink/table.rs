@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 
-use jiff::tz::TimeZone;
 use klamm_connect::{Error, Result};
 
 use super::fields::Field;
 use super::names::TableName;
+use super::spelling::Calendar;
 use super::text::Encoder;
 use super::transaction::is_refusal;
 use super::types::{Target, TargetKind};
@@ -16,7 +16,7 @@ use crate::postgres::connection::{literal, Connection, Row};
 const DESCRIBE: &str = "
     SELECT c.oid, c.relkind IN ('r', 'p', 'v', 'f') AND c.oid >= 16384,
         a.attname, a.attnotnull, a.attgenerated <> '', t.typcategory = 'A', e.typcategory, p.proname,
-        greatest(a.atttypmod, t.typtypmod), a.attidentity = 'a'
+        greatest(a.atttypmod, t.typtypmod), a.attidentity = 'a', ltrim(coalesce(b.typname, e.typname), '_')
     FROM pg_catalog.pg_class c
     LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
     LEFT JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
@@ -85,6 +85,14 @@ impl Table {
 
 fn column(row: &Row) -> Column {
     let kind = match (row.text(6), row.text(7)) {
+        (_, "cash_out") => TargetKind::Money,
+        (_, "timestamp_out" | "time_out") => TargetKind::Zoneless,
+        ("D", _) => TargetKind::Dated,
+        ("R", _) => match &*row.text(10).replace("multi", "") {
+            "tsrange" => TargetKind::Zoneless,
+            "daterange" | "tstzrange" => TargetKind::Dated,
+            _ => TargetKind::Other,
+        },
         ("N", _) => TargetKind::Number,
         (_, "byteaout") => TargetKind::Bytes,
         (_, "bit_out") => TargetKind::Bits(row.parse(8).ok()),
@@ -103,11 +111,11 @@ fn column(row: &Row) -> Column {
     }
 }
 
-pub fn create(name: &TableName, fields: &[Field], zone: &TimeZone) -> Result<String> {
+pub fn create(name: &TableName, fields: &[Field], calendar: &Calendar) -> Result<String> {
     let mut parts = Vec::new();
     for field in fields {
         let is_required = !field.schema.is_optional() && field.schema.default().is_none();
-        parts.push(definition(field, zone)? + if is_required { " NOT NULL" } else { "" });
+        parts.push(definition(field, calendar)? + if is_required { " NOT NULL" } else { "" });
     }
     let keys = fields.iter().filter(|field| field.is_key);
     let keys: Vec<_> = keys.map(|field| field.column.to_string()).collect();
@@ -121,24 +129,24 @@ pub fn create(name: &TableName, fields: &[Field], zone: &TimeZone) -> Result<Str
 }
 
 /// The new columns allow null, since the existing rows have no values for them.
-pub fn add_columns(name: &TableName, fields: &[&Field], zone: &TimeZone) -> Result<String> {
+pub fn add_columns(name: &TableName, fields: &[&Field], calendar: &Calendar) -> Result<String> {
     let mut additions = Vec::new();
     for field in fields {
         additions.push(format!(
             "ADD COLUMN IF NOT EXISTS {}",
-            definition(field, zone)?
+            definition(field, calendar)?
         ));
     }
     Ok(format!("ALTER TABLE {name} {}", additions.join(", ")))
 }
 
-fn definition(field: &Field, zone: &TimeZone) -> Result<String> {
+fn definition(field: &Field, calendar: &Calendar) -> Result<String> {
     let column_type = field.meaning.column_type(&field.schema);
     let encoder = Encoder {
         schema: &field.schema,
         meaning: field.meaning,
         target: Target::of_new_column(&column_type),
-        zone,
+        calendar,
     };
     let default = field.schema.default().map(|value| encoder.text(value));
     let default = default.transpose()?.flatten();

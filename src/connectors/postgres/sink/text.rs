@@ -3,6 +3,7 @@
 use jiff::tz::TimeZone;
 use klamm_connect::{java, Data, Decimal, Error, Result, Schema, Text, Type, Value};
 
+use super::spelling::{self, Calendar};
 use super::time;
 use super::types::{bit_count, Meaning, Target, TargetKind};
 
@@ -28,7 +29,7 @@ pub struct Encoder<'a> {
     pub schema: &'a Schema,
     pub meaning: Meaning,
     pub target: Target,
-    pub zone: &'a TimeZone,
+    pub calendar: &'a Calendar,
 }
 
 impl Encoder<'_> {
@@ -42,9 +43,18 @@ impl Encoder<'_> {
             (Value::String(text), _, TargetKind::Bytes) if !self.target.is_array => {
                 bytea(text.as_bytes()).into()
             }
-            (Value::String(text), Meaning::Iso(_), _) => {
-                time::from_iso(text).map_or_else(|| text.clone(), Text::from)
+            // Debezium ends them with Z, although they have no zone.
+            (Value::String(text), Meaning::Iso("timestamp" | "date"), _) => with_era(text.clone()),
+            (Value::String(text), _, TargetKind::Zoneless) => {
+                with_era(self.calendar.local(self.calendar.year_first(text)?)?)
             }
+            (Value::String(text), _, TargetKind::Dated) => {
+                with_era(self.calendar.year_first(text)?)
+            }
+            (Value::String(text), Meaning::Iso(_) | Meaning::TimestampText, _) => {
+                with_era(text.clone())
+            }
+            (Value::String(text), _, TargetKind::Money) => spelling::amount(text),
             // Debezium's decimals as strings
             (Value::String(text), _, TargetKind::Number) => match &**text {
                 "POSITIVE_INFINITY" => "Infinity".into(),
@@ -95,7 +105,7 @@ impl Encoder<'_> {
             _ if self.target.kind == TargetKind::Number => number.to_string(),
             Meaning::Date => time::day(number),
             Meaning::Time(unit) | Meaning::Duration(unit) => time::clock(number, unit),
-            Meaning::Instant(unit) => time::timestamp(number, unit, self.zone),
+            Meaning::Instant(unit) => time::timestamp(number, unit, &self.calendar.zone),
             Meaning::LocalTimestamp(unit) => time::timestamp(number, unit, &TimeZone::UTC),
             _ => number.to_string(),
         }
@@ -130,7 +140,7 @@ impl Encoder<'_> {
                 is_array: is_nested,
                 ..self.target
             },
-            zone: self.zone,
+            calendar: self.calendar,
         };
         let (mut elements, mut bytes) = (Vec::<String>::new(), 0);
         for item in items {
@@ -149,6 +159,10 @@ impl Encoder<'_> {
         klamm_converters::write_json(&Data::new(self.schema, value.clone()), &mut json)?;
         String::from_utf8(json).map_err(Error::data)
     }
+}
+
+fn with_era(text: Text) -> Text {
+    time::from_iso(&text).map_or(text, Text::from)
 }
 
 fn malformed() -> Error {

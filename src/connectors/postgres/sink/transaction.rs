@@ -9,11 +9,14 @@ use super::plan::{Action, Batch};
 use crate::postgres::connection::{Connection, Pipeline, SqlError};
 
 /// A task that hangs in a transaction holds up its successor until the server ends it, after the first timeout. The
-/// commit has to be durable, since the group's offsets follow it.
+/// commit has to be durable, since the group's offsets follow it. The other settings decide how text is read.
 const BEGIN: &str = "
     BEGIN ISOLATION LEVEL READ COMMITTED;
     SET LOCAL idle_in_transaction_session_timeout = '20s';
     SET LOCAL lock_timeout = '60s';
+    SELECT set_config(name, value, true) FROM (VALUES
+        ('TimeZone', 'UTC'), ('timezone_abbreviations', 'Default'), ('IntervalStyle', 'postgres'), ('array_nulls', 'on')
+    ) AS wanted (name, value) WHERE current_setting(name) <> value;
     SELECT set_config('synchronous_commit', 'local', true) WHERE current_setting('synchronous_commit') = 'off'";
 const CHECK: &str = "SET CONSTRAINTS ALL IMMEDIATE";
 

@@ -10,7 +10,7 @@ pub enum Unit {
     Nanos,
 }
 
-/// The logical types of Kafka Connect and of Debezium.
+/// The logical types of Kafka Connect, Debezium and Avro.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Meaning {
     /// No more than its schema's type says.
@@ -19,6 +19,8 @@ pub enum Meaning {
     Text(&'static str),
     /// Likewise, but it begins with a year as ISO 8601 counts them.
     Iso(&'static str),
+    /// A string that the config declares a timestamp. It may have an offset.
+    TimestampText,
     /// A decimal, or a struct with its `scale` and unscaled `value`.
     Decimal,
     /// Days since 1970.
@@ -47,9 +49,25 @@ impl Meaning {
             logical::TIMESTAMP => Meaning::Instant(Unit::Millis),
             // JsonSchemaConverter has it where a schema allows anything.
             "klamm.Json" => Meaning::Text("json"),
-            name => {
-                (name.strip_prefix("io.debezium.")).map_or(Meaning::Plain, Meaning::of_debezium)
-            }
+            name => match (name.strip_prefix("io.debezium."), schema.kind()) {
+                (Some(name), _) => Meaning::of_debezium(name),
+                (None, Type::Int64) => schema
+                    .parameter("logicalType")
+                    .map_or(Meaning::Plain, Meaning::of_avro),
+                (None, _) => Meaning::Plain,
+            },
+        }
+    }
+
+    fn of_avro(logical_type: &str) -> Meaning {
+        match logical_type {
+            "time-micros" => Meaning::Time(Unit::Micros),
+            "timestamp-micros" => Meaning::Instant(Unit::Micros),
+            "timestamp-nanos" => Meaning::Instant(Unit::Nanos),
+            "local-timestamp-millis" => Meaning::LocalTimestamp(Unit::Millis),
+            "local-timestamp-micros" => Meaning::LocalTimestamp(Unit::Micros),
+            "local-timestamp-nanos" => Meaning::LocalTimestamp(Unit::Nanos),
+            _ => Meaning::Plain,
         }
     }
 
@@ -90,7 +108,9 @@ impl Meaning {
             Meaning::Decimal => "numeric",
             Meaning::Date => "date",
             Meaning::Time(_) => "time",
-            Meaning::Instant(_) | Meaning::LocalTimestamp(_) => "timestamp",
+            Meaning::Instant(_) | Meaning::LocalTimestamp(_) | Meaning::TimestampText => {
+                "timestamp"
+            }
             Meaning::Duration(_) => "interval",
             Meaning::Bits => match bit_count(schema) {
                 Some(count) => return format!("bit({count})"),
@@ -136,6 +156,11 @@ pub struct Target {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum TargetKind {
     Number,
+    Money,
+    /// `timestamp` and `time`, which ignore an offset in their text.
+    Zoneless,
+    /// The other types whose text may have dates.
+    Dated,
     Bytes,
     /// With the length, if it is fixed.
     Bits(Option<usize>),
@@ -144,12 +169,23 @@ pub enum TargetKind {
 }
 
 impl Target {
+    /// What follows a parameter. The text of `money` depends on the server's locale, but that of `numeric` doesn't. Other
+    /// types get no cast, which would silently cut a text that is too long.
+    pub fn cast(self) -> &'static str {
+        match (self.kind, self.is_array) {
+            (TargetKind::Money, false) => "::numeric::money",
+            (TargetKind::Money, true) => "::numeric[]::money[]",
+            _ => "",
+        }
+    }
+
     /// The target of a column that has [`Meaning::column_type`].
     pub fn of_new_column(column_type: &str) -> Target {
         Target {
-            kind: match column_type.starts_with("bytea") {
-                true => TargetKind::Bytes,
-                false => TargetKind::Other,
+            kind: match column_type.trim_end_matches("[]") {
+                "bytea" => TargetKind::Bytes,
+                "timestamp" | "time" => TargetKind::Zoneless,
+                _ => TargetKind::Other,
             },
             is_array: column_type.ends_with("[]"),
         }

@@ -70,6 +70,21 @@ fn cases() -> Vec<(Schema, Value, &'static str, &'static str)> {
         (zoned(), "2026-01-02T03:04:05.6+01:00".into(), "new timestamp with time zone", "2026-01-02 02:04:05.6+00"),
         (zoned(), "-0043-03-15T12:00:00Z".into(), "timestamptz", "0044-03-15 12:00:00+00 BC"),
         (zoned(), "+10000-01-01T00:00:00Z".into(), "timestamptz", "10000-01-01 00:00:00+00"),
+        (zoned(), "2026-01-02T03:04:05.6+01:00".into(), "timestamp", "2026-01-01 21:04:05.6"),
+        (array(zoned()), vec!["2026-07-02T12:00:00Z".into()].into(), "timestamp[]", r#"{"2026-07-02 08:00:00"}"#),
+        (text(), "2026-01-02 03:04:05 +0100".into(), "timestamp", "2026-01-01 21:04:05"),
+        (text(), "Fri, 02 Jan 2026 03:04:05 +0100".into(), "timestamp", "2026-01-01 21:04:05"),
+        (text(), "Fri Jan 2 03:04:05 PM 2026".into(), "timestamp", "2026-01-02 15:04:05"),
+        (text(), "2026-03-08 02:30:00".into(), "timestamp", "2026-03-08 02:30:00"),
+        (text(), "2026-01-02 12:00 EST".into(), "timestamptz", "2026-01-02 17:00:00+00"),
+        (text(), "1.2.2026".into(), "date", "2026-02-01"),
+        (text(), "[01/02/2026,03/04/2026)".into(), "daterange", "[2026-02-01,2026-04-03)"),
+        (text(), "[1.5,10)".into(), "numrange", "[1.5,10)"),
+        (text(), "-1 2:00:00".into(), "interval", "-1 days +02:00:00"),
+        (text(), "-$1,234.50".into(), "money", "-$1,234.50"),
+        (array(Schema::of(Float64)), vec![1.5.into()].into(), "money[]", "{$1.50}"),
+        (debezium(String, "time.IsoTimestamp"), "2026-01-02T03:04:05Z".into(), "timestamp", "2026-01-02 03:04:05"),
+        (debezium(String, "time.ZonedTime"), "01:02:03+02:00".into(), "time", "23:02:03"),
         (zoned(), "-infinity".into(), "timestamptz", "-infinity"),
         (debezium(String, "time.IsoDate"), "2026-01-02Z".into(), "new date", "2026-01-02"),
         (debezium(String, "time.IsoTime"), "01:02:03Z".into(), "new time without time zone", "01:02:03"),
@@ -108,7 +123,9 @@ async fn each_type_arrives_unchanged() {
         .map(|(name, case)| format!("{name} {}", case.2))
         .collect();
     server.sql(&format!(
-        "CREATE EXTENSION hstore; CREATE TABLE a ({})",
+        "CREATE EXTENSION hstore; CREATE TABLE a ({});
+         ALTER USER postgres SET timezone = 'Asia/Tokyo'; ALTER USER postgres SET timezone_abbreviations = 'Australia';
+         ALTER USER postgres SET IntervalStyle = sql_standard; ALTER USER postgres SET array_nulls = off",
         columns.join(",")
     ));
 
@@ -116,7 +133,7 @@ async fn each_type_arrives_unchanged() {
         .map(|(name, it)| (&**name, it.0.clone(), it.1.clone()))
         .collect();
     fields.push(("listed", Schema::of(Type::Int64), 1_000_001_i64.into()));
-    let changes = "auto.evolve=true db.timezone=America/New_York timestamp.fields.list=listed";
+    let changes = "auto.evolve=true db.timezone=America/New_York timestamp.fields.list=listed klamm.date.order=DMY";
     write(&server, changes, [to("a", 0, row(fields))])
         .await
         .assert_rejected(&[]);
@@ -125,7 +142,7 @@ async fn each_type_arrives_unchanged() {
         .iter()
         .map(|it| format!("SELECT pg_typeof({it}), {it} FROM a;"));
     let answers = server.sql(&format!(
-        "SET timezone = UTC; {}",
+        "SET timezone = UTC; SET IntervalStyle = postgres; {}",
         queries.collect::<String>()
     ));
     assert_eq!(answers.lines().count(), names.len());
@@ -217,4 +234,29 @@ async fn a_placeholder_never_reaches_the_table() {
     .await;
     reports.assert_rejected(&[(0, "insert.mode is insert")]);
     assert_eq!(rows(&server, "a"), "1|a|\\x62|{c}|{4}|{}|6|{}|new");
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn text_whose_meaning_depends_on_the_server_is_rejected() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE m (id int, note money); CREATE TABLE t (id int, note timestamp)");
+    let records = [
+        note("m", 0, "12,34"),
+        note("t", 1, "01/02/2026"),
+        note("t", 2, "01-Feb-03"),
+        note("t", 3, "2026-01-02 03:04 Europe/Berlin"),
+        note("t", 4, "Jan 2, 2026 03:04 GMT"),
+        note("t", 5, "-0043-03-15T12:00:00Z"),
+    ];
+    write(&server, "", records).await.assert_rejected(&[
+        (0, "numeric"),
+        (1, "klamm.date.order"),
+        (2, "four digits"),
+        (3, "time zone"),
+    ]);
+    assert_eq!(
+        rows(&server, "t"),
+        "4|2026-01-02 03:04:00 5|0044-03-15 12:00:00 BC"
+    );
 }
