@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::Resumption;
-use rustls::crypto::{verify_tls12_signature, verify_tls13_signature, WebPkiSupportedAlgorithms};
+use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::sign::SingleCertAndKey;
 use rustls::{
@@ -18,6 +18,7 @@ use tokio_rustls::TlsConnector;
 
 use super::stream::limited;
 use super::trust::TrustedServers;
+use super::version_1::{verify_tls12_signature, verify_tls13_signature};
 use super::{crypto_provider, Stream, TlsError, TlsFile};
 
 /// The authorities that a client trusts, and its own certificate if it has one. Clones are cheap.

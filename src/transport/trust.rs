@@ -5,10 +5,7 @@ use std::sync::{Arc, Once};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_name, WebPkiServerVerifier};
-use rustls::crypto::{
-    verify_tls12_signature, verify_tls13_signature, verify_tls13_signature_with_raw_key,
-    WebPkiSupportedAlgorithms,
-};
+use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -20,7 +17,7 @@ use x509_parser::extensions::ExtendedKeyUsage;
 use x509_parser::parse_x509_certificate;
 
 use super::certificate::Validity;
-use super::version_1::Version1;
+use super::version_1::{verify_tls12_signature, verify_tls13_signature, Version1};
 use super::{crypto_provider, TlsError, TlsFile};
 
 /// A server's check of client certificates. A client needn't show one.
@@ -99,10 +96,7 @@ impl ClientCertVerifier for TrustedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        match Version1::parse(certificate) {
-            Some(it) => it.verify_tls12_signature(message, signature, &self.algorithms),
-            None => verify_tls12_signature(message, certificate, signature, &self.algorithms),
-        }
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -111,12 +105,7 @@ impl ClientCertVerifier for TrustedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        match Version1::parse(certificate).map(|it| it.public_key()) {
-            Some(key) => {
-                verify_tls13_signature_with_raw_key(message, &key, signature, &self.algorithms)
-            }
-            None => verify_tls13_signature(message, certificate, signature, &self.algorithms),
-        }
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -129,6 +118,8 @@ impl ClientCertVerifier for TrustedClients {
 pub struct TrustedServers {
     listed: Vec<CertificateDer<'static>>,
     chains: Arc<WebPkiServerVerifier>,
+    authorities: Arc<RootCertStore>,
+    algorithms: WebPkiSupportedAlgorithms,
     accepts_any_name: bool,
 }
 
@@ -137,11 +128,14 @@ impl TrustedServers {
         let listed = file.trusted()?;
         let authorities = Arc::new(file.as_roots(listed.iter().cloned())?);
         let chains =
-            WebPkiServerVerifier::builder_with_provider(authorities, crypto_provider()).build();
+            WebPkiServerVerifier::builder_with_provider(authorities.clone(), crypto_provider())
+                .build();
         let chains = chains.map_err(|error| file.error(error))?;
         Ok(TrustedServers {
             listed,
             chains,
+            authorities,
+            algorithms: crypto_provider().signature_verification_algorithms,
             accepts_any_name: false,
         })
     }
@@ -163,6 +157,14 @@ impl ServerCertVerifier for TrustedServers {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        // A certificate of version 1 has no subject alternative name, so it will only do if any name does.
+        if let Some(parsed) = Version1::parse(certificate).filter(|_| self.accepts_any_name) {
+            if !self.listed.contains(certificate) {
+                parsed.verify_issuer(&self.authorities.roots, &self.algorithms)?;
+            }
+            check_time_and_purpose(certificate, now, |it| it.server_auth)?;
+            return Ok(ServerCertVerified::assertion());
+        }
         // Both ways check the name last.
         let verified = if self.listed.contains(certificate) {
             check_time_and_purpose(certificate, now, |it| it.server_auth)?;
@@ -187,7 +189,7 @@ impl ServerCertVerifier for TrustedServers {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        (self.chains).verify_tls12_signature(message, certificate, signature)
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -196,7 +198,7 @@ impl ServerCertVerifier for TrustedServers {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        (self.chains).verify_tls13_signature(message, certificate, signature)
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

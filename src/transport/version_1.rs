@@ -4,10 +4,11 @@
 //! algorithms verify all signatures.
 
 use rustls::client::danger::HandshakeSignatureValid;
-use rustls::crypto::WebPkiSupportedAlgorithms;
+use rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{
     CertificateDer, SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer, TrustAnchor,
 };
+use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error};
 use webpki::{spki_for_anchor, RawPublicKeyEntity};
 use x509_parser::certificate::X509Certificate;
@@ -19,10 +20,10 @@ use super::explain::refused;
 
 const UNKNOWN_ISSUER: &str =
     "it is X.509 version 1, and neither it nor its direct issuer is in the CA file; add one of \
-    them there, or sign it again with an extension, such as extendedKeyUsage=clientAuth";
+    them there, or sign it again with an extension, such as basicConstraints=CA:FALSE";
 const CONSTRAINED_ISSUER: &str =
     "it is X.509 version 1, and its CA has name constraints; sign it again with an \
-    extension, such as extendedKeyUsage=clientAuth";
+    extension, such as basicConstraints=CA:FALSE";
 const WRONG_SIGNATURE: &str =
     "its signature doesn't match the trusted CA, or uses SHA-1 or MD5; check the CA \
     file, or sign it again with SHA-256";
@@ -71,24 +72,48 @@ impl<'a> Version1<'a> {
         }
         Err(refused(reason))
     }
+}
 
-    /// Checks that the other side of a handshake of TLS 1.2 has the certificate's key.
-    pub fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        signed: &DigitallySignedStruct,
-        algorithms: &WebPkiSupportedAlgorithms,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let of_scheme = algorithms
-            .mapping
-            .iter()
-            .find(|(it, _)| *it == signed.scheme);
-        let of_scheme = of_scheme.map_or(&[][..], |(_, algorithms)| algorithms);
-        match is_signed_by(&self.public_key(), of_scheme, message, signed.signature()) {
-            true => Ok(HandshakeSignatureValid::assertion()),
-            false => Err(CertificateError::BadSignature.into()),
-        }
+/// Checks that the other side of a handshake of TLS 1.2 has the key of its certificate, which may be of any version.
+pub fn verify_tls12_signature(
+    message: &[u8],
+    certificate: &CertificateDer<'_>,
+    signed: &DigitallySignedStruct,
+    algorithms: &WebPkiSupportedAlgorithms,
+) -> Result<HandshakeSignatureValid, Error> {
+    let Some(key) = key_unless_rustls_parses(certificate) else {
+        return crypto::verify_tls12_signature(message, certificate, signed, algorithms);
+    };
+    let of_scheme = algorithms
+        .mapping
+        .iter()
+        .find(|(it, _)| *it == signed.scheme);
+    let of_scheme = of_scheme.map_or(&[][..], |(_, algorithms)| algorithms);
+    match is_signed_by(&key, of_scheme, message, signed.signature()) {
+        true => Ok(HandshakeSignatureValid::assertion()),
+        false => Err(CertificateError::BadSignature.into()),
     }
+}
+
+/// The same for TLS 1.3.
+pub fn verify_tls13_signature(
+    message: &[u8],
+    certificate: &CertificateDer<'_>,
+    signed: &DigitallySignedStruct,
+    algorithms: &WebPkiSupportedAlgorithms,
+) -> Result<HandshakeSignatureValid, Error> {
+    match key_unless_rustls_parses(certificate) {
+        Some(key) => crypto::verify_tls13_signature_with_raw_key(message, &key, signed, algorithms),
+        None => crypto::verify_tls13_signature(message, certificate, signed, algorithms),
+    }
+}
+
+fn key_unless_rustls_parses<'a>(
+    certificate: &'a CertificateDer<'_>,
+) -> Option<SubjectPublicKeyInfoDer<'a>> {
+    ParsedCertificate::try_from(certificate).err()?;
+    let (_, parsed) = parse_x509_certificate(certificate).ok()?;
+    Some(parsed.tbs_certificate.subject_pki.raw.into())
 }
 
 /// With any of the algorithms that fits the key.

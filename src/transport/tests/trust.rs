@@ -254,3 +254,40 @@ async fn a_self_signed_server_certificate_in_the_trust_file_needs_its_name_and_i
         assert!(reason.contains(cause), "{reason}");
     }
 }
+
+#[tokio::test]
+async fn a_server_certificate_of_version_1_will_do_if_no_name_is_checked() {
+    let (pki, authority) = (Pki::new(), Party::new("authority", AUTHORITY));
+    pki.save("root", &authority.self_signed());
+    let root = TlsFile::read(pki.path("root.crt")).unwrap();
+    let clients = [
+        ClientTls::trusting_anyone(),
+        ClientTls::trusting_any_name(&root),
+        ClientTls::trusting_file(&root),
+    ]
+    .map(Result::unwrap);
+    let (database, expired) = (
+        Party::new("database", IsCa::NoCa),
+        Party::expired("database", IsCa::NoCa),
+    );
+    for (issued, expected) in [
+        (
+            database.version_1_signed_by(&authority),
+            [true, true, false],
+        ),
+        (
+            database.version_1_signed_by(&database),
+            [true, false, false],
+        ),
+        (
+            expired.version_1_signed_by(&authority),
+            [true, false, false],
+        ),
+    ] {
+        pki.save("server", &issued);
+        let server = ServerTls::load(&pki.files()).unwrap();
+        for (client, connects) in clients.iter().zip(expected) {
+            assert_eq!(connect(&server, client, HOST).await.is_ok(), connects);
+        }
+    }
+}

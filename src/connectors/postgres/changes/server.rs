@@ -44,7 +44,7 @@ pub struct Server {
 
 impl Server {
     pub async fn connect(options: Arc<Options>, context: TaskContext) -> Result<Server> {
-        let mut connection = Connection::open(&options.endpoint, &context.sandbox).await?;
+        let mut connection = Connection::open_for_task(&options.endpoint, &context).await?;
         if connection.version() < VERSION_MIN {
             return Err(Error::fatal(format!(
                 "PostgreSQL {VERSION_MIN} or later is needed, not {}",

@@ -188,11 +188,15 @@ pub async fn open(
     let attempts = async {
         match (attempt(endpoint, sandbox, first, parameters).await, second) {
             (Err(Failure::Encryption(error)), Some(second)) => {
-                let outcome = attempt(endpoint, sandbox, second, parameters).await;
-                outcome.map_err(|failure| match failure {
-                    Failure::Encryption(_) => error,
-                    Failure::Other(error) => error,
-                })
+                let drops_tls = second.is_none();
+                match attempt(endpoint, sandbox, second, parameters).await {
+                    Ok(connection) => Ok(Connection {
+                        tls_failure: drops_tls.then_some(error),
+                        ..connection
+                    }),
+                    Err(Failure::Encryption(_)) => Err(error),
+                    Err(Failure::Other(error)) => Err(error),
+                }
             }
             (outcome, _) => {
                 outcome.map_err(|(Failure::Encryption(error) | Failure::Other(error))| error)
@@ -236,7 +240,13 @@ async fn attempt(
             }
             (tag::PARAMETER_STATUS, body) => version = major_version(body).unwrap_or(version),
             (tag::ERROR, body) => return Err(SqlError::parse(body).into()),
-            (tag::READY, _) if scram.is_none() => return Ok(Connection { wire, version }),
+            (tag::READY, _) if scram.is_none() => {
+                return Ok(Connection {
+                    wire,
+                    version,
+                    tls_failure: None,
+                })
+            }
             _ => {}
         }
     }

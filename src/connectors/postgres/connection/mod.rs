@@ -13,7 +13,7 @@ mod wire;
 use std::time::Duration;
 
 use bytes::Bytes;
-use klamm_connect::{Result, Sandbox};
+use klamm_connect::{Error, Result, Sandbox, TaskContext};
 use postgres_protocol::message::frontend;
 
 pub use error::SqlError;
@@ -28,6 +28,8 @@ use wire::{tag, Wire};
 pub struct Connection {
     wire: Wire,
     version: u32,
+    /// Why it isn't encrypted, although the server has offered TLS.
+    tls_failure: Option<Error>,
 }
 
 /// What a sequence of statements has returned.
@@ -43,6 +45,20 @@ impl Connection {
     /// Connects and logs in.
     pub async fn open(endpoint: &Endpoint, sandbox: &Sandbox) -> Result<Connection> {
         login::open(endpoint, sandbox, &[]).await
+    }
+
+    /// Like [`Connection::open`], and warns if `sslmode=prefer` has had to give up TLS.
+    pub(super) async fn open_for_task(
+        endpoint: &Endpoint,
+        context: &TaskContext,
+    ) -> Result<Connection> {
+        let connection = Connection::open(endpoint, &context.sandbox).await?;
+        if let Some(cause) = &connection.tls_failure {
+            context.warn(&format!(
+                "the connection isn't encrypted, which sslmode=require would forbid: {cause}"
+            ));
+        }
+        Ok(connection)
     }
 
     /// A session that also takes the commands of logical replication, but no parameters and no [`Pipeline`].

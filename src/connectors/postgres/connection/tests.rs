@@ -1,5 +1,6 @@
 //! The client against a real server.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use klamm_connect::{Directories, ErrorKind, Sandbox};
@@ -7,6 +8,7 @@ use klamm_transport::Authority;
 
 use super::*;
 use crate::postgres::server::PostgreSql;
+use crate::sink_fixtures::Reports;
 
 /// The superuser's login to the database `postgres`.
 pub fn endpoint(server: &PostgreSql) -> Endpoint {
@@ -133,9 +135,14 @@ async fn each_sslmode_checks_what_it_promises() {
             None => drop(outcome.await.unwrap()),
         }
     }
-    connect(&server, |it| it.user = "plain".into())
-        .await
-        .unwrap();
+    for (user, warnings) in [(PostgreSql::USER, 0), ("plain", 1)] {
+        let (mut endpoint, reports) = (endpoint(&server), Arc::<Reports>::default());
+        endpoint.user = user.into();
+        Connection::open_for_task(&endpoint, &reports.context())
+            .await
+            .unwrap();
+        assert_eq!(reports.warnings.lock().unwrap().len(), warnings);
+    }
     assert_fatal(
         connect(&server, |it| it.user = "holder".into()).await,
         "client certificate",

@@ -149,7 +149,7 @@ impl PostgresSink {
 impl Sink for PostgresSink {
     async fn start(settings: &Settings, context: TaskContext) -> Result<PostgresSink> {
         let options = Options::new(settings)?;
-        let mut connection = Connection::open(&options.endpoint, &context.sandbox).await?;
+        let mut connection = Connection::open_for_task(&options.endpoint, &context).await?;
         let table = &options.offsets_table;
         Ok(PostgresSink {
             offsets: Offsets::new(&mut connection, table, &context.connector).await?,
