@@ -21,6 +21,22 @@ const RETRIABLE: &[&str] = &[
     "55P03", // a lock isn't available
     "57",    // cancelled, or the server is stopping or starting
     "58",    // an I/O error on the server
+    "72",    // a snapshot is too old
+];
+/// These pass too if they end the session: a database that accepts no connections for now, and the internal error with
+/// which proxies report that they can't reach it.
+const OUTAGES: &[&str] = &["55000", "XX000"];
+
+const MALFORMED: &str = "the server has sent";
+/// Poolers have one state for all their errors, so only the text shows the few that another attempt won't cure.
+const LASTING: &[&str] = &[
+    MALFORMED,
+    "authentication failed",
+    "login rejected",
+    "no such database",
+    "no such user",
+    "SSL required",
+    "unsupported startup parameter",
 ];
 
 /// Why a request has failed. As an [`Error`] it is retriable or fatal, depending on its state.
@@ -49,10 +65,7 @@ impl SqlError {
 
     /// The server has sent something that its protocol doesn't allow.
     pub fn malformed(what: impl Display) -> SqlError {
-        SqlError::new(
-            PROTOCOL_VIOLATION,
-            format_args!("the server has sent {what}"),
-        )
+        SqlError::new(PROTOCOL_VIOLATION, format_args!("{MALFORMED} {what}"))
     }
 
     pub(super) fn unsendable(cause: impl Display) -> SqlError {
@@ -71,10 +84,20 @@ impl SqlError {
                 .map(String::from_utf8_lossy)
         };
         let parts: Vec<_> = [b'M', b'D', b'H'].into_iter().filter_map(field).collect();
-        SqlError::new(
-            &field(b'C').unwrap_or(CONNECTION_FAILURE.into()),
-            parts.join("; "),
-        )
+        let state = field(b'C').unwrap_or(CONNECTION_FAILURE.into());
+        let error = SqlError::new(&state, parts.join("; "));
+        let ends_session = field(b'V').or(field(b'S')).is_some_and(|it| it != "ERROR");
+        match ends_session && OUTAGES.contains(&&*state) && !error.is_lasting() {
+            true => SqlError::disconnected(format_args!(
+                "the server has ended the session with {state}: {}",
+                error.message
+            )),
+            false => error,
+        }
+    }
+
+    fn is_lasting(&self) -> bool {
+        LASTING.iter().any(|it| self.message.contains(it))
     }
 
     /// The message without its detail and hint.
@@ -84,10 +107,10 @@ impl SqlError {
 
     /// Whether the same request may succeed later.
     pub fn is_retriable(&self) -> bool {
-        self.state != PROTOCOL_VIOLATION
-            && RETRIABLE
-                .iter()
-                .any(|prefix| self.state.starts_with(prefix))
+        match &*self.state {
+            PROTOCOL_VIOLATION => !self.is_lasting(),
+            state => RETRIABLE.iter().any(|it| state.starts_with(it)),
+        }
     }
 
     /// Whether a value is invalid or violates a constraint.

@@ -225,3 +225,21 @@ async fn a_silent_or_dead_server_is_a_retriable_error() {
         .unwrap_err()
         .is_retriable());
 }
+
+#[test]
+fn an_outage_behind_a_pooler_is_retriable_but_a_wrong_login_is_not() {
+    for (severity, state, message, is_retriable) in [
+        ("FATAL", "08P01", "server conn crashed?", true),
+        ("ERROR", "08P01", "query_wait_timeout", true),
+        ("FATAL", "XX000", "no backend is up", true),
+        ("FATAL", "55000", "not accepting connections", true),
+        ("FATAL", "08P01", "SASL authentication failed", false),
+        ("FATAL", "08P01", "no such database: shop", false),
+        ("ERROR", "XX000", "cache lookup failed", false),
+        ("ERROR", "55000", "no replica identity", false),
+    ] {
+        let error = SqlError::parse(format!("S{severity}\0C{state}\0M{message}\0\0").into());
+        assert_eq!(error.is_retriable(), is_retriable, "{error}");
+    }
+    assert!(!SqlError::malformed("nonsense").is_retriable());
+}
