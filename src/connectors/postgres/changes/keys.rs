@@ -6,6 +6,8 @@ use crate::postgres::connection::SslMode;
 
 const INT_MAX: i64 = i32::MAX as i64;
 const ADJUSTMENTS: &[&str] = &["none", "avro", "avro_unicode"];
+const PLAIN_TOPICS: &str = "io.debezium.schema.SchemaTopicNamingStrategy";
+pub const UNICODE_TOPICS: &str = "io.debezium.schema.SchemaUnicodeTopicNamingStrategy";
 const UNSUPPORTED: &str = "Not supported.";
 
 const fn unsupported(name: &'static str) -> Key {
@@ -28,6 +30,8 @@ pub const KEYS: &[Key] = &[
 
     Key::string("topic.prefix", "Begins the names of the topics, and identifies the offset.").required(),
     Key::string("topic.delimiter", "Separates the parts of a topic's name.").default("."),
+    Key::choice("topic.naming.strategy", &[PLAIN_TOPICS, UNICODE_TOPICS], "Whether a character that topics can't have becomes _, or _u and its number.").default(PLAIN_TOPICS),
+    Key::boolean("klamm.topic.sharing", "Whether tables whose names give the same topic may share it.").default("false"),
     Key::string("topic.heartbeat.prefix", "Begins the name of the heartbeats' topic.").default("__debezium-heartbeat"),
     Key::string("topic.heartbeat.name", "The whole name of the heartbeats' topic."),
     Key::string("topic.transaction", "Ends the name of the transactions' topic.").default("transaction"),
@@ -82,7 +86,6 @@ pub const KEYS: &[Key] = &[
     Key::boolean("include.schema.comments", UNSUPPORTED).default("false").only_default(),
     Key::boolean("table.ignore.builtin", UNSUPPORTED).default("true").only_default(),
     Key::boolean("openlineage.integration.enabled", UNSUPPORTED).default("false").only_default(),
-    unsupported("topic.naming.strategy").default("io.debezium.schema.SchemaTopicNamingStrategy"),
     unsupported("sourceinfo.struct.maker").default("io.debezium.connector.postgresql.PostgresSourceInfoStructMaker"),
     unsupported("transaction.metadata.factory").default("io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory"),
     unsupported("snapshot.query.mode").default("select_all"),

@@ -34,6 +34,7 @@ mod streamed;
 mod table;
 #[cfg(test)]
 mod tests;
+mod topics;
 mod types;
 mod validate;
 mod witness;

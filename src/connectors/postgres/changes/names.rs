@@ -79,6 +79,16 @@ pub fn topic(name: &str) -> String {
         .collect()
 }
 
+/// Writes underscores, and what a topic's name can't contain, as `_u` and a number. Debezium pads only the small ones.
+pub fn escaped(name: &str) -> String {
+    let escape = |unit: u16| match char::from_u32(unit.into()) {
+        Some(it) if it != '_' && is_topic_character(it) => it.into(),
+        _ if unit <= 0xFF => format!("_u00{unit:x}"),
+        _ => format!("_u{unit:x}"),
+    };
+    name.encode_utf16().map(escape).collect()
+}
+
 /// What becomes of the characters that Avro doesn't allow in names.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Adjustment {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use klamm_connect::{ConfigError, Properties, Result, Settings, Text};
 use klamm_transforms::Pattern;
 
+use super::keys::UNICODE_TOPICS;
 use super::names::{self, Adjustment, Filter};
 use super::types::Modes;
 use crate::postgres::connection::{Endpoint, Tls};
@@ -20,6 +21,8 @@ pub struct Options {
     pub endpoint: Endpoint,
     pub prefix: Text,
     delimiter: String,
+    escapes_topics: bool,
+    pub allows_shared_topics: bool,
     pub heartbeat_topic: Text,
     pub transaction_topic: Text,
     pub slot: String,
@@ -90,6 +93,8 @@ impl Options {
         Ok(Options {
             prefix: prefix.into(),
             delimiter: delimiter.into(),
+            escapes_topics: settings.text("topic.naming.strategy") == UNICODE_TOPICS,
+            allows_shared_topics: settings.boolean("klamm.topic.sharing"),
             heartbeat_topic: heartbeat_topic.into(),
             transaction_topic: [prefix, topic_part(settings, "topic.transaction")?]
                 .join(delimiter)
@@ -174,7 +179,11 @@ impl Options {
     }
 
     pub fn topic(&self, schema: &str, table: &str) -> String {
-        names::topic(&[&self.prefix, schema, table].join(&self.delimiter))
+        let name = [&self.prefix, schema, table].join(&self.delimiter);
+        match self.escapes_topics {
+            true => names::topic(&names::escaped(&name)),
+            false => names::topic(&name),
+        }
     }
 }
 

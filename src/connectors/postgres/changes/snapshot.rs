@@ -14,6 +14,7 @@ use super::published::Published;
 use super::server::{Server, LOG_END};
 use super::slot;
 use super::table::Table;
+use super::topics::Topics;
 use super::{now_ns, BATCH_BYTES};
 use crate::postgres::connection::{identifier, literal, Connection, Row, SqlError};
 
@@ -71,6 +72,7 @@ impl Snapshot {
         session.query("SAVEPOINT unlocked").await?;
         let sql = format!("SELECT {LOG_END}, txid_snapshot_xmax(s), txid_snapshot_xmin(s) FROM txid_current_snapshot() s");
         let row = session.query(&sql).await?.pop().unwrap_or(Row(Vec::new()));
+        Topics::check_all(server).await?;
         let published = Published::read(&mut session, &options).await?;
         let tables = published
             .snapshot_tables(&options, &catalog::list(&mut session).await?)?

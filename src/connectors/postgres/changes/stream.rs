@@ -13,6 +13,7 @@ use super::pgoutput::{self, Message};
 use super::revision::Revision;
 use super::server::{ticks, Server};
 use super::streamed::Streamed;
+use super::topics::Topics;
 use super::witness::Witness;
 use super::{gap, now_ns, publication, slot, BATCH_BYTES};
 use crate::postgres::connection::{Connection, SqlError};
@@ -23,6 +24,7 @@ pub struct Stream {
     until: Option<Lsn>,
     /// By OID. `None` for a table that isn't captured.
     tables: HashMap<u32, Option<Streamed>>,
+    topics: Topics,
     heartbeats: Interval,
     /// The position of the last batch.
     reported: Option<Lsn>,
@@ -42,6 +44,7 @@ impl Stream {
             session: session?,
             until,
             tables: HashMap::new(),
+            topics: Topics::default(),
             heartbeats,
             reported: None,
             is_report_due: true,
@@ -144,6 +147,9 @@ impl Stream {
             Message::Origin { name, lsn } => events.position.origin = Some((name.into(), lsn)),
             Message::Relation(relation) => {
                 let oid = relation.oid;
+                self.topics
+                    .check(server, &relation.schema, &relation.name)
+                    .await?;
                 // The table may be new to the publication.
                 if !Revision::of_table(server, oid).await?.is_part_of(offset) {
                     follow_publication(server, offset).await?;

@@ -53,6 +53,7 @@ const CONFIGS: [&[(&str, &str)]; 5] = [
         ("skipped.operations", "d"),
         ("unavailable.value.placeholder", "hex:3f3f"),
         ("topic.delimiter", "-"),
+        ("topic.naming.strategy", keys::UNICODE_TOPICS),
         ("schema.exclude.list", "later"),
         UNLIKE,
         ONLY_PARTITIONS,

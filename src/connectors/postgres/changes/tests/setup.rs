@@ -126,3 +126,26 @@ async fn validation_reports_a_server_that_hangs() {
         );
     }
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn tables_share_a_topic_only_if_the_config_says_so() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE 订单 (id int PRIMARY KEY)");
+    let mut task = Task::new(&server, &[]);
+    task.step().await;
+    server.sql("INSERT INTO 订单 VALUES (1)");
+    task.read(1).await;
+    server.sql("CREATE TABLE 客户 (id int PRIMARY KEY); INSERT INTO 客户 VALUES (1)");
+    let cause = "would share the topic db.public.__";
+    task.assert_fails(cause).await;
+    assert!(problems(&task).await.contains(cause));
+    task.set("topic.naming.strategy", keys::UNICODE_TOPICS);
+    task.read(2).await;
+    assert_eq!(task.records[1].topic, "db.public._u5ba2_u6237");
+
+    let mut task = Task::new(&server, &[("snapshot.mode", "initial_only")]);
+    task.assert_fails(cause).await;
+    task.set("klamm.topic.sharing", "true");
+    task.read(2).await;
+}
