@@ -21,13 +21,14 @@ pub struct ExtractNewRecordState {
 
 struct Options {
     mode: Mode,
+    keeps_tombstones: bool,
     fields: Vec<Reference>,
     headers: Vec<Reference>,
     topic_field: Option<String>,
     nulls: Nulls,
 }
 
-/// What becomes of the event for a deleted row. The tombstone that follows it is dropped, unless the mode says otherwise.
+/// What becomes of the event for a deleted row.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Mode {
     Drop,
@@ -37,12 +38,31 @@ enum Mode {
     DeleteToTombstone,
     /// The old row. All rows get the field `__deleted`.
     Rewrite,
-    RewriteWithTombstone,
 }
 
 impl Mode {
+    /// Also returns whether tombstones are kept. The former keys mean what they did in Debezium 2, unless their successor is set.
+    fn of(settings: &Settings) -> (Mode, bool) {
+        let (deletes, drops_tombstones) = (
+            settings.get("delete.handling.mode"),
+            settings.get("drop.tombstones"),
+        );
+        let (name, keeps_tombstones) = match (settings.get(MODE), deletes.or(drops_tombstones)) {
+            (Some(name), _) => (name, name == "rewrite-with-tombstone"),
+            (None, Some(_)) => (deletes.unwrap_or("drop"), drops_tombstones == Some("false")),
+            (None, None) => ("tombstone", false),
+        };
+        let mode = match name {
+            "drop" => Mode::Drop,
+            "tombstone" | "none" => Mode::Tombstone,
+            "delete-to-tombstone" => Mode::DeleteToTombstone,
+            _ => Mode::Rewrite,
+        };
+        (mode, keeps_tombstones)
+    }
+
     fn rewrites(self) -> bool {
-        matches!(self, Mode::Rewrite | Mode::RewriteWithTombstone)
+        self == Mode::Rewrite
     }
 }
 
@@ -57,9 +77,8 @@ impl ExtractNewRecordState {
                 "rewrite",
                 "rewrite-with-tombstone",
             ],
-            "What becomes of a deleted row's event and its tombstone.",
-        )
-        .default("tombstone"),
+            "What becomes of a deleted row's event and its tombstone. The default is tombstone.",
+        ),
         Key::list(
             "add.fields",
             "Fields of the event to add to the row, such as op,table,source.ts_ms:changed.",
@@ -88,34 +107,22 @@ impl ExtractNewRecordState {
         .only_default(),
         Key::ignored("drop.fields.from.key"),
         Key::ignored("drop.fields.keep.schema.compatible"),
-        Key::string(
+        Key::boolean(
             "drop.tombstones",
             "Replaced by delete.tombstone.handling.mode.",
         ),
-        Key::string(
+        Key::choice(
             "delete.handling.mode",
+            &["drop", "none", "rewrite"],
             "Replaced by delete.tombstone.handling.mode.",
         ),
     ];
 
     pub fn create(settings: &Settings) -> Result<Box<dyn Transform>, ConfigError> {
-        if let Some(key) = ["drop.tombstones", "delete.handling.mode"]
-            .into_iter()
-            .find(|key| settings.contains(key))
-        {
-            return Err(ConfigError::new(
-                key,
-                format!("Debezium has replaced this key by {MODE}"),
-            ));
-        }
+        let (mode, keeps_tombstones) = Mode::of(settings);
         let options = Options {
-            mode: match settings.text(MODE) {
-                "drop" => Mode::Drop,
-                "tombstone" => Mode::Tombstone,
-                "delete-to-tombstone" => Mode::DeleteToTombstone,
-                "rewrite" => Mode::Rewrite,
-                _ => Mode::RewriteWithTombstone,
-            },
+            mode,
+            keeps_tombstones,
             fields: Reference::list(settings, "add.fields")?,
             headers: Reference::list(settings, "add.headers")?,
             topic_field: settings.get("route.by.field").map(String::from),
@@ -128,7 +135,7 @@ impl ExtractNewRecordState {
     }
 
     fn apply_to_tombstone(&self, record: &mut Record) -> Verdict {
-        if self.options.mode != Mode::RewriteWithTombstone {
+        if !self.options.keeps_tombstones {
             return Verdict::Drop;
         }
         for reference in self.options.headers.iter().filter(|it| it.field == "op") {

@@ -100,10 +100,38 @@ fn refuses_patterns_that_it_cannot_honour() {
         let keys = format!("type=TimestampConverter$Value\ntarget.type=unix\nformat={format}");
         assert_refused(single(&keys), &["transforms.t.format: text can't be read"]);
     }
-    assert_refused(
-        single("type=ExtractNewRecordState\ndrop.tombstones=false"),
-        &["transforms.t.drop.tombstones: Debezium has replaced"],
+}
+
+#[test]
+fn debeziums_former_keys_choose_what_becomes_of_a_delete() {
+    let row = Schema::of_struct([]).optional();
+    let fields = ["before", "after"].map(|name| Field::new(name, row.clone()));
+    let envelope = Schema::of_struct(fields).with_name("t.Envelope");
+    let delete = Struct::new(
+        &envelope,
+        vec![Struct::new(&row, vec![]).into(), Value::Null],
     );
+    for (keys, expected) in [
+        ("drop.tombstones=true", ["dropped", "dropped"]),
+        ("drop.tombstones=false", ["dropped", "null"]),
+        ("delete.handling.mode=none", ["null", "dropped"]),
+        (
+            "delete.handling.mode=rewrite\ndrop.tombstones=false",
+            ["a struct", "null"],
+        ),
+        (
+            "delete.tombstone.handling.mode=tombstone\ndrop.tombstones=true",
+            ["null", "dropped"],
+        ),
+    ] {
+        let mut chain =
+            Chain::new(&single(&format!("type=ExtractNewRecordState\n{keys}"))).unwrap();
+        let outcomes = [delete.clone().into(), Data::default()].map(|value| {
+            let record = chain.apply(Record::new("t", value)).unwrap();
+            record.map_or("dropped", |it| it.value.value.description())
+        });
+        assert_eq!(outcomes, expected, "{keys}");
+    }
 }
 
 #[test]

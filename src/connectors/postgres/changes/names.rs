@@ -14,11 +14,26 @@ pub struct Filter {
 }
 
 impl Filter {
-    /// Reads `SUBJECT.include.list` or `SUBJECT.exclude.list`.
+    /// Reads `SUBJECT.include.list` or `SUBJECT.exclude.list`, or their former names.
     pub fn of(settings: &Settings, subject: &str) -> Result<Filter, ConfigError> {
+        let spelling = |current, former| {
+            let [current, former] = [current, former].map(|it| format!("{subject}.{it}"));
+            let old = settings
+                .contains(&former)
+                .then(|| settings.get(&former))
+                .flatten();
+            match (settings.get(&current), old) {
+                (Some(new), Some(old)) if new != old => Err(ConfigError::new(
+                    former,
+                    format!("differs from {current}, which has replaced it"),
+                )),
+                (None, Some(_)) => Ok(former),
+                _ => Ok(current),
+            }
+        };
         let (include, exclude) = (
-            format!("{subject}.include.list"),
-            format!("{subject}.exclude.list"),
+            spelling("include.list", "whitelist")?,
+            spelling("exclude.list", "blacklist")?,
         );
         match (settings.get(&include), settings.get(&exclude)) {
             (Some(_), Some(_)) => Err(ConfigError::new(

@@ -81,10 +81,7 @@ pub enum OnFailure {
 
 impl Options {
     pub fn new(settings: &Settings) -> Result<Options, ConfigError> {
-        let (prefix, delimiter) = (
-            topic_part(settings, "topic.prefix")?,
-            topic_part(settings, "topic.delimiter")?,
-        );
+        let (prefix, delimiter) = (prefix(settings)?, topic_part(settings, "topic.delimiter")?);
         let heartbeat_topic = match topic_part(settings, "topic.heartbeat.name")? {
             "" => [topic_part(settings, "topic.heartbeat.prefix")?, prefix].join(delimiter),
             name => name.into(),
@@ -124,7 +121,7 @@ impl Options {
             skipped_operations: skipped_operations(settings)?,
             skips_unchanged: settings.boolean("skip.messages.without.change"),
             snapshot_mode: match settings.text("snapshot.mode") {
-                "initial" => SnapshotMode::Initial,
+                "initial" | "exported" => SnapshotMode::Initial,
                 "initial_only" => SnapshotMode::InitialOnly,
                 "always" => SnapshotMode::Always,
                 "when_needed" => SnapshotMode::WhenNeeded,
@@ -132,7 +129,10 @@ impl Options {
             },
             modes: Modes::new(settings)?,
             schema_names: adjustment(settings.text("schema.name.adjustment.mode")),
-            field_names: adjustment(settings.text("field.name.adjustment.mode")),
+            field_names: match settings.text("field.name.adjustment.mode") {
+                "none" if settings.boolean("sanitize.field.names") => Adjustment::Avro,
+                mode => adjustment(mode),
+            },
             on_bad_value: on_failure(settings.text("event.converting.failure.handling.mode")),
             on_bad_row: on_failure(settings.text("event.processing.failure.handling.mode")),
             has_tombstones: settings.boolean("tombstones.on.delete"),
@@ -208,6 +208,14 @@ fn endpoint(settings: &Settings) -> Endpoint {
         timeout: Some(settings.duration_ms("database.query.timeout.ms"))
             .filter(|it| !it.is_zero())
             .unwrap_or(FOREVER),
+    }
+}
+
+fn prefix(settings: &Settings) -> Result<&str, ConfigError> {
+    let keys = ["topic.prefix", "database.server.name"];
+    match keys.iter().find(|key| settings.get(key).is_some()) {
+        Some(key) => topic_part(settings, key),
+        None => Err(ConfigError::new(keys[0], "this key is required")),
     }
 }
 

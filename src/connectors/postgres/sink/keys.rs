@@ -55,6 +55,12 @@ pub const KEYS: &[Key] = &[
     Key::ignored("retry.backoff.ms"),
     Key::ignored("table.types"),
     Key::ignored("mssql.use.merge.holdlock"),
+
+    // Keys of the JDBC source, which configs of the sink often have
+    Key::ignored("mode"),
+    Key::ignored("numeric.mapping"),
+    Key::ignored("poll.interval.ms"),
+    Key::ignored("validate.non.null"),
 ];
 
 #[derive(Clone, Copy, PartialEq)]

@@ -13,22 +13,34 @@ const PORT_DEFAULT: u16 = 5432;
 /// How long a batch may take, unless `socketTimeout` is set.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(600);
 
-/// They tune Java's driver or connector.
+/// They tune Java's driver or connector, or belong to other drivers.
 const IGNORED: &[&str] = &[
     "ApplicationName",
     "attempts",
+    "autoReconnect",
     "autosave",
     "backoff.ms",
     "binaryTransfer",
+    "characterEncoding",
     "connectTimeout",
     "defaultRowFetchSize",
+    "ds.pool.size",
     "loggerLevel",
     "loginTimeout",
     "preferQueryMode",
     "prepareThreshold",
     "reWriteBatchedInserts",
+    "rewriteBatchedStatements",
     "stringtype",
     "tcpKeepAlive",
+    "useUnicode",
+];
+/// Parameters of which only these values are supported.
+const DEFAULTS: &[(&str, &str)] = &[
+    ("gssEncMode", "disable"),
+    ("serverTimezone", "UTC"),
+    ("targetServerType", "primary"),
+    ("useSSL", "false"),
 ];
 
 /// The database, and the value of `currentSchema`.
@@ -42,10 +54,11 @@ pub fn parse(settings: &Settings) -> Result<(Endpoint, Option<String>), ConfigEr
     let (location, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (address, database) = location.split_once('/').unwrap_or((location, ""));
     let (host, port) = host_and_port(address)?;
-    let mut parameters = parameters(settings, query)?;
+    let mut parameters = parameters(settings, query);
     let mut take = |name: &str| parameters.remove(name);
-    let user =
-        take("user").ok_or_else(|| ConfigError::new("connection.user", "this key is required"))?;
+    let user = take("user")
+        .or(take("username"))
+        .ok_or_else(|| ConfigError::new("connection.user", "this key is required"))?;
     let endpoint = Endpoint {
         host,
         port,
@@ -72,8 +85,8 @@ pub fn parse(settings: &Settings) -> Result<(Endpoint, Option<String>), ConfigEr
     match parameters.keys().find(|it| !IGNORED.contains(&it.as_str())) {
         None => Ok((endpoint, schema)),
         Some(name) => Err(wrong(&format!(
-            "the parameter {name} isn't one of user, currentSchema, socketTimeout, \
-             ssl, sslmode, sslrootcert, sslcert and sslkey"
+            "the parameter {name} isn't one of user, password, currentSchema, socketTimeout, \
+             ssl, sslmode, sslrootcert, sslcert, sslkey and sslpassword"
         ))),
     }
 }
@@ -96,17 +109,12 @@ fn host_and_port(address: &str) -> Result<(String, u16), ConfigError> {
 }
 
 /// Those of the URL replace the keys that begin with `connection.`.
-fn parameters(settings: &Settings, query: &str) -> Result<Config, ConfigError> {
+fn parameters(settings: &Settings, query: &str) -> Config {
     let mut parameters = settings.with_prefix("connection.");
     parameters.retain(|name, value| name != "url" && !value.is_empty());
-    for (name, value) in form_urlencoded::parse(query.as_bytes()) {
-        if name == "password" || name == "sslpassword" {
-            let message = format!("is shown to others, so move {name} to connection.{name}");
-            return Err(wrong(&message));
-        }
-        parameters.insert(name.into(), value.into());
-    }
-    Ok(parameters)
+    parameters.extend(form_urlencoded::parse(query.as_bytes()).into_owned());
+    parameters.retain(|name, value| !DEFAULTS.contains(&(name, value)));
+    parameters
 }
 
 fn ssl_mode(mode: Option<String>, ssl: Option<String>) -> Result<SslMode, ConfigError> {

@@ -149,3 +149,34 @@ async fn tables_share_a_topic_only_if_the_config_says_so() {
     task.set("klamm.topic.sharing", "true");
     task.read(2).await;
 }
+
+#[test]
+fn former_keys_act_like_their_successors() {
+    let options = |keys: &str| {
+        let text = format!("database.hostname=localhost database.user=u database.dbname=d {keys}");
+        Options::new(
+            &SOURCE
+                .plugin
+                .settings(&crate::sink_fixtures::config(&text))
+                .unwrap(),
+        )
+    };
+    let old = options("database.server.name=old schema.whitelist=a table.blacklist=a.log column.blacklist=a.t.card \
+         plugin.name=wal2json snapshot.mode=exported sanitize.field.names=true").unwrap();
+    assert_eq!(old.topic("a", "t"), "old.a.t");
+    let captured =
+        [("a", "t"), ("a", "log"), ("b", "t")].map(|it| old.captures(it.0, it.1).unwrap());
+    assert_eq!(captured, [true, false, false]);
+    assert!(!old.columns.includes("a.t.card").unwrap());
+    assert!(old.snapshot_mode == SnapshotMode::Initial);
+    assert_eq!(old.field_names.of_field("a b"), "a_b");
+    for (keys, wrong) in [
+        ("", "topic.prefix"),
+        (
+            "topic.prefix=p table.whitelist=a table.include.list=b",
+            "table.whitelist",
+        ),
+    ] {
+        assert_eq!(options(keys).err().unwrap().key, wrong);
+    }
+}

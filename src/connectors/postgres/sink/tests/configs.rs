@@ -5,13 +5,14 @@ use crate::postgres::connection::SslMode;
 
 #[test]
 fn reads_a_jdbc_url() {
-    let url = "jdbc:postgresql://[::1]/my%20db?user=a%26b&ssl=true&currentSchema=Sales&stringtype=unspecified";
+    let url = "jdbc:postgresql://[::1]/my%20db?user=a%26b&password=c%40d&useSSL=false&ssl=true&currentSchema=Sales&stringtype=unspecified";
     let changes =
         format!("connection.url={url} connection.sslrootcert=ca.pem connection.attempts=3");
     let options = Options::new(&settings(1, &changes)).unwrap();
     let endpoint = &options.endpoint;
     assert_eq!((&*endpoint.host, endpoint.port), ("[::1]", 5432));
     assert_eq!((&*endpoint.database, &*endpoint.user), ("my db", "a&b"));
+    assert_eq!(endpoint.password.as_deref(), Some("c@d"));
     assert_eq!(endpoint.tls.mode, SslMode::VerifyFull);
     assert_eq!(endpoint.tls.root_certificate.as_deref(), Some("ca.pem"));
     assert_eq!(
@@ -29,8 +30,8 @@ fn a_wrong_config_names_its_key_and_no_password() {
             "connection.url: must begin with",
         ),
         (
-            &format!("{url}/shop?password=hunter2"),
-            "move password to connection.password",
+            &format!("{url}/shop?password=hunter2&useSSL=true"),
+            "useSSL isn't one of",
         ),
         (
             "connection.url=jdbc:postgresql://me:hunter2@127.0.0.1/shop",
