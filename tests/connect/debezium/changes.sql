@@ -18,6 +18,14 @@ DELETE FROM keys WHERE b = 'z';
 COMMIT;
 SELECT pg_logical_emit_message(false, 'alone', 'outside');
 
+-- This message shares its position with the insert, and is sent after it.
+BEGIN;
+SAVEPOINT kept;
+SELECT pg_logical_emit_message(true, 'outbox', 'in a subtransaction');
+RELEASE kept;
+INSERT INTO keyless VALUES (3, 'three');
+COMMIT;
+
 UPDATE keyless SET b = NULL WHERE a = 1;
 UPDATE keyless SET a = a;
 DELETE FROM keyless WHERE a = 2;
