@@ -2,7 +2,7 @@
 
 use klamm_connect::{ConfigError, Plugin, Settings};
 
-use crate::debezium::{ExtractNewRecordState, LogicalRouter};
+use crate::debezium::{EventRouter, ExtractNewRecordState, LogicalRouter};
 use crate::fields::{
     Cast, ExtractField, Flatten, HeaderFrom, HoistField, InsertField, MaskField, OnPart, Part,
     PartTransform, ReplaceField, SetSchemaMetadata, TimestampConverter, ValueToKey,
@@ -132,6 +132,13 @@ pub static TRANSFORMS: &[TransformClass] = &[
             LogicalRouter::TOPIC_KEYS,
         ),
         scope: Scope::Record(LogicalRouter::create),
+    },
+    TransformClass {
+        plugin: Plugin::new(
+            "io.debezium.transforms.outbox.EventRouter",
+            EventRouter::KEYS,
+        ),
+        scope: Scope::Record(EventRouter::create),
     },
 ];
 

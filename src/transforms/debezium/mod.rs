@@ -1,11 +1,14 @@
 //! Debezium's transforms of change events. An event's value is an *envelope*: a struct with the row `before` and `after`
 //! the change, its `source` and its `op`.
 
+mod outbox;
+mod payload;
 mod router;
 mod unwrap;
 
 use klamm_connect::{Data, Value};
 
+pub use outbox::EventRouter;
 pub use router::LogicalRouter;
 pub use unwrap::ExtractNewRecordState;
 

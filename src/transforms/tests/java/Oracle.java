@@ -33,7 +33,8 @@ import org.apache.kafka.connect.transforms.predicates.Predicate;
  */
 public final class Oracle {
     private static final String KAFKA = "org.apache.kafka.connect.transforms.";
-    private static final List<String> PACKAGES = List.of(KAFKA, KAFKA + "predicates.", "io.debezium.transforms.");
+    private static final List<String> PACKAGES =
+        List.of(KAFKA, KAFKA + "predicates.", "io.debezium.transforms.", "io.debezium.transforms.outbox.");
 
     private Oracle() {}
 
