@@ -59,6 +59,8 @@ pub const KEYS: &[Key] = &[
 
     Key::choice("snapshot.mode", &["initial", "initial_only", "always", "when_needed", "no_data", "never", "exported"], "When the tables' rows are read.").default("initial"),
     Key::list("snapshot.include.collection.list", "Regular expressions for the tables whose rows are read. By default all are."),
+    Key::string("signal.data.collection", "The table whose rows start and stop incremental snapshots, as schema.table."),
+    Key::integer("incremental.snapshot.chunk.size", 1, INT_MAX, "The most rows that an incremental snapshot reads at a time.").default("1024"),
 
     Key::choice("decimal.handling.mode", &["precise", "double", "string"], "The form of numeric and money.").default("precise"),
     Key::integer("money.fraction.digits", 0, 100, "The scale of money.").default("2"),
@@ -112,7 +114,6 @@ pub const KEYS: &[Key] = &[
     unsupported("database.sslfactory"),
     unsupported("notification.enabled.channels"),
     unsupported("replica.identity.autoset.values"),
-    unsupported("signal.data.collection"),
     unsupported("slot.stream.params"),
     unsupported("snapshot.select.statement.overrides*"),
 

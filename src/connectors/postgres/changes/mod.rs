@@ -14,6 +14,7 @@ mod claim;
 mod events;
 mod gap;
 mod history;
+mod incremental;
 mod key_history;
 mod keys;
 mod names;
@@ -177,6 +178,10 @@ impl Source for PostgresSource {
             .for_each(|warning| server.context.warn(&warning));
         let mut offset = events.position.offset.clone();
         offset.publication = self.outdated.clone().or(offset.publication);
+        if server.options.signal_table.is_some() {
+            let tables = offset.backlog.requests.len() as i64;
+            server.context.gauge("incremental_snapshot_tables", tables);
+        }
         let batch = Batch::of(std::mem::take(&mut events.records));
         Ok(batch
             .with_offset(server.options.partition(), offset.to_properties())

@@ -1,6 +1,6 @@
 //! [`Offset`]: where to continue. It is stored in Debezium's form, with more keys: `lsn_resume`, `snapshot_cursor`,
-//! `snapshot_repeated`, `system_id`, `timeline`, `publication`, `row_keys`, `witness_lsn`, `witness` and
-//! `changes_before_message`. Before a snapshot creates the slot, it is only a claim.
+//! `snapshot_repeated`, `system_id`, `timeline`, `publication`, `row_keys`, `witness_lsn`, `witness`,
+//! `changes_before_message` and `snapshot_backlog`. Before a snapshot creates the slot, it is only a claim.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -11,6 +11,7 @@ use klamm_connect::{Error, Properties, Result, Text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
+use super::incremental::Backlog;
 use super::key_history::KeyHistory;
 use super::revision::Revision;
 use super::witness::Witness;
@@ -18,6 +19,7 @@ use super::witness::Witness;
 pub const CLAIMED_SLOT: &str = "claimed_slot";
 pub const CLAIMED_LSN: &str = "claimed_lsn";
 pub const REPEATED: &str = "snapshot_repeated";
+const BACKLOG: &str = "snapshot_backlog";
 const BEFORE_MESSAGE: &str = "changes_before_message";
 const COUNT_PREFIX: &str = "transaction_data_collection_order_";
 
@@ -63,6 +65,7 @@ pub struct Offset {
     /// Stored only together with `publication`, since another one wouldn't repeat it.
     pub witness: Witness,
     pub row_keys: Arc<KeyHistory>,
+    pub backlog: Backlog,
 }
 
 /// The log that a position belongs to.
@@ -235,6 +238,10 @@ impl Stored {
             let keys = keys.as_str().and_then(KeyHistory::parse);
             keys.ok_or_else(|| invalid("row_keys", "as the connector wrote it"))
         });
+        let backlog = offset.get(BACKLOG).map(|json| {
+            let backlog = serde_json::from_str(json.as_str().unwrap_or_default());
+            backlog.map_err(|_| invalid(BACKLOG, "as the connector wrote it"))
+        });
         Ok(Stored::Resumable(Offset {
             lsn,
             partial,
@@ -246,6 +253,7 @@ impl Stored {
             publication: publication.map(|it| Revision(it.into())),
             witness,
             row_keys: Arc::new(row_keys.transpose()?.unwrap_or_default()),
+            backlog: backlog.transpose()?.unwrap_or_default(),
         }))
     }
 }
@@ -301,6 +309,10 @@ impl Offset {
         }
         if let Some(keys) = self.row_keys.text() {
             put("row_keys", keys.into());
+        }
+        if !self.backlog.requests.is_empty() {
+            let json = serde_json::to_string(&self.backlog).expect("it has no maps");
+            put(BACKLOG, json.into());
         }
         if self.lsn > last {
             put("lsn_resume", self.lsn.0.into());

@@ -53,6 +53,9 @@ pub struct Options {
     pub heartbeat_interval: Option<Duration>,
     pub heartbeat_query: Option<String>,
     pub batch_records: usize,
+    /// As `schema.table`.
+    pub signal_table: Option<String>,
+    pub chunk_rows: usize,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -142,6 +145,10 @@ impl Options {
                 .filter(|it| !it.is_zero()),
             heartbeat_query: settings.get("heartbeat.action.query").map(Into::into),
             batch_records: BATCH_RECORDS_MAX.min(settings.integer("max.batch.size")),
+            signal_table: settings
+                .get("signal.data.collection")
+                .map(|it| it.replace('"', "")),
+            chunk_rows: settings.integer("incremental.snapshot.chunk.size"),
         })
     }
 
@@ -165,17 +172,21 @@ impl Options {
         let is_system = schema.starts_with("pg_")
             || schema == "information_schema"
             || table == "spatial_ref_sys";
-        Ok(!is_system
-            && self.schemas.includes(schema)?
-            && self.tables.includes(&format!("{schema}.{table}"))?)
+        let name = format!("{schema}.{table}");
+        Ok(self.is_signal_table(&name)
+            || !is_system && self.schemas.includes(schema)? && self.tables.includes(&name)?)
+    }
+
+    pub fn is_signal_table(&self, full_name: &str) -> bool {
+        self.signal_table.as_deref() == Some(full_name)
     }
 
     /// Whether a snapshot reads the table's rows.
     pub fn snapshots(&self, schema: &str, table: &str) -> Result<bool> {
-        Ok(self.captures(schema, table)?
-            && self
-                .snapshot_tables
-                .includes(&format!("{schema}.{table}"))?)
+        let name = format!("{schema}.{table}");
+        Ok(!self.is_signal_table(&name)
+            && self.captures(schema, table)?
+            && self.snapshot_tables.includes(&name)?)
     }
 
     pub fn topic(&self, schema: &str, table: &str) -> String {

@@ -73,6 +73,16 @@ pub async fn check(server: &mut Server, revision: &Revision) -> Result<()> {
             .context
             .warn("no table matches the connector's include and exclude lists");
     }
+    let exists = |name: &&String| {
+        tables
+            .iter()
+            .any(|it| format!("{}.{}", it.schema, it.name) == **name)
+    };
+    if let Some(name) = options.signal_table.as_ref().filter(|it| !exists(it)) {
+        server.context.warn(&format!(
+            "signal.data.collection must be a schema.table, and there is no {name}"
+        ));
+    }
     server.checked = state;
     Ok(())
 }

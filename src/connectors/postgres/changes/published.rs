@@ -61,10 +61,15 @@ impl Published {
     }
 
     /// The tables of a snapshot. Rows in partitions are read under the name that their changes have, or would have.
-    pub fn snapshot_tables(&self, options: &Options, tables: &[Listed]) -> Result<Vec<Listed>> {
+    pub fn tables(
+        &self,
+        options: &Options,
+        tables: &[Listed],
+        wants: impl Fn(&Listed) -> Result<bool>,
+    ) -> Result<Vec<Listed>> {
         let mut wanted = HashMap::new();
         for table in tables {
-            wanted.insert(table.oid, options.snapshots(&table.schema, &table.name)?);
+            wanted.insert(table.oid, wants(table)?);
         }
         let is_wanted = |oid: &u32| wanted.get(oid) == Some(&true);
         let is_read_elsewhere = |table: &Listed| match self.carriers(table, tables).first() {

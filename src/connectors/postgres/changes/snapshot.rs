@@ -19,7 +19,7 @@ use super::{now_ns, BATCH_BYTES};
 use crate::postgres::connection::{identifier, literal, Connection, Row, SqlError};
 
 /// The states of a query whose table or column has been dropped or renamed.
-const UNDEFINED: [&str; 3] = ["42P01", "42703", "3F000"];
+pub const UNDEFINED: [&str; 3] = ["42P01", "42703", "3F000"];
 
 pub struct Snapshot {
     /// It has the transactions that were committed before this position.
@@ -75,7 +75,9 @@ impl Snapshot {
         Topics::check_all(server).await?;
         let published = Published::read(&mut session, &options).await?;
         let tables = published
-            .snapshot_tables(&options, &catalog::list(&mut session).await?)?
+            .tables(&options, &catalog::list(&mut session).await?, |it| {
+                options.snapshots(&it.schema, &it.name)
+            })?
             .into();
         let (lsn, xid) = (lsn.unwrap_or(row.parse(0)?), row.parse(1)?);
         Ok(Snapshot {
@@ -231,27 +233,12 @@ impl Snapshot {
                 (order, condition)
             })?,
         };
-        let columns = table.definition.columns.iter().enumerate();
-        let mut selected: Vec<_> = columns
-            .map(|(index, it)| {
-                if table.uses(index) {
-                    identifier(&it.name)
-                } else {
-                    "NULL".into()
-                }
-            })
-            .collect();
-        let first_sorted = selected.len() + 1;
-        selected.extend(order.expressions());
-        let sorted: Vec<_> = (first_sorted..=selected.len())
-            .map(|number| number.to_string())
-            .collect();
-        let sql = format!(
-            "SELECT {} FROM {} WHERE {condition} AND ({}) ORDER BY {}",
-            selected.join(", "),
-            listed.sql_source(),
-            self.published.row_filter(listed.oid),
-            sorted.join(", ")
+        let filter = self.published.row_filter(listed.oid);
+        let sql = select(
+            listed,
+            &table,
+            &order,
+            &format!("{condition} AND ({filter})"),
         );
         self.session.begin_query(&sql)?;
 
@@ -324,7 +311,7 @@ impl Reading {
             &mut self.table,
             &cells,
             std::mem::replace(&mut self.marker, "true"),
-            xid,
+            Some(xid),
         )
     }
 
@@ -344,4 +331,29 @@ fn retry_if_undefined(error: SqlError) -> Error {
         true => Error::retriable(error),
         false => error.into(),
     }
+}
+
+/// The query for a table's rows. Each has the columns, of which the unused ones are null, and then what it is sorted by.
+pub fn select(listed: &Listed, table: &Table, order: &Order, condition: &str) -> String {
+    let columns = table.definition.columns.iter().enumerate();
+    let mut selected: Vec<_> = columns
+        .map(|(index, it)| {
+            if table.uses(index) {
+                identifier(&it.name)
+            } else {
+                "NULL".into()
+            }
+        })
+        .collect();
+    let first_sorted = selected.len() + 1;
+    selected.extend(order.expressions());
+    let sorted: Vec<_> = (first_sorted..=selected.len())
+        .map(|number| number.to_string())
+        .collect();
+    format!(
+        "SELECT {} FROM {} WHERE {condition} ORDER BY {}",
+        selected.join(", "),
+        listed.sql_source(),
+        sorted.join(", ")
+    )
 }

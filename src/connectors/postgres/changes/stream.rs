@@ -4,12 +4,13 @@ use std::collections::HashMap;
 
 use futures_util::FutureExt;
 use klamm_connect::{Error, Result};
-use tokio::time::Interval;
+use tokio::time::{sleep_until, Instant, Interval};
 
 use super::events::Events;
+use super::incremental::{signal, Incremental};
 use super::offset::{Lsn, Offset};
 use super::options::FOREVER;
-use super::pgoutput::{self, Message};
+use super::pgoutput::{self, Change, Message};
 use super::revision::Revision;
 use super::server::{ticks, Server};
 use super::streamed::Streamed;
@@ -25,6 +26,7 @@ pub struct Stream {
     /// By OID. `None` for a table that isn't captured.
     tables: HashMap<u32, Option<Streamed>>,
     topics: Topics,
+    incremental: Incremental,
     heartbeats: Interval,
     /// The position of the last batch.
     reported: Option<Lsn>,
@@ -45,6 +47,7 @@ impl Stream {
             until,
             tables: HashMap::new(),
             topics: Topics::default(),
+            incremental: Incremental::resume(server, &from.backlog).await?,
             heartbeats,
             reported: None,
             is_report_due: true,
@@ -54,7 +57,8 @@ impl Stream {
     /// Waits for records, and adds those that have arrived with them. A position without records is only worth a batch at
     /// the status interval, or when the server waits for it.
     pub async fn read(&mut self, server: &mut Server, events: &mut Events) -> Result<()> {
-        let mut bytes = 0;
+        // A batch has at most one chunk of an incremental snapshot.
+        let (mut bytes, mut has_chunk) = (0, false);
         loop {
             events.now_ns = now_ns();
             while let Some(data) = self.session.buffered_copy_data()? {
@@ -67,6 +71,7 @@ impl Stream {
                     return Ok(());
                 }
                 self.handle(server, events, lsn, message).await?;
+                has_chunk = has_chunk || self.step_snapshot(server, events).await?;
                 bytes += length;
                 let is_full =
                     bytes >= BATCH_BYTES || events.records.len() >= server.options.batch_records;
@@ -74,8 +79,9 @@ impl Stream {
                     return self.finish_batch(server, events).await;
                 }
             }
+            has_chunk = has_chunk || self.step_snapshot(server, events).await?;
             let has_moved = self.reported != Some(events.position.offset.lsn);
-            if events.records.is_empty() && !(self.is_report_due && has_moved) {
+            if events.records.is_empty() && !(has_chunk || self.is_report_due && has_moved) {
                 self.is_report_due = false;
                 self.wait(server, events).await?;
             } else if bytes >= BATCH_BYTES
@@ -89,6 +95,11 @@ impl Stream {
                 return self.finish_batch(server, events).await;
             }
         }
+    }
+
+    /// An incremental snapshot waits for the end of a full one.
+    async fn step_snapshot(&mut self, server: &mut Server, events: &mut Events) -> Result<bool> {
+        Ok(self.until.is_none() && self.incremental.step(server, events).await?)
     }
 
     /// A busy stream never waits, so it looks at the clock here.
@@ -105,11 +116,15 @@ impl Stream {
     }
 
     async fn wait(&mut self, server: &mut Server, events: &mut Events) -> Result<()> {
+        let deadline = self.incremental.deadline();
         tokio::select! {
             biased;
             _ = server.ticks.tick() => self.tick(server, events).await,
             _ = self.heartbeats.tick() => heartbeat(server, events).await,
             outcome = self.session.exchange() => Ok(outcome?),
+            () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
+                Ok(self.session.queue_copy_data(&server.status_update(true))?)
+            }
         }
     }
 
@@ -158,16 +173,16 @@ impl Stream {
                     .insert(oid, Streamed::describe(server, events, relation).await?);
             }
             Message::Change { table, change } => {
-                if let (true, Some(streamed)) = (
-                    events.position.change(lsn, change.kind()),
-                    self.table(table)?,
-                ) {
-                    streamed.change(server, events, lsn, change).await?;
+                if events.position.change(lsn, change.kind()) {
+                    self.change(server, events, lsn, table, change).await?;
                 }
             }
             Message::Truncate { tables } if events.position.change(lsn, "TRUNCATE") => {
                 for oid in tables {
-                    self.table(oid)?
+                    if let Some(chunk) = self.incremental.touch(events, oid) {
+                        chunk.is_stale = true;
+                    }
+                    described(&mut self.tables, oid)?
                         .into_iter()
                         .for_each(|streamed| streamed.truncate(events, lsn));
                 }
@@ -182,10 +197,39 @@ impl Stream {
         Ok(())
     }
 
-    fn table(&mut self, oid: u32) -> Result<Option<&mut Streamed>, SqlError> {
-        let known = self.tables.get_mut(&oid).map(Option::as_mut);
-        known.ok_or_else(|| SqlError::malformed("a change of a table that it hasn't described"))
+    async fn change(
+        &mut self,
+        server: &mut Server,
+        events: &mut Events,
+        lsn: Lsn,
+        oid: u32,
+        change: Change,
+    ) -> Result<()> {
+        let Some(streamed) = described(&mut self.tables, oid)? else {
+            return Ok(());
+        };
+        if let Some(chunk) = self.incremental.touch(events, oid) {
+            chunk.apply(&streamed.table.definition, &change);
+        }
+        let is_signal = server.options.is_signal_table(&streamed.table.full_name);
+        if let (true, Change::Insert(row)) = (is_signal, &change) {
+            let backlog = &mut events.position.offset.backlog;
+            let before = backlog.current().cloned();
+            signal::receive(server, backlog, row).await?;
+            if backlog.current() != before.as_ref() {
+                self.incremental = Incremental::default();
+            }
+        }
+        streamed.change(server, events, lsn, change).await
     }
+}
+
+fn described(
+    tables: &mut HashMap<u32, Option<Streamed>>,
+    oid: u32,
+) -> Result<Option<&mut Streamed>, SqlError> {
+    let known = tables.get_mut(&oid).map(Option::as_mut);
+    known.ok_or_else(|| SqlError::malformed("a change of a table that it hasn't described"))
 }
 
 /// Fails if the publication has been changed so that it may withhold changes. Otherwise the offset gets its current revision.

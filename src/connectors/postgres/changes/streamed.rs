@@ -14,7 +14,7 @@ use crate::postgres::connection::Connection;
 
 pub struct Streamed {
     relation: Relation,
-    table: Table,
+    pub table: Table,
     coverage: Coverage,
     doubt: Option<Doubt>,
     /// Stands for the key with which it was described, unless that was in doubt.

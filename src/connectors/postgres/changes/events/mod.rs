@@ -46,7 +46,7 @@ pub struct Events {
 enum Provenance {
     Log(Lsn),
     /// With the field `snapshot` and a transaction's id.
-    Snapshot(&'static str, i64),
+    Snapshot(&'static str, Option<i64>),
 }
 
 /// An event of a table, before it is put into its envelope.
@@ -142,7 +142,7 @@ impl Events {
         table: &mut Table,
         cells: &[Cell],
         marker: &'static str,
-        xid: i64,
+        xid: Option<i64>,
     ) -> Result<()> {
         table.admit(cells)?;
         let after = table.values(cells, &mut self.warnings)?;
@@ -266,7 +266,7 @@ impl Events {
                 Value::Null,
                 offset.partial.as_ref().map(|it| i64::from(it.xid)),
             ),
-            Provenance::Snapshot(marker, xid) => (offset.lsn, text(marker), Some(xid)),
+            Provenance::Snapshot(marker, xid) => (offset.lsn, text(marker), xid),
         };
         let digits = &mut itoa::Buffer::new();
         let sequence = match offset.last_commit {

@@ -2,6 +2,7 @@
 
 mod exactly_once;
 mod formats;
+mod incremental;
 mod java;
 mod publications;
 mod row_keys;

@@ -1,0 +1,30 @@
+//! [`Backlog`]: the tables that signals have asked for. It is a part of the offset, so each signal acts once.
+
+use std::collections::VecDeque;
+
+use serde::{Deserialize, Serialize};
+
+use super::super::offset::Cursor;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Backlog {
+    pub requests: VecDeque<Request>,
+    pub is_paused: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Request {
+    /// The table's OID.
+    pub table: u32,
+    /// A condition for its rows, in SQL.
+    pub filter: Option<String>,
+    /// The last row that has been written.
+    pub cursor: Option<Cursor>,
+}
+
+impl Backlog {
+    /// The request to work on.
+    pub fn current(&self) -> Option<&Request> {
+        self.requests.front().filter(|_| !self.is_paused)
+    }
+}

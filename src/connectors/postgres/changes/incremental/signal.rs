@@ -1,0 +1,152 @@
+//! Debezium's signals: rows with an id, a type and JSON data that users insert into the table `signal.data.collection`.
+
+use std::collections::HashSet;
+
+use klamm_connect::{Error, Result};
+use serde::Deserialize;
+
+use super::super::catalog::{self, Listed};
+use super::super::names;
+use super::super::pgoutput::Cell;
+use super::super::published::Published;
+use super::super::server::Server;
+use super::backlog::{Backlog, Request};
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+struct Arguments {
+    #[serde(rename = "type")]
+    kind: Option<String>,
+    data_collections: Vec<String>,
+    additional_conditions: Vec<Condition>,
+    /// The former spelling, for all tables.
+    additional_condition: Option<String>,
+    /// It only changes the order of the rows.
+    #[serde(rename = "surrogate-key")]
+    _surrogate_key: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct Condition {
+    data_collection: String,
+    filter: String,
+}
+
+/// A faulty signal is only warned of, since nobody could take it out of the log again.
+pub async fn receive(server: &mut Server, backlog: &mut Backlog, row: &[Cell]) -> Result<()> {
+    let [id, kind, data] = [0, 1, 2].map(|index| match row.get(index) {
+        Some(Cell::Text(text)) => text.trim(),
+        _ => "",
+    });
+    let mut outcome = Ok(());
+    match kind {
+        "execute-snapshot" | "stop-snapshot" => {
+            let tables = catalog::list(&mut server.connection).await?;
+            let published = Published::read(&mut server.connection, &server.options).await?;
+            let captured = published.tables(&server.options, &tables, |it| {
+                server.options.captures(&it.schema, &it.name)
+            })?;
+            let tables = Tables {
+                all: tables,
+                captured,
+            };
+            outcome = Arguments::parse(data).and_then(|arguments| match kind {
+                "execute-snapshot" => arguments.execute(&tables, backlog),
+                _ => arguments.stop(&tables, backlog),
+            });
+        }
+        "pause-snapshot" => backlog.is_paused = true,
+        "resume-snapshot" => backlog.is_paused = false,
+        "log" => server.context.warn(&format!("signal {id:?}: {data:?}")),
+        // Debezium's own watermarks.
+        "snapshot-window-open" | "snapshot-window-close" => {}
+        _ => outcome = Err(Error::data(format!("its type {kind:?} is unknown"))),
+    }
+    backlog.is_paused &= !backlog.requests.is_empty();
+    if let Err(error) = outcome {
+        server
+            .context
+            .warn(&format!("the signal {id:?} is ignored: {error}"));
+    }
+    Ok(())
+}
+
+struct Tables {
+    all: Vec<Listed>,
+    /// Those that have topics.
+    captured: Vec<Listed>,
+}
+
+impl Tables {
+    /// The OIDs of the captured tables that a regular expression names, or that are partitions of those.
+    fn matching(&self, expression: &str) -> Result<Vec<u32>> {
+        let pattern = names::pattern("data-collections", &expression.replace('"', ""))?;
+        let mut named = HashSet::new();
+        for table in &self.all {
+            if pattern.matches(&format!("{}.{}", table.schema, table.name))? {
+                named.insert(table.oid);
+            }
+        }
+        let is_named = |it: &&Listed| it.lineage().any(|oid| named.contains(oid));
+        match Vec::from_iter(self.captured.iter().filter(is_named).map(|it| it.oid)) {
+            none if none.is_empty() => Err(Error::data(format!(
+                "{expression:?} matches no schema.table that the connector reads"
+            ))),
+            oids => Ok(oids),
+        }
+    }
+}
+
+impl Arguments {
+    fn parse(data: &str) -> Result<Arguments> {
+        let json = if data.is_empty() { "{}" } else { data };
+        let arguments: Arguments = serde_json::from_str(json).map_err(Error::data)?;
+        match &arguments.kind {
+            Some(kind) if !kind.eq_ignore_ascii_case("incremental") => {
+                Err(Error::data("only incremental snapshots are supported"))
+            }
+            _ => Ok(arguments),
+        }
+    }
+
+    fn tables(&self, tables: &Tables) -> Result<Vec<u32>> {
+        let lists = self.data_collections.iter().map(|it| tables.matching(it));
+        Ok(lists.collect::<Result<Vec<_>>>()?.concat())
+    }
+
+    fn execute(&self, tables: &Tables, backlog: &mut Backlog) -> Result<()> {
+        if self.data_collections.is_empty() {
+            return Err(Error::data("it has no data-collections"));
+        }
+        let mut filters = Vec::new();
+        for condition in &self.additional_conditions {
+            filters.push((
+                tables.matching(&condition.data_collection)?,
+                &condition.filter,
+            ));
+        }
+        for table in self.tables(tables)? {
+            let own = filters.iter().find(|(oids, _)| oids.contains(&table));
+            let filter = own.map(|it| it.1).or(self.additional_condition.as_ref());
+            let request = Request {
+                table,
+                filter: filter.cloned(),
+                cursor: None,
+            };
+            if !backlog.requests.contains(&request) {
+                backlog.requests.push_back(request);
+            }
+        }
+        Ok(())
+    }
+
+    /// Without tables, it stops all.
+    fn stop(&self, tables: &Tables, backlog: &mut Backlog) -> Result<()> {
+        let stopped = self.tables(tables)?;
+        backlog
+            .requests
+            .retain(|it| !stopped.is_empty() && !stopped.contains(&it.table));
+        Ok(())
+    }
+}
