@@ -1,6 +1,6 @@
 //! [`Offset`]: where to continue. It is stored in Debezium's form, with more keys: `lsn_resume`, `snapshot_cursor`,
-//! `snapshot_repeated`, `system_id`, `timeline`, `publication`, `row_keys`, `witness_lsn`, `witness`,
-//! `changes_before_message` and `snapshot_backlog`. Before a snapshot creates the slot, it is only a claim.
+//! `snapshot_repeated`, `system_id`, `timeline`, `publication`, `row_keys`, `witness_lsn`, `witness` and
+//! `snapshot_backlog`. Before a snapshot creates the slot, it is only a claim.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -20,7 +20,6 @@ pub const CLAIMED_SLOT: &str = "claimed_slot";
 pub const CLAIMED_LSN: &str = "claimed_lsn";
 pub const REPEATED: &str = "snapshot_repeated";
 const BACKLOG: &str = "snapshot_backlog";
-const BEFORE_MESSAGE: &str = "changes_before_message";
 const COUNT_PREFIX: &str = "transaction_data_collection_order_";
 
 /// A position in the write-ahead log.
@@ -202,7 +201,8 @@ impl Stored {
             .find(|kind| offset.get("messageType").is_some_and(|it| it == kind));
         let number_at_last = match kind {
             Some("BEGIN") => 0,
-            Some("MESSAGE") => number(BEFORE_MESSAGE)?.unwrap_or(0),
+            // Which changes at its position precede a message shows when the server repeats it.
+            Some("MESSAGE") => u64::MAX,
             _ => number("lsn_events_processed")?.unwrap_or(1),
         };
         let counts = (offset.iter()).filter_map(|(key, count)| {
@@ -322,10 +322,11 @@ impl Offset {
             Some(partial) => {
                 put("messageType", partial.kind.into());
                 put("txId", partial.xid.into());
-                put("lsn_events_processed", partial.place.number.into());
-                if partial.place.is_message {
-                    put(BEFORE_MESSAGE, partial.place.number.into());
-                }
+                let Place {
+                    number, is_message, ..
+                } = partial.place;
+                let number = if is_message { 0 } else { number };
+                put("lsn_events_processed", number.into());
                 for (table, count) in &partial.counts {
                     put(&format!("{COUNT_PREFIX}{table}"), (*count).into());
                 }

@@ -85,6 +85,13 @@ impl Position {
     fn advance(&mut self, place: Place, kind: &'static str) -> bool {
         self.received = Some(place);
         match &mut self.offset.partial {
+            // A position has only one message, so this is the one at which the offset was stored.
+            Some(Partial { place: last, .. })
+                if place.is_message && last.is_message && place.lsn == last.lsn =>
+            {
+                *last = place;
+                return false;
+            }
             // Whatever follows a transaction's beginning is new.
             Some(partial) if place <= partial.place && partial.kind != "BEGIN" => return false,
             Some(partial) => (partial.place, partial.kind) = (place, kind),
