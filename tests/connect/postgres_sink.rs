@@ -181,3 +181,56 @@ fn one_table_follows_another_in_the_example() {
     assert!(output.status.success(), "{said}{errors}");
     assert_eq!(said.matches("ok: ").count(), 4, "{said}");
 }
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn avros_logical_types_arrive_in_old_and_new_columns_through_a_url_with_a_password() {
+    let (node, database) = (Node::start(), PostgreSql::start());
+    database.sql("CREATE TABLE times (a timestamptz, b money)");
+    let connect = Connect::of(&node);
+    connect.create_topic("times", 1);
+    let long = |name| json!({ "type": "long", "logicalType": name });
+    let decimal = json!({ "type": "bytes", "logicalType": "decimal", "precision": 38, "scale": 2 });
+    // Each is 1 in its unit, in the second branch of a union.
+    let columns: [(_, _, &[u8]); 6] = [
+        ("a", long("timestamp-micros"), &[2, 2]),
+        ("b", decimal.clone(), &[2, 2, 1]),
+        ("c", decimal, &[2, 2, 1]),
+        ("d", long("timestamp-micros"), &[2, 2]),
+        ("e", long("time-micros"), &[2, 2]),
+        ("f", long("local-timestamp-millis"), &[2, 2]),
+    ];
+    let fields = columns
+        .each_ref()
+        .map(|(name, kind, _)| json!({ "name": name, "type": ["null", kind] }));
+    let schema = json!({ "type": "record", "name": "Row", "fields": fields }).to_string();
+    let registered = connect.ok(
+        "POST",
+        "/subjects/times-value/versions",
+        &json!({ "schema": schema }),
+    );
+    let id = (registered["id"].as_u64().unwrap() as u32).to_be_bytes();
+    connect.produce(
+        "times",
+        [[&[0], &id[..], &columns.map(|it| it.2).concat()].concat()],
+    );
+    let (user, password) = (PostgreSql::USER, PostgreSql::PASSWORD);
+    let config = json!({
+        "connector.class": "JdbcSinkConnector",
+        "topics": "times",
+        "value.converter": "AvroConverter",
+        "connection.url": format!("{}?user={user}&password={password}", url(&database)),
+        "auto.evolve": "true",
+        "db.timezone": "+01:00",
+    });
+    connect.start("times", &config);
+    let rows = || database.sql("SET timezone = UTC; SELECT * FROM times");
+    eventually("the row arrives", || !rows().is_empty());
+    assert_eq!(rows(), "1970-01-01 00:00:00.000001+00|$0.01|0.01|1970-01-01 01:00:00.000001|00:00:00.000001|1970-01-01 00:00:00.001");
+    for path in ["?expand=info", "/times", "/times/config", "/times/tasks"] {
+        let shown = connect
+            .ok("GET", &format!("/connectors{path}"), &json!(null))
+            .to_string();
+        assert!(!shown.contains(password), "{shown}");
+    }
+}
