@@ -90,6 +90,12 @@ mod tests {
     }
 
     #[test]
+    fn an_incompatible_message_stays_as_it_was_written() {
+        let [writer, reader] = ["int32 a = 1;", "string b = 1;"].map(protobuf);
+        assert_eq!(read(&writer, "{'a':1}", &reader, &[]), "{'a':1}");
+    }
+
+    #[test]
     fn each_compatible_change_of_protobuf_is_resolved() {
         check(protobuf, "int32 a = 1; | {'a':1} | int32 b = 1; reserved 'a'; | {'b':1}
             int32 b = 1; reserved 'a', 'c'; reserved 2; | {'b':1} | int32 a = 1; int32 c = 2; | {'a':1,'c':0}

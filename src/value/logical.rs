@@ -97,6 +97,20 @@ impl Logical {
         })
     }
 
+    /// Avro's logical types of a `long`.
+    pub fn of_avro_long(name: &str) -> Option<Logical> {
+        Some(match name {
+            "time-micros" => Logical::Time(Unit::Micros),
+            "timestamp-millis" => Logical::Timestamp(Unit::Millis),
+            "timestamp-micros" => Logical::Timestamp(Unit::Micros),
+            "timestamp-nanos" => Logical::Timestamp(Unit::Nanos),
+            "local-timestamp-millis" => Logical::LocalTimestamp(Unit::Millis),
+            "local-timestamp-micros" => Logical::LocalTimestamp(Unit::Micros),
+            "local-timestamp-nanos" => Logical::LocalTimestamp(Unit::Nanos),
+            _ => return None,
+        })
+    }
+
     /// `None` unless it is a valid decimal or a finite time.
     #[inline]
     pub fn read(self, stored: Scalar<'_>) -> Option<Typed> {

@@ -5,6 +5,7 @@ use std::mem::discriminant;
 use std::sync::Arc;
 
 use indexmap::IndexMap;
+use klamm_value::Logical;
 
 use super::{Text, Value};
 
@@ -264,9 +265,14 @@ impl Schema {
         self.0.parameters.get(name).map(String::as_str)
     }
 
-    /// The logical type of Kafka Connect or Debezium that its name stands for.
-    pub fn meaning(&self) -> Option<klamm_value::Logical> {
-        klamm_value::Logical::of_connect(self.name()?, |name| self.parameter(name)?.parse().ok())
+    /// The logical type of Kafka Connect or Debezium that its name stands for, or the one that AvroConverter has noted.
+    pub fn meaning(&self) -> Option<Logical> {
+        let number = |name: &str| self.parameter(name)?.parse().ok();
+        let of_avro = self
+            .parameter("logicalType")
+            .filter(|_| *self.kind() == Type::Int64);
+        let by_name = self.name().and_then(|it| Logical::of_connect(it, number));
+        by_name.or_else(|| Logical::of_avro_long(of_avro?))
     }
 
     /// The fields of a struct. Other types have none.

@@ -175,13 +175,15 @@ pub struct EnvelopeSchemas {
 }
 
 impl EnvelopeSchemas {
-    /// The schema and the payload's text, if the JSON is an envelope with a valid schema.
-    pub fn open<'a>(&mut self, json: &'a str) -> Option<(Schema, &'a str)> {
+    /// The schema and the payload's text, if the JSON has the form of an envelope.
+    pub fn open<'a>(&mut self, json: &'a str) -> Option<(Converted<Option<Schema>>, &'a str)> {
         let (mut lexer, mut schema, mut payload) = (Lexer::new(json), None, None);
         let mut members = (lexer.peek() == b'{').then(|| lexer.open())?.ok()?;
         while let Some(name) = lexer.next_member(&mut members).ok()? {
             match &*name {
-                "schema" => schema = self.next(&mut lexer, Nulls::Keep).ok()?,
+                "schema" if matches!(lexer.peek(), b'{' | b'n') => {
+                    schema = Some(self.next(&mut lexer, Nulls::Keep))
+                }
                 "payload" => payload = Some(lexer.skip_value().ok()?),
                 _ => return None,
             }

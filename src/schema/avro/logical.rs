@@ -1,7 +1,7 @@
 //! Logical types. Java's library ignores one that doesn't fit its type, so they are never an error in a schema.
 
 use klamm_value::Logical;
-use klamm_value::Unit::{Micros, Millis, Nanos};
+use klamm_value::Unit::Millis;
 
 use super::json::Json;
 use super::types::{Kind, Primitive, Type};
@@ -37,13 +37,7 @@ impl Type {
             ("duration", Kind::Fixed(12)) => Logical::Duration,
             ("date", Kind::Primitive(Int)) => Logical::Date,
             ("time-millis", Kind::Primitive(Int)) => Logical::Time(Millis),
-            ("time-micros", Kind::Primitive(Long)) => Logical::Time(Micros),
-            ("timestamp-millis", Kind::Primitive(Long)) => Logical::Timestamp(Millis),
-            ("timestamp-micros", Kind::Primitive(Long)) => Logical::Timestamp(Micros),
-            ("timestamp-nanos", Kind::Primitive(Long)) => Logical::Timestamp(Nanos),
-            ("local-timestamp-millis", Kind::Primitive(Long)) => Logical::LocalTimestamp(Millis),
-            ("local-timestamp-micros", Kind::Primitive(Long)) => Logical::LocalTimestamp(Micros),
-            ("local-timestamp-nanos", Kind::Primitive(Long)) => Logical::LocalTimestamp(Nanos),
+            (name, Kind::Primitive(Long)) => Logical::of_avro_long(name)?,
             _ => return None,
         })
     }

@@ -45,13 +45,24 @@ fn pair_messages(writer: &DescriptorPool, reader: &DescriptorPool) -> Pairs {
         let wanted = reader.get_message_by_name(written.full_name());
         let wanted = wanted.or_else(|| moved.get(local_name(&written)).cloned())?;
         let name = written.full_name().to_owned();
-        (!is_renumbered_by_connect(&written, &wanted)).then_some((name, (written, wanted)))
+        (have_same_encodings(&written, &wanted) && !is_renumbered_by_connect(&written, &wanted))
+            .then_some((name, (written, wanted)))
     };
     writer
         .all_messages()
         .filter(is_own)
         .filter_map(pair)
         .collect()
+}
+
+/// Otherwise the change wasn't compatible, and equal numbers mean nothing.
+fn have_same_encodings(written: &MessageDescriptor, wanted: &MessageDescriptor) -> bool {
+    let encoding = |it: &FieldDescriptor| (it.kind().wire_type(), it.kind().as_message().is_some());
+    written.fields().all(|field| {
+        wanted
+            .get_field(field.number())
+            .is_none_or(|it| encoding(&it) == encoding(&field))
+    })
 }
 
 /// Kafka Connect numbers fields by their position, so dropping a column gives its number to the next one. Only the names
@@ -119,8 +130,6 @@ fn adapt_field(
         (field.oneof_index, field.proto3_optional, field.options) = (None, None, None);
     }
     match (written.kind(), wanted.kind()) {
-        (from, to) if from.wire_type() != to.wire_type() => {}
-        (Kind::Message(_), _) | (_, Kind::Message(_)) => {}
         (from, Kind::Enum(symbols)) => set_enum(&mut field, &symbols, from.as_enum(), types),
         (Kind::Enum(_) | Kind::Bool, _) | (_, Kind::Bool | Kind::String | Kind::Bytes) => {
             (field.r#type, field.type_name) = (wanted.field_descriptor_proto().r#type, None);

@@ -114,10 +114,14 @@ impl Decoder {
         };
         let (schema, text) = match self.source.envelopes {
             Envelopes::None => (None, text),
-            Envelopes::Kept => (open().map(|(schema, _)| connect::envelope_of(schema)), text),
-            Envelopes::Removed => {
-                open().map_or((None, text), |(schema, payload)| (Some(schema), payload))
-            }
+            Envelopes::Kept => (
+                open().and_then(|it| it.0.ok()?).map(connect::envelope_of),
+                text,
+            ),
+            Envelopes::Removed => match open() {
+                Some((schema, payload)) => (schema?, payload),
+                None => (None, text),
+            },
         };
         json::read(
             text,

@@ -60,7 +60,7 @@ impl Sample {
     }
 
     fn add_json(&mut self, text: &str) {
-        if let Some((schema, _)) = self.envelopes.open(text) {
+        if let Some((Ok(Some(schema)), _)) = self.envelopes.open(text) {
             self.payload
                 .merge(vec![connect::field_of(PAYLOAD, &schema)]);
         }

@@ -1,14 +1,8 @@
 //! What a schema's values mean, and the type of a column for them.
 
 use klamm_connect::{logical, Schema, Type};
-
-/// The unit of a number that is a time.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Unit {
-    Millis,
-    Micros,
-    Nanos,
-}
+use klamm_value::Logical;
+pub use klamm_value::Unit;
 
 /// The logical types of Kafka Connect, Debezium and Avro.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -42,44 +36,23 @@ pub enum Meaning {
 
 impl Meaning {
     pub fn of(schema: &Schema) -> Meaning {
-        match schema.name().unwrap_or_default() {
-            logical::DECIMAL => Meaning::Decimal,
-            logical::DATE => Meaning::Date,
-            logical::TIME => Meaning::Time(Unit::Millis),
-            logical::TIMESTAMP => Meaning::Instant(Unit::Millis),
+        let stored = schema.meaning().filter(|_| *schema.kind() != Type::String);
+        match (stored, schema.name().unwrap_or_default()) {
+            (Some(Logical::BigDecimal), _) | (_, logical::DECIMAL) => Meaning::Decimal,
+            (Some(Logical::Date), _) => Meaning::Date,
+            (Some(Logical::Time(unit)), _) => Meaning::Time(unit),
+            (Some(Logical::Timestamp(unit)), _) => Meaning::Instant(unit),
+            (Some(Logical::LocalTimestamp(unit)), _) => Meaning::LocalTimestamp(unit),
             // JsonSchemaConverter has it where a schema allows anything.
-            "klamm.Json" => Meaning::Text("json"),
-            name => match (name.strip_prefix("io.debezium."), schema.kind()) {
-                (Some(name), _) => Meaning::of_debezium(name),
-                (None, Type::Int64) => schema
-                    .parameter("logicalType")
-                    .map_or(Meaning::Plain, Meaning::of_avro),
-                (None, _) => Meaning::Plain,
-            },
-        }
-    }
-
-    fn of_avro(logical_type: &str) -> Meaning {
-        match logical_type {
-            "time-micros" => Meaning::Time(Unit::Micros),
-            "timestamp-micros" => Meaning::Instant(Unit::Micros),
-            "timestamp-nanos" => Meaning::Instant(Unit::Nanos),
-            "local-timestamp-millis" => Meaning::LocalTimestamp(Unit::Millis),
-            "local-timestamp-micros" => Meaning::LocalTimestamp(Unit::Micros),
-            "local-timestamp-nanos" => Meaning::LocalTimestamp(Unit::Nanos),
-            _ => Meaning::Plain,
+            (_, "klamm.Json") => Meaning::Text("json"),
+            (_, name) => name
+                .strip_prefix("io.debezium.")
+                .map_or(Meaning::Plain, Meaning::of_debezium),
         }
     }
 
     fn of_debezium(name: &str) -> Meaning {
         match name {
-            "time.Date" => Meaning::Date,
-            "time.Time" => Meaning::Time(Unit::Millis),
-            "time.MicroTime" => Meaning::Time(Unit::Micros),
-            "time.NanoTime" => Meaning::Time(Unit::Nanos),
-            "time.Timestamp" => Meaning::LocalTimestamp(Unit::Millis),
-            "time.MicroTimestamp" => Meaning::LocalTimestamp(Unit::Micros),
-            "time.NanoTimestamp" => Meaning::LocalTimestamp(Unit::Nanos),
             "time.MicroDuration" => Meaning::Duration(Unit::Micros),
             "time.NanoDuration" => Meaning::Duration(Unit::Nanos),
             "time.ZonedTimestamp" => Meaning::Iso("timestamptz"),
@@ -92,7 +65,6 @@ impl Meaning {
             "data.Json" => Meaning::Text("json"),
             "data.Uuid" => Meaning::Text("uuid"),
             "data.Xml" => Meaning::Text("xml"),
-            "data.VariableScaleDecimal" => Meaning::Decimal,
             "data.Bits" => Meaning::Bits,
             "data.geometry.Point" => Meaning::Point,
             "data.geometry.Geometry" => Meaning::Shape("geometry"),
