@@ -1,5 +1,6 @@
 //! Answers "why is this group lagging?". This file collects the evidence, and `rules` judges it.
 
+mod commits;
 mod offsets;
 mod rules;
 #[cfg(test)]
@@ -16,8 +17,8 @@ use klamm_model::{BrokerId, Offset};
 use klamm_protocol::describe_group_history::{LagSample, LaggingPartition};
 use klamm_protocol::list_offsets::EARLIEST_TIMESTAMP;
 
-/// How far back the rules look.
-const WINDOW_SECONDS: i32 = 120;
+/// Long enough to show how often a group commits.
+const WINDOW_SECONDS: i32 = 900;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]

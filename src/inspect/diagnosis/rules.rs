@@ -7,17 +7,13 @@ use super::{Cause, Diagnosis, Evidence};
 use crate::units::{age, thousands};
 use klamm_client::{GroupMember, PartitionLag};
 use klamm_model::plural;
-use klamm_protocol::describe_group_history::{LagSample, LaggingPartition};
+use klamm_protocol::describe_group_history::LaggingPartition;
 
 /// Clients commit every five seconds by default, so younger records may well have been processed.
 const USUAL_DELAY: Duration = Duration::from_secs(10);
-/// Three such commits.
-const STALL_MS: u64 = 15_000;
 /// One deployment changes the members once or twice.
 const REBALANCES_MIN: usize = 3;
-/// Rates need this many samples, and use at most that many.
-const RATE_SAMPLES_MIN: usize = 3;
-const RATE_SAMPLES_MAX: usize = 12;
+const REBALANCES_SPAN_MS: u64 = 120_000;
 /// A hot partition has this share of the lag, and gets this many times the mean traffic of the others.
 const HOT_SHARE: f64 = 0.8;
 const HOT_FACTOR: f64 = 2.0;
@@ -38,6 +34,7 @@ impl Evidence<'_> {
             Self::quota,
             Self::unassigned_partition,
             Self::stalled_member,
+            Self::between_commits,
             Self::hot_partition,
             Self::by_rates,
         ];
@@ -96,7 +93,8 @@ impl Evidence<'_> {
     }
 
     fn rebalancing(&self) -> Option<Diagnosis> {
-        let count = self.samples.iter().filter(|it| it.has_rebalanced).count();
+        let samples = self.recent(REBALANCES_SPAN_MS);
+        let count = samples.iter().filter(|it| it.has_rebalanced).count();
         let summary = match &*self.group.state {
             _ if count >= REBALANCES_MIN => {
                 "The group keeps rebalancing, which interrupts its members."
@@ -109,7 +107,7 @@ impl Evidence<'_> {
             summary: summary.into(),
             evidence: vec![
                 format!("Its state is {}.", self.group.state),
-                format!("It was rebalancing or had new members in {count} of the last {}.", plural(self.samples.len(), "sample")),
+                format!("It was rebalancing or had new members in {count} of the last {}.", plural(samples.len(), "sample")),
             ],
             remedy: Some("Look for members that crash, or that take longer than max.poll.interval.ms for one poll."),
         })
@@ -164,9 +162,10 @@ impl Evidence<'_> {
 
     fn stalled_member(&self) -> Option<Diagnosis> {
         let mut stalled = BTreeMap::<&str, (&GroupMember, Vec<String>)>::new();
+        let limit_ms = self.stall_ms();
         for partition in self.late() {
             let stalled_ms = self.sampled(partition).map_or(0, |it| it.stalled_ms);
-            if let Some(owner) = self.owner(partition).filter(|_| stalled_ms >= STALL_MS) {
+            if let Some(owner) = self.owner(partition).filter(|_| stalled_ms >= limit_ms) {
                 let (_, lines) = stalled
                     .entry(&owner.member_id)
                     .or_insert((owner, Vec::new()));
@@ -264,7 +263,7 @@ impl Evidence<'_> {
         self.partitions.iter().filter(|it| it.records() > Some(0))
     }
 
-    fn late(&self) -> impl Iterator<Item = &PartitionLag> {
+    pub(super) fn late(&self) -> impl Iterator<Item = &PartitionLag> {
         self.lagging().filter(|it| self.is_late(it))
     }
 
@@ -275,7 +274,7 @@ impl Evidence<'_> {
     }
 
     /// How long the next record has waited. If its timestamp is in the future or missing, the samples have to tell.
-    fn delay(&self, partition: &PartitionLag) -> Option<Duration> {
+    pub(super) fn delay(&self, partition: &PartitionLag) -> Option<Duration> {
         let by_timestamp = partition.behind.filter(|it| it.as_millis() > 0);
         let sample = self.sampled(partition).and(self.samples.last());
         let by_sample = sample.map(|it| Duration::from_millis(it.behind_ms));
@@ -287,7 +286,7 @@ impl Evidence<'_> {
         lags.fold(0, |sum: u64, lag| sum.saturating_add(lag as u64))
     }
 
-    fn total(&self) -> String {
+    pub(super) fn total(&self) -> String {
         let records = plural(thousands(self.lag()), "record");
         match self.lagging().filter_map(|it| self.delay(it)).max() {
             Some(oldest) => format!(
@@ -303,26 +302,10 @@ impl Evidence<'_> {
         self.group.members.iter().find(|it| it.member_id == *id)
     }
 
-    fn sampled(&self, of: &PartitionLag) -> Option<&LaggingPartition> {
+    pub(super) fn sampled(&self, of: &PartitionLag) -> Option<&LaggingPartition> {
         let key = (&*of.topic, of.partition);
         let found = (self.sampled).binary_search_by(|it| (&*it.topic, it.partition).cmp(&key));
         Some(&self.sampled[found.ok()?])
-    }
-
-    /// Whether consumers that aren't members have committed lately. A single commit may be a reset.
-    fn is_committing(&self) -> bool {
-        let recent = || self.samples.iter().rev().take(RATE_SAMPLES_MIN);
-        let commits = self.samples.iter().filter(|it| it.consumed > 0.0).count();
-        commits > 1 && recent().any(|it| it.consumed > 0.0) && !recent().any(|it| it.has_rebalanced)
-    }
-
-    /// The offsets that were produced and consumed per second in the last minute.
-    fn rates(&self) -> Option<(f64, f64)> {
-        let recent = &self.samples[self.samples.len().saturating_sub(RATE_SAMPLES_MAX)..];
-        let mean = |rate: fn(&LagSample) -> f64| {
-            recent.iter().map(rate).sum::<f64>() / recent.len() as f64
-        };
-        (recent.len() >= RATE_SAMPLES_MIN).then(|| (mean(|it| it.produced), mean(|it| it.consumed)))
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::*;
 use klamm_client::{ClientError, GroupMember};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Timestamp};
 
 struct Case {
     group: GroupMembers,
@@ -178,7 +178,7 @@ fn causes_in_the_members_are_named() {
         it.partitions[3].member_id = None
     });
     assert_cause(Cause::StalledMember, "member b on 10.0.0.7", |it| {
-        it.sampled[2].stalled_ms = 20_000
+        it.sampled[2].stalled_ms = 50_000
     });
 }
 
@@ -209,7 +209,7 @@ fn offsets_that_are_missing_or_outside_the_log_are_named() {
     ] {
         assert_cause(cause, mentions, |case| {
             case.only_first(committed, start);
-            case.sampled[0].stalled_ms = 30_000;
+            case.sampled[0].stalled_ms = 50_000;
         });
     }
     assert_cause(Cause::DeletedTopic, "orders has been deleted", |case| {
@@ -223,10 +223,53 @@ fn offsets_that_are_missing_or_outside_the_log_are_named() {
 
 #[test]
 fn a_timestamp_in_the_future_hides_no_stall() {
-    assert_cause(Cause::StalledMember, "hasn't moved for 30 s", |case| {
+    assert_cause(Cause::StalledMember, "hasn't moved for 50 s", |case| {
         case.only_first(Some(0), 0);
         case.partitions[0].behind = Some(Duration::from_nanos(1));
-        case.sampled[0].stalled_ms = 30_000;
-        case.samples.last_mut().unwrap().behind_ms = 30_000;
+        case.sampled[0].stalled_ms = 50_000;
+        case.samples.last_mut().unwrap().behind_ms = 50_000;
     });
+}
+
+/// The group has committed everything five times at this interval, and nothing in the seconds since.
+fn committing(case: &mut Case, interval: u64, since: u64) {
+    let sample = |second: u64| {
+        let waited = second - (second / interval).min(5) * interval;
+        LagSample {
+            time: Timestamp(1000 * second as i64),
+            behind_ms: 1000 * waited,
+            produced: 40.0,
+            consumed: if waited == 0 {
+                8.0 * interval as f64
+            } else {
+                0.0
+            },
+            ..LagSample::default()
+        }
+    };
+    case.samples = (5..=5 * interval + since).step_by(5).map(sample).collect();
+    for (partition, sampled) in case.partitions.iter_mut().zip(&mut case.sampled) {
+        (partition.behind, sampled.stalled_ms) =
+            (Some(Duration::from_secs(since + 8)), 1000 * since);
+    }
+}
+
+#[test]
+fn a_group_that_commits_rarely_has_stopped_only_when_a_commit_is_overdue() {
+    for interval in [30, 60, 180] {
+        for since in (0..=interval).step_by(5) {
+            assert_cause(Cause::KeepingUp, "", |it| committing(it, interval, since));
+            assert_cause(Cause::KeepingUp, "", |it| {
+                committing(it, interval, since);
+                (it.group.members, it.group.state) = (Vec::new(), "Empty".into());
+            });
+            assert_cause(Cause::Unknown, "about as fast", |it| {
+                committing(it, interval, since);
+                it.partitions[0].behind = Some(Duration::from_secs(3600));
+            });
+        }
+        assert_cause(Cause::StalledMember, "", |it| {
+            committing(it, interval, interval * 3 / 2)
+        });
+    }
 }
