@@ -14,6 +14,7 @@ use clap::ValueEnum;
 use klamm_client::{Batches, ClientError, Consumer, StartAt};
 use klamm_inspect::records::{position, Condition};
 use klamm_model::ErrorCode;
+use klamm_serdes::PlainFormat;
 
 use super::choices::Isolation;
 use super::connection::Bootstrap;
@@ -68,8 +69,8 @@ pub struct Args {
     ///
     /// A filter is a field, an operator and a text, such as key=42 or 'value.customer.city~Berlin'. The fields are key,
     /// value, a path into their JSON, header.NAME and timestamp. The operators are = (equals), ~ (contains) and =~ (matches a
-    /// regular expression); a ! before one negates it. <, <=, > and >= compare numbers or texts. Any other text is looked
-    /// for in keys, values and headers.
+    /// regular expression); a ! before one negates it. <, <=, > and >= compare numbers, times or texts. Comparisons can be
+    /// joined, as in 'key=a or key=b and value.n>1'. Any other text is looked for in keys, values and headers.
     #[arg(long = "filter", value_name = "FILTER")]
     filters: Vec<Condition>,
     /// Stop after printing N records
@@ -96,6 +97,13 @@ pub struct Args {
     /// Don't decode keys and values by their schemas. With --output json, this exports a topic byte for byte
     #[arg(long)]
     raw: bool,
+    /// Show and filter binary keys in this format: string, short, integer, long, float, double, boolean or uuid, as
+    /// Kafka's serializers write them, or messagepack or hex
+    #[arg(long, value_name = "FORMAT")]
+    key_format: Option<PlainFormat>,
+    /// Like --key-format, for values. A file or a pipe then gets them decoded too
+    #[arg(long, value_name = "FORMAT")]
+    value_format: Option<PlainFormat>,
     #[command(flatten)]
     avro_json: AvroJsonArg,
     #[command(flatten)]

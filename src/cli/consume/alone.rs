@@ -58,9 +58,7 @@ pub async fn consume(args: &Args, out: &mut Stdout) -> Result<(), CliError> {
         reading.print_last(count, &mut printer).await?;
     }
     reading.assign().await?;
-    reading.print_rest(&mut printer).await?;
-    printer.explain_empty_result();
-    Ok(())
+    reading.print_rest(&mut printer).await
 }
 
 impl Reading<'_> {

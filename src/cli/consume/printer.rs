@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use klamm_client::Admin;
 use klamm_inspect::records::{
-    Budget, Decoding, Filter, JsonRecord, Notice, Order, Ranges, Record, Search,
+    Budget, Decoding, Filter, Formats, JsonRecord, Notice, Order, Ranges, Record, Search,
 };
 use klamm_record::RecordView;
 
@@ -20,7 +20,6 @@ pub struct Printer<'a> {
     filter: Filter,
     /// How many more records --max allows.
     left: u64,
-    has_printed: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -41,7 +40,9 @@ impl<'a> Printer<'a> {
                 Layout::JsonWithTopic
             }
             (None, Form::Json) => Layout::Json,
-            (None, Form::Value) if out.is_terminal() => Layout::Value,
+            (None, Form::Value) if out.is_terminal() || args.value_format.is_some() => {
+                Layout::Value
+            }
             (None, Form::Value) => Layout::Bytes,
         };
         let needs_schemas = !matches!(layout, Layout::Bytes) || !args.filters.is_empty();
@@ -50,13 +51,18 @@ impl<'a> Printer<'a> {
             let registry = args.registry.client(args.bootstrap.profile()?)?;
             decoding = Decoding::new(registry, args.avro_json.into(), report);
         }
+        let formats = Formats {
+            key: args.key_format,
+            value: args.value_format,
+        };
+        let filter = Filter(args.filters.clone());
+        filter.doubts().for_each(|it| warn(&it));
         Ok(Printer {
             out,
             layout,
-            decoding,
-            filter: Filter(args.filters.clone()),
+            decoding: decoding.with_formats(formats, report),
+            filter,
             left: args.max.unwrap_or(u64::MAX),
-            has_printed: false,
         })
     }
 
@@ -120,19 +126,20 @@ impl<'a> Printer<'a> {
             return Ok(());
         }
         self.left -= 1;
-        self.has_printed = true;
         self.out.data(line)
-    }
-
-    /// A mistyped condition is searched for as text, so it would look as if there were no such records.
-    pub fn explain_empty_result(&self) {
-        if !self.has_printed && !self.filter.0.is_empty() && self.out.is_terminal() {
-            warn("no record has passed; filters look like key=7, value~text or value.city=Oslo, and anything else is searched for as text");
-        }
     }
 
     pub fn flush(&mut self) -> Result<(), CliError> {
         self.out.flush()
+    }
+}
+
+/// Also after Ctrl-C: a mistyped field would look as if there were no such records.
+impl Drop for Printer<'_> {
+    fn drop(&mut self) {
+        if !self.decoding.lacks_schemas() {
+            self.filter.misses().for_each(|it| warn(&it));
+        }
     }
 }
 

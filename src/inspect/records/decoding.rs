@@ -1,4 +1,4 @@
-//! Decodes records by their schemas. Where that fails, it reports the cause once, and the bytes are shown instead.
+//! Decodes records by their schemas, or in the formats that the user names. Where that fails, it reports the cause once, and the bytes are shown instead.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -9,18 +9,46 @@ use serde_json::value::RawValue;
 
 use klamm_record::RecordView;
 use klamm_serdes::{
-    AvroJson, Decoder, RecordPart, RegistryClient, Schema, SchemaError, SchemaIdentifier,
-    SchemaSource, SerdesError,
+    AvroJson, Decoder, PlainError, PlainFormat, RecordPart, RegistryClient, Schema, SchemaError,
+    SchemaIdentifier, SchemaSource, SerdesError,
 };
+
+/// The formats that the user has named. They take the place of schemas.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Formats {
+    pub key: Option<PlainFormat>,
+    pub value: Option<PlainFormat>,
+}
+
+impl Formats {
+    fn of(self, part: RecordPart) -> Option<PlainFormat> {
+        match part {
+            RecordPart::Key => self.key,
+            RecordPart::Value => self.value,
+        }
+    }
+}
+
+/// What the bytes are that people see of a key or a value.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Shown {
+    Stored,
+    BySchema,
+    /// The JSON that a format has made.
+    Json,
+    /// Hexadecimal digits without quotes.
+    Digits,
+}
 
 /// A record with its place, and with what its schemas make of it.
 pub struct Record<'a> {
     pub topic: &'a str,
     pub partition: i32,
     pub view: RecordView<'a>,
-    /// `None` if the key has no schema, or doesn't match it.
+    /// `None` if the key has neither a schema nor a format, or doesn't match it.
     pub decoded_key: Option<Box<RawValue>>,
     pub decoded_value: Option<Box<RawValue>>,
+    formats: Formats,
 }
 
 impl<'a> Record<'a> {
@@ -32,19 +60,42 @@ impl<'a> Record<'a> {
             view,
             decoded_key: None,
             decoded_value: None,
+            formats: Formats::default(),
         }
     }
 
-    /// The key as people see it: its JSON if it has a schema, and otherwise its bytes.
+    /// The key as people see it: decoded if possible, and otherwise its bytes.
     pub fn key(&self) -> Option<&[u8]> {
-        let decoded = self.decoded_key.as_ref();
-        decoded.map(|it| it.get().as_bytes()).or(self.view.key)
+        Some(self.shown(RecordPart::Key)?.0)
     }
 
     /// Like [`Record::key`].
     pub fn value(&self) -> Option<&[u8]> {
-        let decoded = self.decoded_value.as_ref();
-        decoded.map(|it| it.get().as_bytes()).or(self.view.value)
+        Some(self.shown(RecordPart::Value)?.0)
+    }
+
+    pub(super) fn shown(&self, part: RecordPart) -> Option<(&[u8], Shown)> {
+        let decoded = match part {
+            RecordPart::Key => &self.decoded_key,
+            RecordPart::Value => &self.decoded_value,
+        };
+        let Some(json) = decoded.as_deref().map(RawValue::get) else {
+            return Some((stored(&self.view, part)?, Shown::Stored));
+        };
+        Some(match self.formats.of(part) {
+            Some(PlainFormat::Hex | PlainFormat::Uuid) => {
+                (json.trim_matches('"').as_bytes(), Shown::Digits)
+            }
+            Some(_) => (json.as_bytes(), Shown::Json),
+            None => (json.as_bytes(), Shown::BySchema),
+        })
+    }
+}
+
+fn stored<'a>(view: &RecordView<'a>, part: RecordPart) -> Option<&'a [u8]> {
+    match part {
+        RecordPart::Key => view.key,
+        RecordPart::Value => view.value,
     }
 }
 
@@ -54,6 +105,7 @@ pub enum Notice {
     NoRegistry(SerdesError),
     InvalidSchema(SchemaIdentifier, SerdesError),
     Mismatch(RecordPart, SchemaIdentifier, SchemaError),
+    OtherFormat(RecordPart, PlainError),
 }
 
 impl fmt::Display for Notice {
@@ -66,6 +118,10 @@ impl fmt::Display for Notice {
             Notice::InvalidSchema(id, error) => {
                 write!(out, "records with schema {id} are shown as bytes: {error}")
             }
+            Notice::OtherFormat(part, error) => write!(
+                out,
+                "{part}s in another format are shown and filtered as bytes: {error}"
+            ),
             Notice::Mismatch(part, id, error) => write!(
                 out,
                 "a {part} doesn't match its schema {id}, so it is shown as bytes: {error}"
@@ -83,6 +139,10 @@ pub struct Decoding {
     /// The schemas for which a mismatch has been reported.
     mismatches: HashSet<SchemaIdentifier>,
     has_given_up: Arc<AtomicBool>,
+    formats: Formats,
+    /// Each is called for the first key or value that isn't in its format.
+    report_key: Option<Report>,
+    report_value: Option<Report>,
 }
 
 impl Decoding {
@@ -100,8 +160,22 @@ impl Decoding {
         };
         Decoding {
             decoder: Some((Decoder::new(source, form), report)),
-            mismatches: HashSet::new(),
             has_given_up,
+            ..Decoding::default()
+        }
+    }
+
+    pub fn with_formats(
+        self,
+        formats: Formats,
+        report: impl Fn(Notice) + Send + Sync + 'static,
+    ) -> Decoding {
+        let report: Report = Arc::new(report);
+        Decoding {
+            formats,
+            report_key: Some(report.clone()),
+            report_value: Some(report),
+            ..self
         }
     }
 
@@ -117,12 +191,47 @@ impl Decoding {
         view: RecordView<'a>,
     ) -> Record<'a> {
         let mut record = Record::raw(topic, partition, view);
-        // Most records are ruled out here, without the large future below.
-        if self.decoder.is_some() && may_have_schema(&view) {
-            record.decoded_key = Box::pin(self.json(topic, &view, RecordPart::Key)).await;
-            record.decoded_value = Box::pin(self.json(topic, &view, RecordPart::Value)).await;
+        record.formats = self.formats;
+        for (part, decoded) in [
+            (RecordPart::Key, &mut record.decoded_key),
+            (RecordPart::Value, &mut record.decoded_value),
+        ] {
+            let Some(bytes) = stored(&view, part) else {
+                continue;
+            };
+            *decoded = match self.formats.of(part) {
+                Some(format) => self.in_format(format, bytes, part),
+                // Most records are ruled out here, without the large future below.
+                None if self.decoder.is_none()
+                    || part.unframe(bytes, view.headers.raw()).is_none() =>
+                {
+                    None
+                }
+                None => Box::pin(self.json(topic, &view, part)).await,
+            };
         }
         record
+    }
+
+    fn in_format(
+        &mut self,
+        format: PlainFormat,
+        bytes: &[u8],
+        part: RecordPart,
+    ) -> Option<Box<RawValue>> {
+        let report = match part {
+            RecordPart::Key => &mut self.report_key,
+            RecordPart::Value => &mut self.report_value,
+        };
+        match format.decode(bytes) {
+            // Text is shown and exported as it is.
+            Ok(_) if format == PlainFormat::String => None,
+            Ok(json) => RawValue::from_string(json).ok(),
+            Err(error) => {
+                report.take()?(Notice::OtherFormat(part, error));
+                None
+            }
+        }
     }
 
     async fn json(
@@ -141,13 +250,6 @@ impl Decoding {
         }
         None
     }
-}
-
-fn may_have_schema(view: &RecordView<'_>) -> bool {
-    let is_framed = |part: RecordPart, bytes: Option<&[u8]>| {
-        bytes.is_some_and(|bytes| part.unframe(bytes, view.headers.raw()).is_some())
-    };
-    is_framed(RecordPart::Value, view.value) || is_framed(RecordPart::Key, view.key)
 }
 
 /// A registry whose errors become notices. It isn't asked again after a request has failed.

@@ -1,22 +1,21 @@
-//! Filters on records, such as `key=42`, `value.customer.city~Berlin` or `header.trace=~^ab`.
+//! Filters on records, such as `key=42`, `value.customer.city~Berlin` or `header.trace=~^ab or value.level=ERROR`.
 //!
 //! They can't run code, and take time in proportion to the record's size.
 
-use std::cmp::Ordering;
-use std::str::FromStr;
+mod json_parts;
+mod number;
+mod parse;
+mod predicate;
+#[cfg(test)]
+mod tests;
 
-use memchr::memmem::Finder;
-use regex::bytes::{Regex, RegexBuilder};
-use regex_syntax::hir::literal::Extractor;
-use serde_json::value::RawValue;
+use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
+use std::sync::Arc;
 
-use super::bound::Bound;
-use super::{json_parts, Record};
-use crate::units::time;
-
-/// The memory of a compiled regular expression.
-const REGEX_BYTES_MAX: usize = 1 << 20;
-const TEXT_BYTES_MAX: usize = 4096;
+use super::decoding::Shown;
+use super::Record;
+use klamm_serdes::RecordPart;
+use predicate::Predicate;
 
 /// Records must meet all its conditions.
 #[derive(Clone, Debug, Default)]
@@ -24,358 +23,174 @@ pub struct Filter(pub Vec<Condition>);
 
 impl Filter {
     pub fn matches(&self, record: &Record<'_>) -> bool {
-        self.0.iter().all(|condition| condition.is_met_by(record))
+        let all_hold = |terms: &Vec<Term>| terms.iter().all(|it| it.holds_for(record));
+        self.0.iter().all(|it| it.alternatives.iter().any(all_hold))
+    }
+
+    /// Says how the parts are read that were probably meant otherwise.
+    pub fn doubts(&self) -> impl Iterator<Item = String> + '_ {
+        self.terms().filter_map(|it| it.doubt.clone())
+    }
+
+    /// Names the parts that have found nothing to compare in the records so far.
+    pub fn misses(&self) -> impl Iterator<Item = String> + '_ {
+        self.terms().filter_map(|term| {
+            let reason = match term.best.load(Relaxed) {
+                it if it == Outcome::Missing as u8 => {
+                    "the field is missing or null in each record that it was tested on"
+                }
+                it if it == Outcome::Binary as u8 => {
+                    "the data is binary; choose the format of the keys or values, such as long"
+                }
+                it if it == Outcome::OtherType as u8 => {
+                    "the field has another type, so they can't be compared"
+                }
+                _ => return None,
+            };
+            Some(format!("filter {}: {reason}", term.text))
+        })
+    }
+
+    fn terms(&self) -> impl Iterator<Item = &Term> {
+        self.0
+            .iter()
+            .flat_map(|it| it.alternatives.iter().flatten())
     }
 }
 
-/// A field, an operator and a text. Anything else is a text to look for in the key, the value and the headers.
+/// Comparisons that are joined by `and` and `or`. Anything else is a text to look for in the key, the value and the headers.
 #[derive(Clone, Debug)]
 pub struct Condition {
+    alternatives: Vec<Vec<Term>>,
+}
+
+#[derive(Clone, Debug)]
+struct Term {
+    text: String,
     field: Field,
-    test: Test,
+    predicate: Predicate,
     is_negated: bool,
+    doubt: Option<String>,
+    /// The greatest [`Outcome`] so far, or 0.
+    best: Arc<AtomicU8>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 enum Field {
     Any,
     /// With the path to a part of its JSON, which may be empty.
-    Key(Vec<String>),
-    Value(Vec<String>),
+    Part(RecordPart, Vec<String>),
     Header(String),
     /// As milliseconds since 1970.
     Timestamp,
 }
 
-#[derive(Clone, Debug)]
-enum Test {
-    Equals(Box<Finder<'static>>),
-    Contains(Box<Finder<'static>>),
-    /// With the text that every match starts with, which may be empty.
-    Matches(Regex, Box<Finder<'static>>),
-    Within(Bound),
+/// How close a record comes to a match.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Outcome {
+    Missing = 1,
+    Binary,
+    OtherType,
+    Fails,
+    Passes,
 }
 
-impl FromStr for Condition {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Condition, String> {
-        if text.len() > TEXT_BYTES_MAX {
-            return Err(format!("a filter has at most {TEXT_BYTES_MAX} bytes"));
+impl From<bool> for Outcome {
+    fn from(passes: bool) -> Outcome {
+        if passes {
+            Outcome::Passes
+        } else {
+            Outcome::Fails
         }
-        let Some((field, operator, operand)) = split(text) else {
-            return Ok(Condition {
-                field: Field::Any,
-                test: Test::Contains(finder(unquoted(text))),
-                is_negated: false,
-            });
-        };
-        let operand = &*match unquoted(operand.trim()) {
-            text if field == Field::Timestamp && text.parse::<i64>().is_err() => {
-                time(text)?.0.to_string()
-            }
-            text => text.to_owned(),
-        };
-        let test = match operator.trim_start_matches('!') {
-            "=" | "==" | "<>" => Test::Equals(finder(operand)),
-            "~" => Test::Contains(finder(operand)),
-            "<" => Test::Within(Bound::new(operand, Ordering::is_lt)?),
-            "<=" => Test::Within(Bound::new(operand, Ordering::is_le)?),
-            ">" => Test::Within(Bound::new(operand, Ordering::is_gt)?),
-            ">=" => Test::Within(Bound::new(operand, Ordering::is_ge)?),
-            _ => Test::Matches(
-                regex(operand)?,
-                finder(literal_prefix(operand).unwrap_or_default()),
-            ),
-        };
-        Ok(Condition {
-            field,
-            test,
-            is_negated: operator.starts_with('!') || operator == "<>",
-        })
     }
 }
 
-fn split(text: &str) -> Option<(Field, &str, &str)> {
-    let (name, rest) = text.split_at(text.find(['=', '~', '!', '<', '>'])?);
-    let operators = [
-        "!=~", "=~", "==", "!=", "!~", "<>", "<=", ">=", "=", "~", "<", ">",
-    ];
-    let operator = operators.into_iter().find(|it| rest.starts_with(it))?;
-    Some((field(name.trim())?, operator, &rest[operator.len()..]))
+fn best(outcomes: impl Iterator<Item = Outcome>) -> Outcome {
+    outcomes.max().unwrap_or(Outcome::Missing)
 }
 
-fn field(name: &str) -> Option<Field> {
-    let (part, path) = name.split_at(name.find(['.', '[']).unwrap_or(name.len()));
-    let steps = path.split(['.', '[', ']']).filter(|it| !it.is_empty());
-    let steps = Vec::from_iter(steps.map(str::to_owned));
-    match &*part.to_ascii_lowercase() {
-        "key" => Some(Field::Key(steps)),
-        "value" => Some(Field::Value(steps)),
-        "timestamp" if path.is_empty() => Some(Field::Timestamp),
-        "header" | "headers" => Some(Field::Header(path.strip_prefix('.')?.to_owned())),
-        _ => None,
-    }
-}
-
-/// Quotes keep spaces at the ends, and keep a text from being read as a condition.
-fn unquoted(text: &str) -> &str {
-    let inner = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
-    inner.filter(|it| !it.contains('"')).unwrap_or(text)
-}
-
-fn finder(text: impl AsRef<[u8]>) -> Box<Finder<'static>> {
-    Box::new(Finder::new(&text).into_owned())
-}
-
-fn literal_prefix(pattern: &str) -> Option<Vec<u8>> {
-    let prefixes = Extractor::new().extract(&regex_syntax::parse(pattern).ok()?);
-    prefixes.longest_common_prefix().map(Vec::from)
-}
-
-fn regex(pattern: &str) -> Result<Regex, String> {
-    let built = RegexBuilder::new(pattern)
-        .size_limit(REGEX_BYTES_MAX)
-        .build();
-    built.map_err(|error| {
-        // The lines before the last one draw the place.
-        let text = error.to_string();
-        let reason = text.lines().last().unwrap_or_default();
-        format!(
-            "invalid regular expression: {}",
-            reason.trim_start_matches("error: ")
-        )
-    })
-}
-
-impl Condition {
-    fn is_met_by(&self, record: &Record<'_>) -> bool {
-        let mut headers = record.view.headers.raw();
-        let passes = |bytes: Option<&[u8]>| bytes.is_some_and(|it| self.test.passes(it));
-        let is_found = match &self.field {
+impl Term {
+    fn holds_for(&self, record: &Record<'_>) -> bool {
+        let (predicate, headers) = (&self.predicate, record.view.headers.raw());
+        let outcome = match &self.field {
             Field::Any => {
-                passes(record.value()) || passes(record.key()) || headers.any(|it| passes(it.1))
+                let parts = [record.value(), record.key()].into_iter();
+                let mut parts = parts.chain(headers.map(|it| it.1)).flatten();
+                parts
+                    .any(|it| predicate.on_bytes(it) == Outcome::Passes)
+                    .into()
             }
-            Field::Key(path) => self.finds(record.key(), record.decoded_key.is_some(), path),
-            Field::Value(path) => self.finds(record.value(), record.decoded_value.is_some(), path),
-            Field::Timestamp => passes(Some(record.view.timestamp.0.to_string().as_bytes())),
-            Field::Header(name) => headers.any(|it| it.0 == name.as_bytes() && passes(it.1)),
+            Field::Part(part, path) => match record.shown(*part) {
+                Some((bytes, shown)) => self.on_part(bytes, shown, path),
+                None if path.is_empty() => predicate.on_absent(),
+                None => Outcome::Missing,
+            },
+            Field::Timestamp => {
+                predicate.on_json(&record.view.timestamp.0.to_string(), Shown::Json)
+            }
+            Field::Header(name) => {
+                let named = headers.filter(|it| it.0 == name.as_bytes());
+                best(named.map(|it| {
+                    it.1.map_or_else(|| predicate.on_absent(), |it| predicate.on_bytes(it))
+                }))
+            }
         };
-        is_found != self.is_negated
-    }
-
-    /// A missing key or value counts as the text `null`.
-    fn finds(&self, bytes: Option<&[u8]>, is_decoded: bool, path: &[String]) -> bool {
-        let Some(bytes) = bytes else {
-            return path.is_empty() && self.test.is_equal_to(b"null");
-        };
-        if path.is_empty() && !is_decoded {
-            return self.test.passes(bytes);
+        if outcome as u8 > self.best.load(Relaxed) {
+            self.best.store(outcome as u8, Relaxed);
         }
-        self.test.may_pass_within(bytes)
-            && str::from_utf8(bytes).is_ok_and(|json| self.finds_at(json.trim_ascii(), path))
+        (outcome == Outcome::Passes) != self.is_negated
     }
 
-    /// A step into an array is an index. Any other step applies to each element.
-    fn finds_at(&self, json: &str, path: &[String]) -> bool {
+    fn on_part(&self, bytes: &[u8], shown: Shown, path: &[String]) -> Outcome {
+        // From then on it doesn't matter why a record fails, which saves time.
+        let has_compared = self.best.load(Relaxed) >= Outcome::Fails as u8;
+        let predicate = &self.predicate;
+        let outcome = match shown {
+            Shown::Stored if path.is_empty() => predicate.on_bytes(bytes),
+            Shown::Digits if path.is_empty() => predicate.on_digits(bytes),
+            _ if has_compared && !predicate.may_pass_within(bytes) => Outcome::Fails,
+            _ => str::from_utf8(bytes).map_or(Outcome::Binary, |json| {
+                self.on_path(
+                    json.trim_start_matches('\u{feff}').trim_ascii(),
+                    shown,
+                    path,
+                )
+            }),
+        };
+        let is_binary = || bytes.contains(&0) || str::from_utf8(bytes).is_err();
+        match !has_compared && outcome != Outcome::Passes && is_binary() {
+            true => Outcome::Binary,
+            false => outcome,
+        }
+    }
+
+    /// A step into an array is an index. Any other step applies to each element, and so does the predicate.
+    fn on_path(&self, json: &str, shown: Shown, path: &[String]) -> Outcome {
+        let elements = json_parts::elements(json);
         let Some((step, rest)) = path.split_first() else {
-            return self.test.passes_json(json);
-        };
-        if !json.starts_with('[') {
-            return json_parts::field(json, step).is_some_and(|it| self.finds_at(it.get(), rest));
-        }
-        let elements: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();
-        match step.parse::<usize>() {
-            Ok(index) => (elements.get(index)).is_some_and(|it| self.finds_at(it.get(), rest)),
-            // Only objects, so that the depth of the recursion depends on the path and not on the record.
-            Err(_) => (elements.iter())
-                .any(|it| it.get().starts_with('{') && self.finds_at(it.get(), path)),
-        }
-    }
-}
-
-impl Test {
-    fn passes(&self, bytes: &[u8]) -> bool {
-        match self {
-            Test::Equals(_) => self.is_equal_to(bytes),
-            Test::Contains(text) => text.find(bytes).is_some(),
-            Test::Matches(regex, _) => regex.is_match(bytes),
-            Test::Within(bound) => bound.admits(bytes),
-        }
-    }
-
-    fn is_equal_to(&self, bytes: &[u8]) -> bool {
-        matches!(self, Test::Equals(text) if text.needle() == bytes)
-    }
-
-    /// A string counts without its quotes and escapes, and a number without the zeros after its fraction.
-    fn passes_json(&self, json: &str) -> bool {
-        if let Some(text) = json_parts::text(json) {
-            return self.passes(text.as_bytes());
-        }
-        match self {
-            Test::Equals(text) => shortest(text.needle()) == shortest(json.as_bytes()),
-            Test::Within(bound) if !bound.is_number() => false,
-            _ => self.passes(json.as_bytes()),
-        }
-    }
-
-    /// Rules most records out without parsing them.
-    fn may_pass_within(&self, json: &[u8]) -> bool {
-        let (Test::Equals(text) | Test::Contains(text) | Test::Matches(_, text)) = self else {
-            return true;
-        };
-        let is_number = shortest(text.needle()) != text.needle();
-        is_number || text.find(json).is_some() || memchr::memchr(b'\\', json).is_some()
-    }
-}
-
-/// `12.50` becomes `12.5`, and `3.0` becomes `3`. Numbers are compared as text, since they may have more digits than a float.
-fn shortest(mut number: &[u8]) -> &[u8] {
-    let is_decimal = |byte: &u8| byte.is_ascii_digit() || b"-.".contains(byte);
-    if !number.contains(&b'.') || !number.iter().all(is_decimal) {
-        return number;
-    }
-    while let Some(shorter) = number.strip_suffix(b"0") {
-        number = shorter;
-    }
-    number.strip_suffix(b".").unwrap_or(number)
-}
-
-#[cfg(test)]
-mod tests {
-    use klamm_model::Timestamp;
-    use klamm_record::{Batch, BatchBuilder, Codec, Header, ProducerStamp};
-
-    use super::*;
-
-    const ORDER: &str = r#"{"id": 9223372036854775807, "total": 12.50, "city": "K\u00f6ln",
-        "items": [{"sku": "a-1"}, {"sku": "b-2"}], "note": null}"#;
-
-    fn matches(condition: &str, key: Option<&str>, value: &str) -> bool {
-        let headers = [Header {
-            key: "trace.id",
-            value: Some(b"abc"),
-        }];
-        let mut builder = BatchBuilder::default();
-        builder.append(
-            Timestamp(0),
-            key.map(str::as_bytes),
-            Some(value.as_bytes()),
-            &headers,
-        );
-        let batch = Batch::parse(builder.build(Codec::None, ProducerStamp::NONE).unwrap());
-        let records = batch.unwrap().records(1 << 20).unwrap();
-        let view = (&records).into_iter().next().unwrap().unwrap();
-        Filter(vec![condition.parse().unwrap()]).matches(&Record::raw("t", 0, view))
-    }
-
-    #[test]
-    fn conditions_select_by_key_value_header_and_path() {
-        for (condition, expected) in [
-            ("key=order-7", true),
-            ("KEY = \"order-7\"", true),
-            ("key==order-7", true),
-            ("key=order", false),
-            ("key!=order", true),
-            ("key~der-", true),
-            ("key!~der-", false),
-            (r"key=~^order-\d$", true),
-            ("header.trace.id=abc", true),
-            ("header.trace=abc", false),
-            ("value.id=9223372036854775807", true),
-            ("value.id=9223372036854775806", false),
-            ("value.total=12.5", true),
-            ("value.total=12.500", true),
-            ("value.total=125", false),
-            ("value.city=Köln", true),
-            ("value.items[1].sku=b-2", true),
-            ("value.items.0.sku=b-2", false),
-            ("value.items.sku=b-2", true),
-            ("value.note=null", true),
-            ("value.missing=null", false),
-            ("value.missing!=1", true),
-            ("key.id=7", false),
-        ] {
-            assert_eq!(
-                matches(condition, Some("order-7"), ORDER),
-                expected,
-                "{condition}"
+            return best(
+                elements
+                    .chain([json])
+                    .map(|it| self.predicate.on_json(it, shown)),
             );
+        };
+        if json.starts_with('{') {
+            let fields = json_parts::fields(json, path).into_iter();
+            return best(fields.map(|(steps, it)| self.on_path(it, shown, &path[steps..])));
         }
-        assert!(matches("key=null", None, ""));
-    }
-
-    #[test]
-    fn numbers_are_ordered_as_numbers_and_texts_as_texts() {
-        for (condition, expected) in [
-            ("value.total>9", true),
-            ("value.total >= 12.5", true),
-            ("value.total>12.5", false),
-            ("value.total<1e2", true),
-            ("value.total<=-1", false),
-            ("value.total<>12", true),
-            ("value.id>9223372036854775806", true),
-            ("value.items.sku>b", true),
-            ("value.city>1", false),
-            ("value.note>a", false),
-            ("value.missing<1", false),
-            ("key>=2026-01-31", true),
-            ("key<2026-01-31", false),
-            ("timestamp<1", true),
-            ("timestamp>=1970-01-01T01:00:00+01:00", true),
-            ("timestamp>1970-01-01T00:00:00Z", false),
-        ] {
-            let key = Some("2026-02-01T08:00:00Z");
-            assert_eq!(matches(condition, key, ORDER), expected, "{condition}");
+        match step.parse::<usize>() {
+            Ok(index) => best(
+                elements
+                    .skip(index)
+                    .take(1)
+                    .map(|it| self.on_path(it, shown, rest)),
+            ),
+            // Only objects, so that the depth of the recursion depends on the path and not on the record.
+            Err(_) => best(
+                elements
+                    .filter(|it| it.starts_with('{'))
+                    .map(|it| self.on_path(it, shown, path)),
+            ),
         }
-        assert!(matches("<key>7</key>", None, "<a><key>7</key></a>"));
-        assert!("value.total>12,5".parse::<Condition>().is_err());
-    }
-
-    #[test]
-    fn an_expression_matches_a_field_whatever_it_starts_with() {
-        for pattern in [
-            "^Kö",
-            "ln$",
-            "(?i)^KÖLN",
-            "Bonn|Köln",
-            "^(Alt-)?K",
-            "^.{4}$",
-            "x*",
-        ] {
-            for json in [r#"{"city":"Köln"}"#, ORDER] {
-                assert!(
-                    matches(&format!("value.city=~{pattern}"), None, json),
-                    "{pattern}"
-                );
-            }
-        }
-        assert!(!matches("value.city=~^ln", None, ORDER));
-    }
-
-    #[test]
-    fn other_text_is_looked_for_everywhere() {
-        for text in ["order", "user=ana", "abc", "\"key=1\""] {
-            assert!(matches(text, Some("order-7"), "user=ana key=1"), "{text}");
-        }
-        assert!(!matches("trace.id", Some("order-7"), "user=ana"));
-    }
-
-    #[test]
-    fn an_invalid_or_huge_expression_is_refused_in_one_line() {
-        for (condition, reason) in [
-            ("key=~(", "unclosed group"),
-            (r"key=~\w{999}", "size limit"),
-        ] {
-            let error = condition.parse::<Condition>().unwrap_err();
-            assert!(error.contains(reason) && !error.contains('\n'), "{error}");
-        }
-    }
-
-    #[test]
-    fn deep_nesting_does_not_overflow_the_stack() {
-        let nested = "[".repeat(100_000) + "1" + &"]".repeat(100_000);
-        assert!(!matches("value.a=1", None, &nested));
     }
 }

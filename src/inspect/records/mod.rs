@@ -1,17 +1,17 @@
 //! Finds and shows records: decoding by schemas, filters, the JSON form, and searches that merge partitions by time.
 
-mod bound;
 mod decoding;
 mod filter;
 mod json;
-mod json_parts;
+mod keys;
 mod merge;
 mod ranges;
 mod search;
 
-pub use decoding::{Decoding, Notice, Record};
+pub use decoding::{Decoding, Formats, Notice, Record};
 pub use filter::{Condition, Filter};
 pub use json::JsonRecord;
+pub use keys::locate_keys;
 pub use merge::Order;
 pub use ranges::{
     check_not_timestamp, held_by_transactions, offsets_at, position, readable_ranges, Ranges,

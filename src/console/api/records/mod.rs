@@ -54,6 +54,10 @@ pub struct Selection {
     /// Don't decode keys and values by their schemas.
     #[serde(default)]
     raw: bool,
+    /// For keys without a schema, as for `klamm consume --key-format`, such as `long`, `messagepack` or `hex`.
+    key_format: Option<String>,
+    /// Likewise for values.
+    value_format: Option<String>,
     /// Include the records of open and aborted transactions.
     #[serde(default)]
     uncommitted: bool,
@@ -84,7 +88,7 @@ pub struct Found<T> {
     scanned_bytes: u64,
     /// False if a partition couldn't be read or has lost records meanwhile, or if the filters lacked a schema. Later pages don't repeat it.
     is_complete: bool,
-    /// Those partitions, and why records weren't decoded.
+    /// Those partitions, why records weren't decoded, and warnings about the filters.
     notes: Vec<String>,
     /// Where the selection ends early, because the later records aren't committed yet. Later pages may not repeat them.
     open_transactions: Vec<OpenTransaction>,
@@ -183,6 +187,9 @@ pub struct RecordAt {
     /// Don't decode its key and its value by their schemas.
     #[serde(default)]
     raw: bool,
+    /// As for a search.
+    key_format: Option<String>,
+    value_format: Option<String>,
     /// It may belong to an open or aborted transaction, or follow an open one.
     #[serde(default)]
     uncommitted: bool,
@@ -198,6 +205,8 @@ pub async fn describe(call: &Call, input: RecordAt) -> Result<Shown> {
         filters: Vec::new(),
         oldest_first: true,
         raw: input.raw,
+        key_format: input.key_format,
+        value_format: input.value_format,
         uncommitted: input.uncommitted,
         limit: None,
         cursor: None,

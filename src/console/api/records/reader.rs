@@ -10,10 +10,10 @@ use klamm_client::{Admin, Isolation, StartAt};
 use klamm_inspect::commands::Command;
 use klamm_inspect::records::{
     check_not_timestamp, held_by_transactions, offsets_at, position, readable_ranges, Budget,
-    Decoding, Filter, Order, Ranges, Record, Search, Unavailable,
+    Decoding, Filter, Formats, Notice, Order, Ranges, Record, Search, Unavailable,
 };
 use klamm_model::{Offset, Operation, Resource};
-use klamm_serdes::AvroJson;
+use klamm_serdes::{AvroJson, PlainFormat};
 
 const FILTERS_MAX: usize = 16;
 
@@ -24,22 +24,35 @@ pub struct Reader<'a> {
     topic_id: String,
     partitions: Vec<i32>,
     filter: Filter,
+    formats: Formats,
 }
 
 impl<'a> Reader<'a> {
     pub fn new(call: &'a Call, selection: &'a Selection) -> Result<Reader<'a>> {
         let topic = call.topic(&selection.topic)?;
         call.require(Operation::Read, Resource::topic(&selection.topic))?;
-        if selection.filters.len() > FILTERS_MAX {
+        // Each takes up to 1 MiB.
+        let regexes = selection.filters.iter().flat_map(|it| it.matches("=~"));
+        if selection.filters.len().max(regexes.count()) > FILTERS_MAX {
             return Err(ApiError::invalid(format!(
-                "A search has at most {FILTERS_MAX} filters"
+                "A search has at most {FILTERS_MAX} filters, and as many regular expressions"
             )));
         }
         let conditions = selection
             .filters
             .iter()
             .map(|it| it.parse().map_err(ApiError::invalid));
+        let format = |name: &Option<String>| {
+            name.as_deref()
+                .map(str::parse::<PlainFormat>)
+                .transpose()
+                .map_err(ApiError::invalid)
+        };
         Ok(Reader {
+            formats: Formats {
+                key: format(&selection.key_format)?,
+                value: format(&selection.value_format)?,
+            },
             call,
             selection,
             admin: call
@@ -134,12 +147,12 @@ impl<'a> Reader<'a> {
     ) -> Result<Found<T>> {
         let open_transactions = self.open_transactions(&readable, &ranges).await;
         let (notice, notices) = mpsc::channel();
-        let mut decoding = match self.selection.raw {
+        let report = move |it: Notice| _ = notice.send(it.to_string());
+        let decoding = match self.selection.raw {
             true => Decoding::default(),
-            false => Decoding::new(self.call.registry(), AvroJson::Readable, move |it| {
-                _ = notice.send(it.to_string())
-            }),
+            false => Decoding::new(self.call.registry(), AvroJson::Readable, report.clone()),
         };
+        let mut decoding = decoding.with_formats(self.formats, report);
         let _place = self.call.console.searches.acquire().await;
         let search = Search {
             admin: &self.admin,
@@ -181,6 +194,13 @@ impl<'a> Reader<'a> {
             notes: gaps
                 .into_iter()
                 .chain(BTreeSet::from_iter(notices.try_iter().take(5)))
+                .chain(self.filter.doubts())
+                // An earlier page may have had the field.
+                .chain(
+                    self.filter
+                        .misses()
+                        .filter(|_| self.selection.cursor.is_none()),
+                )
                 .collect(),
             open_transactions,
             command: self.command().to_string(),
@@ -223,6 +243,8 @@ impl<'a> Reader<'a> {
             .options("--partition", selection.partition)
             .options("--from", &selection.from)
             .options("--until", &selection.until)
+            .options("--key-format", self.formats.key)
+            .options("--value-format", self.formats.value)
             .options("--filter", &selection.filters)
             .options(
                 "--isolation",

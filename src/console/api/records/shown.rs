@@ -65,7 +65,7 @@ struct Content {
 enum Form {
     /// The bytes are UTF-8.
     Text,
-    /// The text is the JSON that a schema has made of them.
+    /// The text is the JSON that a schema or a format has made of them.
     Decoded,
     Base64,
 }

@@ -9,14 +9,19 @@ import { parameter } from '../location.js';
 import { action, drawer, facts, loaded } from '../widgets.js';
 import { reloadRecords } from './record_list.js';
 
-const FORMS = { text: 'text', decoded: 'decoded by its schema', base64: 'not UTF-8, so shown as base64' };
+const FORMS = { text: 'text', decoded: 'decoded by its schema or format', base64: 'not UTF-8, so shown as base64' };
+
+/** How the address says that keys and values are decoded. */
+export function decoding() {
+  return { raw: Boolean(parameter('raw')), key_format: parameter('key_format') || null, value_format: parameter('value_format') || null };
+}
 
 /** @param {Schemas['TopicDetails']} topic */
 export function recordDrawer(topic) {
   const [, partition, offset] = /^(\d{1,9}):(\d{1,19})$/.exec(parameter('open')) ?? [];
   if (!offset) return null;
   const place = { topic: topic.summary.name, partition: Number(partition), offset, uncommitted: Boolean(parameter('uncommitted')) };
-  const record = watch('/record', { ...place, raw: Boolean(parameter('raw')) }, 60_000);
+  const record = watch('/record', { ...place, ...decoding() }, 60_000);
   return drawer(`Partition ${partition}, offset ${integer(offset)}`, loaded(record, (it) => [
     facts([['Local time', h('span.mono', null, timestamp(it.timestamp))], ['Timestamp', h('span.mono', null, it.timestamp)]]),
     part('Key', it.key, 'The record has no key.'),

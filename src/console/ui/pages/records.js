@@ -8,13 +8,14 @@ import { coloured } from '../json.js';
 import { changed, count, go, parameter, parameters, replace } from '../location.js';
 import { table } from '../table.js';
 import { button, command, empty, failure, sentence, status, toast, toggle } from '../widgets.js';
-import { produceButton } from './record.js';
+import { decoding, produceButton } from './record.js';
 import { recordList, reloadRecords, transactionPlaces } from './record_list.js';
 
 /** What fits in a row. */
 const PREVIEW_LENGTH = 240;
 /** An export is held in the browser's memory. */
 const EXPORT_LENGTH_MAX = 256 << 20;
+const FORMATS = ['string', 'short', 'integer', 'long', 'float', 'double', 'boolean', 'uuid', 'messagepack', 'hex'];
 
 /** @param {Schemas['TopicDetails']} topic */
 export function recordsTab(topic) {
@@ -27,7 +28,7 @@ export function recordsTab(topic) {
     until: (!isLive && withTimeZone(parameter('until'))) || null,
     oldest_first: Boolean(from),
     filters: parameters('filter'),
-    raw: Boolean(parameter('raw')),
+    ...decoding(),
     uncommitted: Boolean(parameter('uncommitted')),
   };
   if (!topic.rights.includes('read')) return empty('You don’t have access to this', 'This needs the right to read this topic.');
@@ -62,9 +63,17 @@ function toolbar(topic, list, isLive) {
       h('option', { value: '' }, 'All partitions'), choices.map((it) => h('option', { value: it }, `Partition ${it}`))),
     bound('from', 'From'),
     bound('until', 'Until'),
+    formatChoice('key_format', 'Key'),
+    formatChoice('value_format', 'Value'),
     toggle('live', 'Live'),
     toggle('raw', 'Raw'),
     button('Export', () => openExport(list)));
+}
+
+/** @param {string} name @param {string} part */
+function formatChoice(name, part) {
+  return h('select', { 'aria-label': `${part} format`, value: parameter(name), oninput: (/** @type {Event} */ event) => replace({ [name]: valueOf(event) }) },
+    h('option', { value: '' }, `${part}: automatic`), FORMATS.map((it) => h('option', { value: it }, `${part}: ${it}`)));
 }
 
 function filterChips() {
@@ -107,7 +116,7 @@ function nothingFound(topic, { selection, found }, isLive) {
     return empty('No records yet', 'This topic has no committed records.', produceButton(topic), command(`echo hello | klamm produce ${selection.topic}`));
   }
   if (!selection.filters?.length) return empty('No records here', `This range has no committed records.${selection.until ? ' If timestamps are out of order, use a filter such as `timestamp<2026-01-31T12:00:00Z`.' : ''}`);
-  const syntax = 'A filter is any text, or `key`, `value`, `value.some.path` or `header.name` with `=` (equals), `~` (contains), `=~` (regular expression), `<` or `>`.';
+  const syntax = 'A filter is any text, or `key`, `value`, `value.some.path` or `header.name` with `=` (equals), `~` (contains), `=~` (regular expression), `<` or `>`. Join comparisons with `and` or `or`.';
   return empty(found?.cursor ? 'No match so far' : 'No record matches', syntax);
 }
 
@@ -143,7 +152,7 @@ function openExport({ selection, found, openTransactions }) {
     else download(`${selection.topic}.jsonl`, lines);
     redraw();
   };
-  const form = 'All records that pass the filters, as JSON Lines. `klamm produce --input json` reads them back; with Raw, byte for byte.';
+  const form = 'All records that pass the filters, as JSON Lines. `klamm produce --input json` reads them back; with Raw and no format, byte for byte.';
   const view = () => [
     h('p', null, sentence(form)),
     openTransactions.length > 0 && h('p.note', null, stopsAt(openTransactions)),
