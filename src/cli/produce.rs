@@ -7,6 +7,8 @@ mod entry;
 mod input;
 mod json_lines;
 mod limit;
+mod partitioner;
+mod placement;
 mod plain_lines;
 mod separator;
 mod stall;
@@ -32,10 +34,11 @@ use super::error::CliError;
 use super::output::{counted, inform, per_second, thousands, warn};
 use super::schema::RegistryAddress;
 use super::suggest;
-use csv::DecimalMark;
 use encoding::Encoding;
 use input::{open, read_entries, Chunks};
-use limit::BatchLimit;
+use limit::Limits;
+use partitioner::Partitioner;
+use placement::Placement;
 use stall::watched;
 
 /// The longest line. The topic's max.message.bytes is usually smaller.
@@ -72,27 +75,14 @@ pub struct Args {
     #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = header)]
     headers: Vec<(String, String)>,
     /// Read no input, and write a record with this key and no value, which deletes the key from a compacted topic; may be
-    /// repeated
+    /// repeated. Unless --partition or --partitioner is given, the topic is read to find the partitions that have the key
     #[arg(long = "tombstone", value_name = "KEY", conflicts_with_all = ["file", "input", "key", "key_separator", "value_schema"])]
     tombstones: Vec<String>,
     /// Write a line with an empty value as a record without a value
     #[arg(short = 'Z', long, conflicts_with = "input")]
     empty_as_tombstone: bool,
-    /// With CSV or TSV, the column that is also the key
-    #[arg(long, value_name = "NAME", help_heading = "Tables")]
-    key_column: Option<String>,
-    /// The character between cells [default: the one that the table shows]
-    #[arg(long, value_name = "CHARACTER", help_heading = "Tables")]
-    separator: Option<char>,
-    /// The line that names the columns; those above it are skipped [default: the first that isn't a title]
-    #[arg(long, value_name = "N", help_heading = "Tables")]
-    header_line: Option<u64>,
-    /// Keep this column as text, although its cells look like numbers; may be repeated
-    #[arg(long = "text-column", value_name = "NAME", help_heading = "Tables")]
-    text_columns: Vec<String>,
-    /// The decimal mark of numbers, where the table doesn't show whether 1,234 is about one or about a thousand
-    #[arg(long, value_enum, value_name = "MARK", help_heading = "Tables")]
-    decimal_mark: Option<DecimalMark>,
+    #[command(flatten)]
+    table: csv::Options,
     /// With --input json, choose partitions by the keys, and ignore those in the input
     #[arg(long, conflicts_with = "partition")]
     repartition: bool,
@@ -126,6 +116,9 @@ pub struct Args {
     /// Write to this partition [default: chosen by the key; round-robin without a key]
     #[arg(short, long, value_name = "N")]
     partition: Option<i32>,
+    /// The hash by which a key chooses its partition; use that of the topic's other producers [default: murmur2]
+    #[arg(long, value_enum, value_name = "HASH", conflicts_with_all = ["partition", "expect_offset"])]
+    partitioner: Option<Partitioner>,
     /// Write all lines together, and only if the first one gets this offset (in partition 0 without
     /// --partition)
     #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..), conflicts_with_all = ["acks", "compression"])]
@@ -179,12 +172,8 @@ fn header(text: &str) -> Result<(String, String), String> {
 impl Args {
     /// Refuses options that have no effect with this input.
     fn check(&self) -> Result<(), CliError> {
-        let has_table_options = self.key_column.is_some()
-            || self.separator.is_some()
-            || self.header_line.is_some()
-            || !self.text_columns.is_empty()
-            || self.decimal_mark.is_some();
-        let has_keys = [&self.key, &self.key_separator, &self.key_column]
+        let has_table_options = self.table != csv::Options::default();
+        let has_keys = [&self.key, &self.key_separator, &self.table.key_column]
             .iter()
             .any(|it| it.is_some())
             || !self.tombstones.is_empty()
@@ -216,7 +205,7 @@ impl Args {
         self.file.as_deref().filter(|file| *file != Path::new("-"))
     }
 
-    fn producer_config(&self, limit: &BatchLimit) -> ProducerConfig {
+    fn producer_config(&self, limit: &Limits) -> ProducerConfig {
         ProducerConfig {
             acks: self.acks.into(),
             codec: self.compression.codec(),
@@ -260,7 +249,8 @@ async fn produce(
             args.topic
         )));
     }
-    let limit = BatchLimit::of_topic(args, &client).await;
+    let limit = Limits::of_topic(args, &client).await;
+    let placement = Placement::new(args, encoding, &client).await?;
     let max_latency = Arc::new(MaxLatency::default());
     let (latency, failure) = (max_latency.clone(), FirstFailure(Once::new()));
     let producer = client.producer(ProducerConfig {
@@ -271,7 +261,7 @@ async fn produce(
         ..args.producer_config(&limit)
     });
     let start = Instant::now();
-    let mut chunks = read_entries(args, source)?;
+    let mut chunks = read_entries(args, encoding, source)?;
     let queued = Cell::new(0);
     let send = async |record: ProducerRecord<'_>| {
         queued.set(queued.get() + 1);
@@ -287,7 +277,7 @@ async fn produce(
         || answered_of(&producer, queued.get()),
         async {
             let sent = tokio::select! {
-                sent = send_all((args, encoding), send, &limit, &mut chunks, &progress) => sent,
+                sent = send_all((args, encoding, &placement), send, &limit, &mut chunks, &progress) => sent,
                 _ = tokio::signal::ctrl_c() => Err(CliError::Interrupted),
             };
             let flushed = tokio::select! {
@@ -369,9 +359,9 @@ impl fmt::Display for MaxLatency {
 /// Queues every line. An error here means that the input can't be read or a record can't be queued;
 /// records that fail later are counted by the producer.
 async fn send_all(
-    (args, encoding): (&Args, &Encoding),
+    (args, encoding, placement): (&Args, &Encoding, &Placement<'_>),
     send: impl AsyncFn(ProducerRecord<'_>) -> Result<(), CliError>,
-    limit: &BatchLimit,
+    limit: &Limits,
     chunks: &mut Chunks,
     progress: &ProgressBar,
 ) -> Result<(), CliError> {
@@ -389,9 +379,15 @@ async fn send_all(
                     "{name}: line {line} ({length} bytes) is too long: {reason}"
                 ))
             })?;
-            send(record)
-                .await
-                .map_err(|error| entry.explain(args, error))?;
+            limit.warn_if_expired(args, &entry);
+            for partition in placement.partitions(&record).await? {
+                let sent = send(ProducerRecord {
+                    partition,
+                    ..record
+                })
+                .await;
+                sent.map_err(|error| entry.explain(args, error))?;
+            }
         }
         progress.inc(bytes);
     }

@@ -497,7 +497,19 @@ impl LogKeeper {
     /// Deletes old segments. Returns whether there were any.
     fn apply_retention(&mut self) -> bool {
         let now = self.retention_clock.time(Now::read());
+        let (start, size) = (self.log.start_offset(), self.log.size_bytes());
         let removed = self.log.apply_retention(now);
+        if self.log.start_offset() > start {
+            let config = self.log.config();
+            log::info!(
+                "partition {}: retention deleted offsets {start} to {}, {} bytes (retention.ms={}, retention.bytes={})",
+                self.status.name(),
+                self.log.start_offset().0 - 1,
+                size.saturating_sub(self.log.size_bytes()),
+                config.retention_ms.unwrap_or(-1),
+                config.retention_bytes.map_or(-1, i128::from),
+            );
+        }
         self.remove(removed)
     }
 

@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use super::{read_entries, refused, source_name, watched, Args, Encoding};
+use super::{read_entries, refused, source_name, watched, Args, Encoding, Limits};
 use crate::error::CliError;
 use crate::output::{counted, inform};
 use klamm_client::ProducerRecord;
@@ -15,7 +15,7 @@ pub async fn append(
     expected: i64,
 ) -> Result<(), CliError> {
     let mut entries = Vec::new();
-    let mut chunks = read_entries(args, source)?;
+    let mut chunks = read_entries(args, encoding, source)?;
     while let Some(chunk) = chunks.recv().await {
         for entry in chunk.map_err(|error| CliError::io(source_name(args), error))? {
             let line = entry.line;
@@ -36,6 +36,15 @@ pub async fn append(
     let records: Vec<_> = records.collect();
 
     let client = args.bootstrap.connect().await?;
+    if let Some(oldest) = entries
+        .iter()
+        .filter(|it| it.timestamp.is_some())
+        .min_by_key(|it| it.timestamp)
+    {
+        Limits::of_topic(args, &client)
+            .await
+            .warn_if_expired(args, oldest);
+    }
     let mut appender = client.appender(&args.topic, args.partition.unwrap_or(0));
     let appended = appender.append(Offset(expected), &records);
     match watched(args, &client, || Some(0), appended).await {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use klamm_serdes::{Encoder, RecordPart};
+use klamm_serdes::{Encoder, RecordPart, Schema};
 
 use super::entry::{Content, Entry};
 use super::Args;
@@ -15,7 +15,6 @@ pub struct Encoding {
     default_key: Option<Content>,
     key: Option<Encoder>,
     value: Option<Encoder>,
-    is_table: bool,
 }
 
 impl Encoding {
@@ -25,8 +24,11 @@ impl Encoding {
             default_key: args.key.clone().map(|key| Content::Text(key.into())),
             key: encoder(args, &args.key_schema, &args.key_subject, "key").await?,
             value: encoder(args, &args.value_schema, &args.value_subject, "value").await?,
-            is_table: args.is_table(),
         })
+    }
+
+    pub fn value_schema(&self) -> Option<&Schema> {
+        self.value.as_ref().map(Encoder::schema)
     }
 
     /// The entry with the key and the value as they are written.
@@ -42,8 +44,8 @@ impl Encoding {
             match (encoder, &*content) {
                 (None, Some(Content::Decoded(_))) => {
                     return Err(format!(
-                        "the {part} was decoded by its schema: encode it again with --{part}-schema latest, or export \
-                         the topic with `klamm consume --raw`"
+                        "the {part} was decoded by its schema or format: encode it again with --{part}-schema latest, or export \
+                         the topic with `klamm consume --raw` and no --{part}-format"
                     ));
                 }
                 (None, _) | (_, None) => {}
@@ -51,7 +53,8 @@ impl Encoding {
                 (_, Some(Content::Encoded(bytes)))
                     if part.unframe(bytes, headers.clone()).is_some() => {}
                 (Some(encoder), Some(json)) => {
-                    let bytes = encode(encoder, json).map_err(|it| self.explain(part, &it))?;
+                    let bytes = encode(encoder, json)
+                        .map_err(|it| format!("the {part} can't be encoded: {it}"))?;
                     *content = Some(Content::Encoded(bytes));
                     // The id is in the prefix now. A header with the former one would take precedence.
                     entry
@@ -61,14 +64,6 @@ impl Encoding {
             }
         }
         Ok(entry)
-    }
-
-    fn explain(&self, part: RecordPart, error: &str) -> String {
-        let remedy = match self.is_table && error.contains("string") {
-            true => "; --text-column NAME keeps a column's cells as text",
-            false => "",
-        };
-        format!("the {part} can't be encoded: {error}{remedy}")
     }
 }
 

@@ -45,6 +45,15 @@ impl Content {
 }
 
 impl Entry {
+    /// Those of --tombstone.
+    pub fn tombstones(args: &Args) -> impl Iterator<Item = Entry> + '_ {
+        (1..).zip(&args.tombstones).map(|(line, key)| Entry {
+            line,
+            key: Some(Content::Text(key.clone().into())),
+            ..Entry::default()
+        })
+    }
+
     /// Its own, and then those of --header.
     pub fn headers<'a>(&'a self, args: &'a Args) -> Vec<Header<'a>> {
         let own = (self.headers.iter()).map(|(key, value)| (key, value.as_deref()));

@@ -8,13 +8,14 @@ use bytes::Bytes;
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::sync::mpsc;
 
-use super::entry::{Content, Entry};
-use super::{csv, json_lines, plain_lines, Args, Input, LINE_BYTES_MAX};
+use super::entry::Entry;
+use super::{csv, json_lines, plain_lines, Args, Encoding, Input, LINE_BYTES_MAX};
 use crate::error::CliError;
 use crate::lines::{is_utf_16, Lines};
 
 /// The reading thread sends chunks of entries, and may be this many chunks ahead.
 const CHUNK_ENTRIES_MAX: usize = 4096;
+const CHUNK_BYTES_MAX: usize = 1 << 20;
 const CHUNKS_AHEAD: usize = 4;
 /// Size of the input's beginning in which UTF-16 is detected.
 const ENCODING_SAMPLE_BYTES: usize = 16 * 1024;
@@ -23,37 +24,71 @@ pub const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 /// An error is the last item.
 pub type Chunks = mpsc::Receiver<io::Result<Vec<Entry>>>;
 
+/// Takes the entries from a parser, and sends them on in chunks. They may be far larger than their lines.
+pub struct Outbox {
+    sender: mpsc::Sender<io::Result<Vec<Entry>>>,
+    chunk: Vec<Entry>,
+    bytes: usize,
+}
+
+impl Outbox {
+    pub fn channel() -> (Outbox, Chunks) {
+        let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
+        (
+            Outbox {
+                sender,
+                chunk: Vec::new(),
+                bytes: 0,
+            },
+            receiver,
+        )
+    }
+
+    pub fn push(&mut self, entry: Entry) {
+        self.bytes += entry.value.as_ref().map_or(0, |it| it.bytes().len());
+        self.chunk.push(entry);
+        if self.chunk.len() >= CHUNK_ENTRIES_MAX || self.bytes >= CHUNK_BYTES_MAX {
+            self.flush();
+        }
+    }
+
+    /// Returns whether the receiver wants more.
+    pub fn flush(&mut self) -> bool {
+        self.bytes = 0;
+        let chunk = std::mem::take(&mut self.chunk);
+        chunk.is_empty() || self.sender.blocking_send(Ok(chunk)).is_ok()
+    }
+}
+
 /// Turns the lines of an input into entries.
 pub trait Parser: Send {
     /// Adds the entries that this line completes. Lines count from 1. The error names the line.
-    fn line(&mut self, number: u64, line: Bytes, entries: &mut Vec<Entry>) -> Result<(), String>;
+    fn line(&mut self, number: u64, line: Bytes, entries: &mut Outbox) -> Result<(), String>;
 
     /// Adds the entries that are left at the end of the input.
-    fn end(&mut self, _entries: &mut Vec<Entry>) -> Result<(), String> {
+    fn end(&mut self, _entries: &mut Outbox) -> Result<(), String> {
         Ok(())
     }
 }
 
-pub fn read_entries(args: &Args, source: Box<dyn Read + Send>) -> Result<Chunks, CliError> {
-    let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
+pub fn read_entries(
+    args: &Args,
+    encoding: &Encoding,
+    source: Box<dyn Read + Send>,
+) -> Result<Chunks, CliError> {
+    let (mut entries, receiver) = Outbox::channel();
     let mut parser: Box<dyn Parser> = match args.input {
         Input::Lines => Box::new(plain_lines::PlainLines::new(args)),
         Input::Json => Box::new(json_lines::JsonLines),
-        Input::Csv | Input::Tsv => Box::new(csv::Table::new(args)),
+        Input::Csv | Input::Tsv => Box::new(csv::Table::new(args, encoding.value_schema())),
     };
-    let mut entries = Vec::from_iter((1..).zip(&args.tombstones).map(|(line, key)| Entry {
-        line,
-        key: Some(Content::Text(key.clone().into())),
-        ..Entry::default()
-    }));
+    entries.chunk.extend(Entry::tombstones(args));
     let read = move || {
-        let send =
-            |entries: &mut Vec<Entry>| sender.blocking_send(Ok(std::mem::take(entries))).is_ok();
-        let parsed = parse(source, &mut *parser, &mut entries, send);
+        let parsed = parse(source, &mut *parser, &mut entries);
         // The entries before an error are written.
-        send(&mut entries);
+        entries.flush();
         if let Err(error) = parsed {
-            _ = sender.blocking_send(Err(error));
+            _ = entries.sender.blocking_send(Err(error));
         }
     };
     let started = thread::Builder::new().name("input".into()).spawn(read);
@@ -61,13 +96,8 @@ pub fn read_entries(args: &Args, source: Box<dyn Read + Send>) -> Result<Chunks,
     Ok(receiver)
 }
 
-/// Passes the entries to `send` before each read that may block, until that returns false.
-fn parse(
-    source: impl Read,
-    parser: &mut dyn Parser,
-    entries: &mut Vec<Entry>,
-    send: impl Fn(&mut Vec<Entry>) -> bool,
-) -> io::Result<()> {
+/// Flushes the entries before each read that may block.
+fn parse(source: impl Read, parser: &mut dyn Parser, entries: &mut Outbox) -> io::Result<()> {
     let invalid = |reason| io::Error::new(io::ErrorKind::InvalidData, reason);
     let mut source = BufReader::with_capacity(ENCODING_SAMPLE_BYTES, source);
     match source.fill_buf() {
@@ -78,9 +108,7 @@ fn parse(
     while let Some(line) = lines.next_line()? {
         number += 1;
         parser.line(number, line, entries).map_err(invalid)?;
-        let is_due =
-            entries.len() >= CHUNK_ENTRIES_MAX || (!entries.is_empty() && !lines.has_next());
-        if is_due && !send(entries) {
+        if !lines.has_next() && !entries.flush() {
             return Ok(());
         }
     }

@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 use klamm_model::Timestamp;
 
 use super::entry::{Content, Entry};
-use super::input::{Parser, BYTE_ORDER_MARK};
+use super::input::{Outbox, Parser, BYTE_ORDER_MARK};
 
 pub struct JsonLines;
 
@@ -50,7 +50,7 @@ struct Binary {
 }
 
 impl Parser for JsonLines {
-    fn line(&mut self, number: u64, line: Bytes, entries: &mut Vec<Entry>) -> Result<(), String> {
+    fn line(&mut self, number: u64, line: Bytes, entries: &mut Outbox) -> Result<(), String> {
         let text = line
             .strip_prefix(BYTE_ORDER_MARK)
             .unwrap_or(&line)

@@ -1,35 +1,66 @@
-//! Refuses a record that is too large for its topic, with its line, before it is sent.
+//! Checks a record against the limits of its topic before it is sent: its size, and its age.
+
+use std::cell::Cell;
 
 use klamm_client::{Client, ProducerRecord, Resource};
+use klamm_inspect::units::age;
 use klamm_model::{Operation, Timestamp};
 use klamm_record::{BatchBuilder, BatchHeader, ProducerStamp};
 
-use super::Args;
+use super::entry::Entry;
+use super::{source_name, Args};
+use crate::output::warn;
 
-/// The topic's `max.message.bytes`, which limits a batch as it is sent.
-pub struct BatchLimit {
+pub struct Limits {
+    /// `max.message.bytes`, which limits a batch as it is sent.
     pub bytes_max: usize,
+    /// `None` if no record is deleted for its own timestamp, and after the warning.
+    retention_ms: Cell<Option<i64>>,
 }
 
-impl BatchLimit {
+impl Limits {
     /// No limit if the config can't be read: then the producer reports the cause.
-    pub async fn of_topic(args: &Args, client: &Client) -> BatchLimit {
+    pub async fn of_topic(args: &Args, client: &Client) -> Limits {
         // Asking without the right would be logged as a denial, and then suggested as an ACL.
         let topic = klamm_model::Resource::topic(&args.topic);
         let (admin, describe) = (client.admin(), Operation::DescribeConfigs);
-        if args.bootstrap.is_denied(&admin, describe, topic).await {
-            return BatchLimit {
-                bytes_max: usize::MAX,
-            };
-        }
         let resource = Resource::Topic(args.topic.clone());
-        let configs = admin.describe_configs(&resource).await;
-        let limit = configs.unwrap_or_default().into_iter().find_map(|config| {
-            let is_it = config.name == "max.message.bytes";
-            config.value.filter(|_| is_it)?.parse().ok()
-        });
-        BatchLimit {
-            bytes_max: limit.unwrap_or(usize::MAX),
+        let configs = match args.bootstrap.is_denied(&admin, describe, topic).await {
+            true => Vec::new(),
+            false => admin.describe_configs(&resource).await.unwrap_or_default(),
+        };
+        let value = |name: &str| {
+            let config = configs.iter().find(|it| it.name == name);
+            config
+                .and_then(|it| it.value.as_deref())
+                .unwrap_or_default()
+        };
+        let expires = value("cleanup.policy").contains("delete")
+            && value("message.timestamp.type") != "LogAppendTime";
+        Limits {
+            bytes_max: value("max.message.bytes").parse().unwrap_or(usize::MAX),
+            retention_ms: Cell::new(
+                value("retention.ms")
+                    .parse()
+                    .ok()
+                    .filter(|ms| expires && *ms >= 0),
+            ),
+        }
+    }
+
+    pub fn warn_if_expired(&self, args: &Args, entry: &Entry) {
+        let Some((time @ Timestamp(0..), retention_ms)) =
+            entry.timestamp.zip(self.retention_ms.get())
+        else {
+            return;
+        };
+        let age_ms = Timestamp::now() - time;
+        if age_ms > retention_ms {
+            self.retention_ms.set(None);
+            warn(&format!(
+                "{}: line {} has a timestamp from {} ago, but the topic's retention is {}, so such records may be deleted at \
+                 any moment. To keep them: klamm topic alter {} --config retention.ms=forever",
+            source_name(args), entry.line, age(age_ms), age(retention_ms), args.topic));
         }
     }
 

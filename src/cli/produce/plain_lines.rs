@@ -3,7 +3,7 @@
 use bytes::{Buf, Bytes};
 
 use super::entry::{Content, Entry};
-use super::input::{Parser, BYTE_ORDER_MARK};
+use super::input::{Outbox, Parser, BYTE_ORDER_MARK};
 use super::separator::KeySeparator;
 use super::{source_name, Args};
 use crate::output::warn;
@@ -28,7 +28,7 @@ impl PlainLines {
 }
 
 impl Parser for PlainLines {
-    fn line(&mut self, number: u64, line: Bytes, entries: &mut Vec<Entry>) -> Result<(), String> {
+    fn line(&mut self, number: u64, line: Bytes, entries: &mut Outbox) -> Result<(), String> {
         let line = self.invisibles.treat(line);
         if self.skips_empty_lines && line.trim_ascii().is_empty() {
             return Ok(());

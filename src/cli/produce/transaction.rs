@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 
-use super::{answered_of, read_entries, send_all, watched, Args, BatchLimit, Encoding};
+use super::{answered_of, read_entries, send_all, watched, Args, Encoding, Limits, Placement};
 use crate::error::CliError;
 use crate::output::{counted, inform, per_second, thousands, warn};
 use crate::suggest;
@@ -25,7 +25,8 @@ pub async fn produce(
 ) -> Result<(), CliError> {
     let client = args.bootstrap.connect().await?;
     suggest::topic(&client.admin(), client.topic(&args.topic)).await?;
-    let limit = BatchLimit::of_topic(args, &client).await;
+    let limit = Limits::of_topic(args, &client).await;
+    let placement = Placement::new(args, encoding, &client).await?;
     let config = TransactionConfig {
         transactional_id: None,
         timeout: args.transaction_timeout,
@@ -40,14 +41,21 @@ pub async fn produce(
         }
     };
     let start = Instant::now();
-    let mut chunks = read_entries(args, source)?;
+    let mut chunks = read_entries(args, encoding, source)?;
     let queued = Cell::new(0);
     let send = async |record: ProducerRecord<'_>| {
         queued.set(queued.get() + 1);
         transaction.send(record).await.map(drop).map_err(failed)
     };
     let sent = async {
-        send_all((args, encoding), send, &limit, &mut chunks, &progress).await?;
+        send_all(
+            (args, encoding, &placement),
+            send,
+            &limit,
+            &mut chunks,
+            &progress,
+        )
+        .await?;
         tokio::time::sleep(SIGNAL_DELAY).await;
         Ok(())
     };

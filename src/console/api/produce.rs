@@ -1,28 +1,33 @@
 //! Writes a record.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base64::prelude::{Engine, BASE64_STANDARD};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tokio::time::timeout;
 
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_client::{ProducerConfig, ProducerRecord};
 use klamm_inspect::commands::Command;
+use klamm_inspect::records::locate_keys;
+use klamm_model::{Operation, Resource};
 use klamm_record::Header;
 use klamm_serdes::AvroJson;
 
 /// Shorter than the listener's default timeout, so that the caller learns the cause.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(15);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(extend("required" = ["topic", "value"]))]
 pub struct NewRecord {
     topic: String,
-    /// By default it is chosen by the key.
+    /// By default it is chosen by the key, and a tombstone goes to each partition that has its key.
     partition: Option<i32>,
     key: Option<Bytes>,
     /// Null writes a tombstone.
@@ -95,13 +100,50 @@ pub async fn produce(call: &Call, input: NewRecord) -> Result<Changed> {
             delivery_timeout: DELIVERY_TIMEOUT,
             ..ProducerConfig::default()
         });
-        let delivery = producer.send(record).await?.await?;
-        Ok(vec![format!(
-            "Wrote offset {} of partition {}.",
-            delivery.offset, delivery.partition
-        )])
+        let (mut partitions, mut notes) = (vec![record.partition], Vec::new());
+        if let (Some(key), None, None) = (record.key, record.value, record.partition) {
+            match partitions_with(call, &input.topic, key).await {
+                Ok(found) if found.is_empty() => notes.push("No record has this key.".into()),
+                Ok(found) => partitions = found.into_iter().map(Some).collect(),
+                Err(reason) => notes.push(format!(
+                    "The key may remain in another partition: {reason}."
+                )),
+            }
+        }
+        for partition in partitions {
+            let delivery = producer
+                .send(ProducerRecord {
+                    partition,
+                    ..record
+                })
+                .await?
+                .await?;
+            notes.push(format!(
+                "Wrote offset {} of partition {}.",
+                delivery.offset, delivery.partition
+            ));
+        }
+        Ok(notes)
     };
     call.change(command(&input), send).await
+}
+
+async fn partitions_with(
+    call: &Call,
+    topic: &str,
+    key: &[u8],
+) -> std::result::Result<BTreeSet<i32>, String> {
+    if !call.may(Operation::Read, Resource::topic(topic)) {
+        return Err("finding it needs the right to read the topic".into());
+    }
+    let search = async {
+        let _place = call.console.searches.acquire().await;
+        locate_keys(&call.client, topic, &[key]).await
+    };
+    match timeout(SEARCH_TIMEOUT, search).await {
+        Ok(found) => Ok(found.map_err(|it| it.to_string())?.remove(0)),
+        Err(_) => Err("the search took too long, so use `klamm produce --tombstone`".into()),
+    }
 }
 
 async fn encoded(
@@ -133,7 +175,10 @@ fn command(input: &NewRecord) -> Command {
             "--key-schema",
             (input.key_schema && input.key.is_some()).then_some("latest"),
         )
-        .options("--value-schema", input.value_schema.then_some("latest"));
+        .options(
+            "--value-schema",
+            (input.value_schema && input.value.is_some()).then_some("latest"),
+        );
     let line = |bytes: &Bytes| match bytes {
         Bytes::Text(text) if !text.contains(char::is_control) => Some(text.clone()),
         _ => None,
@@ -158,6 +203,9 @@ fn command(input: &NewRecord) -> Command {
             .options("--key", key.flatten())
             .options("--header", headers)
             .input(value),
+        (Some(Some(key)), _, Some(headers)) if input.value.is_none() => command
+            .options("--tombstone", [key])
+            .options("--header", headers),
         _ => {
             let record =
                 json!({ "key": input.key, "value": input.value, "headers": input.headers });

@@ -5,17 +5,28 @@ use std::collections::BTreeMap;
 use crate::produce::LINE_BYTES_MAX;
 
 /// In the order of preference. A comma comes last, since tables with another separator may have one in each number.
-const SEPARATORS: [char; 4] = ['\t', ';', '|', ','];
+pub const SEPARATORS: [char; 4] = ['\t', ';', '|', ','];
 /// The lines from which the separator is guessed.
 const GUESS_LINES: usize = 200;
 
+#[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
+pub enum Quoting {
+    /// The cell continues to the closing quote, even in a later line
+    Standard,
+    /// Quotes are text, and each line is a row
+    None,
+}
+
 /// A row that isn't empty.
+#[derive(Clone)]
 pub struct Row {
     /// The line in which it starts.
     pub line: u64,
     pub bytes: usize,
     /// Without their quotes, and without the spaces around them.
     pub cells: Vec<String>,
+    /// Whether each cell had quotes.
+    pub quoted: Vec<bool>,
 }
 
 impl Row {
@@ -26,14 +37,16 @@ impl Row {
 
 pub struct Splitter {
     separator: char,
+    has_quotes: bool,
     /// A row whose last cell is quoted, and continues in the next line.
     open: Option<Row>,
 }
 
 impl Splitter {
-    pub fn new(separator: char) -> Splitter {
+    pub fn new(separator: char, quoting: Option<Quoting>) -> Splitter {
         Splitter {
             separator,
+            has_quotes: quoting != Some(Quoting::None),
             open: None,
         }
     }
@@ -45,6 +58,7 @@ impl Splitter {
             line: number,
             bytes: 0,
             cells: Vec::new(),
+            quoted: Vec::new(),
         });
         row.bytes += line.len() + usize::from(continues);
         if row.bytes > LINE_BYTES_MAX {
@@ -54,10 +68,12 @@ impl Splitter {
         loop {
             let quoted = match std::mem::take(&mut continues) {
                 true => Some((row.cells.pop().unwrap_or_default() + "\n", rest)),
+                false if !self.has_quotes => None,
                 false => {
                     (rest.trim_start_matches(' ').strip_prefix('"')).map(|it| (String::new(), it))
                 }
             };
+            row.quoted.resize(row.cells.len() + 1, quoted.is_some());
             let cell;
             (cell, rest) = match quoted {
                 None => {
@@ -81,7 +97,7 @@ impl Splitter {
                 None => {
                     let (line, column) = (row.line, row.cells.len());
                     return Err(format!(
-                        "line {line}: column {column} has text after its closing quote; a quote inside a quoted cell must be doubled"
+                        "line {line}: column {column} has text after its closing quote; a quote inside a quoted cell must be doubled, or add --quoting none"
                     ));
                 }
             }
@@ -114,9 +130,9 @@ fn unclosed(line: u64) -> String {
 }
 
 /// The separator with which the most rows have the same number of cells, and more than one.
-pub fn separator_of(lines: &[(u64, String)]) -> char {
+pub fn separator_of(lines: &[(u64, String)], quoting: Option<Quoting>) -> char {
     let agreement = |separator: &char| {
-        let mut splitter = Splitter::new(*separator);
+        let mut splitter = Splitter::new(*separator, quoting);
         let rows = lines.iter().take(GUESS_LINES);
         let rows = rows.filter_map(|(number, line)| splitter.add(*number, line).ok().flatten());
         let widths = rows.map(|row| row.cells.len()).filter(|width| *width > 1);

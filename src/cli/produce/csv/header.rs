@@ -1,20 +1,26 @@
-//! Tells a table's header from the titles above it.
+//! Tells a table's header from the titles above it, and from a first row of data.
 
 use std::collections::HashSet;
 
 use super::cells::{most_common, Row};
-use super::numbers::DecimalMark::{Comma, Point};
+use super::types::{is_number, means_missing};
+use super::Options;
 
 /// The rows above the header that may be titles.
 const TITLES_MAX: usize = 10;
+/// The rows that show whether the first one is like them.
+const COMPARED_ROWS_MAX: usize = 200;
 
 /// The index of the header among the rows, of which there must be some. If its line is given, they start with it.
-pub fn find(rows: &[Row], line: Option<u64>) -> Result<usize, String> {
-    if let Some(line) = line {
+pub fn find(rows: &[Row], options: &Options) -> Result<Option<usize>, String> {
+    if let Some(line) = options.header_line {
         return match rows[0].line == line {
-            true => check_names(&rows[0]).map(|()| 0),
+            true => Ok(Some(0)),
             false => Err(format!("line {line} is empty, so it isn't the header")),
         };
+    }
+    if !options.columns.is_empty() {
+        return Ok(None);
     }
     let index = count_titles(rows);
     if let Some(other) = other_candidate(&rows[index..]) {
@@ -23,7 +29,11 @@ pub fn find(rows: &[Row], line: Option<u64>) -> Result<usize, String> {
             "line {one} may be the header or a title above it; add --header-line {one} or --header-line {other}"
         ));
     }
-    check_names(&rows[index]).map(|()| index)
+    let line = rows[index].line;
+    match value_in(&rows[index], &rows[index + 1..]) {
+    Some(cell) => Err(format!("line {line} must name the columns, but {cell:.40} looks like a value; add --columns NAMES if the table has no header, or --header-line {line} if this is it, or check --separator")),
+    None => Ok(Some(index)),
+}
 }
 
 /// In a table of nothing but text, any row looks like a header. So a supposed title may be the real header: it may lack some
@@ -68,6 +78,7 @@ fn other_candidate(rows: &[Row]) -> Option<&Row> {
             && !row.cells.iter().any(|it| is_number(it));
         let names_numbers = |column: usize| {
             !row.cells[column].is_empty()
+                && !means_missing(&row.cells[column])
                 && has_numbers(below, column)
                 && !has_numbers(above, column)
         };
@@ -93,21 +104,92 @@ fn count_titles(rows: &[Row]) -> usize {
     }
 }
 
-fn check_names(header: &Row) -> Result<(), String> {
-    let (line, mut seen) = (header.line, HashSet::new());
-    let names = Vec::from_iter(header.cells.iter().filter(|it| !it.is_empty()));
-    // A table may have years as names, but not as its first one.
-    if let Some(first) = names.first().filter(|it| is_number(it)) {
-        return Err(format!(
-            "line {line} must name the columns, but starts with the number {first}; --header-line and --separator name the layout"
-        ));
-    }
-    match names.into_iter().find(|name| !seen.insert(*name)) {
-        Some(name) => Err(format!("line {line}: two columns have the name {name}")),
-        None => Ok(()),
+/// Those of --columns, or else of the header.
+pub fn names(header: Option<&Row>, options: &Options) -> Result<Vec<String>, String> {
+    let (source, names) = match header.filter(|_| options.columns.is_empty()) {
+        Some(row) => (format!("line {}", row.line), row.cells.clone()),
+        None => (
+            "--columns".into(),
+            options
+                .columns
+                .iter()
+                .map(|it| it.trim().to_owned())
+                .collect(),
+        ),
+    };
+    let mut seen = HashSet::new();
+    match names.iter().find(|it| !it.is_empty() && !seen.insert(*it)) {
+        Some(name) => Err(format!("{source}: two columns have the name {name}")),
+        None => Ok(names),
     }
 }
 
-fn is_number(cell: &str) -> bool {
-    Point.number(cell).or(Comma.number(cell)).is_some()
+/// What a cell looks like.
+#[derive(Clone, Copy, PartialEq)]
+enum Shape {
+    Word,
+    Year,
+    Number,
+    /// Digits with punctuation, as in dates, IP addresses and UUIDs.
+    Code,
+    /// An email address or a URL.
+    Address,
+    Boolean,
+}
+
+fn shape(cell: &str) -> Option<Shape> {
+    let is_in_code = |it: char| {
+        !it.is_alphabetic() || "TZ".contains(it) || (cell.len() >= 32 && it.is_ascii_hexdigit())
+    };
+    Some(match () {
+        () if cell.is_empty() || means_missing(cell) => return None,
+        () if matches!(cell.parse(), Ok(1900..2100)) => Shape::Year,
+        () if is_number(cell) => Shape::Number,
+        () if cell.matches(char::is_numeric).count() > 2 && cell.chars().all(is_in_code) => {
+            Shape::Code
+        }
+        () if cell.contains("://") || cell.find('@') > Some(0) => Shape::Address,
+        () if cell.to_ascii_lowercase().parse::<bool>().is_ok() => Shape::Boolean,
+        () => Shape::Word,
+    })
+}
+
+/// A cell of the supposed header that looks like those below it, unless another is clearly a name.
+fn value_in<'a>(header: &'a Row, rows: &[Row]) -> Option<&'a String> {
+    // A table may have years as names, but not as its first one.
+    if is_number(&header.cells[0]) {
+        return header.cells.first();
+    }
+    // pandas numbers the columns that have no names.
+    if header.cells[0].is_empty()
+        && header.cells[1..]
+            .iter()
+            .zip(0..)
+            .all(|(it, n)| it.parse() == Ok(n))
+    {
+        return None;
+    }
+    let rows = Vec::from_iter(
+        rows.iter()
+            .filter(|it| it.cells != header.cells)
+            .take(COMPARED_ROWS_MAX),
+    );
+    let mut found = None;
+    for (column, cell) in header.cells.iter().enumerate() {
+        let mut below = rows.iter().filter_map(|it| it.cells.get(column));
+        let shapes = Vec::from_iter(below.clone().filter_map(|it| shape(it)));
+        let is_value = match shape(cell) {
+            None => false,
+            Some(Shape::Word) if !shapes.is_empty() && !shapes.contains(&Shape::Word) => {
+                return None
+            }
+            Some(Shape::Word) => below.any(|it| it == cell),
+            Some(Shape::Year) => {
+                2 * shapes.iter().filter(|it| **it == Shape::Year).count() >= shapes.len()
+            }
+            Some(own) => shapes.is_empty() || shapes.contains(&own),
+        };
+        found = found.or(is_value.then_some(cell));
+    }
+    found
 }

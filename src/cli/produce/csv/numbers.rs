@@ -11,6 +11,13 @@ pub enum DecimalMark {
 }
 
 impl DecimalMark {
+    pub fn sign(self) -> char {
+        match self {
+            DecimalMark::Point => '.',
+            DecimalMark::Comma => ',',
+        }
+    }
+
     /// The cell as a JSON number, with all its digits. `None` if it is no number with this mark. A leading zero or plus
     /// makes it none, as in postal codes and phone numbers.
     pub fn number(self, cell: &str) -> Option<String> {
@@ -50,6 +57,36 @@ impl DecimalMark {
             .concat()
         })
     }
+}
+
+/// For a cell that is known to be a number: rewrites `+7`, `007`, `.5` and `1e5` as [`DecimalMark::number`] expects them.
+pub fn normalized(cell: &str) -> String {
+    let sign = if cell.starts_with('-') { "-" } else { "" };
+    let unsigned = cell.strip_prefix(['-', '+']).unwrap_or(cell);
+    let digits = unsigned.trim_start_matches('0');
+    let lacks_zero = digits.starts_with(['.', ','])
+        || (digits != unsigned && !digits.starts_with(char::is_numeric));
+    let zero = if lacks_zero { "0" } else { "" };
+    match digits.split_once(['e', 'E']) {
+        Some((digits, exponent)) if is_digits(exponent) => {
+            format!("{sign}{zero}{digits}e+{exponent}")
+        }
+        _ => format!("{sign}{zero}{digits}"),
+    }
+}
+
+/// Rewrites pandas' `3.0` and R's `1e+05` as integers. Any other JSON number stays as it is.
+pub fn integer(number: String) -> String {
+    let (digits, exponent) = number.split_once(['e', 'E']).unwrap_or((&number, "0"));
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    let fraction = fraction.trim_end_matches('0');
+    let places = exponent
+        .parse::<u8>()
+        .ok()
+        .map(usize::from)
+        .filter(|it| *it >= fraction.len());
+    let integer = places.and_then(|it| format!("{whole}{fraction:0<it$}").parse::<i128>().ok());
+    integer.map_or(number, |it| it.to_string())
 }
 
 fn is_digits(text: &str) -> bool {

@@ -1,6 +1,12 @@
 //! The same table, as different programs and people save it.
 
+use std::sync::mpsc;
+
+use clap::Parser as _;
+
 use super::*;
+use crate::produce::entry::Entry;
+use klamm_serdes::{AvroJson, SchemaType};
 
 const RECORDS: [&str; 2] = [
     r#"{"id":9223372036854775807,"city":"Köln, Süd","zip":"01234","total":1234.5,"paid":true,"note":"two\nlines with \"quotes\""}"#,
@@ -13,20 +19,36 @@ const GERMAN: &str = "id;city;zip;total;paid;note\n\
     9223372036854775807;Köln, Süd;01234;1.234,5;TRUE;\"two\nlines with \"\"quotes\"\"\"\n\
     2;Bonn;53111;0,25;FALSE;\n";
 
-fn entries_with(options: Options, input: impl AsRef<[u8]>) -> Result<Vec<Entry>, String> {
-    let (mut table, mut entries) = (Table::with("test".into(), options), Vec::new());
-    for line in input.as_ref().split(|byte| *byte == b'\n') {
+/// The chunks of entries, and the notes.
+fn read(
+    options: Options,
+    schema: Option<&Schema>,
+    input: &[u8],
+) -> Result<(Vec<Vec<Entry>>, String), String> {
+    let ((note, notes), (mut entries, mut chunks)) = (mpsc::channel(), Outbox::channel());
+    let mut table = Table::with(options, schema, move |it| _ = note.send(it + "\n"));
+    let chunks =
+        std::thread::spawn(move || std::iter::from_fn(|| chunks.blocking_recv()?.ok()).collect());
+    for line in input.split(|byte| *byte == b'\n') {
         table.line(0, Bytes::copy_from_slice(line), &mut entries)?;
     }
-    table.end(&mut entries).map(|()| entries)
+    table.end(&mut entries)?;
+    entries.flush();
+    drop(entries);
+    Ok((chunks.join().unwrap(), notes.try_iter().collect()))
+}
+
+fn entries_with(options: Options, input: &str) -> Result<Vec<Entry>, String> {
+    Ok(read(options, None, input.as_bytes())?.0.remove(0))
+}
+
+fn texts(chunks: Vec<Vec<Entry>>) -> Vec<String> {
+    let value = |entry: Entry| String::from_utf8(entry.value.unwrap().bytes().to_vec()).unwrap();
+    chunks.into_iter().flatten().map(value).collect()
 }
 
 fn values_with(options: Options, input: impl AsRef<[u8]>) -> Result<Vec<String>, String> {
-    let value = |entry: Entry| String::from_utf8(entry.value.unwrap().bytes().to_vec()).unwrap();
-    Ok(entries_with(options, input)?
-        .into_iter()
-        .map(value)
-        .collect())
+    Ok(texts(read(options, None, input.as_ref())?.0))
 }
 
 fn values(input: impl AsRef<[u8]>) -> Result<Vec<String>, String> {
@@ -69,12 +91,18 @@ fn what_cannot_be_read_is_refused_with_its_line() {
             b"a,b\n1,2\n3,4\n5,6,7\n",
             "line 4: column 3 has a value, but no name",
         ),
-        (b",a\nx,y\n", "line 2: column 1 has a value, but no name"),
+        (
+            b"a,,b\nx,y,z\n",
+            "line 2: column 2 has a value, but no name",
+        ),
         (b"a,b\n1,2\n3,4\nSource: us\n", "line 4 has one cell"),
         (b"a,a\n1,2\n", "line 1: two columns have the name a"),
         (b"1,2\n3,4\n", "line 1 must name the columns"),
         (b"price\n1,5\n2,5\n", "line 2 must name the columns"),
-        (b"a,b\n1,K\xf6ln\n", "line 2 isn't UTF-8"),
+        (
+            b"a,b\n1,K\xc3\xb6ln\n2,K\xf6ln\n",
+            "line 3 seems to have another encoding",
+        ),
         (
             b"a;b\nx;1\ny;1.234\n",
             "line 3: 1.234 in column b is ambiguous",
@@ -205,4 +233,189 @@ fn a_title_as_wide_as_its_table_is_not_taken_for_the_header() {
         values("item,count\n\ntea,1\nrum,n/a\nale,3").unwrap().len(),
         3
     );
+}
+
+#[test]
+fn each_guess_is_reported() {
+    for (input, expected, note) in [
+        (
+            &b"host,ip,load\na,192.168.178.101,1.250"[..],
+            r#"{"host":"a","ip":"192.168.178.101","load":1.250}"#,
+            "number: load; text: host, ip",
+        ),
+        (
+            b"a;b\n0,5;192.168.178.101",
+            r#"{"a":0.5,"b":"192.168.178.101"}"#,
+            "decimal comma: a",
+        ),
+        (
+            b"a,n\nNA,NA\nEU,2\nEU,3",
+            r#"{"a":"NA","n":null}{"a":"EU","n":2}{"a":"EU","n":3}"#,
+            "NA in column n is read as null",
+        ),
+        (
+            b"n\n1\n?",
+            r#"{"n":"1"}{"n":"?"}"#,
+            r#"text because of "?""#,
+        ),
+        (
+            b",0,1\n0,1.5,True",
+            r#"{"index":0,"0":1.5,"1":true}"#,
+            "called index",
+        ),
+        (
+            b"\"\",\"s\"\n\"1\",NA\n\"2\",\"NA\"",
+            r#"{"index":1,"s":null}{"index":2,"s":"NA"}"#,
+            "read as null",
+        ),
+        (
+            b"a,b\n1,K\xf6ln \x80",
+            r#"{"a":1,"b":"Köln €"}"#,
+            "Windows-1252",
+        ),
+        (
+            b"land,2025\nNO,5",
+            r#"{"land":"NO","2025":5}"#,
+            "line 1 names",
+        ),
+        (
+            b"Ana,Oslo\nBo,Rome",
+            r#"{"Ana":"Bo","Oslo":"Rome"}"#,
+            "--columns",
+        ),
+        (
+            b"n,s\n1,\"a\nb, c\"",
+            r#"{"n":1,"s":"a\nb, c"}"#,
+            "join lines 2 to 3",
+        ),
+    ] {
+        let (chunks, notes) = read(Options::default(), None, input).unwrap();
+        assert_eq!(texts(chunks).concat(), expected);
+        assert!(notes.contains(note), "{notes}");
+    }
+}
+
+#[test]
+fn what_is_ambiguous_is_refused_with_the_option_that_settles_it() {
+    #[derive(clap::Parser)]
+    struct Command {
+        #[command(flatten)]
+        options: Options,
+    }
+    for (input, option, value, first) in [
+        (
+            &b"Ana,31\nBo,45"[..],
+            "--columns",
+            "a, b",
+            r#"{"a":"Ana","b":31}"#,
+        ),
+        (
+            b"2026-01-31,x\n2026-02-01,y",
+            "--columns",
+            "a,b",
+            r#"{"a":"2026-01-31","b":"x"}"#,
+        ),
+        (
+            b"a,b\n0.5,1.250\n1,1.250.000",
+            "--text-column",
+            "b",
+            r#"{"a":0.5,"b":"1.250"}"#,
+        ),
+        (
+            b"INFO,x\nINFO,y",
+            "--columns",
+            "a,b",
+            r#"{"a":"INFO","b":"x"}"#,
+        ),
+        (
+            b"size,38\nshoe,4",
+            "--header-line",
+            "1",
+            r#"{"size":"shoe","38":4}"#,
+        ),
+        (
+            b"v,n\n1.100.200,1.250",
+            "--text-column",
+            "v",
+            r#"{"v":"1.100.200","n":1.250}"#,
+        ),
+        (
+            b"ids,n\n\"1,2\",1.250",
+            "--decimal-mark",
+            "point",
+            r#"{"ids":"1,2","n":1.250}"#,
+        ),
+        (
+            b"n,s\n1,\"a\n2,b\"",
+            "--quoting",
+            "none",
+            r#"{"n":1,"s":"\"a"}"#,
+        ),
+        (
+            b"n,s\n1,\"a\n2,b\"",
+            "--quoting",
+            "standard",
+            r#"{"n":1,"s":"a\n2,b"}"#,
+        ),
+        (
+            b"s\n\xce\xec\xf1\xea",
+            "--encoding",
+            "cp1251",
+            r#"{"s":"Омск"}"#,
+        ),
+    ] {
+        let error = values(input).unwrap_err();
+        assert!(error.contains(option), "{error}");
+        let options = Command::parse_from(["", option, value]).options;
+        assert_eq!(values_with(options, input).unwrap()[0], first);
+    }
+    let options = Command::parse_from(["", "--null", "-99"]).options;
+    assert_eq!(
+        values_with(options, "n,s\n-99,NA").unwrap(),
+        [r#"{"n":null,"s":"NA"}"#]
+    );
+}
+
+#[test]
+fn the_types_of_a_schema_win() {
+    let avro = r#"{"type":"record","name":"R","fields":[{"name":"s","type":["null","string"]},
+        {"name":"n","type":"long"},{"name":"x","type":"double"},{"name":"b","type":"boolean"}]}"#;
+    let protobuf =
+        r#"syntax = "proto3"; message R { string s = 1; int64 n = 2; double x = 3; bool b = 4; }"#;
+    let json = r##"{"properties":{"s":{"$ref":"#/definitions/s"},"n":{"type":["null","integer"]},
+        "x":{"type":"number"},"b":{"type":"boolean"}},"definitions":{"s":{"type":"string"}}}"##;
+    for (format, text) in [
+        (SchemaType::Avro, avro),
+        (SchemaType::Protobuf, protobuf),
+        (SchemaType::Json, json),
+    ] {
+        let schema = Schema::parse(format, text, &[]).unwrap();
+        let read = |input| read(Options::default(), Some(&schema), input);
+        let values = texts(
+            read(b",s,n,x,b\n0,1.10,007,.5,1\n1,53111,3.0,+1e3,no\n2,7,1e+05,0,T")
+                .unwrap()
+                .0,
+        );
+        assert_eq!(
+            values,
+            [
+                r#"{"s":"1.10","n":7,"x":0.5,"b":true}"#,
+                r#"{"s":"53111","n":3,"x":1e+3,"b":false}"#,
+                r#"{"s":"7","n":100000,"x":0,"b":true}"#
+            ]
+        );
+        for value in values {
+            schema.encode(&value, AvroJson::Readable).unwrap();
+        }
+        assert!(read(b"s,n\na,1.000").unwrap_err().contains("ambiguous"));
+        assert!(read(b"s,n\na,-").unwrap_err().contains("isn't a number"));
+    }
+}
+
+#[test]
+fn the_records_of_a_wide_sample_are_not_held_together() {
+    let header = Vec::from_iter((0..3000).map(|it| format!("c{it}"))).join(",");
+    let input = header + &"\n1,2".repeat(100);
+    let (chunks, _) = read(Options::default(), None, input.as_bytes()).unwrap();
+    assert_eq!(chunks.len(), 4);
 }
