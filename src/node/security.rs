@@ -19,7 +19,7 @@ use klamm_security::authentication::AuthenticationSettings;
 use klamm_security::authorization::Authorizer;
 use klamm_server::ListenerTls;
 use klamm_storage::data_dir::DataDir;
-use klamm_storage::fs::RealFs;
+use klamm_storage::fs::{create_dir_durably, RealFs};
 use klamm_transport::ServerTls;
 
 /// A node's security. It is checked before the data directory is opened, so that a mistake in it changes nothing.
@@ -110,6 +110,27 @@ pub fn authorizer(config: &Config) -> Authorizer {
         allow_everyone_if_no_acl_found: security.allow_everyone_if_no_acl_found,
     };
     Authorizer::new(security.authorization, policy)
+}
+
+/// Keeps the machine's other users out of a missing or empty data directory. One that has files keeps its permissions, since
+/// backups or other programs may depend on them.
+pub fn protect_new_data(dir: &Path) {
+    // Opening the directory reports why it can't be created.
+    let Ok(metadata) = create_dir_durably(&RealFs, dir).and_then(|()| dir.metadata()) else {
+        return;
+    };
+    let mode = metadata.permissions().mode();
+    if mode & 0o007 == 0 {
+        return;
+    }
+    let is_empty =
+        (dir.read_dir()).is_ok_and(|it| it.flatten().all(|it| it.file_name() == "lost+found"));
+    if !is_empty || set_permissions(dir, Permissions::from_mode(mode & !0o077)).is_err() {
+        log::warn!(
+            "{} is open to other users of this machine; chmod 700 closes it",
+            dir.display()
+        );
+    }
 }
 
 /// Keeps the machine's other users out of the metadata, which contain the verifiers of passwords.

@@ -20,7 +20,7 @@ use super::membership::{await_unfenced, previous_run, unless_faulty, watch_quoru
 use super::metadata_start::MetadataStart;
 use super::process::runtime;
 use super::registration::{registration, Registrar};
-use super::security::{authorizer, Security};
+use super::security::{authorizer, protect_new_data, Security};
 use super::settings::{
     api_settings, balance_settings, change_settings, growth, internal_topic_settings,
     partition_settings,
@@ -80,6 +80,7 @@ impl Node {
         guard: AccidentGuard,
     ) -> Result<Node, NodeError> {
         let security = Security::start(&config, &services)?;
+        protect_new_data(&config.node.data_dir);
         let mut data_dir = DataDir::open(Arc::new(RealFs), &config.node.data_dir)?;
         data_dir.check_node(config.node.id)?;
         integrity::watch_directory(&data_dir, &services)?;

@@ -22,6 +22,7 @@ mod export;
 mod fault;
 mod groups;
 mod join;
+mod keys;
 mod log;
 mod overview;
 mod perf;
@@ -30,6 +31,7 @@ mod quotas;
 mod schemas;
 mod security;
 mod selecting;
+mod stored;
 mod topics;
 mod transactions;
 
