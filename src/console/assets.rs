@@ -8,13 +8,13 @@ use axum::http::header::{
     ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, IF_NONE_MATCH, LINK, VARY,
 };
 use axum::http::{HeaderMap, StatusCode};
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::Router;
 use flate2::write::GzEncoder;
 use flate2::Compression;
 
-use klamm_web::PAGES;
+use klamm_web::{redirect_to_pages, PAGES};
 
 macro_rules! files {
     ($($name:literal,)*) => { &[$(($name, include_str!(concat!("ui/", $name))),)*] };
@@ -67,7 +67,7 @@ pub fn router() -> Router {
     Router::new()
         .route(
             PAGES,
-            get(async || Redirect::temporary(&format!("{PAGES}/"))),
+            get(async |headers: HeaderMap| redirect_to_pages(&headers)),
         )
         .route(
             &format!("{PAGES}/"),

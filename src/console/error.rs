@@ -55,6 +55,11 @@ impl ApiError {
         ApiError::new(StatusCode::SERVICE_UNAVAILABLE, message)
     }
 
+    /// Whether the cluster has failed to answer, as opposed to refusing.
+    pub fn is_server_error(&self) -> bool {
+        self.error_code >= 500
+    }
+
     fn of_kafka(code: ErrorCode, message: impl ToString) -> ApiError {
         use ErrorCode::*;
         let (status, remedy) = match code {

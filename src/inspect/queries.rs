@@ -67,9 +67,22 @@ impl Query<'_> {
         admin: &Admin,
         reports: impl Iterator<Item = (&'r str, &'r Report)>,
     ) -> Result<Status, ClientError> {
+        let group = admin.group_members(&self.application).await?;
+        let status = self.status_without_lag(group.as_ref(), reports);
+        Ok(Status {
+            lag: self.lag(admin, group.as_ref()).await,
+            ..status
+        })
+    }
+
+    /// The lag takes several requests for each input.
+    pub fn status_without_lag<'r>(
+        &self,
+        group: Option<&GroupMembers>,
+        reports: impl Iterator<Item = (&'r str, &'r Report)>,
+    ) -> Status {
         let own = reports.filter(|(key, _)| key.starts_with(&self.application));
         let reports = Vec::from_iter(own.map(|(_, report)| report));
-        let group = admin.group_members(&self.application).await?;
         let members = group.iter().flat_map(|it| &it.members);
         let workers = BTreeSet::from_iter(members.map(|it| &it.client_id)).len();
         let is_recent =
@@ -85,15 +98,15 @@ impl Query<'_> {
             (State::Failed(error), _) => ("failed", Some(error)),
             (State::Dropping, _) => ("dropping", None),
         };
-        Ok(Status {
+        Status {
             state,
             workers,
-            lag: self.lag(admin, group.as_ref()).await,
+            lag: None,
             late: reports.iter().map(|it| it.late).sum(),
             in_future: reports.iter().map(|it| it.in_future).sum(),
             dead_letters: reports.iter().map(|it| it.dead_letters).sum(),
             error: error.cloned(),
-        })
+        }
     }
 
     /// The offsets that are unread in its inputs and between its stages.

@@ -8,8 +8,8 @@ use axum::extract::Request;
 use axum::http::header::{
     self, HeaderName, HeaderValue, AUTHORIZATION, SET_COOKIE, WWW_AUTHENTICATE,
 };
-use axum::http::{Method, StatusCode};
-use axum::response::{IntoResponse, Response};
+use axum::http::{HeaderMap, Method, StatusCode};
+use axum::response::{IntoResponse, Redirect, Response};
 
 use crate::authentication::{unauthorized, Logins, Remote};
 use crate::sessions::{Cookie, Sessions};
@@ -35,6 +35,20 @@ const SAFEGUARDS: [(HeaderName, &str); 3] = [
 ];
 /// How the names of the headers begin that proxies add.
 const PROXY_HEADERS: [&str; 5] = ["forwarded", "via", "x-forwarded-", "x-envoy-", "x-real-ip"];
+
+/// Leads from `/` or [`PAGES`] to the first page. The address is relative, since a proxy may have removed a prefix from the
+/// path. If the proxy names that prefix, it also works where the browser has asked for it without a final slash.
+pub fn redirect_to_pages(headers: &HeaderMap) -> Redirect {
+    let is_local_path = |path: &&str| {
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-_.~%".contains(&byte);
+        path.starts_with('/') && !path.contains("//") && path.bytes().all(is_plain)
+    };
+    let prefix = headers
+        .get("x-forwarded-prefix")
+        .and_then(|it| it.to_str().ok());
+    let prefix = prefix.filter(is_local_path).unwrap_or(".");
+    Redirect::temporary(&format!("{}{PAGES}/", prefix.trim_end_matches('/')))
+}
 
 /// Who sends a request to the API. Its handlers find it in the request's extensions.
 #[derive(Clone)]

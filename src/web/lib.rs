@@ -37,7 +37,7 @@ use origin::OwnOrigins;
 use routes::Dispatcher;
 
 pub use body::{BodyBudget, SMALL_BODY_BYTES};
-pub use browsers::{Visitor, API, END_SESSION, PAGES, START_SESSION};
+pub use browsers::{redirect_to_pages, Visitor, API, END_SESSION, PAGES, START_SESSION};
 pub use error::HttpError;
 pub use node::JoinedBroker;
 pub use routes::{call, Routes};

@@ -1,4 +1,4 @@
-//! Refuses changes that another site's page makes a browser send.
+//! Refuses requests that another site's page makes a browser send.
 //!
 //! A browser names the page in the header `Origin`. Programs send none, and pass. The header is compared with the
 //! node's own names and not with `Host`, since a page that rebinds its name in DNS has the same name in both.
@@ -7,8 +7,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use axum::extract::Request;
-use axum::http::header::{HOST, ORIGIN};
-use axum::http::StatusCode;
+use axum::http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN, USER_AGENT};
+use axum::http::{HeaderMap, StatusCode};
 
 use crate::authentication::Remote;
 use crate::HttpError;
@@ -19,7 +19,7 @@ const FOREIGN: &str =
     "Forbidden: the request's Origin doesn't match a host name and port of this node. \
     If the web page is yours, add its host to listeners.http.allowed_hosts";
 
-const FOREIGN_HOST: &str = "Forbidden: the console is served only under this node's own names. \
+const FOREIGN_HOST: &str = "Forbidden: browsers are served only under this node's own names. \
     If this name is one of them, add it to listeners.http.allowed_hosts";
 
 /// The origins of pages that this node may have served.
@@ -79,6 +79,15 @@ impl OwnOrigins {
         }
     }
 
+    /// Like [`Self::check_host`], for a request without a login to a path that programs may use under any name. With TLS,
+    /// the browser itself refuses a name that the certificate lacks.
+    pub fn check_anonymous(&self, remote: &Remote, request: &Request) -> Result<(), HttpError> {
+        match !remote.is_tls && is_from_page(request.headers()) {
+            true => self.check_host(remote, request),
+            false => Ok(()),
+        }
+    }
+
     /// `local` is the node's end of the connection.
     fn contains(&self, origin: &str, local: SocketAddr) -> bool {
         let (host, default_port, is_served) = match origin.split_once("://") {
@@ -107,6 +116,15 @@ impl OwnOrigins {
         let names = self.names.iter().cloned().chain([local.to_string()]);
         names.chain(certified).any(|own| is_same_name(&own, name))
     }
+}
+
+/// All browsers have "Gecko" in `User-Agent`. Some let a page replace that header, but they also send `Accept-Language`.
+/// So does Node.js, with `Sec-Fetch-Mode` but no `Sec-Fetch-Site`. Browsers send both or neither, and a page can't set them.
+fn is_from_page(headers: &HeaderMap) -> bool {
+    let agent = headers.get(USER_AGENT).and_then(|it| it.to_str().ok());
+    agent.is_some_and(|it| it.contains("Gecko"))
+        || headers.contains_key("sec-fetch-site")
+        || (headers.contains_key(ACCEPT_LANGUAGE) && !headers.contains_key("sec-fetch-mode"))
 }
 
 fn is_same_name(one: &str, other: &str) -> bool {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use axum::extract::Request;
 use axum::http::header::ACCEPT;
 use axum::http::{Method, StatusCode};
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use axum::Router;
 use hyper::service::Service;
@@ -15,13 +15,14 @@ use hyper_util::service::TowerToHyperService;
 use percent_encoding::percent_decode_str;
 
 use crate::authentication::{Logins, Remote};
-use crate::browsers::{Browsers, API, PAGES};
+use crate::browsers::{redirect_to_pages, Browsers, API, PAGES};
 use crate::node::NodeState;
 use crate::origin::OwnOrigins;
 use crate::{health, HttpError};
+use klamm_model::Caller;
 
 /// The paths of the listener. A handler is called only for an authenticated request, and finds its
-/// [`Caller`](klamm_model::Caller) in the request's extensions. Checking that caller's rights is the handler's job.
+/// [`Caller`] in the request's extensions. Checking that caller's rights is the handler's job.
 pub struct Routes {
     paths: Router,
     /// The first segments of `paths`, which no subtree may hide.
@@ -127,7 +128,7 @@ impl Dispatcher {
         let path = request.uri().path();
         if let Some(console) = &self.routes.console {
             if path == "/" && is_from_browser(&request) {
-                return Redirect::temporary(&format!("{PAGES}/")).into_response();
+                return redirect_to_pages(request.headers()).into_response();
             }
             if path.starts_with(PAGES) || path.starts_with(API) {
                 if let Err(error) = self.origins.check_host(remote, &request) {
@@ -141,7 +142,15 @@ impl Dispatcher {
             }
         }
         let router = self.routes.router_for(request.method(), path).clone();
-        let route = |request| call(router, request);
+        let route = |request: Request| async move {
+            let caller = request.extensions().get::<Caller>();
+            if caller.is_none_or(|it| it.principal.is_anonymous()) {
+                if let Err(error) = self.origins.check_anonymous(remote, &request) {
+                    return error.into_response();
+                }
+            }
+            call(router, request).await
+        };
         self.logins.authenticate(remote, request, route).await
     }
 }

@@ -27,6 +27,13 @@ test('other sites can neither read nor change anything', async (t) => {
     assert.equal(await status(path, { Host: 'console.example' }), 200);
   }
   assert.equal(await status('/metrics', { Host: 'rebound.example' }), 200);
+  for (const path of ['/metrics', '/subjects', '/connectors']) {
+    for (const browser of [{ 'User-Agent': 'Mozilla/5.0 Gecko/20100101' }, { 'User-Agent': 'curl', 'Accept-Language': '*' }]) {
+      assert.equal(await status(path, { ...browser, Host: 'rebound.example' }), 403);
+      assert.equal(await status(path, { ...browser, Host: 'console.example' }), 200);
+    }
+    assert.equal(await status(path, { 'Accept-Language': '*', 'Sec-Fetch-Mode': 'cors', Host: 'any.example' }), 200);
+  }
   assert.equal(await status('/api/v1/topic/create', { Origin: 'http://other.example' }, { name: 'a' }), 403);
   assert.equal(await status('/api/v1/topic/create', { 'Content-Type': 'text/plain' }, { name: 'a' }), 415);
   assert.equal(await status('/api/v1/topic/create?name=a'), 405);
@@ -252,13 +259,17 @@ test("each change's command does the same", async (t) => {
   assert.deepEqual([await items('/acls'), await items('/quotas'), await items('/groups'), await items('/topics')], [[], [], [], []]);
 });
 
-test('a tombstone needs a value of null, so that a forgotten one deletes no key', async (t) => {
+test('a tombstone needs a value of null, and goes to each partition that has its key', async (t) => {
   const node = await startNode(t);
   await node.run('klamm topic create t');
   const record = { topic: 't', key: 'k' };
   assert.equal((await node.request('/api/v1/record/produce', { body: record })).status, 400);
   await node.api('/record/produce', { ...record, value: null });
   assert.equal((await node.json('klamm consume t')).value, null);
+
+  await node.run('klamm topic create u -p 3; for it in 0 2; do echo 1 | klamm produce u -k k -p $it; done');
+  await node.run((await node.api('/record/produce', { topic: 'u', key: 'k', value: null })).command);
+  assert.equal(await node.run('klamm consume u --filter value=null -f %p | sort | xargs'), '0 0 2 2\n');
 });
 
 test("a problem names users' topics first, and the list of groups says how long each has lagged", async (t) => {

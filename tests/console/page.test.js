@@ -1,7 +1,9 @@
 // The page, as a user works with it.
 
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import http from 'node:http';
 import { test } from 'node:test';
 
 import { assertAccessible, follow, openConsole, press, see, submit } from './browser.js';
@@ -181,7 +183,9 @@ test('connectors and queries show their errors, and are paused and restarted', a
   await node.run(`echo one >input/lines.txt; klamm topic create lines --config max.message.bytes=80
     klamm topic create _klamm-sql.ANONYMOUS.queries; echo '${JSON.stringify(query)}' | klamm produce _klamm-sql.ANONYMOUS.queries --key totals`);
   await node.request('/connectors', { body: { name: 'reader', config } });
-  const page = await openConsole(t, node, 'connectors');
+  const page = await openConsole(t, node);
+  for (const job of ['connector reader', 'query totals']) await see(page, `The ${job} isn't working.`);
+  await page.goto(`${node.url}/console/connectors`);
   await page.getByRole('row', { name: /reader.*failed/ }).click();
   await page.getByLabel('Details').locator('pre.trace').first().waitFor();
   await node.run('klamm topic alter lines --default max.message.bytes');
@@ -199,6 +203,37 @@ test('connectors and queries show their errors, and are paused and restarted', a
   await press(page, 'Pause');
   await submit(page);
   await page.getByRole('row', { name: /totals.*paused/ }).waitFor();
+  await follow(page, 'Overview');
+  await see(page, 'Healthy');
+});
+
+test("binary keys are shown and filtered, under a proxy's path prefix", async (t) => {
+  const proxy = http.createServer((request, response) => {
+    if (!request.url.startsWith('/a/klamm/')) return response.writeHead(404).end();
+    const { method, headers } = request;
+    const answer = (it) => it.pipe(response.writeHead(it.statusCode, it.headers));
+    request.pipe(http.request(node.url + request.url.slice('/a/klamm'.length), { method, headers }, answer)).on('error', () => response.destroy());
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => proxy.close());
+  const host = `127.0.0.1:${proxy.address().port}`;
+  const node = await startNode(t, { 'listeners.http.allowed_hosts': host });
+  await node.run(`klamm topic create counts; echo '{"key": {"base64": "f/////////8="}, "value": 1}' | klamm produce counts -i json`);
+  const page = await openConsole(t, { url: `http://${host}` }, '../a/klamm/');
+  await see(page, 'Healthy');
+  await page.goto(`http://${host}/a/klamm/console`);
+  await page.getByRole('link', { name: /counts/ }).click();
+  await follow(page, 'Records');
+  await page.getByLabel('Filter').fill(`key=1 or key=${MAX}`);
+  await page.keyboard.press('Enter');
+  await see(page, 'the data is binary');
+  await page.getByLabel('Key format').selectOption('long');
+  await page.getByRole('row', { name: MAX }).click();
+  await see(page.getByLabel('Details'), MAX);
+  for (const [prefix, location] of [['/a/klamm', '/a/klamm/console/'], ['//other.example', './console/']]) {
+    const headers = { Accept: 'text/html,application/xhtml+xml', 'X-Forwarded-Prefix': prefix };
+    assert.equal((await node.request('/', { headers })).headers.location, location);
+  }
 });
 
 async function logIn(page, user, password) {

@@ -8,6 +8,7 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use super::integrity::{Integrity, Scrub};
+use super::jobs;
 use super::topics::is_internal;
 use super::values::{ids, Nothing, Traffic};
 use crate::call::{Call, Changed};
@@ -122,10 +123,11 @@ pub async fn describe(call: &Call, _: Nothing) -> Result<Cluster> {
         asked?.await.ok()?.ok().map(Quorum::from)
     };
     let active = call.active_nodes();
-    let (usage, quorum, integrity) = tokio::join!(
+    let (usage, quorum, integrity, jobs) = tokio::join!(
         Usage::of(&call.admin, &active, None),
         quorum,
-        Integrity::of(call)
+        Integrity::of(call),
+        jobs::problems(call)
     );
     let census = Census::take(call, &usage);
     let nodes = Vec::from_iter(
@@ -143,6 +145,12 @@ pub async fn describe(call: &Call, _: Nothing) -> Result<Cluster> {
         census.leaderless,
         census.under_replicated,
     );
+    problems.extend(jobs.map(|text| Problem {
+        is_outage: false,
+        text,
+        remedy: jobs::REMEDY,
+        topics: Vec::new(),
+    }));
     if nodes.len() > 1 {
         problems.extend(single_replicas(call, census.unreplicated));
     }

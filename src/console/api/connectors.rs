@@ -9,6 +9,7 @@ use super::values::Nothing;
 use crate::call::{Call, Changed};
 use crate::error::Result;
 use klamm_inspect::commands::Command;
+use klamm_model::{Operation, Resource};
 use klamm_rest::{Method, Request, Transport};
 
 #[derive(Serialize, JsonSchema)]
@@ -66,6 +67,25 @@ pub async fn list(call: &Call, _: Nothing) -> Result<Vec<Connector>> {
             config: info.map(|it| it.config).unwrap_or_default(),
         });
     Ok(connectors.collect())
+}
+
+/// The names of those that have failed or are retrying, or have such a task.
+pub async fn failing(call: &Call) -> Result<Vec<String>> {
+    // Asking without a right would be logged as a denial.
+    let rights = [
+        Operation::DescribeConfigs,
+        Operation::Write,
+        Operation::Alter,
+    ];
+    if !rights.iter().any(|it| call.may(*it, Resource::CLUSTER)) {
+        return Ok(Vec::new());
+    }
+    let fails =
+        |it: &Status| it.state == "FAILED" || (it.state == "RESTARTING" && it.trace.is_some());
+    let request = Request::get(&["connectors"], "expand=status");
+    let mut all: BTreeMap<String, Expanded> = call.connect_api().send(request).await?.json()?;
+    all.retain(|_, it| fails(&it.status.connector) || it.status.tasks.iter().any(fails));
+    Ok(all.into_keys().collect())
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -9,6 +9,7 @@ mod connectors;
 mod groups;
 mod history;
 mod integrity;
+mod jobs;
 mod produce;
 mod queries;
 mod quotas;

@@ -57,7 +57,26 @@ struct Source {
     topic: String,
 }
 
+#[derive(Clone, Copy)]
+enum Detail {
+    State,
+    Lag,
+}
+
 pub async fn list(call: &Call, _: Nothing) -> Result<Vec<Query>> {
+    all(call, Detail::Lag).await
+}
+
+/// The names of those that should run, but don't.
+pub async fn failing(call: &Call) -> Result<Vec<String>> {
+    let all = all(call, Detail::State).await?.into_iter();
+    Ok(all
+        .filter(|it| matches!(it.state, "failed" | "retrying" | "no worker"))
+        .map(|it| it.name)
+        .collect())
+}
+
+async fn all(call: &Call, detail: Detail) -> Result<Vec<Query>> {
     let names = call.topics().map(|it| it.name.as_str());
     let readable = names
         .filter(|it| it.starts_with(SQL_PREFIX) && call.may(Operation::Read, Resource::topic(it)));
@@ -71,7 +90,7 @@ pub async fn list(call: &Call, _: Nothing) -> Result<Vec<Query>> {
         );
         for (name, definition) in read(call, &format!("{prefix}queries")).await?.0 {
             if let Ok(definition) = Definition::deserialize(definition) {
-                all.push(describe(call, prefix, name, definition, &reports).await?);
+                all.push(describe(call, prefix, name, definition, &reports, detail).await?);
             }
         }
     }
@@ -84,6 +103,7 @@ async fn describe(
     name: String,
     definition: Definition,
     reports: &BTreeMap<String, Report>,
+    detail: Detail,
 ) -> Result<Query> {
     let query = queries::Query {
         prefix,
@@ -91,9 +111,14 @@ async fn describe(
         state: &definition.state,
         inputs: definition.sources.values().map(|it| &*it.topic).collect(),
     };
-    let status = query
-        .status(&call.admin, reports.iter().map(|(key, it)| (&**key, it)))
-        .await?;
+    let reports = reports.iter().map(|(key, it)| (&**key, it));
+    let status = match detail {
+        Detail::Lag => query.status(&call.admin, reports).await?,
+        Detail::State => {
+            let group = call.admin.group_members(&query.application).await?;
+            query.status_without_lag(group.as_ref(), reports)
+        }
+    };
     Ok(Query {
         name,
         owner: prefix[SQL_PREFIX.len()..].trim_end_matches('.').to_owned(),
