@@ -90,14 +90,18 @@ fn the_rights_of_the_manual_are_enough_for_ones_own_queries() {
         .into_iter()
         .find(|it| it.starts_with("_klamm-sql.ana-2eb."))
         .unwrap();
-    let writer = create_user(&server, "writer --produce *");
+    let writer = create_user(&server, "writer --produce * --consume *");
     writer
         .klamm(&["produce", "salaries"], r#"{"n":1}"#)
         .stdout();
     for user in [&ana, &writer] {
         user.klamm(&["produce", &definitions], "x")
             .assert_refused(&[&definitions]);
+        user.klamm(&["consume", &definitions], "")
+            .assert_refused(&[&definitions]);
     }
+    let auditor = create_user(&server, "auditor --consume * --consume _klamm-sql.*");
+    auditor.klamm(&["consume", &definitions], "").stdout();
     writer
         .klamm(&["topic", "create", "_klamm-sql.carl.queries"], "")
         .assert_refused(&["_klamm-sql.carl."]);

@@ -2,7 +2,8 @@
 //!
 //! 1. A super user, or a node of the cluster, may do everything.
 //! 2. An ACL that denies it.
-//! 3. An ACL that allows it.
+//! 3. An ACL that allows it. To read another user's SQL state, it must name such topics, or the caller must administer the
+//!    cluster.
 //! 4. If the policy says so, everyone may use a resource that no ACL covers, whomever that ACL is for.
 //! 5. It is denied.
 //!
@@ -12,7 +13,7 @@ use super::acl_set::Pattern;
 use super::roles::Identity;
 use super::Access;
 use klamm_model::{
-    Acl, Caller, Operation, PatternType, Permission, Principal, Resource, ResourceType,
+    Acl, Caller, Operation, PatternType, Permission, Principal, Resource, ResourceType, SQL_PREFIX,
 };
 
 /// The rules from the broker's config.
@@ -69,7 +70,20 @@ impl Access {
         resource: Resource<'_>,
     ) -> Decision<'_> {
         let patterns = self.acls.covering(resource);
-        decide_by(patterns, policy, self.identity(caller), operation)
+        let is_private = (operation, resource.kind) == (Operation::Read, ResourceType::Topic)
+            && resource.name.starts_with(SQL_PREFIX)
+            && !resource.name.starts_with(&caller.principal.sql_prefix())
+            && !self
+                .decide(policy, caller, Operation::Alter, Resource::CLUSTER)
+                .is_allowed();
+        let may_allow = |acl: &Acl| !is_private || acl.resource_name.starts_with(SQL_PREFIX);
+        decide_by(
+            patterns,
+            policy,
+            self.identity(caller),
+            operation,
+            may_allow,
+        )
     }
 
     /// The role through which the rule of a decision applies to the caller, if it does so through a role.
@@ -113,7 +127,7 @@ impl Access {
                 // ACLs that deny single names or longer prefixes leave other names with this prefix.
                 PatternType::Prefixed => {
                     let patterns = self.acls.covering_prefix(resource);
-                    decide_by(patterns, policy, identity, operation)
+                    decide_by(patterns, policy, identity, operation, |_| true)
                 }
             };
             decision.is_allowed()
@@ -127,6 +141,7 @@ fn decide_by<'a>(
     policy: &Policy,
     identity: Identity<'_>,
     operation: Operation,
+    may_allow: impl Fn(&Acl) -> bool,
 ) -> Decision<'a> {
     if policy.super_user(identity).is_some() {
         return Decision::SuperUser;
@@ -139,7 +154,7 @@ fn decide_by<'a>(
             match acl.permission {
                 _ if !acl.covers_operation(operation) => {}
                 Permission::Deny => return Decision::Acl(acl),
-                Permission::Allow => allowing = allowing.or(Some(acl)),
+                Permission::Allow => allowing = allowing.or(may_allow(acl).then_some(acl)),
             }
         }
     }
