@@ -25,7 +25,7 @@ use cells::{separator_of, Quoting, Row, Splitter, SEPARATORS};
 use charset::Charset;
 use columns::Columns;
 use declared::Fields;
-use klamm_serdes::Schema;
+use klamm_serdes::{AvroJson, Schema};
 use numbers::DecimalMark;
 
 /// The sample ends at whichever is reached first.
@@ -114,9 +114,19 @@ impl Table {
         options.separator = options
             .separator
             .or((args.input == Input::Tsv).then_some('\t'));
-        Table::with(options, schema, move |note| {
+        let mut table = Table::with(options, schema, move |note| {
             warn(&format!("{source}: {note}"))
-        })
+        });
+        // In Avro's other forms, a decimal is given as its bytes.
+        if matches!(schema, Some(Schema::Avro(_)))
+            && AvroJson::from(args.avro_json) != AvroJson::Readable
+        {
+            let types = table.fields.values_mut().flatten();
+            types
+                .filter(|it| **it == types::Type::Decimal)
+                .for_each(|it| *it = types::Type::Text);
+        }
+        table
     }
 
     fn with(
