@@ -16,3 +16,6 @@ pub const CONNECT_OFFSETS_TOPIC: &str = "_klamm_connect_offsets";
 /// What the topics and groups of continuous queries begin with. [`Principal::sql_prefix`](crate::Principal::sql_prefix) adds
 /// their owner.
 pub const SQL_PREFIX: &str = "_klamm-sql.";
+
+/// An offset that is committed with this metadata stays in [`OFFSETS_TOPIC`] until its group or its topic is deleted.
+pub const KEEP_OFFSET: &str = "klamm.keep";

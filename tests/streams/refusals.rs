@@ -1,7 +1,10 @@
 //! An instance stops rather than give wrong results.
 
+use std::time::Duration;
+
 use klamm::client::{partition_of_key, ClientError};
 use klamm::model::Offset;
+use klamm_harness::WAIT_MAX;
 use klamm_streams::{Error, Table, Topology};
 
 use crate::app::{assert_mentions, counts, in_time, numbers, pipe, App, Numbers};
@@ -137,4 +140,27 @@ async fn a_running_instance_does_not_replace_a_deleted_changelog() {
         .await
         .unwrap();
     assert_mentions(in_time(instance.failed()).await, "has been deleted");
+}
+
+#[tokio::test]
+async fn offsets_outlast_the_retention_of_other_groups() {
+    let settings = [
+        ("KLAMM__GROUPS__OFFSETS_RETENTION_MINUTES", "1"),
+        ("KLAMM__GROUPS__OFFSETS_RETENTION_CHECK_INTERVAL_MS", "1000"),
+        ("KLAMM__GROUPS__OFFSETS_TOPIC_NUM_PARTITIONS", "1"),
+    ];
+    let app = App::with_settings(1, &settings).await;
+    app.send(&["a=0"]).await;
+    app.process(&pipe(counts), app.config(), 1).await;
+    let admin = app.client.admin();
+    let offsets = admin.group_offsets("app").await.unwrap();
+    admin.set_group_offsets("other", &offsets).await.unwrap();
+    let expiry = async {
+        let mut polls = tokio::time::interval(Duration::from_secs(1));
+        while !admin.group_offsets("other").await.unwrap().is_empty() {
+            polls.tick().await;
+        }
+    };
+    tokio::time::timeout(5 * WAIT_MAX, expiry).await.unwrap();
+    assert_eq!(admin.group_offsets("app").await.unwrap().len(), 1);
 }

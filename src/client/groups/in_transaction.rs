@@ -1,13 +1,13 @@
 //! Offsets that are committed as part of a transaction (KIP-447).
 
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::{offset_commit_topics, GroupOffsets};
 use crate::coordinator::{refused, Coordinator, Retries};
 use crate::{Client, ClientError};
-use klamm_model::{ErrorCode, ProducerIdentity};
+use klamm_model::{ErrorCode, ProducerIdentity, KEEP_OFFSET};
 use klamm_protocol::txn_offset_commit::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
@@ -24,6 +24,7 @@ pub(crate) struct TransactionStamp {
     /// [`USED`] and [`RETIRED`]. The next transaction gets the same identity if this one hasn't used it, so nothing may
     /// use it for the first time after that was decided.
     state: AtomicU8,
+    keeps_offsets: AtomicBool,
 }
 
 impl TransactionStamp {
@@ -32,7 +33,12 @@ impl TransactionStamp {
             transactional_id,
             producer,
             state: AtomicU8::new(0),
+            keeps_offsets: AtomicBool::new(false),
         }
+    }
+
+    pub fn keep_offsets(&self) {
+        self.keeps_offsets.store(true, Ordering::Relaxed);
     }
 
     /// To be called before a request is sent. Returns whether it may be.
@@ -57,13 +63,16 @@ impl TransactionStamp {
         if !self.try_use() {
             return Err(ClientError::Invalid("the transaction has ended".into()));
         }
+        let are_kept = self.keeps_offsets.load(Ordering::Relaxed);
         let topics = plain.topics.into_iter().map(|topic| {
             let partitions = topic.partitions.into_iter();
             let partitions = partitions.map(|it| TxnOffsetCommitRequestPartition {
                 partition_index: it.partition_index,
                 committed_offset: it.committed_offset,
                 committed_leader_epoch: it.committed_leader_epoch,
-                committed_metadata: it.committed_metadata,
+                committed_metadata: are_kept
+                    .then(|| KEEP_OFFSET.into())
+                    .or(it.committed_metadata),
             });
             TxnOffsetCommitRequestTopic {
                 name: topic.name,

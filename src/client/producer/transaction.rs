@@ -188,6 +188,12 @@ impl Transaction {
         self.send_offsets_of(consumer, None).await
     }
 
+    /// Exempts the offsets that this transaction sends from now on from `groups.offsets_retention_minutes`, so that the
+    /// application can continue after a pause of any length.
+    pub fn keep_offsets(&self) {
+        self.progress.stamp.keep_offsets();
+    }
+
     /// Like [`Transaction::send_offsets`], with these offsets of assigned partitions instead of the positions.
     pub async fn send_chosen_offsets(
         &self,

@@ -8,7 +8,7 @@ use super::settings::{OFFSETS_MAX, OFFSETS_OF_A_GROUP_MAX};
 use super::stored::CommittedOffset;
 use super::{FetchedOffset, Stability};
 use crate::metadata::MetadataImage;
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, Outcome, Timestamp, TopicId};
+use klamm_model::{ErrorCode, LeaderEpoch, Offset, Outcome, Timestamp, TopicId, KEEP_OFFSET};
 
 /// The partition of an offset: the topic's name and the partition's number.
 pub(super) type Place = (Arc<str>, i32);
@@ -149,6 +149,7 @@ impl Offsets {
         let is_old = |(place, offset): &(&Place, &CommittedOffset)| {
             let is_over = match offset.expire_timestamp {
                 Some(end) => now >= end,
+                None if *offset.metadata == *KEEP_OFFSET => false,
                 None => now - offset.commit_timestamp.max(since) >= retention_ms,
             };
             is_over && !self.in_flight.contains_key(*place) && !self.is_unstable(place)

@@ -82,6 +82,7 @@ impl Writer {
 
     pub async fn send_offsets(&mut self, consumer: &Consumer, offsets: &GroupOffsets) -> Result {
         let transaction = self.take_transaction().await?;
+        transaction.keep_offsets();
         transaction.send_chosen_offsets(consumer, offsets).await?;
         self.transaction = Some(transaction);
         Ok(())
