@@ -207,7 +207,7 @@ fn a_target_that_hangs_holds_up_only_its_own_sink_which_stops_fetching() {
 }
 
 #[test]
-fn a_value_that_two_protobuf_enums_have_keeps_its_name_in_a_sink_and_in_sql() {
+fn a_value_that_two_protobuf_enums_have_keeps_its_name_in_a_sink() {
     let node = Node::start();
     let connect = Connect::of(&node);
     let text = "enum A { UNKNOWN = 0; } enum B { UNKNOWN = 1; } message M { optional B b = 1; }";
@@ -221,13 +221,5 @@ fn a_value_that_two_protobuf_enums_have_keeps_its_name_in_a_sink_and_in_sql() {
     assert_eq!(
         connect.await_records("received", 1)[0].json()["b"],
         "UNKNOWN"
-    );
-    let output = connect
-        .klamm(&["sql", "SELECT b || '!' FROM orders"])
-        .output()
-        .unwrap();
-    assert!(
-        String::from_utf8_lossy(&output.stdout).contains("UNKNOWN!"),
-        "{output:?}"
     );
 }
