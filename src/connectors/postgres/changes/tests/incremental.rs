@@ -37,7 +37,9 @@ fn rows(task: &Task) -> Vec<[i64; 2]> {
 }
 
 async fn finish(task: &mut Task) {
+    let began = std::time::Instant::now();
     while task.offsets[0].1.contains_key("snapshot_backlog") {
+        assert!(began.elapsed() < WAIT_MAX, "the snapshot doesn't end");
         task.step().await;
     }
 }
@@ -128,6 +130,11 @@ async fn signals_pause_and_stop_snapshots_and_faulty_ones_are_warned_of() {
             signal("pause", "")
         ));
         task.read(task.records.len() + 2).await;
+        // A snapshot that isn't paused would write a chunk before the second of these.
+        for _ in 0..2 {
+            server.sql("UPDATE items SET n = n + 1 WHERE id = 1");
+            task.read(task.records.len() + 1).await;
+        }
         task.stop();
         server.sql(&signal(ending, ""));
         task.read(task.records.len() + 1).await;
