@@ -6,8 +6,8 @@ impl Schema {
     /// A schema that decodes this one's data as `reader` sees it: with its names for fields and symbols, and with its
     /// defaults for the fields that the data lacks. The result is only for decoding.
     ///
-    /// It follows each format's specification, but loses nothing: whatever the reader has no match for stays as it was
-    /// written. Avro's aliases count in both directions, and also through the other versions in `history`.
+    /// It follows each format's specification, but keeps the fields that the reader lacks, and the writer's units, scales and
+    /// integer sizes. Avro's aliases count in both directions, and also through the other versions in `history`.
     pub fn read_as(&self, reader: &Schema, history: &[&Schema]) -> Result<Schema, SchemaError> {
         Ok(match (self, reader) {
             (Schema::Avro(writer), Schema::Avro(reader)) => {
@@ -74,6 +74,8 @@ mod tests {
             {'name':'a','type':'int'} | {'a':1} | {'name':'a','type':['string','long']} | {'a':{'long':1}}
             {'name':'a','type':['int','string']} | {'a':1} | {'name':'a','type':['string','long']} | {'a':{'long':1}}
             {'name':'a','type':'bytes'} | {'a':'Ã¤'} | {'name':'a','type':'string'} | {'a':'ä'}
+            {'name':'a','type':{'type':'bytes','logicalType':'decimal','precision':9,'scale':2}} | {'a':'2.50'} | {'name':'a','type':'string'} | {'a':'2.50'}
+            {'name':'a','type':'string'} | {'a':'2.50'} | {'name':'a','type':{'type':'bytes','logicalType':'decimal','precision':9,'scale':2}} | {'a':'2.50'}
             {'name':'a','type':'int'} | {'a':1} | {'name':'a','type':{'type':'int','logicalType':'date'}} | {'a':'1970-01-02'}
             {'name':'a','type':{'type':'int','logicalType':'time-millis'}} | {'a':1000} | {'name':'a','type':{'type':'long','logicalType':'time-micros'}} | {'a':'00:00:01.000'}
             {'name':'a','type':{'type':'enum','name':'E','symbols':['X','Y']}} | {'a':'X'} | {'name':'a','type':{'type':'enum','name':'E','symbols':['Y','Z'],'default':'Z'}} | {'a':'Z'}

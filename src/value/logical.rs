@@ -120,8 +120,9 @@ impl Logical {
                 Typed::Decimal(Decimal::from_bytes(bytes, scale).ok()?)
             }
             (Logical::BigDecimal, Scalar::Bytes(bytes)) => read_with_scale(bytes)?,
-            // Debezium's infinities.
-            (_, Scalar::Integer(i64::MIN | i64::MAX)) => return None,
+            // Debezium's infinities. Those of dates have overflowed, so they don't even sort correctly.
+            (Logical::Date, Scalar::Integer(..-2_147_000_000))
+            | (_, Scalar::Integer(i64::MIN | i64::MAX)) => return None,
             (Logical::Date, Scalar::Integer(days)) => Typed::Date(days.try_into().ok()?),
             (Logical::Time(unit), Scalar::Integer(count)) => Typed::Time(unit.duration(count)),
             (Timestamp(unit) | LocalTimestamp(unit), Scalar::Integer(count)) => {
@@ -214,6 +215,11 @@ impl From<Time> for Typed {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_infinite_date_is_not_one_in_the_past() {
+        assert_eq!(Logical::Date.read(Scalar::Integer(-2_147_472_692)), None);
+    }
 
     #[test]
     fn each_of_debeziums_types_gives_the_same_time() {

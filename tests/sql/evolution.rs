@@ -53,3 +53,20 @@ fn a_field_of_avro_has_its_aliases_and_its_default() {
     let server = sum_across("a.avsc", versions.map(avro));
     assert_eq!(server.rows("SELECT * FROM t"), ["1,10", "1,5", "3,5"]);
 }
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_message_of_another_subject_is_not_a_version() {
+    let server = Server::start();
+    let [order, user] = [("orders", "amount"), ("users", "age")].map(|(package, field)| {
+        format!("syntax = 'proto3'; package {package}; message Created {{ int32 {field} = 1; }}")
+    });
+    server.create("t", 1);
+    server.send_encoded("t", "a.proto", &order, &json!({"amount": 10}));
+    server.write_file("b.proto", &user);
+    server
+        .klamm(&["schema", "register", "users.Created", "b.proto"], "")
+        .stdout();
+    server.send("t", &["\0\0\0\0\x02\0\x08\x07"]);
+    assert_eq!(server.rows("SELECT sum(amount), sum(age) FROM t"), ["10,7"]);
+}

@@ -24,7 +24,7 @@ fn writers() -> [(&'static str, Value); 5] {
         ("avro", json!({"value.converter": "AvroConverter"})),
         (
             "json_schema",
-            json!({"value.converter": "JsonSchemaConverter", "time.precision.mode": "nanoseconds"}),
+            json!({"value.converter": "JsonSchemaConverter", "value.converter.object.additional.properties": "false", "time.precision.mode": "nanoseconds"}),
         ),
         // Its schemas have no place for the names of Debezium's own types.
         (

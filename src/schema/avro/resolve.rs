@@ -116,6 +116,11 @@ impl<'a> Resolver<'a> {
                 Kind::Primitive(Primitive::Int | Primitive::Long | Primitive::Float),
                 Kind::Primitive(Primitive::Float | Primitive::Double),
             ) => resolved.properties.clear(),
+            // A decimal's bytes aren't its text.
+            (Kind::Primitive(Primitive::String), _)
+                if wanted.word() == "bytes" && wanted.meaning().is_some() => {}
+            (Kind::Primitive(Primitive::Bytes), _)
+                if wanted.word() == "string" && written.meaning().is_some() => {}
             // The others are encoded alike.
             _ => return wanted.clone(),
         }

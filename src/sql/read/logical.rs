@@ -84,7 +84,7 @@ pub fn convert(value: Option<Typed>, column: &Type) -> Converted<Value<'static>>
         _ => None,
     };
     cell.map(Value::Integer)
-        .ok_or_else(|| Fault::new(format!("it is invalid or out of range for {column}")))
+        .ok_or_else(|| Fault::new(format!("it is invalid, infinite or out of range for {column}; as TEXT, the column has what is stored")))
 }
 
 fn decimal(number: &Decimal, column: &Type) -> Converted<Value<'static>> {

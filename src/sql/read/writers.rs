@@ -64,7 +64,14 @@ impl Source {
         let history = Vec::from_iter(history.iter().map(|(_, version)| version));
         // Columns that were declared, or stored by release 0.3.0, name no version.
         let by_columns = || history.iter().copied().rfind(|it| self.is_covered_by(it));
-        let reader = reader.as_deref().or_else(by_columns).unwrap_or(&writer);
+        // A topic may also have other kinds of records, from other subjects.
+        let is_version = |reader: &&Schema| {
+            reader.record_name(&[0]) == writer.record_name(&[0])
+                || history.iter().any(|it| it.text() == writer.text())
+        };
+        let Some(reader) = reader.as_deref().or_else(by_columns).filter(is_version) else {
+            return Ok(Schema::clone(&writer));
+        };
         writer
             .read_as(reader, &history)
             .map_err(FormatError::malformed)

@@ -53,6 +53,11 @@ async fn a_time_keeps_its_kind_through_subqueries() {
     let hour = |of| format!("SELECT extract(hour FROM {of} AT TIME ZONE 'Asia/Tokyo') AS x");
     let query = format!("{} FROM (SELECT max(z) AS last FROM t)", hour("last"));
     assert_eq!(only_cell(rig.once(&query).await.unwrap()), "11");
+    let from_utc = format!("{} FROM t", hour("max(z) AT TIME ZONE 'UTC'"));
+    assert_eq!(only_cell(rig.once(&from_utc).await.unwrap()), "11");
+    let same_name =
+        "SELECT extract(hour FROM z) AS x FROM (SELECT z AT TIME ZONE 'Asia/Tokyo' AS z FROM t)";
+    assert_eq!(only_cell(rig.once(same_name).await.unwrap()), "11");
     let hidden = format!("WITH q AS (SELECT l AS z FROM t) {} FROM q", hour("z"));
     assert_fails(rig.once(&hidden).await, "cast z to TIMESTAMPTZ");
 }

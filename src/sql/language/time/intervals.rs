@@ -13,7 +13,8 @@ use datafusion::common::{exec_datafusion_err, DFSchema, Result, ScalarValue};
 use datafusion::functions::expr_fn::{date_part, round};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{
-    cast, create_udf, lit, ColumnarValue, Expr, ExprSchemable, LogicalPlan, ScalarUDF, Volatility,
+    cast, create_udf, lit, when, ColumnarValue, Expr, ExprSchemable, LogicalPlan, ScalarUDF,
+    Volatility,
 };
 use datafusion::optimizer::AnalyzerRule;
 
@@ -72,9 +73,6 @@ fn rewrite(mut expr: Expr, input: &DFSchema) -> Result<Transformed<Expr>> {
         Expr::BinaryExpr(it) if it.op.negate().is_some() => vec![&mut it.left, &mut it.right],
         Expr::Between(it) => vec![&mut it.expr, &mut it.low, &mut it.high],
         Expr::InList(it) => it.list.iter_mut().chain([&mut *it.expr]).collect(),
-        Expr::ScalarFunction(it) if ["greatest", "least"].contains(&it.name()) => {
-            it.args.iter_mut().collect()
-        }
         _ => return Ok(Transformed::no(expr)),
     };
     if !compared
@@ -108,6 +106,13 @@ fn correct_call(expr: &Expr, input: &DFSchema) -> Option<Expr> {
             ("date_part", [part, span], DataType::Interval(_)) if is_epoch(part) => {
                 let years = cast(date_part(lit("year"), span.clone()), DataType::Float64);
                 expr.clone() + years * lit(EXTRA_SECONDS_PER_YEAR)
+            }
+            (name @ ("greatest" | "least"), [one, other], DataType::Interval(_)) => {
+                let is_longer = in_days(one.clone()).gt(in_days(other.clone()));
+                let wins = is_longer
+                    .eq(lit(name == "greatest"))
+                    .or(other.clone().is_null());
+                when(wins, one.clone()).otherwise(other.clone()).ok()?
             }
             // A double's digits end at about microseconds.
             ("to_timestamp", [seconds], DataType::Float64) => {

@@ -48,7 +48,7 @@ impl Kinds {
         *known = known.filter(|it| Some(*it) == kind);
     }
 
-    fn add_aliases(&mut self, query: &ast::SetExpr) {
+    pub fn add_aliases(&mut self, query: &ast::SetExpr) {
         match query {
             ast::SetExpr::Select(select) => {
                 for item in &select.projection {
@@ -58,22 +58,18 @@ impl Kinds {
                 }
             }
             ast::SetExpr::SetOperation { left, .. } => self.add_aliases(left),
-            ast::SetExpr::Query(inner) => self.add_aliases(&inner.body),
             _ => {}
         }
     }
 
     /// That of `time AT TIME ZONE zone`. For a column and UTC it is an instant, since `DESCRIBE` calls both kinds `TIMESTAMP`.
     pub fn in_zone(&self, time: &Expr, zone: &Expr) -> Option<TimeKind> {
-        let is_column = matches!(time, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
-        match self.of(time) {
-            kind if (is_column || kind.is_none())
-                && text_of(zone).is_some_and(|it| is_utc(&it)) =>
-            {
-                Some(Instant)
-            }
-            kind => kind.map(|it| if it == Local { Instant } else { Local }),
+        let depends_on_column = Kinds::default().of(time).is_none();
+        if depends_on_column && text_of(zone).is_some_and(|it| is_utc(&it)) {
+            return Some(Instant);
         }
+        self.of(time)
+            .map(|it| if it == Local { Instant } else { Local })
     }
 
     fn of(&self, expr: &Expr) -> Option<TimeKind> {
@@ -84,19 +80,17 @@ impl Kinds {
             Expr::Value(_) => Some(Instant),
             Expr::Cast { data_type, .. } => kind_of_type(data_type),
             Expr::TypedString(literal) => kind_of_type(&literal.data_type),
-            Expr::AtTimeZone {
-                timestamp,
-                time_zone,
-            } => self.in_zone(timestamp, time_zone),
             Expr::BinaryOp {
                 left,
                 op: BinaryOperator::Plus | BinaryOperator::Minus,
                 ..
             } => self.of(left),
             Expr::Function(call) => match (&*name_of(call), &arguments_of(call)[..]) {
-                ("now" | "current_timestamp" | "from_unixtime", _) => Some(Instant),
+                ("now" | "current_timestamp" | "from_unixtime" | "local_to_utc", _) => {
+                    Some(Instant)
+                }
                 (name, _) if name.starts_with("to_timestamp") => Some(Instant),
-                ("timezone", [zone, time]) => self.in_zone(time, zone),
+                ("utc_to_local", _) => Some(Local),
                 ("date_trunc" | "date_bin", [_, time, ..])
                 | ("min" | "max" | "lag" | "lead" | "tumble" | "hop" | "unnest", [time, ..]) => {
                     self.of(time)
@@ -111,13 +105,12 @@ impl Kinds {
     }
 }
 
-/// Collects the columns of subqueries, the innermost first.
+/// Columns that are renamed by their position have no known kind.
 impl Visitor for Kinds {
     type Break = ();
 
     fn pre_visit_query(&mut self, query: &ast::Query) -> ControlFlow<()> {
         for subquery in query.with.iter().flat_map(|it| &it.cte_tables) {
-            self.add_aliases(&subquery.query.body);
             subquery
                 .alias
                 .columns
@@ -128,11 +121,7 @@ impl Visitor for Kinds {
     }
 
     fn post_visit_table_factor(&mut self, table: &ast::TableFactor) -> ControlFlow<()> {
-        if let ast::TableFactor::Derived {
-            subquery, alias, ..
-        } = table
-        {
-            self.add_aliases(&subquery.body);
+        if let ast::TableFactor::Derived { alias, .. } = table {
             alias
                 .iter()
                 .flat_map(|it| &it.columns)

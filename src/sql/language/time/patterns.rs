@@ -58,6 +58,18 @@ pub fn translate(pattern: &str) -> Result<String> {
     Ok(translated)
 }
 
+/// DataFusion would take an incomplete time of day for midnight.
+pub fn check_complete(translated: &str) -> Result<()> {
+    let has = |fields: &[&str]| fields.iter().any(|it| translated.contains(it));
+    let has_hour = has(&["%H"]) || (has(&["%I"]) && has(&["%p", "%P"]));
+    match (has_hour && has(&["%M"])) || !has(&["%H", "%I", "%M", "%S"]) {
+        true => Ok(()),
+        false => {
+            plan_err!("to read a time of day, a pattern needs HH24 and MI, or HH12, MI and AM")
+        }
+    }
+}
+
 fn field_at(text: &str) -> Option<(&str, &str)> {
     let starts_with = |name: &str| {
         text.get(..name.len())

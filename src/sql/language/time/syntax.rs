@@ -28,9 +28,11 @@ struct Rewriter(Kinds);
 impl VisitorMut for Rewriter {
     type Break = DataFusionError;
 
-    /// The kind of a time is judged before its own parts are rewritten.
-    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Self::Break> {
-        replace(self.in_zone(expr), expr)
+    /// Subqueries come first, so that the kinds of their columns are known.
+    fn post_visit_query(&mut self, query: &mut ast::Query) -> ControlFlow<Self::Break> {
+        visit_expressions_mut(query, |expr| replace(self.in_zone(expr), expr))?;
+        self.0.add_aliases(&query.body);
+        ControlFlow::Continue(())
     }
 
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Self::Break> {
@@ -66,7 +68,7 @@ impl Rewriter {
             None => return plan_err!("cast {time} to TIMESTAMPTZ if it is an instant, or to TIMESTAMP if it is a local time in {zone}"),
         };
         Ok(Some(fill(
-            &format!("{function}($0::TIMESTAMPTZ, $1)"),
+            &format!("{function}(check_timestamptz($0)::TIMESTAMPTZ, $1)"),
             &[time, zone],
         )))
     }
@@ -124,9 +126,11 @@ fn with_pattern(function: &str, time: &Expr, pattern: &Expr) -> Result<Option<Ex
     let Some(pattern) = text_of(pattern).filter(|it| !is_native(it)) else {
         return Ok(None);
     };
-    let pattern = Expr::value(ast::Value::SingleQuotedString(patterns::translate(
-        &pattern,
-    )?));
+    let pattern = patterns::translate(&pattern)?;
+    if function == "to_timestamp" {
+        patterns::check_complete(&pattern)?;
+    }
+    let pattern = Expr::value(ast::Value::SingleQuotedString(pattern));
     Ok(Some(fill(
         &format!("{function}($0, $1)"),
         &[time, &pattern],
