@@ -24,7 +24,9 @@ fn a_query_is_created_paused_resumed_and_dropped() {
     server.run("PAUSE QUERY total");
     server.await_status(json!({"state": "paused", "workers": 0}));
     server.send("t", &numbers([4]));
-    server.await_status(json!({"state": "paused", "lag": 1}));
+    // Announcements of event time that were between its stages may count too.
+    let paused = server.await_status(json!({"state": "paused"}));
+    assert!(paused["lag"].as_i64() >= Some(1), "{paused}");
     server.run("RESUME QUERY total");
     server.await_rows("SELECT s FROM total", &["10"]);
 
