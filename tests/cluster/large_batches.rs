@@ -22,6 +22,7 @@ async fn a_large_batch_is_copied_to_all_replicas() {
     config
         .set("bootstrap.servers", cluster.kafka_bootstrap())
         .set("message.max.bytes", "50000000")
+        .set("enable.idempotence", "true")
         .set("acks", "all");
     let producer: FutureProducer = FutureProducer::from_config(&config).unwrap();
     let value: Vec<u8> = (0..BYTES).map(|n| (n % 251) as u8).collect();

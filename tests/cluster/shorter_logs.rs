@@ -13,6 +13,8 @@ use crate::command_line::{fails, succeeds};
 
 const FIRST: BrokerId = NODES[0];
 const SEGMENT: &str = "00000000000000000000.log";
+/// After a checkpoint a node notices by itself that its log is short.
+const NO_CHECKPOINTS: (&str, &str) = ("KLAMM__LOG__CHECKPOINT_INTERVAL_MS", "600000");
 
 /// Node 1 leads the topic `orders`, and is preferred in elections.
 async fn start(settings: &[(&str, &str)]) -> (Cluster, Client) {
@@ -236,7 +238,7 @@ fn start_short_and_damaged(cluster: &mut Cluster) {
 
 #[tokio::test]
 async fn a_short_and_a_damaged_log_wait_for_the_third() {
-    let (mut cluster, client) = start(&[]).await;
+    let (mut cluster, client) = start(&[NO_CHECKPOINTS]).await;
     start_short_and_damaged(&mut cluster);
     await_warning(&cluster, "these brokers: 3.");
     cluster.restart(&NODES[2..]);
@@ -245,7 +247,7 @@ async fn a_short_and_a_damaged_log_wait_for_the_third() {
 
 #[tokio::test]
 async fn a_short_log_waits_until_a_lagging_replica_has_repaired_the_long_one() {
-    let (mut cluster, client) = start(&[]).await;
+    let (mut cluster, client) = start(&[NO_CHECKPOINTS]).await;
     cluster.node(NODES[2]).stop();
     write(&client, 20..40).await;
     start_short_and_damaged(&mut cluster);
