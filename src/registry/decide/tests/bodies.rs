@@ -53,7 +53,7 @@ fn an_error_names_the_field() {
 
 #[test]
 fn a_protobuf_schema_that_does_not_compile_can_only_be_imported() {
-    let text = "enum A { NONE = 0; } enum B { NONE = 0; }";
+    let text = "message A { optional Missing m = 1; } enum B { NONE = 0; }";
     let body = |more: &str| schema(text, &format!(r#","schemaType":"PROTOBUF"{more}"#));
     let mut topic = Topic::with(&[
         ("POST /subjects/a/versions", &body(""), "42201"),
