@@ -91,12 +91,7 @@ impl<'a> Reader<'a> {
                 if !self.lexer.skip_name(&mut object, &member.name_and_colon) {
                     break;
                 }
-                self.member(
-                    of,
-                    member.column,
-                    connect.and_then(|it| part_of(it, name)),
-                    row,
-                )?;
+                self.member(of, member.column, name, connect, row)?;
                 next += 1;
             }
             let Some(name) = self.lexer.next_member(&mut object)? else {
@@ -109,7 +104,7 @@ impl<'a> Reader<'a> {
                 }
                 None => self.find(of, &name, 0)?,
             };
-            self.member(of, column, connect.and_then(|it| part_of(it, &name)), row)?;
+            self.member(of, column, &name, connect, row)?;
         }
     }
 
@@ -122,7 +117,7 @@ impl<'a> Reader<'a> {
         let (mut object, mut next) = (self.lexer.open()?, 0);
         while let Some(name) = self.lexer.next_member(&mut object)? {
             let column = self.find(of, &name, next)?;
-            self.member(of, column, connect.and_then(|it| part_of(it, &name)), row)?;
+            self.member(of, column, &name, connect, row)?;
             next = column.map_or(next, |index| index + 1);
         }
         Ok(())
@@ -145,13 +140,15 @@ impl<'a> Reader<'a> {
         &mut self,
         of: &Struct,
         column: Option<usize>,
-        connect: Option<&Schema>,
+        name: &str,
+        parent: Option<&Schema>,
         row: &mut [Value<'a>],
     ) -> Converted<()> {
         let Some(index) = column else {
             return Ok(self.lexer.discard_value()?);
         };
         let field = &of.fields[index];
+        let connect = parent.and_then(|it| part_of(it, name));
         row[index] = (self.value(&field.kind, field.is_inferred, connect))
             .map_err(|it| it.in_field(&field.name))?;
         Ok(())

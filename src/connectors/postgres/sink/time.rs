@@ -18,12 +18,7 @@ const YEAR_MAX: i64 = 5_874_897;
 const OVERFLOWED_INFINITE_DAYS: i64 = -2_147_472_692;
 
 fn nanoseconds(number: i64, unit: Unit) -> i128 {
-    let factor = match unit {
-        Unit::Millis => 1_000_000,
-        Unit::Micros => 1000,
-        Unit::Nanos => 1,
-    };
-    i128::from(number) * factor
+    unit.duration(number).as_nanos()
 }
 
 pub fn day(days: i64) -> String {

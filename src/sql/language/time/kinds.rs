@@ -79,7 +79,6 @@ impl Kinds {
             Expr::Nested(inner) => self.of(inner),
             Expr::Value(_) => Some(Instant),
             Expr::Cast { data_type, .. } => kind_of_type(data_type),
-            Expr::TypedString(literal) => kind_of_type(&literal.data_type),
             Expr::BinaryOp {
                 left,
                 op: BinaryOperator::Plus | BinaryOperator::Minus,
