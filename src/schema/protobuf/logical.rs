@@ -52,7 +52,7 @@ pub fn of_message(message: &MessageDescriptor) -> Option<Logical> {
         "google.type.Date" => Logical::Date,
         "google.type.TimeOfDay" => Logical::Time(Unit::Nanos),
         "confluent.type.Decimal" => Logical::BigDecimal,
-        // Debezium's, which converters define anew in each schema.
+        // Debezium's, of which each generated schema has its own copy.
         _ if message.name() == "VariableScaleDecimal" => Logical::BigDecimal,
         _ => return None,
     })

@@ -94,7 +94,7 @@ pub struct Place {
     pub lsn: Lsn,
     /// Counts the changes of rows at this position, since `COPY` logs many at once.
     pub number: u64,
-    /// Whether it is the logical message after so many changes. A message's position is its end, where the next change may
+    /// Whether it is the logical message after this number of changes. A message's position is its end, where the next change may
     /// begin. If the two are in different subtransactions, the server may send either first.
     pub is_message: bool,
 }

@@ -34,7 +34,7 @@ pub fn elements(json: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The fields of an object with which the path can begin, and how many steps each name covers: `log.level` covers two.
-/// Of fields with the same name, the last one counts.
+/// If a name occurs twice, the last field wins.
 pub fn fields<'a>(json: &'a str, path: &[String]) -> Vec<(usize, &'a str)> {
     let mut parser = serde_json::Deserializer::from_str(json);
     let found = parser.deserialize_map(Fields(path));
