@@ -187,6 +187,14 @@ impl FaultyFs {
         }
     }
 
+    /// Undoes [`FaultyFs::fail_reads_at`] for a file.
+    pub fn mend_reads(&self, path: &Path) {
+        let mut state = self.state();
+        if let Some(inode) = state.names.file(path) {
+            state.inodes[inode].bad_pages.clear();
+        }
+    }
+
     /// Makes this operation fail once (EIO), counted from the file system's creation.
     pub fn fail_at(&self, operation: u64) {
         self.state().faults.error_at = Some(operation);

@@ -14,6 +14,7 @@ mod format;
 mod fs;
 mod incomplete;
 mod replay;
+mod restore;
 #[cfg(test)]
 mod tests;
 mod writer;

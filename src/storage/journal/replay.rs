@@ -3,28 +3,46 @@
 //! The valid commits of a damaged journal are replayed too. The node then no longer vouches for its records, and either
 //! gets the rest from other nodes ([`accept_damage`]) or refuses to start ([`check_damage`]).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
-use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 
 use super::format::{Entry, FileId};
-use super::incomplete::{flags_of_awake_logs, incomplete_flag};
+use super::incomplete::{flag_of_segment, flags_by_journal, flags_of_awake_logs, set_flag};
+use super::restore::{restore, Copies};
 use super::writer::remove_in_order;
 use super::JOURNAL_DIR;
 use crate::data_dir::{storage, DataDirError, Layout, Registration};
-use crate::fs::{is_unreadable, parent_of, File, FileSystem};
+use crate::fs::{is_failed_sync, parent_of, FileSystem};
 use crate::log::read_readable;
 use klamm_model::plural;
-use klamm_record::{Batch, BatchHeader};
 
-/// The extension of files that are kept for a recovery by hand. No replay reads them.
+/// The extension of files that are kept for another attempt, or for a recovery by hand.
 const UNRESTORED: &str = "unrestored";
 /// The extension of files with a damaged commit, until the possible loss is accepted.
 const DAMAGED: &str = "damaged";
 
-/// The positions and bytes of one file's copies, ascending.
-type Copies<'a> = Vec<(u64, &'a [u8])>;
+/// One of the journal's files, as far as the disk can read it.
+struct JournalFile {
+    id: FileId,
+    path: PathBuf,
+    content: Vec<u8>,
+    unreadable_at: Option<usize>,
+}
+
+impl JournalFile {
+    fn read(fs: &dyn FileSystem, id: FileId, path: PathBuf) -> Result<JournalFile, DataDirError> {
+        let read = fs.open_read_only(&path).and_then(|it| read_readable(&*it));
+        let (content, unreadable_at) = read.map_err(storage("read", &path))?;
+        Ok(JournalFile {
+            id,
+            path,
+            content,
+            unreadable_at,
+        })
+    }
+}
 
 /// Whether the data directory has a journal that a start would replay.
 pub fn is_in_use(fs: &dyn FileSystem, data_dir: &Path) -> bool {
@@ -37,8 +55,12 @@ pub fn check_damage(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDirE
     let Some((id, file)) = damaged_files(fs, data_dir)?.pop() else {
         return Ok(());
     };
-    let (content, unreadable_at) = read(fs, &file)?;
-    let position = id.decode(&content).1.or(unreadable_at).unwrap_or(0);
+    let read = JournalFile::read(fs, id, file.clone())?;
+    let position = id
+        .decode(&read.content)
+        .1
+        .or(read.unreadable_at)
+        .unwrap_or(0);
     Err(DataDirError::JournalDamaged { file, position })
 }
 
@@ -75,36 +97,20 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     if !fs.is_dir(&dir).map_err(storage("look for", &dir))? {
         return start_without(fs, data_dir);
     }
+    for (ids, flags) in flags_by_journal(fs, &dir).map_err(storage("list", &dir))? {
+        replay_again(fs, data_dir, &ids, flags)?;
+    }
     let ids = list(fs, &dir).map_err(storage("list", &dir))?;
     if ids.is_empty() {
         return Ok(());
     }
     let paths = Vec::from_iter(ids.iter().map(|id| dir.join(id.to_string())));
-    let contents = paths.iter().map(|path| read(fs, path));
-    let contents = contents.collect::<Result<Vec<_>, _>>()?;
-
-    let mut files = BTreeMap::<&str, Copies<'_>>::new();
-    let mut damaged = Vec::new();
-    for ((id, path), (content, unreadable_at)) in ids.iter().zip(&paths).zip(&contents) {
-        let (entries, damage) = id.decode(content);
-        if let Some(position) = damage.or(*unreadable_at) {
-            log::error!(
-                "{} is damaged at byte {position}: after a power loss, logs may lack their last records",
-                path.display()
-            );
-            damaged.push(path);
-        }
-        for entry in entries {
-            match entry {
-                Entry::Copy {
-                    name,
-                    position,
-                    bytes,
-                } => files.entry(name).or_default().push((position, bytes)),
-                Entry::Forget { name } => drop(files.remove(name)),
-            }
-        }
-    }
+    let journal = ids
+        .iter()
+        .zip(&paths)
+        .map(|(id, path)| JournalFile::read(fs, *id, path.clone()));
+    let journal = journal.collect::<Result<Vec<_>, _>>()?;
+    let (files, damaged) = decode(&journal);
 
     // It only speeds up the syncs below.
     let _ = fs.write_back(data_dir);
@@ -121,8 +127,7 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
             // The recovery of its log decides what becomes of it.
             Err(error) if matches!(error.kind(), InvalidData | NotFound | UnexpectedEof) => {
                 is_complete = false;
-                let log = parent_of(&path).file_name();
-                flags.extend(log.map(|log| incomplete_flag(data_dir, log)));
+                flags.push(flag_of_segment(data_dir, &path));
                 log::warn!(
                     "can't restore the last records of {} from the journal: {error}. They are kept in {}/*.{UNRESTORED}",
                     path.display(),
@@ -141,7 +146,7 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
         true => remove_in_order(fs, &paths),
         false => {
             for flag in &flags {
-                fs.create(flag).map_err(storage("create", flag))?;
+                set_flag(fs, flag, &ids).map_err(storage("create", flag))?;
             }
             fs.sync_dir(&dir).map_err(storage("sync", &dir))?;
             Registration::record_loss(fs, data_dir)?;
@@ -151,9 +156,82 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     emptied.map_err(storage("empty", &dir))
 }
 
-fn read(fs: &dyn FileSystem, path: &Path) -> Result<(Vec<u8>, Option<usize>), DataDirError> {
-    let read = fs.open_read_only(path).and_then(|it| read_readable(&*it));
-    read.map_err(storage("read", path))
+/// Retries an earlier replay for the logs that it has flagged, since a read error may be gone after a reboot. Those logs
+/// haven't been opened meanwhile, so the copies are still valid.
+fn replay_again(
+    fs: &dyn FileSystem,
+    data_dir: &Path,
+    ids: &[FileId],
+    mut flags: BTreeSet<PathBuf>,
+) -> Result<(), DataDirError> {
+    let dir = data_dir.join(JOURNAL_DIR);
+    let find = |id: &FileId| {
+        let path = dir.join(id.to_string());
+        let places = [
+            path.with_extension(UNRESTORED),
+            path.with_extension(DAMAGED),
+            path,
+        ];
+        places
+            .into_iter()
+            .find_map(|path| JournalFile::read(fs, *id, path).ok())
+    };
+    let Some(journal) = ids.iter().map(find).collect::<Option<Vec<_>>>() else {
+        return Ok(());
+    };
+    let (files, damaged) = decode(&journal);
+    if !damaged.is_empty() {
+        return Ok(());
+    }
+    for (name, copies) in &files {
+        let file = data_dir.join(name);
+        let flag = flag_of_segment(data_dir, &file);
+        match flags.contains(&flag).then(|| restore(fs, &file, copies)) {
+            Some(Err(source)) if is_failed_sync(&source) => {
+                return Err(DataDirError::Replay { file, source })
+            }
+            Some(Err(_)) => drop(flags.remove(&flag)),
+            _ => {}
+        }
+    }
+    let mut readable_again = Vec::from_iter(journal.iter().map(|file| file.path.clone()));
+    readable_again.retain(|path| path.extension().is_some_and(|it| it == DAMAGED));
+    set_aside_in_order(fs, &readable_again, &[]).map_err(storage("empty", &dir))?;
+    for flag in &flags {
+        fs.remove(flag).map_err(storage("remove", flag))?;
+        log::info!(
+            "removed {}: the journal has now restored that log",
+            flag.display()
+        );
+    }
+    fs.sync_dir(&dir).map_err(storage("sync", &dir))
+}
+
+/// The copies of each segment, and the journal's damaged files.
+fn decode(journal: &[JournalFile]) -> (BTreeMap<&str, Copies<'_>>, Vec<&PathBuf>) {
+    let (mut files, mut damaged) = (BTreeMap::<&str, Copies<'_>>::new(), Vec::new());
+    for file in journal {
+        let (entries, damage) = file.id.decode(&file.content);
+        if let Some(position) = damage.or(file.unreadable_at) {
+            let cause = file.unreadable_at.map_or("", |_| " (Input/output error)");
+            log::error!(
+                "{} is damaged at byte {position}{cause}: after a power loss, logs may lack their last records",
+                file.path.display()
+            );
+            damaged.push(&file.path);
+        }
+        for entry in entries {
+            match entry {
+                Entry::Copy {
+                    name,
+                    position,
+                    bytes,
+                } => files.entry(name).or_default().push((position, bytes)),
+                Entry::Forget { name } => drop(files.remove(name)),
+            }
+        }
+    }
+    (files, damaged)
 }
 
 /// Handles a missing directory, which is a loss if the last run has used the journal.
@@ -194,77 +272,4 @@ fn list(fs: &dyn FileSystem, dir: &Path) -> io::Result<Vec<FileId>> {
     let mut ids = Vec::from_iter(fs.list(dir)?.iter().filter_map(|name| FileId::parse(name)));
     ids.sort();
     Ok(ids)
-}
-
-/// Writes the copies that differ from the file, and returns their size.
-fn restore(fs: &dyn FileSystem, path: &Path, copies: &Copies<'_>) -> io::Result<usize> {
-    let file = fs.open(path)?;
-    // After a failed sync, the page cache may hold bytes that the disk doesn't.
-    file.drop_cache(copies.first().map_or(0, |(position, _)| *position))?;
-    let (mut restored, mut found) = (0, Vec::new());
-    for &(position, bytes) in copies {
-        found.resize(bytes.len(), 0);
-        let read = read_or_give_up(&*file, &mut found, position)?;
-        if read == 0 && position > file.len()? {
-            file.sync_data()?;
-            return Err(io::Error::new(
-                UnexpectedEof,
-                "it lacks earlier bytes that were synced",
-            ));
-        }
-        if found[..read] != *bytes {
-            if has_other_batch(&*file, position, bytes, &found[..read])? {
-                file.sync_data()?;
-                return Err(io::Error::new(
-                    InvalidData,
-                    "it has other records in their place",
-                ));
-            }
-            file.write_vectored_at(&[IoSlice::new(bytes)], position)?;
-            restored += bytes.len();
-        }
-    }
-    file.sync_data()?;
-    Ok(restored)
-}
-
-/// A block that can't be read is damage to this file alone. What was restored before it is synced.
-fn read_or_give_up(file: &dyn File, buffer: &mut [u8], position: u64) -> io::Result<usize> {
-    match file.read_at(buffer, position) {
-        Err(error) if is_unreadable(&error) => {
-            file.sync_data()?;
-            Err(io::Error::new(InvalidData, error))
-        }
-        read => read,
-    }
-}
-
-/// Whether the file has a valid batch in the place of the copy's first one that differs from `found`. Then it was
-/// truncated and written again, and the journal has lost the entry that says so.
-fn has_other_batch(file: &dyn File, position: u64, copy: &[u8], found: &[u8]) -> io::Result<bool> {
-    let header_in = |bytes: &[u8], at: usize| BatchHeader::decode(bytes.get(at..)?).ok();
-    let mut at = 0;
-    while let Some((copied, there)) = header_in(copy, at).zip(header_in(found, at)) {
-        // The batch's checksum doesn't cover its leader epoch, but the journal's does.
-        let leader_epoch = copied.leader_epoch;
-        let flipped_bits = (leader_epoch.0 ^ there.leader_epoch.0).count_ones();
-        if flipped_bits <= 1
-            && copied
-                == (BatchHeader {
-                    leader_epoch,
-                    ..there
-                })
-        {
-            at += copied.size();
-            continue;
-        }
-        let position = position + at as u64;
-        if copied.base_offset != there.base_offset || position + there.size() as u64 > file.len()? {
-            break;
-        }
-        let mut batch = vec![0; there.size()];
-        read_or_give_up(file, &mut batch, position)?;
-        return Ok(Batch::parse(batch.into()).is_ok());
-    }
-    Ok(false)
 }

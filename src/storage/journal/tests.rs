@@ -353,3 +353,23 @@ fn an_unreadable_segment_does_not_stop_the_replay_of_others() {
     disk.fail_reads_at(&path(0), 0);
     assert_eq!(Rig::open(disk).unwrap().read(&path(1)), "text");
 }
+
+#[test]
+fn a_later_start_restores_the_logs_that_still_wait_once_a_read_error_is_gone() {
+    let rig = Rig::new(1, 2);
+    (0..2).for_each(|number| rig.commit(number, "text"));
+    for number in 0..2 {
+        rig.put(number, "t");
+        rig.disk.fail_reads_at(&path(number), 0);
+    }
+    let [waiting, accepted] = ["0", "1"].map(|log| incomplete_flag(Path::new(DATA), log.as_ref()));
+    let rig = rig.crash().crash();
+    assert!(rig.journal_files().contains(&waiting));
+
+    rig.disk.mend_reads(&path(0));
+    rig.disk.remove(&accepted).unwrap();
+    rig.put(1, "newer");
+    let rig = Rig::open(rig.disk.restart()).unwrap().crash();
+    assert_eq!([0, 1].map(|it| rig.read(&path(it))), ["text", "newer"]);
+    assert!(!rig.journal_files().contains(&waiting));
+}
