@@ -47,6 +47,8 @@ pub(super) struct OwnToken {
     pub key: TokenKey,
     /// The password with which its user requested it.
     pub password: Option<Password>,
+    /// Its user, and a version of the metadata that had it. A user with the same name that is created later is another one.
+    pub stored_user: Option<(String, u64)>,
 }
 
 /// Why a login has ended.
@@ -168,8 +170,14 @@ impl Password {
 }
 
 impl OwnToken {
-    fn is_valid(&self, access: &Access) -> bool {
+    pub fn is_valid(&self, access: &Access) -> bool {
+        let exists = |(name, version): &(String, u64)| {
+            access
+                .user(name)
+                .is_some_and(|user| user.created <= *version)
+        };
         access.token_key() == Some(&self.key)
+            && self.stored_user.as_ref().is_none_or(exists)
             && (self.password.as_ref()).is_none_or(|it| it.is_current(access))
     }
 }

@@ -6,6 +6,7 @@
 //! | `iss`, `aud` | `klamm:` and the cluster's id |
 //! | `sub`, `roles`, `iat`, `exp` | the user's name, the names of roles, and the times |
 //! | `credential` | a keyed hash of the user's credential, if it has asked for the token with its password |
+//! | `stored` | `true` if the user existed in that version of the metadata, so that deleting it revokes the token |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,6 +64,9 @@ impl Claims<'_> {
         if let Some(password) = self.password {
             claims["credential"] = fingerprint(key, password).into();
         }
+        if image.access().user(self.user).is_some() {
+            claims["stored"] = true.into();
+        }
         let key = EncodingKey::from_secret(key.as_bytes()).ok()?;
         jsonwebtoken::encode(&header, &claims, &key).ok()
     }
@@ -82,7 +86,7 @@ pub(super) async fn verify(
     let caught_up = images.wait_for(|image| image.version() >= version);
     let is_behind = timeout(CATCH_UP_TIMEOUT, caught_up).await.is_err();
     let access = images.borrow().access().clone();
-    check(cluster, &access, token).map_err(|error| match error {
+    check(cluster, &access, token, version).map_err(|error| match error {
         REVOKED if is_behind => {
             TokenError::Unavailable("the token needs metadata that this broker doesn't have yet")
         }
@@ -90,7 +94,12 @@ pub(super) async fn verify(
     })
 }
 
-fn check(cluster: &ClusterId, access: &Access, token: &str) -> Result<Identity, TokenError> {
+fn check(
+    cluster: &ClusterId,
+    access: &Access,
+    token: &str,
+    version: u64,
+) -> Result<Identity, TokenError> {
     let issuer = [issuer(cluster)];
     let expected = Expected {
         issuer: &issuer[0],
@@ -114,7 +123,16 @@ fn check(cluster: &ClusterId, access: &Access, token: &str) -> Result<Identity, 
             .ok_or(REVOKED)
     };
     let password = claims.get("credential").map(current).transpose()?;
-    expected.identity(&claims, Some(OwnToken { key, password }))
+    let stored_user = claims.get("stored").map(|_| (user.to_owned(), version));
+    let own = OwnToken {
+        key,
+        password,
+        stored_user,
+    };
+    if !own.is_valid(access) {
+        return Err(REVOKED);
+    }
+    expected.identity(&claims, Some(own))
 }
 
 fn issuer(cluster: &ClusterId) -> String {

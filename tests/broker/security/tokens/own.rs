@@ -175,6 +175,7 @@ fn a_token_ends_when_it_expires_or_is_revoked_or_its_password_ends() {
     let [mut by_first, mut by_given] = [&first, &given].map(|it| server.log_in(Kafka, it).0);
     create_user(&mut server.admin, "alice", "another");
     by_first.expect_close("a new password");
+    assert!(is_served(&mut by_given));
     assert_eq!(
         code(&mut alice, request(None, &[], 0)),
         ErrorCode::PolicyViolation
@@ -190,11 +191,14 @@ fn a_token_ends_when_it_expires_or_is_revoked_or_its_password_ends() {
         upsertions: Vec::new(),
     });
     by_second.expect_close("the deletion of the user");
+    by_given.expect_close("the deletion of the user");
     alice.expect_close("the deletion of the user");
     create_user(&mut server.admin, "alice", "another");
     server.expect_refusal(&first, "revoked");
     server.expect_refusal(&second, "revoked");
-    assert!(is_served(&mut by_given));
+    server.expect_refusal(&given, "revoked");
+    let of_namesake = create(&mut admin, Some("alice"), &[]);
+    assert!(is_served(&mut server.log_in(Kafka, &of_namesake).0));
 }
 
 /// The token must not be refused. `false` if the broker closes the connection, since its metadata lag too long.
