@@ -35,7 +35,7 @@ async fn change_each(
     mut change: Change,
 ) -> Vec<Decided> {
     let audited = match intent {
-        Intent::Apply => metadata::begin(&session.guard, &change),
+        Intent::Apply => metadata::begin(&session.guard, &change).saved().await,
         Intent::ValidateOnly => Default::default(),
     };
     let refused = remove_refused(cluster, session, &mut change);

@@ -436,7 +436,7 @@ impl Member {
         let security = Arc::new(klamm_security::Security::start(
             authentication,
             authorizer(&self.config),
-            audit::new(&self.config),
+            audit::start(&self.config, services),
             self.cluster_id.clone(),
             self.raft.image(),
         )?);

@@ -5,31 +5,36 @@
 //! | `event` | an event, and its JSON of limited size |
 //! | `repeats` | counts equal events, and those beyond a limit, instead of writing each |
 //! | `queue` | the records that wait for the writer, and the counts of lost ones |
+//! | `backlog` | the changes that the topic may not have yet, as a file that survives a crash |
+//! | `saving` | hands the backlog to the service that saves it, and waits for that |
 //! | `accesses` | the first read and write of a topic in each hour |
 //! | `changes` | changes whose outcome isn't known yet |
 //! | `metadata` | describes the changes of the metadata |
 //!
 //! No request waits for the audit topic: it adds its event to the queue, or counts it as lost. The node's writer takes the
-//! records from there.
+//! records from there. A change waits until the node's own disk has its event.
 
 mod accesses;
+mod backlog;
 mod changes;
 mod event;
 pub mod metadata;
 mod queue;
 mod repeats;
+mod saving;
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use serde_json::{json, Value};
-use tokio::sync::Notify;
+use tokio::sync::{watch, Notify};
 use tokio::time::timeout;
 
 use crate::lock;
 use klamm_model::{BrokerId, Caller, Operation, Principal, Resource, Timestamp};
 
+pub use backlog::BacklogUpdate;
 pub use changes::{ChangeEvent, Outcome, PendingChanges};
 pub use event::{text, ITEMS_MAX};
 pub use queue::Class;
@@ -59,6 +64,10 @@ struct Shared {
     queued: Notify,
     /// Notified when the writer has written records.
     written: Notify,
+    /// Wakes the service that saves the backlog.
+    unsaved: Notify,
+    /// The last version of the backlog that it has saved, or failed to.
+    saved: watch::Sender<u64>,
 }
 
 struct State {
@@ -102,6 +111,8 @@ impl Audit {
             accesses: Mutex::default(),
             queued: Notify::new(),
             written: Notify::new(),
+            unsaved: Notify::new(),
+            saved: watch::Sender::new(0),
         })))
     }
 
@@ -212,6 +223,7 @@ impl Audit {
         if let Some(shared) = &self.0 {
             shared.state().queue.written(records);
             shared.written.notify_waiters();
+            shared.unsaved.notify_one();
         }
     }
 
@@ -250,6 +262,7 @@ impl Shared {
             repeats.record(queue, class, &event, fields);
         }
         self.queued.notify_one();
+        self.unsaved.notify_one();
     }
 
     fn take_records(&self) -> Vec<String> {

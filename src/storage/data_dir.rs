@@ -9,6 +9,7 @@
 //! <data>/registration      the last run's broker epoch, see [`Registration`]
 //! <data>/runs              the last runs that have tried to register
 //! <data>/replica-table     the summaries of closed logs, see [`super::replica_table`]
+//! <data>/audit-backlog     audit events of changes that their topic may not have yet
 //! <data>/journal/          copies of the latest appends, see [`super::journal`]
 //! <data>/logs/<topic id>-<partition>/
 //! <data>/witnesses/<topic id>-<partition>        marker files, see [`super::log_marker`]

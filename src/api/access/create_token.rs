@@ -52,6 +52,7 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
     };
     let pending = session.guard.begin_changes(event);
     pending.in_class(class).finish(outcome);
+    security.audit.saved().await;
     created.unwrap_or_else(|refusal| with_error!(refusal, Response))
 }
 

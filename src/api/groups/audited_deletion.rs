@@ -34,7 +34,7 @@ pub async fn begin_deletion<'a>(
     let first = offsets.iter().take(ITEMS_MAX + 1);
     let offsets: Value = first.map(|(it, offset)| (name(it), offset.0)).collect();
     let event = event.replacing(json!({ "offsets": offsets }));
-    Ok(session.guard.begin_changes(|| [event]))
+    Ok(session.guard.begin_changes(|| [event]).saved().await)
 }
 
 fn name((topic, index): &Partition) -> String {

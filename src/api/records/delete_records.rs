@@ -49,13 +49,14 @@ async fn delete(
 ) -> Result<Offset, Refusal> {
     let (partition, before) = (requested.partition_index, requested.offset);
     let replica = deletable(replicas, session, topic, partition);
-    let mut audited = session.guard.begin_changes(|| {
+    let audited = session.guard.begin_changes(|| {
         let topic = text(topic);
         let details = json!({ "topic": topic, "partition": partition, "offset": before });
         let log_start = replica.as_ref().ok().map(|it| it.gauges().log_start());
         let log_start = log_start.map(|offset| json!({ "log_start_offset": offset }));
         [ChangeEvent::new("delete_records", details).replacing(log_start)]
     });
+    let mut audited = audited.saved().await;
     let replica = replica.inspect_err(|refusal| audited.finish(Outcome::Refused(refusal.code)))?;
     let deleted = match replica.delete_records(DeleteRecords { before }).await {
         Ok(deleted) => deleted.everywhere(deadline).await,

@@ -59,7 +59,7 @@ async fn write_audited(
     topic: &str,
     partition: i32,
 ) -> Result<(), ErrorCode> {
-    let mut audited = session.guard.begin_changes(|| {
+    let audited = session.guard.begin_changes(|| {
         let details = json!({
             "topic": text(topic),
             "partition": partition,
@@ -68,6 +68,7 @@ async fn write_audited(
         });
         [ChangeEvent::new("end_transaction", details)]
     });
+    let mut audited = audited.saved().await;
     let written = write(context, marker, topic, partition).await;
     audited.finish(written.err().unwrap_or_default());
     written

@@ -1,12 +1,17 @@
 //! Changes that a request makes. Its task ends with its connection, but the change may continue. So a change is
-//! described before it begins, and recorded with an unknown outcome if nobody reports one.
+//! described before it begins, and recorded with an unknown outcome if nobody reports one, or the node crashes.
 
-use serde_json::Value;
+use std::iter::empty;
+use std::mem::replace;
 
+use serde_json::{json, Value};
+
+use super::backlog::Number;
 use super::event::Event;
 use super::queue::Class;
+use super::repeats::CHANGE_BYTES_MAX;
 use super::{Audit, Shared};
-use klamm_model::{Caller, ErrorCode};
+use klamm_model::{Caller, ErrorCode, Timestamp};
 
 /// One change. It must contain no password, verifier, token or key.
 #[derive(Clone)]
@@ -77,10 +82,13 @@ struct Pending<'a> {
     /// The class of the changes that aren't refused.
     class: Class,
     changes: Box<dyn Iterator<Item = ChangeEvent> + 'a>,
+    /// The records in the backlog that stand in for the changes until they have ended.
+    provisional: Vec<Number>,
 }
 
 impl Audit {
-    /// Must be called before the changes are requested. `describe` isn't called if the audit is off.
+    /// Must be called before the changes are requested, followed by [`PendingChanges::saved`].
+    /// `describe` isn't called if the audit is off.
     pub fn begin_changes<'a, I>(
         &'a self,
         caller: &'a Caller,
@@ -96,6 +104,7 @@ impl Audit {
             api,
             class: Class::Changes,
             changes: Box::new(describe().into_iter()),
+            provisional: Vec::new(),
         }))
     }
 }
@@ -105,6 +114,17 @@ impl PendingChanges<'_> {
     pub fn in_class(mut self, class: Class) -> Self {
         if let Some(pending) = &mut self.0 {
             pending.class = class;
+        }
+        self
+    }
+
+    /// Waits until the node's disk has the changes. After a crash they are recorded with an unknown outcome.
+    pub async fn saved(mut self) -> Self {
+        if let Some(pending) = &mut self.0 {
+            pending.add_to_backlog();
+            if !pending.provisional.is_empty() {
+                pending.shared.saved().await;
+            }
         }
         self
     }
@@ -128,25 +148,53 @@ impl PendingChanges<'_> {
 
     /// Records nothing, since the changes haven't happened and are tried again.
     pub fn withdraw(mut self) {
-        self.0 = None;
+        if let Some(pending) = &mut self.0 {
+            pending.changes = Box::new(empty());
+        }
     }
 }
 
 impl Pending<'_> {
+    /// If a request exceeds a principal's budget, one record without details stands in for the rest.
+    fn add_to_backlog(&mut self) {
+        let mut room = CHANGE_BYTES_MAX;
+        let mut rest = replace(&mut self.changes, Box::new(empty()));
+        let mut described = Vec::new();
+        for change in &mut rest {
+            let saved = match room {
+                0 => ChangeEvent::new(change.name, json!({ "omitted": true })),
+                _ => change.clone(),
+            };
+            described.push(change);
+            let fields = self.event(saved, "unknown").fields();
+            let queue = &mut self.shared.state().queue;
+            let record = fields.record(queue.node, Timestamp::now(), 1);
+            self.provisional.push(queue.backlog.add(record));
+            if room == 0 {
+                break;
+            }
+            room = room.saturating_sub(fields.bytes());
+        }
+        self.changes = Box::new(described.into_iter().chain(rest));
+    }
+
     fn record(&self, change: ChangeEvent, outcome: Outcome) {
         let (class, outcome) = match outcome {
             Outcome::Done => (self.class, "ok"),
             Outcome::Unknown => (self.class, "unknown"),
             Outcome::Refused(code) => (Class::RefusedChanges, code.name()),
         };
-        let event = Event {
+        self.shared.record(class, self.event(change, outcome));
+    }
+
+    fn event(&self, change: ChangeEvent, outcome: &'static str) -> Event<'_> {
+        Event {
             api: Some(self.api),
             outcome: Some(outcome),
             details: change.details,
             before: change.before,
             ..Event::of(self.caller, change.name)
-        };
-        self.shared.record(class, event);
+        }
     }
 }
 
@@ -156,5 +204,9 @@ impl Drop for PendingChanges<'_> {
         while let Some(change) = pending.changes.next() {
             pending.record(change, Outcome::Unknown);
         }
+        for number in pending.provisional.drain(..) {
+            pending.shared.state().queue.backlog.remove(number);
+        }
+        pending.shared.unsaved.notify_one();
     }
 }

@@ -5,6 +5,7 @@ use std::mem::take;
 
 use serde_json::Value;
 
+use super::backlog::{Backlog, Number};
 use super::event::{Event, Fields};
 use super::AuditCounts;
 use klamm_model::{BrokerId, Timestamp};
@@ -54,9 +55,12 @@ impl Class {
 
 /// The records in the order of their events.
 pub(super) struct Queue {
-    node: BrokerId,
+    pub node: BrokerId,
     bytes_max: usize,
-    records: VecDeque<(Class, String)>,
+    records: VecDeque<(Class, String, Option<Number>)>,
+    pub backlog: Backlog,
+    /// What leaves the backlog when the writer has written all its records.
+    taken_of_backlog: Vec<Number>,
     /// The changes among the records that the writer has, and the number of all those records.
     taken: (Vec<String>, usize),
     /// By class.
@@ -72,6 +76,8 @@ impl Queue {
             node,
             bytes_max,
             records: VecDeque::new(),
+            backlog: Backlog::default(),
+            taken_of_backlog: Vec::new(),
             taken: Default::default(),
             bytes: [0; Class::COUNT],
             unreported: [0; Class::COUNT],
@@ -82,13 +88,19 @@ impl Queue {
     /// Adds the record of `count` equal events, or counts them as lost.
     pub fn push(&mut self, class: Class, fields: &Fields, time: Timestamp, count: u64) {
         let record = fields.record(self.node, time, count);
-        let bytes = &mut self.bytes[class as usize];
-        if *bytes + record.len() > class.bytes_max(self.bytes_max) {
+        if self.bytes[class as usize] + record.len() > class.bytes_max(self.bytes_max) {
             return self.lose(class, count);
         }
-        *bytes += record.len();
+        self.push_record(class, record);
+    }
+
+    /// Adds a record even if its share is full.
+    pub fn push_record(&mut self, class: Class, record: String) {
+        self.bytes[class as usize] += record.len();
         self.counts.waiting += 1;
-        self.records.push_back((class, record));
+        let is_change = matches!(class, Class::Changes | Class::OwnTokens);
+        let number = is_change.then(|| self.backlog.add(record.clone()));
+        self.records.push_back((class, record, number));
     }
 
     pub fn share_of(&self, class: Class) -> usize {
@@ -104,7 +116,7 @@ impl Queue {
     pub fn take(&mut self) -> Vec<String> {
         let (mut taken, mut bytes) = (Vec::new(), 0);
         while bytes < TAKEN_BYTES {
-            let Some((class, record)) = self.records.pop_front() else {
+            let Some((class, record, number)) = self.records.pop_front() else {
                 break;
             };
             self.bytes[class as usize] -= record.len();
@@ -112,6 +124,7 @@ impl Queue {
             if class == Class::Changes {
                 self.taken.0.push(record.clone());
             }
+            self.taken_of_backlog.extend(number);
             taken.push(record);
         }
         taken.extend(self.report_losses());
@@ -139,13 +152,19 @@ impl Queue {
         self.taken.1 = self.taken.1.saturating_sub(records);
         if self.taken.1 == 0 {
             self.taken.0.clear();
+            for number in self.taken_of_backlog.drain(..) {
+                self.backlog.remove(number);
+            }
         }
     }
 
     /// The records of changes that may not be written yet, the oldest first.
     pub fn unwritten_changes(&self) -> impl Iterator<Item = &String> {
         let queued = self.records.iter().filter(|it| it.0 == Class::Changes);
-        self.taken.0.iter().chain(queued.map(|(_, record)| record))
+        self.taken
+            .0
+            .iter()
+            .chain(queued.map(|(_, record, _)| record))
     }
 
     pub fn counts(&self) -> AuditCounts {

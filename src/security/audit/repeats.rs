@@ -27,7 +27,7 @@ pub(super) const ROWS_MAX: usize = 1_000;
 const ROWS_OF_LOGINS_MAX: usize = 10_000;
 
 /// The budget of a principal for one kind of change in an interval: some thousand events.
-const CHANGE_BYTES_MAX: usize = 1024 * 1024;
+pub(super) const CHANGE_BYTES_MAX: usize = 1024 * 1024;
 /// The most budgets in an interval. Further principals have none.
 const BUDGETS_MAX: usize = 10_000;
 

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::net::Ipv4Addr;
 
+use futures_util::FutureExt;
 use klamm_engine::metadata::alter_configs::{ConfigChange, TopicConfigChanges};
 use klamm_engine::metadata::alter_credentials::CredentialChange;
 use klamm_engine::metadata::change::Change;
@@ -273,4 +274,47 @@ fn no_change_shows_a_secret() {
         json!({ "replace": true }),
     ];
     assert_eq!(changes.map(|change| describe(change).details), expected);
+}
+
+/// Updates the backlog's file as its service does.
+fn save(audit: &Audit, file: &mut String) {
+    let update = audit.next_update(true).now_or_never().unwrap();
+    if update.replaces {
+        file.clear();
+    }
+    file.push_str(&update.text);
+    audit.finish_update(&update);
+}
+
+/// This field of each event that a start finds in the file.
+fn recovered(file: &str, field: &str) -> Vec<Value> {
+    let audit = audit(SMALLEST_QUEUE);
+    audit.recover(file);
+    written(&audit).iter().map(|it| it[field].clone()).collect()
+}
+
+#[tokio::test]
+async fn a_change_is_in_the_file_from_before_it_begins_until_the_topic_has_it() {
+    let (audit, alice, mut file) = (audit(SMALLEST_QUEUE), caller("alice"), String::new());
+    let changes = || [ChangeEvent::new("change", "two\nlines".into())];
+    let mut saving = Box::pin(audit.begin_changes(&alice, "Api", changes).saved());
+    assert!((&mut saving).now_or_never().is_none());
+    save(&audit, &mut file);
+    assert_eq!(recovered(&file, "outcome"), ["unknown"]);
+
+    let synced = file.len();
+    saving.await.finish(Outcome::Done);
+    save(&audit, &mut file);
+    assert_eq!(recovered(&file, "outcome"), ["ok"]);
+    for torn_at in synced..file.len() {
+        assert_eq!(recovered(&file[..torn_at], "event")[0], "change");
+    }
+    assert_eq!(recovered(&file.replace("\"ok", "#ok"), "event"), ["lost"]);
+
+    for _ in 0..1_000 {
+        change(&audit, &caller("root"), Value::Null);
+        written(&audit);
+        save(&audit, &mut file);
+    }
+    assert!(recovered(&file, "event").is_empty() && file.len() < 70_000);
 }

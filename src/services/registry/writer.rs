@@ -77,7 +77,7 @@ async fn change(
         let audited = first_answer
             .is_none()
             .then(|| query.begin_change(&store.state, &answer));
-        let mut audited = audited.unwrap_or_default();
+        let mut audited = audited.unwrap_or_default().saved().await;
         match append(appender, next, &decision.records).await {
             Ok(next) => {
                 audited.finish(ErrorCode::None);

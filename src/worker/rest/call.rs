@@ -130,7 +130,8 @@ impl Call<'_> {
         change: impl Future<Output = Result<T, HttpError>>,
     ) -> Result<T, HttpError> {
         let audit = &self.worker.host.context().security.audit;
-        let mut pending = audit.begin_changes(&self.caller, ACTION, || [event]);
+        let pending = audit.begin_changes(&self.caller, ACTION, || [event]);
+        let mut pending = pending.saved().await;
         let outcome = change.await;
         pending.finish(match &outcome {
             Ok(_) => ErrorCode::None,

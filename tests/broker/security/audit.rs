@@ -418,6 +418,9 @@ fn a_users_topic_of_that_name_stays_theirs_and_events_wait_or_are_counted_as_los
     broker.signal(Signal::TERM);
     broker.wait_for_log(r#""topic":"unwritten""#);
     assert!(broker.wait().success());
+    let broker = audited().with_data_in(data.path()).start();
+    broker.connect().create_topic("before-a-crash", 1, &[]);
+    broker.kill();
 
     let setup = audited().with_data_in(data.path());
     let broker = setup.with("audit.queue_bytes_max", 256 * 1024).start();
@@ -433,7 +436,13 @@ fn a_users_topic_of_that_name_stays_theirs_and_events_wait_or_are_counted_as_los
     let deleted = json!({ "event": "delete_topic", "outcome": "ok" });
     Events::until(broker.address, deleted.clone());
     let events = Events::until(broker.address, json!({ "event": "lost" }));
-    events.assert_once(json!([{ "event": "start" }, deleted]));
+    let created = |topic| json!({ "event": "create_topic", "details": { "topic": topic } });
+    events.assert_once(json!([
+        created("unwritten"),
+        created("before-a-crash"),
+        deleted
+    ]));
+    assert_eq!(events.count(&json!({ "event": "start" })), 3);
     let lost = 51 - events.count(&json!({ "event": "delete_topic" }));
     events.assert_once(json!([{ "event": "lost", "details": { "refused_changes": lost } }]));
     let (_, metrics) = get(http_address(&broker), "/metrics");
