@@ -97,6 +97,10 @@ pub struct Args {
     /// Don't decode keys and values by their schemas. With --output json, this exports a topic byte for byte
     #[arg(long)]
     raw: bool,
+    /// Show what keys and values mean: a connector's decimals and times as text and without their envelope, and old
+    /// records with the field names of the latest schema
+    #[arg(long, conflicts_with = "raw")]
+    interpret: bool,
     /// Show and filter binary keys in this format: string, short, integer, long, float, double, boolean or uuid, as
     /// Kafka's serializers write them, or messagepack or hex
     #[arg(long, value_name = "FORMAT")]

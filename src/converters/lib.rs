@@ -25,6 +25,7 @@ pub use converter::{Converter, Part, CONVERTERS};
 pub use environment::{Environment, LocalRegistry};
 pub use fault::{Converted, Fault};
 pub use json::encoding::text_of;
+pub use json::meaning::{interpret_json, part_of, read_logical};
 pub use json::read::base64;
 pub use json::EnvelopeSchemas;
 pub use json::{read_json, write_json, write_json_base64};

@@ -154,6 +154,16 @@ impl Schema {
         }
     }
 
+    /// Like [`Schema::decode`], but for people: the decimals and times of Protobuf and Debezium are text too, and Protobuf's
+    /// fields have their names from the `.proto` file. The result may not be valid for [`Schema::encode`].
+    pub fn interpret(&self, data: &[u8]) -> Result<String, SchemaError> {
+        match self {
+            Schema::Avro(schema) => schema.to_json(data, AvroJson::Readable, true),
+            Schema::Json(_) => json::compact(data),
+            Schema::Protobuf(schema) => schema.interpret(data),
+        }
+    }
+
     /// Checks that the data, as for [`Schema::decode`], is a value of this schema.
     pub fn validate(&self, data: &[u8]) -> Result<(), SchemaError> {
         match self {

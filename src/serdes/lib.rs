@@ -21,6 +21,7 @@
 
 mod codec;
 mod error;
+mod latest;
 mod plain;
 mod registry;
 
@@ -30,5 +31,6 @@ pub use klamm_rest::Login;
 pub use klamm_schema::{
     AvroJson, RecordPart, Reference, Schema, SchemaError, SchemaIdentifier, SchemaType,
 };
+pub use latest::LatestVersions;
 pub use plain::{PlainError, PlainFormat};
 pub use registry::{Compatibility, NewSchema, RegistryClient, SchemaReference, SubjectVersion};

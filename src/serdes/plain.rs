@@ -4,6 +4,7 @@
 
 mod message_pack;
 
+use std::error::Error;
 use std::fmt;
 use std::str::FromStr;
 
@@ -80,6 +81,37 @@ impl PlainFormat {
         self.json(bytes).map_err(|reason| PlainError {
             format: self,
             reason,
+        })
+    }
+
+    /// The bytes of a value as people write it: a number, or a text without quotes. It fails for MessagePack.
+    pub fn encode(self, text: &str) -> Result<Vec<u8>, PlainError> {
+        self.bytes(text).map_err(|error| PlainError {
+            format: self,
+            reason: error.to_string(),
+        })
+    }
+
+    fn bytes(self, text: &str) -> Result<Vec<u8>, Box<dyn Error>> {
+        let word = text.trim_ascii();
+        Ok(match self {
+            PlainFormat::String => text.into(),
+            PlainFormat::Short => word.parse::<i16>()?.to_be_bytes().into(),
+            PlainFormat::Integer => word.parse::<i32>()?.to_be_bytes().into(),
+            PlainFormat::Long => word.parse::<i64>()?.to_be_bytes().into(),
+            PlainFormat::Float => word.parse::<f32>()?.to_be_bytes().into(),
+            PlainFormat::Double => word.parse::<f64>()?.to_be_bytes().into(),
+            PlainFormat::Boolean => vec![word.to_ascii_lowercase().parse::<bool>()?.into()],
+            PlainFormat::Uuid => Uuid::try_parse(word)
+                .map_err(|it| it.to_string())?
+                .to_string()
+                .into(),
+            PlainFormat::Hex => {
+                hex::decode(word.trim_start_matches("0x")).map_err(|it| it.to_string())?
+            }
+            PlainFormat::MessagePack => {
+                return Err("a value has several encodings, so give its bytes in hex".into())
+            }
         })
     }
 
@@ -189,6 +221,13 @@ mod tests {
             ("msgpack", "d405ff", r#"{"type":5,"data":"/w=="}"#),
         ] {
             assert_eq!(decode(name, digits).as_deref(), Ok(json));
+            if !["string", "msgpack"].contains(&name) {
+                let bytes = name
+                    .parse::<PlainFormat>()
+                    .unwrap()
+                    .encode(json.trim_matches('"'));
+                assert_eq!(hex::encode(bytes.unwrap()), digits);
+            }
         }
     }
 

@@ -8,6 +8,8 @@ use klamm_wire::varint;
 use crate::Decimal;
 
 const EPOCH: DateTime = date(1970, 1, 1).at(0, 0, 0, 0);
+/// Printing a decimal takes quadratic time.
+const PRINTED_DIGITS_MAX: i32 = 10_000;
 
 /// A value as a format stores it.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -129,6 +131,39 @@ impl Logical {
                 Typed::Timestamp(unit.duration(count))
             }
             (_, Scalar::String(text)) => self.parse(text)?,
+            _ => return None,
+        })
+    }
+
+    /// A value of this type as people write it: a decimal with all its places, or a time in ISO 8601. `None` beyond the year
+    /// 9999, and for a decimal that is too long.
+    pub fn print(self, value: &Typed) -> Option<String> {
+        let at = |since_epoch: SignedDuration| EPOCH.checked_add(since_epoch).ok();
+        Some(match (value, self) {
+            (Typed::Decimal(decimal), _) => match decimal.scale() {
+                scale
+                    if scale > PRINTED_DIGITS_MAX
+                        || decimal.unscaled().bits() > 4 * PRINTED_DIGITS_MAX as u64 =>
+                {
+                    return None
+                }
+                scale @ ..0 => format!("{}E+{}", decimal.unscaled(), -scale),
+                _ => decimal.to_string(),
+            },
+            (Typed::Date(days), _) => at(SignedDuration::from_hours(24 * i64::from(*days)))?
+                .date()
+                .to_string(),
+            (Typed::Time(time), Logical::Time(unit)) => format!(
+                "{:.*}",
+                unit as usize,
+                EPOCH.time().checked_add(*time).ok()?
+            ),
+            (Typed::Timestamp(time), Logical::Timestamp(unit)) => {
+                format!("{:.*}Z", unit as usize, at(*time)?)
+            }
+            (Typed::Timestamp(time), Logical::LocalTimestamp(unit)) => {
+                format!("{:.*}", unit as usize, at(*time)?)
+            }
             _ => return None,
         })
     }

@@ -16,6 +16,7 @@ use crate::output::{escape, warn, Stdout};
 pub struct Printer<'a> {
     out: &'a mut Stdout,
     layout: Layout<'a>,
+    interprets: bool,
     decoding: Decoding,
     filter: Filter,
     /// How many more records --max allows.
@@ -40,7 +41,9 @@ impl<'a> Printer<'a> {
                 Layout::JsonWithTopic
             }
             (None, Form::Json) => Layout::Json,
-            (None, Form::Value) if out.is_terminal() || args.value_format.is_some() => {
+            (None, Form::Value)
+                if out.is_terminal() || args.interpret || args.value_format.is_some() =>
+            {
                 Layout::Value
             }
             (None, Form::Value) => Layout::Bytes,
@@ -49,7 +52,10 @@ impl<'a> Printer<'a> {
         let mut decoding = Decoding::default();
         if needs_schemas && !args.raw {
             let registry = args.registry.client(args.bootstrap.profile()?)?;
-            decoding = Decoding::new(registry, args.avro_json.into(), report);
+            decoding = Decoding::new(registry.clone(), args.avro_json.into(), report);
+            if args.interpret || !args.filters.is_empty() {
+                decoding = decoding.interpreting(registry);
+            }
         }
         let formats = Formats {
             key: args.key_format,
@@ -60,6 +66,7 @@ impl<'a> Printer<'a> {
         Ok(Printer {
             out,
             layout,
+            interprets: args.interpret,
             decoding: decoding.with_formats(formats, report),
             filter,
             left: args.max.unwrap_or(u64::MAX),
@@ -80,7 +87,7 @@ impl<'a> Printer<'a> {
         let record = self.decoding.decode(topic, partition, view).await;
         self.check_filter_is_reliable()?;
         match self.filter.matches(&record) {
-            true => self.write(&self.layout.line(&record)),
+            true => self.write(&self.layout.line(&record, self.interprets)),
             false => Ok(()),
         }
     }
@@ -102,7 +109,9 @@ impl<'a> Printer<'a> {
             budget: Budget::UNLIMITED,
         };
         let mut found = search
-            .run(ranges, |it| self.layout.line(it).into_owned())
+            .run(ranges, |it| {
+                self.layout.line(it, self.interprets).into_owned()
+            })
             .await;
         self.check_filter_is_reliable()?;
         match found.unavailable.pop_first() {
@@ -144,8 +153,9 @@ impl Drop for Printer<'_> {
 }
 
 impl Layout<'_> {
-    fn line<'r>(self, record: &'r Record<'_>) -> Cow<'r, [u8]> {
+    fn line<'r>(self, record: &'r Record<'_>, interprets: bool) -> Cow<'r, [u8]> {
         match self {
+            _ if interprets => self.line(&record.interpreted(), false).into_owned().into(),
             Layout::Bytes => record.view.value.unwrap_or_default().into(),
             Layout::Value => record.value().unwrap_or_default().into(),
             Layout::Json => json_line(&JsonRecord::new(record)).into(),

@@ -9,7 +9,7 @@ use crate::fault::{Converted, Fault, DEPTH_MAX};
 use crate::logical;
 use crate::registry::expansion::{beyond_cut, is_cut};
 use klamm_connect::{Losses, Schema, Struct, Text, Type, Value};
-use klamm_schema::avro::model::{Items, Kind, Place, Reader, Record, Token, TypeId, Types};
+use klamm_schema::avro::model::{Items, Kind, Origin, Place, Reader, Record, Token, TypeId, Types};
 use klamm_value::Scalar;
 
 /// For the reader's errors, whose places aren't used: a [`Fault`] collects its own.
@@ -142,10 +142,33 @@ impl<'a> Input<'a> {
         self.allowance.spend_on_names(schema.fields())?;
         let mut values = Vec::with_capacity(record.fields.len());
         for (source, field) in record.fields.values().zip(schema.fields()) {
-            let value = self.value(types, source.field_type, &field.schema);
+            let value = match &source.origin {
+                Origin::Default(encoded) => {
+                    self.default(types, source.field_type, &field.schema, encoded)
+                }
+                _ => self.value(types, source.field_type, &field.schema),
+            };
             values.push(value.map_err(|fault| fault.in_field(&field.name))?);
         }
         Ok(Struct::new(schema, values).into())
+    }
+
+    /// The value of a field that only the reader's schema has.
+    fn default(
+        &mut self,
+        types: &Types,
+        id: TypeId,
+        schema: &Schema,
+        encoded: &[u8],
+    ) -> Converted<Value> {
+        let value = read(
+            types,
+            id,
+            schema,
+            &Bytes::copy_from_slice(encoded),
+            self.losses,
+        )?;
+        self.allowance.admit(value)
     }
 
     fn map(

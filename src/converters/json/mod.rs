@@ -4,6 +4,7 @@
 //! often ten times as long as its payload, so each schema is written once and parsed once.
 
 pub mod encoding;
+pub mod meaning;
 pub mod read;
 mod schema;
 pub mod write;

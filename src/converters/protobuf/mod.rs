@@ -178,8 +178,9 @@ impl Mapping for Options {
                 "the data doesn't start with valid message indexes",
             ));
         }
-        let message = klamm_schema::protobuf::logical::with_options(source).message(message)?;
-        let schema = translate::translate(&message, version, *self)?;
+        let message = source.message(message)?;
+        let written = klamm_schema::protobuf::logical::with_options(source);
+        let schema = translate::translate(&message, &written, version, *self)?;
         Ok((
             Some(schema.clone()),
             Box::new(move |data, losses| decode::read(message.clone(), &schema, data, losses)),

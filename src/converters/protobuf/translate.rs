@@ -9,13 +9,16 @@ use crate::registry::expansion::{self, Expansion};
 use crate::registry::names::PRECISION;
 use klamm_connect::{Field, Schema, Type};
 use klamm_schema::protobuf::logical::meta;
+use klamm_schema::protobuf::ProtobufSchema;
 
+/// `written` has the options of the fields, which a resolved message lacks.
 pub fn translate(
     message: &MessageDescriptor,
+    written: &ProtobufSchema,
     version: Option<i32>,
     options: Options,
 ) -> Converted<Schema> {
-    let translator = Translator(options);
+    let translator = Translator { options, written };
     let wrapped = message.get_field(1).filter(|_| known::is_wrapper(message));
     Expansion::run(version, |path| match &wrapped {
         Some(value) => translator.single(&value.kind(), value, path),
@@ -24,11 +27,14 @@ pub fn translate(
 }
 
 #[derive(Clone, Copy)]
-struct Translator(Options);
+struct Translator<'a> {
+    options: Options,
+    written: &'a ProtobufSchema,
+}
 
 type Path = Expansion<MessageDescriptor>;
 
-impl Translator {
+impl Translator<'_> {
     /// The `oneof`s come first, and then the other fields as they are declared.
     fn message(self, message: &MessageDescriptor, path: &mut Path) -> Converted<Schema> {
         if path.is_exhausted(message) {
@@ -43,7 +49,7 @@ impl Translator {
             {
                 let members = oneof.fields().map(|member| self.field(&member, path));
                 let members = members.collect::<Converted<Vec<_>>>()?;
-                match self.0.flattens_unions {
+                match self.options.flattens_unions {
                     true => fields.extend(members),
                     false => fields.push(self.union(&oneof, index, members)),
                 }
@@ -66,7 +72,7 @@ impl Translator {
         let schema = Schema::of_struct(members)
             .with_name(format!("{UNION}{name}"))
             .optional();
-        match self.0.numbers_unions {
+        match self.options.numbers_unions {
             true => Field::new(format!("{}_{index}", oneof.name()), schema),
             false => Field::new(oneof.name(), schema),
         }
@@ -88,7 +94,7 @@ impl Translator {
             return self.map(entry, path);
         }
         let schema = self.single(&kind, field, path)?;
-        let marks_nulls = self.0.uses_optional || self.0.uses_wrappers;
+        let marks_nulls = self.options.uses_optional || self.options.uses_wrappers;
         Ok(if is_repeated {
             Schema::of(Type::Array(schema.optional())).optional()
         } else if !marks_nulls || field.supports_presence() || kind.as_enum().is_some() {
@@ -116,6 +122,7 @@ impl Translator {
 
     /// `field` has the options that refine the type.
     fn single(self, kind: &Kind, field: &FieldDescriptor, path: &mut Path) -> Converted<Schema> {
+        let field = &self.written.as_written(field).unwrap_or(field.clone());
         let encoded = |of| Schema::of(of).with_parameter(parameter::TYPE, format!("{kind:?}"));
         Ok(match kind {
             Kind::Int32 => match meta(field, "connect.type").as_deref() {
@@ -137,7 +144,7 @@ impl Translator {
             Kind::String => Schema::of(Type::String),
             Kind::Bytes => Schema::of(Type::Bytes),
             Kind::Enum(known) => {
-                let schema = Schema::of(if self.0.has_enum_numbers {
+                let schema = Schema::of(if self.options.has_enum_numbers {
                     Type::Int32
                 } else {
                     Type::String
@@ -161,7 +168,7 @@ impl Translator {
             Kind::Message(message) => match (Logical::of_message(message), message.get_field(1)) {
                 (Some(logical), _) => logical_schema(logical, field),
                 (_, Some(value))
-                    if self.0.uses_wrappers
+                    if self.options.uses_wrappers
                         && known::is_wrapper(message)
                         && value.kind().as_message().is_none() =>
                 {
@@ -173,7 +180,7 @@ impl Translator {
     }
 
     fn name<'a>(self, short: &'a str, full: &'a str) -> &'a str {
-        if self.0.has_full_names {
+        if self.options.has_full_names {
             full
         } else {
             short

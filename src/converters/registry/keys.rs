@@ -57,7 +57,7 @@ macro_rules! with_common_keys {
             ).default("-1"),
             Key::boolean(
                 "use.latest.version",
-                "Without auto.register.schemas, a source writes with the subject's latest schema.",
+                "Without auto.register.schemas, a source writes with the subject's latest schema. A sink reads with its names and defaults.",
             ).default("false"),
             Key::boolean(
                 "latest.compatibility.strict",

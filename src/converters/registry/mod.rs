@@ -21,7 +21,8 @@ use klamm_connect::{
     Warnings,
 };
 use klamm_serdes::{
-    AvroJson, NewSchema, RecordPart, RegistryClient, SchemaIdentifier, SchemaSource, SchemaType,
+    AvroJson, LatestVersions, NewSchema, RecordPart, RegistryClient, SchemaIdentifier,
+    SchemaSource, SchemaType,
 };
 
 pub use connection::refuse_password_in_url;
@@ -109,6 +110,8 @@ pub struct RegistryConverter {
     part: RecordPart,
     strategy: Strategy,
     target: Target,
+    /// `None` if a sink reads each record as it was written.
+    latest: Option<LatestVersions>,
     /// The last record's topic, kept so that a key of the caches needs no allocation.
     topic: Text,
     /// Each function comes with the bytes that name its schema.
@@ -138,6 +141,9 @@ impl RegistryConverter {
                 _ => Strategy::Topic,
             },
             target: Target::of(settings),
+            latest: settings
+                .boolean("use.latest.version")
+                .then(LatestVersions::default),
             topic: Text::new(),
             encoders: Cache::default(),
             decoders: Cache::default(),
@@ -249,14 +255,19 @@ impl RegistryConverter {
 
     /// The schema, and its version in the record's subject.
     async fn find_source(
-        &self,
+        &mut self,
         topic: &str,
         id: SchemaIdentifier,
         data: &[u8],
     ) -> Result<(Registered, Option<i32>)> {
         let source = self.client.clone().schema(id).await.map_err(failure)?;
-        let source = source.ok_or_else(|| Error::data("the registry doesn't have it"))?;
-        let version = match (id, self.subject(topic, record_name(&source, data))) {
+        let mut source = source.ok_or_else(|| Error::data("the registry doesn't have it"))?;
+        let subject = self.subject(topic, record_name(&source, data));
+        if let (Some(latest), Some(subject)) = (&mut self.latest, &subject) {
+            let resolved = latest.resolve(&mut self.client, subject, &source).await;
+            source = resolved.map_err(failure)?.unwrap_or(source);
+        }
+        let version = match (id, subject) {
             (SchemaIdentifier::Id(id), Some(subject)) => self.client.version_of(&subject, id).await,
             _ => Ok(None),
         };

@@ -7,97 +7,13 @@ use std::sync::Arc;
 
 use serde_json::value::RawValue;
 
+use super::interpreter::Interpreter;
+use super::record::{stored, Formats, Record};
 use klamm_record::RecordView;
 use klamm_serdes::{
     AvroJson, Decoder, PlainError, PlainFormat, RecordPart, RegistryClient, Schema, SchemaError,
     SchemaIdentifier, SchemaSource, SerdesError,
 };
-
-/// The formats that the user has named. They take the place of schemas.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Formats {
-    pub key: Option<PlainFormat>,
-    pub value: Option<PlainFormat>,
-}
-
-impl Formats {
-    fn of(self, part: RecordPart) -> Option<PlainFormat> {
-        match part {
-            RecordPart::Key => self.key,
-            RecordPart::Value => self.value,
-        }
-    }
-}
-
-/// What the bytes are that people see of a key or a value.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Shown {
-    Stored,
-    BySchema,
-    /// The JSON that a format has made.
-    Json,
-    /// Hexadecimal digits without quotes.
-    Digits,
-}
-
-/// A record with its place, and with what its schemas make of it.
-pub struct Record<'a> {
-    pub topic: &'a str,
-    pub partition: i32,
-    pub view: RecordView<'a>,
-    /// `None` if the key has neither a schema nor a format, or doesn't match it.
-    pub decoded_key: Option<Box<RawValue>>,
-    pub decoded_value: Option<Box<RawValue>>,
-    formats: Formats,
-}
-
-impl<'a> Record<'a> {
-    /// A record that isn't decoded.
-    pub fn raw(topic: &'a str, partition: i32, view: RecordView<'a>) -> Record<'a> {
-        Record {
-            topic,
-            partition,
-            view,
-            decoded_key: None,
-            decoded_value: None,
-            formats: Formats::default(),
-        }
-    }
-
-    /// The key as people see it: decoded if possible, and otherwise its bytes.
-    pub fn key(&self) -> Option<&[u8]> {
-        Some(self.shown(RecordPart::Key)?.0)
-    }
-
-    /// Like [`Record::key`].
-    pub fn value(&self) -> Option<&[u8]> {
-        Some(self.shown(RecordPart::Value)?.0)
-    }
-
-    pub(super) fn shown(&self, part: RecordPart) -> Option<(&[u8], Shown)> {
-        let decoded = match part {
-            RecordPart::Key => &self.decoded_key,
-            RecordPart::Value => &self.decoded_value,
-        };
-        let Some(json) = decoded.as_deref().map(RawValue::get) else {
-            return Some((stored(&self.view, part)?, Shown::Stored));
-        };
-        Some(match self.formats.of(part) {
-            Some(PlainFormat::Hex | PlainFormat::Uuid) => {
-                (json.trim_matches('"').as_bytes(), Shown::Digits)
-            }
-            Some(_) => (json.as_bytes(), Shown::Json),
-            None => (json.as_bytes(), Shown::BySchema),
-        })
-    }
-}
-
-fn stored<'a>(view: &RecordView<'a>, part: RecordPart) -> Option<&'a [u8]> {
-    match part {
-        RecordPart::Key => view.key,
-        RecordPart::Value => view.value,
-    }
-}
 
 /// Why some records aren't decoded.
 pub enum Notice {
@@ -106,6 +22,7 @@ pub enum Notice {
     InvalidSchema(SchemaIdentifier, SerdesError),
     Mismatch(RecordPart, SchemaIdentifier, SchemaError),
     OtherFormat(RecordPart, PlainError),
+    NotInterpreted(SchemaIdentifier, SerdesError),
 }
 
 impl fmt::Display for Notice {
@@ -118,6 +35,7 @@ impl fmt::Display for Notice {
             Notice::InvalidSchema(id, error) => {
                 write!(out, "records with schema {id} are shown as bytes: {error}")
             }
+Notice::NotInterpreted(id, error) => write!(out, "records with schema {id} are shown and filtered only as they were written: {error}"),
             Notice::OtherFormat(part, error) => write!(
                 out,
                 "{part}s in another format are shown and filtered as bytes: {error}"
@@ -136,6 +54,7 @@ type Report = Arc<dyn Fn(Notice) + Send + Sync>;
 #[derive(Default)]
 pub struct Decoding {
     decoder: Option<(Decoder<Tolerant>, Report)>,
+    interpreter: Option<Interpreter>,
     /// The schemas for which a mismatch has been reported.
     mismatches: HashSet<SchemaIdentifier>,
     has_given_up: Arc<AtomicBool>,
@@ -162,6 +81,14 @@ impl Decoding {
             decoder: Some((Decoder::new(source, form), report)),
             has_given_up,
             ..Decoding::default()
+        }
+    }
+
+    /// Also finds out what keys and values mean, which filters need.
+    pub fn interpreting(self, registry: RegistryClient) -> Decoding {
+        Decoding {
+            interpreter: Some(Interpreter::new(registry)),
+            ..self
         }
     }
 
@@ -192,9 +119,17 @@ impl Decoding {
     ) -> Record<'a> {
         let mut record = Record::raw(topic, partition, view);
         record.formats = self.formats;
-        for (part, decoded) in [
-            (RecordPart::Key, &mut record.decoded_key),
-            (RecordPart::Value, &mut record.decoded_value),
+        for (part, decoded, interpreted) in [
+            (
+                RecordPart::Key,
+                &mut record.decoded_key,
+                &mut record.interpreted_key,
+            ),
+            (
+                RecordPart::Value,
+                &mut record.decoded_value,
+                &mut record.interpreted_value,
+            ),
         ] {
             let Some(bytes) = stored(&view, part) else {
                 continue;
@@ -209,8 +144,29 @@ impl Decoding {
                 }
                 None => Box::pin(self.json(topic, &view, part)).await,
             };
+            let json = match (&mut self.interpreter, self.formats.of(part), decoded) {
+                (Some(interpreter), None, None) => interpreter.envelope(bytes),
+                (Some(_), None, Some(_)) => Box::pin(self.interpret(topic, &view, part)).await,
+                _ => None,
+            };
+            *interpreted = json.and_then(|it| RawValue::from_string(it).ok());
         }
         record
+    }
+
+    async fn interpret(
+        &mut self,
+        topic: &str,
+        view: &RecordView<'_>,
+        part: RecordPart,
+    ) -> Option<String> {
+        let (interpreter, (_, report)) = self.interpreter.as_mut().zip(self.decoder.as_ref())?;
+        let framed = part.unframe(stored(view, part)?, view.headers.raw())?;
+        let json = interpreter
+            .registered(&format!("{topic}-{part}"), framed.schema, &framed.data())
+            .await;
+        json.map_err(|error| report(Notice::NotInterpreted(framed.schema, error)))
+            .ok()?
     }
 
     fn in_format(

@@ -12,7 +12,7 @@ mod tests;
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use std::sync::Arc;
 
-use super::decoding::Shown;
+use super::record::Shown;
 use super::Record;
 use klamm_serdes::RecordPart;
 use predicate::Predicate;
@@ -114,14 +114,28 @@ impl Term {
         let (predicate, headers) = (&self.predicate, record.view.headers.raw());
         let outcome = match &self.field {
             Field::Any => {
-                let parts = [record.value(), record.key()].into_iter();
+                let meanings = [RecordPart::Value, RecordPart::Key].map(|it| record.meaning(it));
+                let parts = [record.value(), record.key()].into_iter().chain(meanings);
                 let mut parts = parts.chain(headers.map(|it| it.1)).flatten();
                 parts
                     .any(|it| predicate.on_bytes(it) == Outcome::Passes)
                     .into()
             }
             Field::Part(part, path) => match record.shown(*part) {
-                Some((bytes, shown)) => self.on_part(bytes, shown, path),
+                Some((bytes, shown)) => match record
+                    .meaning(*part)
+                    .map(|it| self.on_meaning(it, shown, path))
+                {
+                    // The order of base64 means nothing.
+                    Some(outcome) if outcome >= Outcome::Fails && predicate.is_ordering() => {
+                        outcome
+                    }
+                    outcome => best(
+                        outcome
+                            .into_iter()
+                            .chain([self.on_part(bytes, shown, path)]),
+                    ),
+                },
                 None if path.is_empty() => predicate.on_absent(),
                 None => Outcome::Missing,
             },
@@ -139,6 +153,15 @@ impl Term {
             self.best.store(outcome as u8, Relaxed);
         }
         (outcome == Outcome::Passes) != self.is_negated
+    }
+
+    /// JSON that is shown as it is stored has a meaning only if it is an envelope. A path may name its payload, or not.
+    fn on_meaning(&self, json: &[u8], shown: Shown, path: &[String]) -> Outcome {
+        let in_payload = path
+            .split_first()
+            .filter(|(step, _)| shown == Shown::Stored && *step == "payload");
+        let paths = in_payload.map(|(_, rest)| rest).into_iter().chain([path]);
+        best(paths.map(|path| self.on_part(json, Shown::BySchema, path)))
     }
 
     fn on_part(&self, bytes: &[u8], shown: Shown, path: &[String]) -> Outcome {

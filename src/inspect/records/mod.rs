@@ -2,13 +2,15 @@
 
 mod decoding;
 mod filter;
+mod interpreter;
 mod json;
 mod keys;
 mod merge;
 mod ranges;
+mod record;
 mod search;
 
-pub use decoding::{Decoding, Formats, Notice, Record};
+pub use decoding::{Decoding, Notice};
 pub use filter::{Condition, Filter};
 pub use json::JsonRecord;
 pub use keys::locate_keys;
@@ -17,4 +19,5 @@ pub use ranges::{
     check_not_timestamp, held_by_transactions, offsets_at, position, readable_ranges, Ranges,
     Unavailable,
 };
+pub use record::{Formats, Record};
 pub use search::{Budget, Found, Search};

@@ -27,22 +27,6 @@ fn count(unit: Unit, duration: SignedDuration) -> Result<i64, Misfit> {
     }
 }
 
-/// `None` beyond the year 9999, as for all dates here.
-pub fn print_date(days: i64) -> Option<String> {
-    let since_epoch = SignedDuration::from_secs(days.checked_mul(SECONDS_PER_DAY)?);
-    Some(EPOCH.checked_add(since_epoch).ok()?.date().to_string())
-}
-
-pub fn print_time(count: i64, unit: Unit) -> Option<String> {
-    let time = EPOCH.time().checked_add(unit.duration(count)).ok()?;
-    Some(format!("{time:.*}", unit as usize))
-}
-
-pub fn print_date_time(count: i64, unit: Unit) -> Option<String> {
-    let time = EPOCH.checked_add(unit.duration(count)).ok()?;
-    Some(format!("{time:.*}", unit as usize))
-}
-
 /// The bytes are months, days and milliseconds, each in four bytes, little-endian.
 pub fn print_duration(bytes: &[u8]) -> Option<String> {
     let (&[months, days, millis], []) = bytes.as_chunks() else {

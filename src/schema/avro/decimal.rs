@@ -1,27 +1,13 @@
 //! Avro's decimals as text, within the limits of their types.
 
 use klamm_model::plural;
-use klamm_value::{Decimal, DecimalError, Logical, Scalar, Typed};
+use klamm_value::{Decimal, DecimalError};
 use klamm_wire::varint;
 
 use super::readable::Misfit;
 
 /// Converting takes quadratic time, and an exponent or a scale can ask for billions of zeros.
 const DIGITS_MAX: i32 = 10_000;
-/// Enough for that many digits.
-const BYTES_MAX: usize = DIGITS_MAX as usize / 2;
-
-/// With exactly as many places as its scale says.
-pub fn print(logical: Logical, bytes: &[u8]) -> Option<String> {
-    let Typed::Decimal(decimal) = logical.read(Scalar::Bytes(bytes))? else {
-        return None;
-    };
-    match decimal.scale() {
-        scale if scale > DIGITS_MAX || bytes.len() > BYTES_MAX => None,
-        scale @ ..0 => Some(format!("{}E+{}", decimal.unscaled(), -scale)),
-        _ => Some(decimal.to_string()),
-    }
-}
 
 /// `size` is that of a `fixed`, which is large enough for the precision.
 pub fn parse(

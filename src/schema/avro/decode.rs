@@ -19,17 +19,20 @@ use crate::SchemaError;
 
 /// A few bytes can say that an array has billions of `null`. This many values may take no byte.
 const EMPTY_VALUES_MAX: usize = 1_000_000;
+const INVALID_DECIMAL: &str = "a VariableScaleDecimal must consist of a scale and a value";
 const USUAL_JSON_BYTES: usize = 256;
 
-/// Returns the JSON text, without white space.
+/// Returns the JSON text, without white space. With `interprets`, Kafka Connect's types count as logical types too.
 pub fn decode(
     types: &Types,
     root: TypeId,
     bytes: &[u8],
     form: AvroJson,
+    interprets: bool,
 ) -> Result<String, SchemaError> {
     let mut reader = Reader::new(bytes, bytes.len() + EMPTY_VALUES_MAX);
     let mut decoder = Decoder::new(types, &mut reader, form);
+    decoder.interprets = interprets;
     decoder.value(root, &Place::ROOT)?;
     let json = decoder.json;
     reader.finish()?;
@@ -51,6 +54,7 @@ pub fn next_as_json(
 struct Decoder<'a, 'data> {
     types: &'a Types,
     form: AvroJson,
+    interprets: bool,
     reader: &'a mut Reader<'data>,
     json: String,
     /// How many members the last object had.
@@ -64,6 +68,7 @@ impl<'a, 'data> Decoder<'a, 'data> {
         Decoder {
             types,
             form,
+            interprets: false,
             reader,
             json: String::with_capacity(USUAL_JSON_BYTES),
             members: 0,
@@ -85,6 +90,12 @@ impl<'a, 'data> Decoder<'a, 'data> {
         self.reader.begin_value(place)?;
         let known = self.types.get(id);
         match self.reader.token(known, place)? {
+            Token::Scalar(value) if self.interprets => self.scalar(value, known.meaning()),
+            Token::Record(record)
+                if self.interprets && known.meaning() == Some(Logical::BigDecimal) =>
+            {
+                self.variable_decimal(record, place)?
+            }
             Token::Scalar(value) => self.scalar(
                 value,
                 known.logical().filter(|_| self.form == AvroJson::Readable),
@@ -168,14 +179,34 @@ impl<'a, 'data> Decoder<'a, 'data> {
             match &field.origin {
                 Origin::Default(encoded) => {
                     let mut reader = self.reader.of_default(encoded, place)?;
-                    self.json +=
-                        &next_as_json(self.types, field.field_type, &mut reader, self.form)?;
+                    let mut inner = Decoder::new(self.types, &mut reader, self.form);
+                    inner.interprets = self.interprets;
+                    inner.unnamed(field.field_type, place)?;
+                    self.json += &inner.json;
                 }
                 _ => self.value(field.field_type, &place.key(name))?,
             }
         }
         self.json.push('}');
         self.members = record.fields.len();
+        Ok(())
+    }
+
+    /// Debezium's `VariableScaleDecimal`.
+    fn variable_decimal(&mut self, record: &Record, place: &Place<'_>) -> Done {
+        let (mut scale, mut unscaled) = (None, None);
+        for field in record.fields.values() {
+            match self.reader.token(self.types.get(field.field_type), place)? {
+                Token::Scalar(Scalar::Integer(number)) => scale = i32::try_from(number).ok(),
+                Token::Scalar(bytes @ Scalar::Bytes(_)) => unscaled = Some(bytes),
+                _ => return Err(SchemaError::new(INVALID_DECIMAL, "/")),
+            }
+        }
+        let (scale, unscaled) = scale
+            .zip(unscaled)
+            .ok_or_else(|| SchemaError::new(INVALID_DECIMAL, "/"))?;
+        let precision = i32::MAX;
+        self.scalar(unscaled, Some(Logical::Decimal { precision, scale }));
         Ok(())
     }
 

@@ -127,13 +127,22 @@ impl AvroSchema {
 
     /// See [`Schema::decode`](crate::Schema::decode).
     pub fn decode(&self, data: &[u8], form: AvroJson) -> Result<String, SchemaError> {
+        self.to_json(data, form, false)
+    }
+
+    pub(crate) fn to_json(
+        &self,
+        data: &[u8],
+        form: AvroJson,
+        interprets: bool,
+    ) -> Result<String, SchemaError> {
         if !self.is_raw_bytes() {
-            return decode::decode(&self.types, self.root, data, form);
+            return decode::decode(&self.types, self.root, data, form, interprets);
         }
         let mut with_length = Vec::new();
         varint::append(&mut with_length, data.len() as i64);
         with_length.extend_from_slice(data);
-        decode::decode(&self.types, self.root, &with_length, form)
+        decode::decode(&self.types, self.root, &with_length, form, interprets)
     }
 
     pub(crate) fn read_as(

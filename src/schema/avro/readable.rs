@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use klamm_value::{Logical, Scalar};
+use klamm_value::{Logical, Scalar, Typed};
 use uuid::fmt::Hyphenated;
 use uuid::Uuid;
 
@@ -20,20 +20,14 @@ pub enum Underlying<'a> {
 
 /// `None` if the logical type has no such value, or if it is too large to be written out.
 pub fn print(logical: Logical, value: Scalar<'_>) -> Option<String> {
-    use Scalar::{Bytes, Integer};
     match (logical, value) {
-        (Logical::Decimal { .. } | Logical::BigDecimal, Bytes(bytes)) => {
-            decimal::print(logical, bytes)
+        (Logical::Uuid, Scalar::Bytes(bytes)) => Some(Uuid::from_slice(bytes).ok()?.to_string()),
+        (Logical::Duration, Scalar::Bytes(bytes)) => calendar::print_duration(bytes),
+        // Nanoseconds use the whole range, whose ends otherwise mean infinity.
+        (Logical::Timestamp(unit) | Logical::LocalTimestamp(unit), Scalar::Integer(count)) => {
+            logical.print(&Typed::Timestamp(unit.duration(count)))
         }
-        (Logical::Uuid, Bytes(bytes)) => Some(Uuid::from_slice(bytes).ok()?.to_string()),
-        (Logical::Duration, Bytes(bytes)) => calendar::print_duration(bytes),
-        (Logical::Date, Integer(days)) => calendar::print_date(days),
-        (Logical::Time(unit), Integer(count)) => calendar::print_time(count, unit),
-        (Logical::Timestamp(unit), Integer(count)) => {
-            Some(calendar::print_date_time(count, unit)? + "Z")
-        }
-        (Logical::LocalTimestamp(unit), Integer(count)) => calendar::print_date_time(count, unit),
-        _ => None,
+        _ => logical.print(&logical.read(value)?),
     }
 }
 

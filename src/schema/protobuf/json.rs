@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_path_to_error::{Path, Segment, Track};
 
 use super::validate::validate;
-use super::{enum_value, numbers, written_name};
+use super::{enum_value, logical, numbers, written_name};
 use crate::json::document::escape_step;
 use crate::SchemaError;
 
@@ -42,10 +42,17 @@ const SPECIAL: [&str; 16] = [
 const UNPACKED_DEPTH_MAX: usize = 32;
 
 /// Returns the JSON text, on one line. It has all fields, also those with their default value.
-pub fn decode(message: &MessageDescriptor, data: &[u8]) -> Result<String, SchemaError> {
+pub fn decode(
+    message: &MessageDescriptor,
+    data: &[u8],
+    interprets: bool,
+) -> Result<String, SchemaError> {
     let message = DynamicMessage::decode(message.clone(), data);
     let message = message.map_err(|error| SchemaError::new(error.to_string(), "/"))?;
-    let mut printer = Printer::default();
+    let mut printer = Printer {
+        interprets,
+        ..Printer::default()
+    };
     printer.message(&message);
     Ok(printer.json)
 }
@@ -112,12 +119,19 @@ struct Printer {
     json: String,
     /// How many messages are open.
     depth: usize,
+    /// See [`Schema::interpret`](crate::Schema::interpret).
+    interprets: bool,
 }
 
 impl Printer {
     fn message(&mut self, message: &DynamicMessage) {
         if let Some(json) = special(message) {
             return self.json.push_str(&json);
+        }
+        let as_text =
+            || logical::of_message(&message.descriptor())?.print(&logical::read(message)?);
+        if let Some(text) = self.interprets.then(as_text).flatten() {
+            return self.plain(text);
         }
         self.depth += 1;
         self.json.push('{');
@@ -154,7 +168,12 @@ impl Printer {
     fn fields(&mut self, message: &DynamicMessage) {
         for field in message.descriptor().fields() {
             if !field.supports_presence() || message.has_field(&field) {
-                self.member(field.json_name(), &message.get_field(&field), &field.kind());
+                let name = if self.interprets {
+                    field.name()
+                } else {
+                    field.json_name()
+                };
+                self.member(name, &message.get_field(&field), &field.kind());
             }
         }
         for (extension, value) in message.extensions() {

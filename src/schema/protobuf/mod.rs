@@ -119,7 +119,12 @@ impl ProtobufSchema {
     /// See [`Schema::decode`](crate::Schema::decode).
     pub fn decode(&self, data: &[u8]) -> Result<String, SchemaError> {
         let (message, data) = self.split(data)?;
-        json::decode(&message, data)
+        json::decode(&message, data, false)
+    }
+
+    pub(crate) fn interpret(&self, data: &[u8]) -> Result<String, SchemaError> {
+        let (message, data) = self.split(data)?;
+        json::decode(&message, data, true)
     }
 
     pub(crate) fn read_as(&self, reader: &ProtobufSchema) -> Result<ProtobufSchema, SchemaError> {

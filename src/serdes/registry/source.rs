@@ -116,6 +116,11 @@ impl RegistryClient {
         Ok(history)
     }
 
+    pub(crate) async fn latest_id(&self, subject: &str) -> Result<Option<u32>, SerdesError> {
+        let latest: Option<Stored> = self.send(get_version(subject, None, "")).await?.found()?;
+        Ok(latest.map(|it| it.id))
+    }
+
     /// Registers one subject's latest version under another. Returns whether there is such a version.
     pub async fn copy_latest(&self, from: &str, to: &str) -> Result<bool, SerdesError> {
         let Some::<Stored>(stored) = self

@@ -32,14 +32,6 @@ fn translate(name: &str, schema: &Schema, depth: usize) -> Field {
     logical::field(name, stored, schema.meaning())
 }
 
-/// The schema of a struct's field with this name, or of the items of an array or a map.
-pub fn part_of<'a>(schema: &'a Schema, name: &str) -> Option<&'a Schema> {
-    match schema.kind() {
-        Stored::Array(items) | Stored::Map(_, items) => Some(items),
-        _ => Some(&schema.fields()[schema.field_index(name)?].schema),
-    }
-}
-
 /// The schema of a whole envelope.
 pub fn envelope_of(payload: Schema) -> Schema {
     Schema::of_struct([klamm_connect::Field::new(PAYLOAD, payload)])

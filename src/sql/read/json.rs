@@ -7,11 +7,9 @@ use datafusion::arrow::compute::kernels::cast_utils::{parse_decimal, string_to_d
 use datafusion::arrow::datatypes::{Date32Type, Decimal128Type, Time64MicrosecondType};
 use indexmap::IndexMap;
 use klamm_connect::{Schema, Type as Stored};
-use klamm_converters::{base64, Converted, Fault};
+use klamm_converters::{base64, part_of, read_logical, Converted, Fault};
 use klamm_value::json::Lexer;
-use klamm_value::{Logical, Scalar, Typed};
 
-use super::connect::part_of;
 use super::logical;
 use crate::data::{Field, Struct, Type, Value};
 
@@ -157,29 +155,16 @@ impl<'a> Reader<'a> {
     /// Reads the next value if the connector's schema gives it a meaning that plain JSON lacks.
     fn encoded(&mut self, kind: &Type, schema: &Schema) -> Converted<Option<Value<'a>>> {
         let meaning = schema.meaning().filter(|it| logical::applies(*it, kind));
-        let typed = match (self.lexer.peek(), schema.kind(), meaning) {
+        Ok(match (self.lexer.peek(), schema.kind(), meaning) {
             (b'"', Stored::Bytes, _) if *kind == Type::Bytes => {
-                return Ok(Some(Value::bytes(&base64(&self.lexer.string()?)?)))
+                Some(Value::bytes(&base64(&self.lexer.string()?)?))
             }
-            (b'"', Stored::Bytes, Some(meaning)) => {
-                meaning.read(Scalar::Bytes(&base64(&self.lexer.string()?)?))
-            }
-            (b'"', _, Some(meaning)) => meaning.read(Scalar::String(&self.lexer.string()?)),
-            (b'-' | b'0'..=b'9', _, Some(Logical::Decimal { .. })) => {
-                self.lexer.number()?.text.parse().ok().map(Typed::Decimal)
-            }
-            (b'-' | b'0'..=b'9', _, Some(meaning)) => {
-                let number = self.lexer.number()?.text.parse().ok();
-                number.and_then(|it| meaning.read(Scalar::Integer(it)))
-            }
-            (b'{', _, Some(_)) => logical::join_decimal(&self.value(
-                &logical::decimal_parts(),
-                false,
-                Some(schema),
+            (b'n', ..) | (.., None) => None,
+            (.., Some(meaning)) => Some(logical::convert(
+                read_logical(&mut self.lexer, meaning)?,
+                kind,
             )?),
-            _ => return Ok(None),
-        };
-        logical::convert(typed, kind).map(Some)
+        })
     }
 
     fn value(

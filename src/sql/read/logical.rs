@@ -92,7 +92,7 @@ fn decimal(number: &Decimal, column: &Type) -> Converted<Value<'static>> {
         return json::convert(&format!("\"{number}\""), column);
     };
     let too_many = |side| {
-        Fault::new(format!("it has more digits {side} the point than {column}: declare the column as in FROM topic AS t (name TYPE)"))
+        Fault::new(format!("it has more digits {side} the point than {column}: declare the column as in FROM topic AS t (name TYPE), or a nested one as (parent STRUCT<name TYPE>)"))
     };
     let number = number
         .with_scale(scale.into())

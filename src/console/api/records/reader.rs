@@ -150,7 +150,8 @@ impl<'a> Reader<'a> {
         let report = move |it: Notice| _ = notice.send(it.to_string());
         let decoding = match self.selection.raw {
             true => Decoding::default(),
-            false => Decoding::new(self.call.registry(), AvroJson::Readable, report.clone()),
+            false => Decoding::new(self.call.registry(), AvroJson::Readable, report.clone())
+                .interpreting(self.call.registry()),
         };
         let mut decoding = decoding.with_formats(self.formats, report);
         let _place = self.call.console.searches.acquire().await;

@@ -3,6 +3,7 @@
 use base64::prelude::{Engine, BASE64_STANDARD};
 use schemars::JsonSchema;
 use serde::Serialize;
+use serde_json::value::RawValue;
 
 use crate::api::values::Int64;
 use klamm_inspect::records::Record;
@@ -38,6 +39,10 @@ pub struct Shown {
     timestamp: Int64,
     key: Option<Content>,
     value: Option<Content>,
+    /// What the key means, as with `klamm consume --interpret`. Null if that is the same.
+    interpreted_key: Option<Content>,
+    /// The same for the value.
+    interpreted_value: Option<Content>,
     /// The first 16 in a list.
     headers: Vec<Header>,
     header_count: usize,
@@ -73,20 +78,16 @@ enum Form {
 impl Shown {
     pub fn new(record: &Record<'_>, limits: &Limits) -> Shown {
         let view = &record.view;
-        let key = |bytes| {
-            Content::new(
-                bytes,
-                record.decoded_key.as_ref().map(|it| it.get()),
-                limits.key_bytes,
-            )
-        };
-        let value = |bytes| {
-            Content::new(
-                bytes,
-                record.decoded_value.as_ref().map(|it| it.get()),
-                limits.value_bytes,
-            )
-        };
+        let (key, interpreted_key) = Content::both(
+            view.key,
+            [&record.decoded_key, &record.interpreted_key],
+            limits.key_bytes,
+        );
+        let (value, interpreted_value) = Content::both(
+            view.value,
+            [&record.decoded_value, &record.interpreted_value],
+            limits.value_bytes,
+        );
         let headers = view
             .headers
             .raw()
@@ -99,8 +100,10 @@ impl Shown {
             partition: record.partition,
             offset: view.offset.into(),
             timestamp: Int64(view.timestamp.0),
-            key: view.key.map(key),
-            value: view.value.map(value),
+            key,
+            value,
+            interpreted_key,
+            interpreted_value,
             headers: headers.collect(),
             header_count: view.headers.len(),
         }
@@ -108,6 +111,21 @@ impl Shown {
 }
 
 impl Content {
+    /// A key or a value as it was written, and what it means if that differs.
+    fn both(
+        bytes: Option<&[u8]>,
+        forms: [&Option<Box<RawValue>>; 2],
+        bytes_max: usize,
+    ) -> (Option<Content>, Option<Content>) {
+        let [decoded, interpreted] = forms.map(|it| it.as_deref().map(RawValue::get));
+        let content = |json| Some(Content::new(bytes?, json, bytes_max));
+        let differs = interpreted.is_some() && interpreted != decoded;
+        (
+            content(decoded),
+            differs.then(|| content(interpreted)).flatten(),
+        )
+    }
+
     fn new(bytes: &[u8], decoded: Option<&str>, bytes_max: usize) -> Content {
         let beginning = |text: &str| {
             let end = (0..=bytes_max.min(text.len())).rfind(|it| text.is_char_boundary(*it));

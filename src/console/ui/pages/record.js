@@ -24,10 +24,12 @@ export function recordDrawer(topic) {
   const record = watch('/record', { ...place, ...decoding() }, 60_000);
   return drawer(`Partition ${partition}, offset ${integer(offset)}`, loaded(record, (it) => [
     facts([['Local time', h('span.mono', null, timestamp(it.timestamp))], ['Timestamp', h('span.mono', null, it.timestamp)]]),
-    part('Key', it.key, 'The record has no key.'),
-    part('Value', it.value, 'The record has no value: it is a tombstone.'),
+    part('Key', it.interpreted_key ?? it.key, 'The record has no key.'),
+    part('Value', it.interpreted_value ?? it.value, 'The record has no value: it is a tombstone.'),
     it.header_count > 0 && [h('h3', null, 'Headers'), facts(it.headers.map(({ name, value }) => [header(name), h('span.mono', null, value ? header(value) : 'none')]))],
     it.header_count > it.headers.length && h('p.note', null, `${integer(it.header_count - it.headers.length)} more headers aren’t shown.`),
+    it.interpreted_key && part('Key as written', it.key, ''),
+    it.interpreted_value && part('Value as written', it.value, ''),
     h('div.buttons', null, resendButton(topic, watch('/record', { ...place, raw: true }, 60_000).data)),
   ]));
 }

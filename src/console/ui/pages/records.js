@@ -92,8 +92,8 @@ function results(topic, list, isLive) {
     { title: 'Time', cell: (it) => timeCell(timestamp(it.timestamp)) },
     { title: 'Partition', cell: (it) => it.partition, kind: 'number extra' },
     { title: 'Offset', cell: (it) => integer(it.offset), kind: 'number extra' },
-    { title: 'Key', cell: (it) => h('span.record-key', null, preview(it.key, 'none')) },
-    { title: 'Value', cell: (it) => preview(it.value, 'tombstone'), kind: 'wide' },
+    { title: 'Key', cell: (it) => h('span.record-key', null, preview(it.interpreted_key ?? it.key, 'none')) },
+    { title: 'Value', cell: (it) => preview(it.interpreted_value ?? it.value, 'tombstone'), kind: 'wide' },
   ], { key, href: (it) => changed({ open: key(it) }), isSelected: (it) => key(it) === parameter('open') });
   const searched = parameters('filter').length > 0 && `Searched ${counted(list.scannedRecords, 'record')} (${size(list.scannedBytes)} read)${found.cursor ? ' so far' : ''}.`;
   const live = list.isSkipping ? 'Live. More records arrive than are shown.' : 'Live. It pauses under the pointer.';

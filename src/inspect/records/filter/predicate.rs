@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use jiff::Timestamp;
+use klamm_value::{Logical, Scalar, Typed, Unit};
 use memchr::memmem::Finder;
 use regex::bytes::{Regex, RegexBuilder};
 use regex_syntax::hir::literal::Extractor;
@@ -20,7 +20,7 @@ pub struct Predicate {
     /// Then it equals only strings with the same characters.
     is_quoted: bool,
     number: Option<Number>,
-    time: Option<Timestamp>,
+    time: Option<Typed>,
     /// JSON without escapes can pass only if it contains one of them.
     clues: Vec<Finder<'static>>,
 }
@@ -38,7 +38,7 @@ impl Predicate {
     /// The operator is without its `!`.
     pub fn new(operator: &str, operand: &str) -> Result<Predicate, String> {
         let text = unquoted(operand);
-        let (number, time) = (Number::parse(text), text.parse().ok());
+        let (number, time) = (Number::parse(text), time(text));
         let operator = match operator {
             "=" | "==" | "<>" => Operator::Equals,
             "~" => Operator::Contains,
@@ -70,6 +70,10 @@ impl Predicate {
             time,
             clues,
         })
+    }
+
+    pub fn is_ordering(&self) -> bool {
+        matches!(self.operator, Operator::Orders(_))
     }
 
     /// Rules most records out without parsing them.
@@ -135,6 +139,7 @@ impl Predicate {
                 return Outcome::Fails
             }
             _ if json == "null" => return Outcome::Missing,
+            (Operator::Equals, _) if self.is_quoted => return Outcome::OtherType,
             (Operator::Equals, _) => Ordering::is_eq,
             (Operator::Orders(accepts), _) => *accepts,
         };
@@ -144,9 +149,10 @@ impl Predicate {
 
     fn on_text(&self, bytes: &[u8]) -> Outcome {
         let (text, operand) = (|| str::from_utf8(bytes).ok(), self.text.as_bytes());
-        let by_time = || {
-            self.time
-                .and_then(|time| Some(text()?.parse::<Timestamp>().ok()?.cmp(&time)))
+        let by_time = || match (self.time.as_ref()?, time(text()?)?) {
+            (Typed::Timestamp(operand), Typed::Timestamp(time))
+            | (Typed::Time(operand), Typed::Time(time)) => Some(time.cmp(operand)),
+            _ => None,
         };
         Outcome::from(match &self.operator {
             Operator::Equals => {
@@ -180,6 +186,15 @@ pub fn unquoted(text: &str) -> &str {
             .filter(|it: &&str| !it.contains(quote))
     };
     within('"').or_else(|| within('\'')).unwrap_or(text)
+}
+
+/// A timestamp, which is in UTC unless it has an offset, or a time of day without one.
+fn time(text: &str) -> Option<Typed> {
+    let logical = match text.contains(':') && !text.contains(['-', '+']) {
+        true => Logical::Time(Unit::Nanos),
+        false => Logical::Timestamp(Unit::Nanos),
+    };
+    logical.read(Scalar::String(text))
 }
 
 fn keyword(text: &str) -> Option<&'static str> {

@@ -56,6 +56,7 @@ fn conditions_select_by_key_value_header_and_path() {
         ("value.total=12.5", true),
         ("value.total=12.500", true),
         ("value.total=125", false),
+        ("value.total='012.5'", false),
         ("value.city=Köln", true),
         ("value.items[1].sku=b-2", true),
         ("value.items.0.sku=b-2", false),
@@ -217,4 +218,16 @@ fn what_is_not_understood_gets_a_message() {
         );
     }
     assert!("key=a and (key=b or key=c)".parse::<Condition>().is_err());
+}
+
+#[test]
+fn local_times_are_compared_however_they_are_written() {
+    let value = r#"{"at": "2026-07-01T02:00:00.250000", "opens": "09:00:00.000"}"#;
+    for condition in [
+        "value.at<2026-07-01 03:00",
+        "value.at=2026-07-01T02:00:00.25",
+        "value.opens<=09:00",
+    ] {
+        assert!(matches(condition, None, value), "{condition}");
+    }
 }
