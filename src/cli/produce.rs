@@ -27,6 +27,7 @@ use indicatif::ProgressBar;
 
 use klamm_client::{BatchOutcome, ProduceError, Producer, ProducerConfig, ProducerRecord};
 use klamm_model::Operation;
+use klamm_serdes::PlainFormat;
 
 use super::choices::{duration, Acks, Compression};
 use super::connection::Bootstrap;
@@ -101,6 +102,12 @@ pub struct Args {
     /// Like --value-schema, for keys and the subject TOPIC-key
     #[arg(long, value_name = "SCHEMA")]
     key_schema: Option<String>,
+    /// Write the keys in this format: short, integer, long, float, double, boolean or uuid, as Kafka's serializers do, or hex
+    #[arg(long, value_name = "FORMAT", conflicts_with = "key_schema")]
+    key_format: Option<PlainFormat>,
+    /// Like --key-format, for values
+    #[arg(long, value_name = "FORMAT", conflicts_with = "value_schema")]
+    value_format: Option<PlainFormat>,
     /// The subject of --value-schema, if it isn't TOPIC-value
     #[arg(long, value_name = "SUBJECT", requires = "value_schema")]
     value_subject: Option<String>,

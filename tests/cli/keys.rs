@@ -48,6 +48,17 @@ fn records_and_tombstones_go_where_librdkafka_has_put_their_keys() {
             "{warning}"
         );
     }
+    broker.output_of("topic create longs -p 2");
+    broker.produce("longs", b"\0\0\0\0\0\0\0\x07:a", &["-K:", "-p1"]);
+    let delete = [
+        "produce",
+        "longs",
+        "--tombstone=7",
+        "--key-format=long",
+        "--expect-offset=0",
+    ];
+    let warning = stderr(&broker.run(&delete));
+    assert!(warning.contains("stays in partition 1"), "{warning}");
     let warning = stderr(&broker.run(&["produce", "crc32", "--tombstone", "other"]));
     assert!(warning.contains("no record has the key other"), "{warning}");
 }

@@ -2,9 +2,9 @@
 
 use std::io::Read;
 
-use super::{read_entries, refused, source_name, watched, Args, Encoding, Limits};
+use super::{read_entries, refused, source_name, watched, Args, Encoding, Limits, Placement};
 use crate::error::CliError;
-use crate::output::{counted, inform};
+use crate::output::{counted, inform, warn};
 use klamm_client::ProducerRecord;
 use klamm_model::{ErrorCode, Offset};
 
@@ -44,6 +44,19 @@ pub async fn append(
         Limits::of_topic(args, &client)
             .await
             .warn_if_expired(args, oldest);
+    }
+    if !args.tombstones.is_empty() {
+        let placement = Placement::new(args, encoding, &client).await?;
+        for (record, key) in records.iter().zip(&args.tombstones) {
+            if let Some(other) = placement
+                .partitions(record)
+                .await?
+                .flatten()
+                .find(|it| *it != 0)
+            {
+                warn(&format!("the key {key} stays in partition {other}, since --expect-offset writes to partition 0 unless --partition names another"));
+            }
+        }
     }
     let mut appender = client.appender(&args.topic, args.partition.unwrap_or(0));
     let appended = appender.append(Offset(expected), &records);

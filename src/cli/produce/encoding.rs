@@ -1,9 +1,9 @@
-//! Encodes keys and values with their schemas.
+//! Encodes keys and values with their schemas, or in their formats.
 
 use std::path::Path;
 
 use bytes::Bytes;
-use klamm_serdes::{Encoder, RecordPart, Schema};
+use klamm_serdes::{Encoder, PlainFormat, RecordPart, Schema};
 
 use super::entry::{Content, Entry};
 use super::Args;
@@ -15,6 +15,8 @@ pub struct Encoding {
     default_key: Option<Content>,
     key: Option<Encoder>,
     value: Option<Encoder>,
+    /// Of the key and the value.
+    formats: [Option<PlainFormat>; 2],
 }
 
 impl Encoding {
@@ -24,6 +26,7 @@ impl Encoding {
             default_key: args.key.clone().map(|key| Content::Text(key.into())),
             key: encoder(args, &args.key_schema, &args.key_subject, "key").await?,
             value: encoder(args, &args.value_schema, &args.value_subject, "value").await?,
+            formats: [args.key_format, args.value_format],
         })
     }
 
@@ -38,7 +41,17 @@ impl Encoding {
             (RecordPart::Key, &self.key, &mut entry.key),
             (RecordPart::Value, &self.value, &mut entry.value),
         ];
-        for (part, encoder, content) in parts {
+        for ((part, encoder, content), format) in parts.into_iter().zip(self.formats) {
+            if let (Some(format), Some(Content::Text(text) | Content::Json(text))) =
+                (format, &*content)
+            {
+                let text =
+                    str::from_utf8(text).map_err(|_| format!("the {part} isn't UTF-8 text"))?;
+                let bytes = format
+                    .encode(text)
+                    .map_err(|it| format!("the {part} is an {it}"))?;
+                *content = Some(Content::Encoded(bytes.into()));
+            }
             let headers = entry.headers.iter();
             let headers = headers.map(|(name, value)| (name.as_bytes(), value.as_deref()));
             match (encoder, &*content) {

@@ -111,7 +111,7 @@ impl<'a> Placement<'a> {
         {
             match partitions.is_empty() {
                 true => warn(&format!(
-                    "no record has the key {text}, so its tombstone deletes nothing"
+                    "no record has the key {text}, so its tombstone deletes nothing; binary keys need --key-format or --key-schema"
                 )),
                 false => _ = self.located.insert(key.to_vec(), partitions),
             }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use klamm_value::Scalar;
 use serde_json::Value;
 
 use super::cells::Row;
@@ -230,6 +231,19 @@ impl Columns {
                     format!("{} stays text; --null '{cell}' makes it null", place())
                 });
             }
+        }
+        // A spreadsheet counts its days from 1900, and many programs count seconds.
+        if let (Type::Time(time), Ok(number)) = (column.kind, cell.parse()) {
+            let meaning = time
+                .read(Scalar::Integer(number))
+                .and_then(|it| time.print(&it));
+            let meaning = meaning.ok_or_else(|| {
+                format!(
+                    "{} is out of range; write it in ISO 8601, as in 2026-01-31",
+                    place()
+                )
+            })?;
+            notes.once("time", index, || format!("{} is read as Avro counts, so it is {meaning}; if that is wrong, write it in ISO 8601", place()));
         }
         match json {
             Ok(json) => Ok(json),

@@ -53,8 +53,7 @@ fn of_avro(types: &Types, id: TypeId) -> Option<Type> {
     let known = types.get(id);
     Some(match (known.logical(), &known.kind) {
         (Some(Logical::Decimal { .. } | Logical::BigDecimal), _) => Type::Decimal,
-        // A time may be a text or a number.
-        (Some(_), Kind::Primitive(Primitive::Int | Primitive::Long)) => return None,
+        (Some(time), Kind::Primitive(Primitive::Int | Primitive::Long)) => Type::Time(time),
         (_, Kind::Primitive(Primitive::Int | Primitive::Long)) => Type::Integer,
         (_, Kind::Primitive(Primitive::Float | Primitive::Double)) => Type::Float,
         (_, Kind::Primitive(Primitive::Boolean)) => Type::Flag,

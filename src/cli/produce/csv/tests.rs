@@ -419,3 +419,24 @@ fn the_records_of_a_wide_sample_are_not_held_together() {
     let (chunks, _) = read(Options::default(), None, input.as_bytes()).unwrap();
     assert_eq!(chunks.len(), 4);
 }
+
+#[test]
+fn a_number_in_a_column_of_dates_is_explained_or_refused() {
+    let avro = r#"{"type":"record","name":"R","fields":[{"name":"day","type":{"type":"int","logicalType":"date"}}]}"#;
+    let schema = Schema::parse(SchemaType::Avro, avro, &[]).unwrap();
+    let read = |input| read(Options::default(), Some(&schema), input);
+    assert!(read(b"day\n2026-01-31\n46053")
+        .unwrap()
+        .1
+        .contains("2096-02-02"));
+    assert!(read(b"day\n20260131").unwrap_err().contains("out of range"));
+}
+
+#[test]
+fn a_zero_among_addresses_does_not_make_them_numbers() {
+    let entries = entries_with(Options::default(), "n;ip\n1;192.168.178.101\n2;0");
+    assert_eq!(
+        texts(vec![entries.unwrap()])[0],
+        r#"{"n":1,"ip":"192.168.178.101"}"#
+    );
+}

@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 
+use klamm_value::Logical;
 use serde_json::Value;
 
 use super::numbers::DecimalMark::{self, Comma, Point};
@@ -25,6 +26,8 @@ pub enum Type {
     Integer,
     Decimal,
     Float,
+    /// Text, or the number that Avro stores.
+    Time(Logical),
 }
 
 /// What is known of a column's decimal mark.
@@ -60,9 +63,10 @@ impl Type {
             Vec::from_iter(cells.iter().copied().filter(|it| mark.number(it).is_none()))
         });
         let others = others.min_by_key(Vec::len).unwrap_or_default();
+        let addresses = cells.iter().filter(|it| it.parse::<Ipv4Addr>().is_ok());
         match others.first() {
             _ if cells.is_empty() => (Type::Number, None),
-            _ if cells.iter().all(|it| it.parse::<Ipv4Addr>().is_ok()) => (Type::Text, None),
+            _ if 2 * addresses.count() >= cells.len() => (Type::Text, None),
             None => (Type::Number, None),
             _ if cells
                 .iter()
@@ -81,6 +85,7 @@ impl Type {
         match self {
             _ if self.is_text() => "text",
             _ if self.is_number() => "number",
+            Type::Time(_) => "time",
             _ => "boolean",
         }
     }
@@ -100,6 +105,13 @@ impl Type {
         match self {
             Type::Text | Type::RequiredText => return Ok(Value::from(cell).to_string()),
             Type::Number => return mark.number(cell),
+            Type::Time(_) if means_missing(cell) => return Err(Misfit::OtherType),
+            Type::Time(_) => {
+                return Ok(cell
+                    .parse::<i64>()
+                    .map_or(Value::from(cell), Value::from)
+                    .to_string())
+            }
             _ => {}
         }
         Ok(String::from(match (self, &*cell.to_ascii_lowercase()) {
