@@ -41,7 +41,7 @@ fn describe(error: &DataFusionError) -> String {
         DataFusionError::Plan(_) | DataFusionError::ArrowError(..) if message.contains("Utf8") || message.contains("cast string") => {
             // A function repeats its complaint for each type that it takes.
             let first = message.split(".,Error during planning").next().unwrap_or_default();
-            format!("{first}. If DESCRIBE shows a column as TEXT, cast it, or declare its type as in FROM topic AS t (name DOUBLE)")
+            format!("{first}. If DESCRIBE shows a column as TEXT, cast it, or declare its type as in FROM topic AS t (name DOUBLE). A binary key needs its format, as in FROM records(topic, key => 'long')")
         }
         _ => message,
     }

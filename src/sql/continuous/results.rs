@@ -1,5 +1,7 @@
 //! [`Results`]: the records that a continuous query writes, and their Avro schema.
 
+use std::collections::BTreeSet;
+
 use anyhow::{ensure, Context, Result};
 use datafusion::common::DFSchema;
 use datafusion::logical_expr::{Expr, ExprSchemable};
@@ -28,7 +30,11 @@ pub struct Results {
 
 impl Results {
     /// Also returns the expressions that give rows the types of the fields.
-    pub(super) fn new(kind: Kind, selected: &DFSchema) -> Result<(Results, Vec<Expr>)> {
+    pub(super) fn new(
+        kind: Kind,
+        selected: &DFSchema,
+        local_times: &BTreeSet<String>,
+    ) -> Result<(Results, Vec<Expr>)> {
         let (mut fields, mut columns, mut key) = (Vec::<Field>::new(), Vec::new(), None);
         for (table, field) in selected.iter() {
             let (name, column) = (field.name(), Expr::from((table, field)));
@@ -57,7 +63,7 @@ impl Results {
             Kind::Stream => STREAM_NAMESPACE,
             Kind::Table => TABLE_NAMESPACE,
         };
-        let schema = record_schema(&fields, &format!("{namespace}Row"))?.to_string();
+        let schema = record_schema(&fields, &format!("{namespace}Row"), local_times)?.to_string();
         let results = Results {
             kind,
             schema,
@@ -97,7 +103,7 @@ impl Results {
     }
 }
 
-fn record_schema(fields: &[Field], record: &str) -> Result<Json> {
+fn record_schema(fields: &[Field], record: &str, local_times: &BTreeSet<String>) -> Result<Json> {
     let field = |(index, Field { name, kind, .. }): (_, &Field)| {
         let is_valid = name.starts_with(|it: char| !it.is_ascii_digit())
             && name
@@ -108,7 +114,7 @@ fn record_schema(fields: &[Field], record: &str) -> Result<Json> {
             "Avro doesn't allow the name \"{name}\": use AS, with letters, digits and underscores"
         );
         Ok(
-            json!({"name": name, "type": nullable_schema(kind, &format!("{record}_{index}"))?, "default": null}),
+            json!({"name": name, "type": nullable_schema(name, kind, &format!("{record}_{index}"), local_times)?, "default": null}),
         )
     };
     Ok(
@@ -117,7 +123,13 @@ fn record_schema(fields: &[Field], record: &str) -> Result<Json> {
 }
 
 /// `record` is its name, if it needs one.
-fn nullable_schema(kind: &Type, record: &str) -> Result<Json> {
+fn nullable_schema(
+    field: &str,
+    kind: &Type,
+    record: &str,
+    local_times: &BTreeSet<String>,
+) -> Result<Json> {
+    let inner = |kind| nullable_schema(field, kind, record, local_times);
     let schema = match kind {
         Type::Boolean => json!("boolean"),
         Type::Bigint => json!("long"),
@@ -129,10 +141,13 @@ fn nullable_schema(kind: &Type, record: &str) -> Result<Json> {
         }
         Type::Date => json!({"type": "int", "logicalType": "date"}),
         Type::Time => json!({"type": "long", "logicalType": "time-micros"}),
+        Type::Timestamp if local_times.contains(field) => {
+            json!({"type": "long", "logicalType": "local-timestamp-micros"})
+        }
         Type::Timestamp => json!({"type": "long", "logicalType": "timestamp-micros"}),
-        Type::List(item) => json!({"type": "array", "items": nullable_schema(item, record)?}),
-        Type::Map(value) => json!({"type": "map", "values": nullable_schema(value, record)?}),
-        Type::Struct(it) => record_schema(&it.fields, record)?,
+        Type::List(item) => json!({"type": "array", "items": inner(item)?}),
+        Type::Map(value) => json!({"type": "map", "values": inner(value)?}),
+        Type::Struct(it) => record_schema(&it.fields, record, local_times)?,
     };
     Ok(json!(["null", schema]))
 }

@@ -1,5 +1,6 @@
 //! Klamm's dialect: its own statements, and what it adds to DataFusion's queries.
 
+mod decimals;
 mod declared;
 mod exact;
 mod select;
@@ -9,13 +10,14 @@ mod table_function;
 mod time;
 mod windows;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{Field, FieldRef};
 use datafusion::common::{Result, TableReference};
 use datafusion::datasource::TableProvider;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use datafusion::execution::SessionStateBuilder;
+use datafusion::execution::{FunctionRegistry, SessionStateBuilder};
 use datafusion::logical_expr::planner::TypePlanner;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
@@ -34,7 +36,7 @@ use crate::read::Source;
 /// The rules by which a query is planned. A stored query keeps them, since its state, keys and schema depend on them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub enum Dialect {
-    /// Times are computed as in DataFusion, and a stream writes the column `_key` as text.
+    /// Times and decimal literals are computed as in DataFusion, and a stream writes the column `_key` as text.
     #[default]
     #[serde(rename = "0.3")]
     First,
@@ -70,6 +72,16 @@ pub fn context(mut config: SessionConfig, runtime: Arc<RuntimeEnv>) -> SessionCo
 }
 
 impl Select {
+    /// The names of the columns and fields that are certain to be local times, if they are timestamps.
+    pub fn local_times(&self, sources: &Sources) -> Result<BTreeSet<String>> {
+        if self.dialect.is_first() {
+            return Ok(BTreeSet::new());
+        }
+        let mut statement = self.spelled_as_in(sources);
+        time::rewrite(&mut statement, sources)?;
+        Ok(time::local_times(&statement, sources))
+    }
+
     /// The plan before any analysis, with a table for each source.
     pub async fn plan(
         &self,
@@ -82,6 +94,9 @@ impl Select {
         }
         let mut statement = self.spelled_as_in(sources);
         if !self.dialect.is_first() {
+            context
+                .clone()
+                .register_expr_planner(Arc::new(decimals::DecimalLiterals))?;
             time::install(context)?;
             time::rewrite(&mut statement, sources)?;
         }

@@ -178,3 +178,22 @@ async fn declared_columns_ignore_case_unless_they_are_quoted() {
     let found = ["userId", "e", "E"].map(|name| sources["t"].value.find(name, 0));
     assert_eq!(found, [0, 1, 2].map(Some));
 }
+
+#[tokio::test]
+async fn a_literal_next_to_a_decimal_is_exact() {
+    let rig = Rig::of(&[r#"k {"price": 2.50}"#]);
+    for factor in [
+        "1.19",
+        "(1 + 0.19)",
+        "CASE WHEN price > 0.5 THEN 1.19 ELSE 1.0 END",
+    ] {
+        let select = format!(
+            "SELECT round(price * {factor}, 2)::double AS gross FROM t AS t (price DECIMAL(10, 2))"
+        );
+        assert_eq!(rig.once(&select).await.unwrap(), [r#"{"gross":2.98}"#]);
+        let stream = rig
+            .continuously(&format!("CREATE STREAM out AS {select}"))
+            .await;
+        assert_eq!(stream.unwrap().rows, [r#"{"gross":2.98}"#]);
+    }
+}

@@ -5,6 +5,7 @@ mod clock;
 mod join;
 mod keys;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -106,6 +107,7 @@ impl Plan {
             sources,
             kind,
             dialect: select.dialect,
+            local_times: select.local_times(sources)?,
             grace: options.grace,
             uses_grace: false,
         };
@@ -118,6 +120,7 @@ struct Planner<'a> {
     sources: &'a Sources,
     kind: Kind,
     dialect: Dialect,
+    local_times: BTreeSet<String>,
     grace: Option<Duration>,
     uses_grace: bool,
 }
@@ -145,7 +148,7 @@ impl Planner<'_> {
             }
             _ => Vec::new(),
         };
-        let (mut results, columns) = Results::new(self.kind, logical.schema())?;
+        let (mut results, columns) = Results::new(self.kind, logical.schema(), &self.local_times)?;
         results.has_key &= key_topics.is_empty();
         let flow = flow.then(self.projection(&columns, logical.schema())?);
         Ok(Plan {

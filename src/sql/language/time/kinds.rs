@@ -1,6 +1,6 @@
 //! [`Kinds`]: whether an expression is an instant or a local time, as far as its syntax and the sources show.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
@@ -14,13 +14,28 @@ use crate::data::{Field, Type};
 use crate::language::Sources;
 use crate::read::Source;
 
-/// By the names of fields and aliases, in whichever scope. `None` if it is unknown, or differs between them.
 #[derive(Default)]
-pub struct Kinds(BTreeMap<String, Option<TimeKind>>);
+pub struct Kinds {
+    /// By the names of fields and aliases, in whichever scope. `None` if it is unknown, or differs between them.
+    names: BTreeMap<String, Option<TimeKind>>,
+    /// Then only schemas and `AT TIME ZONE` count, since `TIMESTAMP` and JSON without an offset are often meant as UTC.
+    is_strict: bool,
+}
+
+/// The names in a rewritten statement that are certain to stand for local times.
+pub fn local_times(statement: &ast::Statement, sources: &Sources) -> BTreeSet<String> {
+    let names = Kinds::new(statement, sources, true).names.into_iter();
+    names
+        .filter_map(|(name, kind)| (kind == Some(Local)).then_some(name))
+        .collect()
+}
 
 impl Kinds {
-    pub fn new(statement: &ast::Statement, sources: &Sources) -> Kinds {
-        let mut kinds = Kinds::default();
+    pub fn new(statement: &ast::Statement, sources: &Sources, is_strict: bool) -> Kinds {
+        let mut kinds = Kinds {
+            is_strict,
+            ..Kinds::default()
+        };
         sources
             .values()
             .flat_map(Source::columns)
@@ -32,6 +47,7 @@ impl Kinds {
     fn add_field(&mut self, field: &mut Field) {
         let kind = match field.kind {
             Type::Bigint => Some(Instant),
+            _ if self.is_strict && (field.is_inferred || field.ignores_case) => None,
             _ => field.time_kind,
         };
         self.add(&field.name, kind);
@@ -44,22 +60,27 @@ impl Kinds {
     }
 
     fn add(&mut self, name: &str, kind: Option<TimeKind>) {
-        let known = self.0.entry(name.into()).or_insert(kind);
+        let known = self.names.entry(name.into()).or_insert(kind);
         *known = known.filter(|it| Some(*it) == kind);
     }
 
     pub fn add_aliases(&mut self, query: &ast::SetExpr) {
         match query {
             ast::SetExpr::Select(select) => {
-                for item in &select.projection {
-                    if let SelectItem::ExprWithAlias { expr, alias } = item {
-                        self.add(&alias.value, self.of(expr));
-                    }
+                for (name, kind) in self.aliases(select) {
+                    self.add(&name, kind);
                 }
             }
             ast::SetExpr::SetOperation { left, .. } => self.add_aliases(left),
             _ => {}
         }
+    }
+
+    fn aliases(&self, select: &ast::Select) -> Vec<(String, Option<TimeKind>)> {
+        Vec::from_iter(select.projection.iter().filter_map(|item| match item {
+            SelectItem::ExprWithAlias { expr, alias } => Some((alias.value.clone(), self.of(expr))),
+            _ => None,
+        }))
     }
 
     /// That of `time AT TIME ZONE zone`. For a column and UTC it is an instant, since `DESCRIBE` calls both kinds `TIMESTAMP`.
@@ -74,10 +95,15 @@ impl Kinds {
 
     fn of(&self, expr: &Expr) -> Option<TimeKind> {
         match expr {
-            Expr::Identifier(name) => *self.0.get(&name.value)?,
-            Expr::CompoundIdentifier(path) => *self.0.get(&path.last()?.value)?,
+            Expr::Identifier(name) => *self.names.get(&name.value)?,
+            Expr::CompoundIdentifier(path) => *self.names.get(&path.last()?.value)?,
             Expr::Nested(inner) => self.of(inner),
             Expr::Value(_) => Some(Instant),
+            Expr::Cast {
+                expr, data_type, ..
+            } if self.is_strict => self
+                .of(expr)
+                .filter(|it| Some(*it) == kind_of_type(data_type)),
             Expr::Cast { data_type, .. } => kind_of_type(data_type),
             Expr::BinaryOp {
                 left,
@@ -91,9 +117,11 @@ impl Kinds {
                 (name, _) if name.starts_with("to_timestamp") => Some(Instant),
                 ("utc_to_local", _) => Some(Local),
                 ("date_trunc" | "date_bin", [_, time, ..])
-                | ("min" | "max" | "lag" | "lead" | "tumble" | "hop" | "unnest", [time, ..]) => {
-                    self.of(time)
-                }
+                | (
+                    "min" | "max" | "lag" | "lead" | "tumble" | "hop" | "unnest"
+                    | "check_timestamp",
+                    [time, ..],
+                ) => self.of(time),
                 ("coalesce" | "greatest" | "least", [first, others @ ..]) => self
                     .of(first)
                     .filter(|kind| others.iter().all(|it| self.of(it) == Some(*kind))),
@@ -115,6 +143,16 @@ impl Visitor for Kinds {
                 .columns
                 .iter()
                 .for_each(|it| self.add(&it.name.value, None));
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// A query's column hides a field with its name.
+    fn post_visit_query(&mut self, query: &ast::Query) -> ControlFlow<()> {
+        match &*query.body {
+            _ if !self.is_strict => {}
+            ast::SetExpr::Select(select) => self.names.extend(self.aliases(select)),
+            body => self.add_aliases(body),
         }
         ControlFlow::Continue(())
     }

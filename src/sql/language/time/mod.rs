@@ -1,6 +1,6 @@
 //! Gives expressions with times the results that PostgreSQL gives in a session whose zone is UTC.
 //!
-//! Instants and local times have the same type here, which makes a difference only in `AT TIME ZONE`.
+//! Instants and local times have the same type here, which makes a difference only in `AT TIME ZONE` and in a result's schema.
 
 mod functions;
 mod intervals;
@@ -14,7 +14,7 @@ use datafusion::common::Result;
 use datafusion::execution::FunctionRegistry;
 use datafusion::prelude::SessionContext;
 
-pub use kinds::kind_of_type;
+pub use kinds::{kind_of_type, local_times};
 pub use syntax::rewrite;
 
 pub fn install(context: &SessionContext) -> Result<()> {

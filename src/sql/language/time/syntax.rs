@@ -16,7 +16,7 @@ use crate::data::TimeKind;
 use crate::language::Sources;
 
 pub fn rewrite(statement: &mut ast::Statement, sources: &Sources) -> Result<()> {
-    let mut rewriter = Rewriter(Kinds::new(statement, sources));
+    let mut rewriter = Rewriter(Kinds::new(statement, sources, false));
     statement
         .visit(&mut rewriter)
         .break_value()
@@ -102,9 +102,29 @@ fn cast(value: &Expr, to: &DataType) -> Option<Expr> {
         (_, Some(TimeKind::Local)) | (DataType::Date, _) => Target::Local,
         (DataType::Time(..), _) => Target::Time,
         (DataType::Interval { .. }, _) => Target::Interval,
+        (DataType::BigInt(_) | DataType::Int(_) | DataType::Integer(_), _)
+            if matches!(
+                value,
+                Expr::Extract {
+                    field: ast::DateTimeField::Epoch,
+                    ..
+                }
+            ) =>
+        {
+            return Some(fill(&format!("round($0)::{to}"), &[value]))
+        }
         _ => return None,
     };
-    Some(fill(&format!("{}($0)::{to}", target.function()), &[value]))
+    let check = target.function();
+    // Arrow cuts off the digits that PostgreSQL rounds.
+    let template = match to {
+        DataType::Timestamp(Some(digits @ (0 | 3)), _) => format!(
+            "({check}($0)::TIMESTAMP + INTERVAL '{} microseconds')::{to}",
+            500_000 / 10_u32.pow(*digits as u32)
+        ),
+        _ => format!("{check}($0)::{to}"),
+    };
+    Some(fill(&template, &[value]))
 }
 
 /// DataFusion cuts these to integers.

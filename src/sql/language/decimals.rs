@@ -1,0 +1,78 @@
+//! Keeps arithmetic on decimals exact. DataFusion reads `1.19` as a double, so `round(2.50 * 1.19, 2)` would lose a cent.
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{DFSchema, Result, ScalarValue};
+use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
+use datafusion::logical_expr::{lit, Expr, ExprSchemable, Operator};
+use datafusion::sql::sqlparser::ast::BinaryOperator::{Minus, Multiply, Plus};
+use klamm_value::Decimal;
+
+/// A double keeps this many digits of what was written.
+const DIGITS_MAX: i32 = f64::DIGITS as i32;
+/// More would leave a product too few digits before its point.
+const SCALE_MAX: i32 = 9;
+
+/// Makes a literal a decimal where it is added to, subtracted from or multiplied with one.
+#[derive(Debug)]
+pub struct DecimalLiterals;
+
+impl ExprPlanner for DecimalLiterals {
+    fn plan_binary_op(
+        &self,
+        mut expr: RawBinaryExpr,
+        input: &DFSchema,
+    ) -> Result<PlannerResult<RawBinaryExpr>> {
+        let is_decimal = |it: &Expr| matches!(it.get_type(input), Ok(DataType::Decimal128(..)));
+        let other = match expr.op {
+            Plus | Minus | Multiply if is_decimal(&expr.left) => &mut expr.right,
+            Plus | Minus | Multiply if is_decimal(&expr.right) => &mut expr.left,
+            _ => return Ok(PlannerResult::Original(expr)),
+        };
+        // `100.0 * part / total` is the usual way to ask for all digits of a quotient.
+        if expr.op == Multiply
+            && matches!(other.as_literal(), Some(ScalarValue::Float64(Some(it))) if it.fract() == 0.0)
+        {
+            return Ok(PlannerResult::Original(expr));
+        }
+        let exact = other
+            .clone()
+            .transform_down(|it| Ok(with_decimals(it)))
+            .data()?;
+        if is_decimal(&exact) {
+            *other = exact;
+        }
+        Ok(PlannerResult::Original(expr))
+    }
+}
+
+/// Leaves quotients alone, which would have fewer digits as decimals.
+fn with_decimals(expr: Expr) -> Transformed<Expr> {
+    let is_exact = match &expr {
+        Expr::Literal(ScalarValue::Float64(Some(number)), _) => {
+            return decimal(*number).map_or(Transformed::no(expr), Transformed::yes)
+        }
+        Expr::BinaryExpr(it) => {
+            matches!(it.op, Operator::Plus | Operator::Minus | Operator::Multiply)
+        }
+        Expr::ScalarFunction(call) => call.name() == "coalesce",
+        other => matches!(other, Expr::Negative(_) | Expr::Case(_)),
+    };
+    match is_exact {
+        true => Transformed::no(expr),
+        false => Transformed::new(expr, false, TreeNodeRecursion::Jump),
+    }
+}
+
+fn decimal(number: f64) -> Option<Expr> {
+    let exact: Decimal = number.to_string().parse().ok()?;
+    let (digits, scale) = (exact.precision().max(exact.scale()), exact.scale());
+    let unscaled = i128::try_from(exact.unscaled()).ok()?;
+    (digits <= DIGITS_MAX && (0..=SCALE_MAX).contains(&scale)).then(|| {
+        lit(ScalarValue::Decimal128(
+            Some(unscaled),
+            digits as u8,
+            scale as i8,
+        ))
+    })
+}
