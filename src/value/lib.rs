@@ -3,8 +3,10 @@
 //! A format yields a [`Scalar`], its schema may name a [`Logical`] type, and together they give a [`Typed`] value.
 
 mod decimal;
+mod digits;
 pub mod json;
 mod logical;
 
 pub use decimal::{Decimal, DecimalError};
+pub use digits::{java_text, Digits};
 pub use logical::{Logical, Scalar, Typed, Unit};

@@ -3,7 +3,6 @@
 //! They can't run code, and take time in proportion to the record's size.
 
 mod json_parts;
-mod number;
 mod parse;
 mod predicate;
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::iter::Enumerate;
 use std::vec::IntoIter;
 
-use super::number::Decimal;
+use klamm_value::Digits;
 
 /// An index into [`Document::nodes`].
 pub(crate) type NodeId = u32;
@@ -203,7 +203,7 @@ impl Document {
             Value::Null => text.push_str("null"),
             Value::Bool(value) => text.push_str(if *value { "true" } else { "false" }),
             Value::Number(value) if form == Form::Equal => {
-                text.push_str(&Decimal::of(value).to_text());
+                text.push_str(&Digits::of(value).to_text());
             }
             Value::Number(value) => text.push_str(value),
             Value::String(value) => write_string(value, text),

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::number::Decimal;
 use super::pattern::Pattern;
+use klamm_value::Digits;
 
 /// An index into [`Graph::schemas`].
 pub(super) type SchemaId = u32;
@@ -59,11 +59,11 @@ pub(super) struct Strings {
 #[derive(Debug, Default)]
 pub(super) struct Numbers {
     pub(super) is_integer: bool,
-    pub(super) maximum: Option<Decimal>,
-    pub(super) minimum: Option<Decimal>,
-    pub(super) exclusive_maximum: Option<Decimal>,
-    pub(super) exclusive_minimum: Option<Decimal>,
-    pub(super) multiple_of: Option<Decimal>,
+    pub(super) maximum: Option<Digits>,
+    pub(super) minimum: Option<Digits>,
+    pub(super) exclusive_maximum: Option<Digits>,
+    pub(super) exclusive_minimum: Option<Digits>,
+    pub(super) multiple_of: Option<Digits>,
 }
 
 /// What is said about members or items beyond those that are named.

@@ -20,7 +20,6 @@ mod graph;
 mod keywords;
 mod library;
 mod load;
-mod number;
 mod outline;
 pub(crate) mod parse;
 mod pattern;

@@ -4,7 +4,6 @@
 use klamm_value::json::{Lexed, Lexer, Problem};
 
 use super::document::{Document, Node, NodeId, Object, Value, ROOT};
-use super::number;
 use crate::SchemaError;
 
 /// How deep arrays and objects may be nested, as in Jackson.
@@ -255,7 +254,7 @@ impl<'a> Parser<'a> {
                 "a number has more than {NUMBER_CHARS_MAX} characters"
             ));
         }
-        match number::stored_text(text) {
+        match klamm_value::java_text(text) {
             Some(stored) => Ok(Value::Number(stored.into())),
             None => Err("a number's exponent is out of range".to_owned()),
         }

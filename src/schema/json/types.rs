@@ -7,9 +7,9 @@ use super::graph::{Additional, Arrays, Numbers, Objects, Others, SchemaId, Strin
 use super::keywords::{Draft, Keyword};
 use super::library::Place;
 use super::load::{Loaded, Loader, Source};
-use super::number::Decimal;
 use super::pattern::{self, Pattern};
 use crate::SchemaError;
+use klamm_value::Digits;
 
 impl<'a> Loader<'a> {
     pub(super) fn strings(&mut self, source: &Source) -> Loaded<Strings> {
@@ -34,7 +34,7 @@ impl<'a> Loader<'a> {
             multiple_of: self.number(source, Keyword::MultipleOf)?,
             ..Numbers::default()
         };
-        if numbers.multiple_of.as_ref().is_some_and(Decimal::is_zero) {
+        if numbers.multiple_of.as_ref().is_some_and(Digits::is_zero) {
             let node = source.node_of(Keyword::MultipleOf);
             return Err(self.error(source, node, "multipleOf must not be 0"));
         }
@@ -180,9 +180,9 @@ impl<'a> Loader<'a> {
         Ok(flag? == Some(true))
     }
 
-    fn number(&self, source: &Source, keyword: Keyword) -> Loaded<Option<Decimal>> {
+    fn number(&self, source: &Source, keyword: Keyword) -> Loaded<Option<Digits>> {
         self.typed(source, keyword, "a number", |value| match value {
-            Value::Number(text) => Some(Decimal::of(text)),
+            Value::Number(text) => Some(Digits::of(text)),
             _ => None,
         })
     }

@@ -2,12 +2,11 @@
 
 use std::cmp::Ordering;
 
-use klamm_value::{Logical, Scalar, Typed, Unit};
+use klamm_value::{Digits, Logical, Scalar, Typed, Unit};
 use memchr::memmem::Finder;
 use regex::bytes::{Regex, RegexBuilder};
 use regex_syntax::hir::literal::Extractor;
 
-use super::number::Number;
 use super::{json_parts, Outcome, Shown};
 
 /// The memory of a compiled regular expression.
@@ -19,7 +18,7 @@ pub struct Predicate {
     text: String,
     /// Then it equals only strings with the same characters.
     is_quoted: bool,
-    number: Option<Number>,
+    number: Option<Digits>,
     time: Option<Typed>,
     /// JSON without escapes can pass only if it contains one of them.
     clues: Vec<Finder<'static>>,
@@ -38,12 +37,12 @@ impl Predicate {
     /// The operator is without its `!`.
     pub fn new(operator: &str, operand: &str) -> Result<Predicate, String> {
         let text = unquoted(operand);
-        let (number, time) = (Number::parse(text), time(text));
+        let (number, time) = (Digits::parse(text), time(text));
         let operator = match operator {
             "=" | "==" | "<>" => Operator::Equals,
             "~" => Operator::Contains,
             "=~" => Operator::Matches(regex(text)?),
-            _ if number.is_none() && Number::parse(&text.replace(',', "")).is_some() => {
+            _ if number.is_none() && Digits::parse(&text.replace(',', "")).is_some() => {
                 return Err(format!("write {text} without commas, as in 1234.5"));
             }
             "<" => Operator::Orders(Ordering::is_lt),
@@ -54,7 +53,12 @@ impl Predicate {
         let clues = match (&operator, &number) {
             (Operator::Contains, _) => vec![finder(text)],
             (Operator::Matches(_), _) => vec![finder(literal_prefix(text).unwrap_or_default())],
-            (Operator::Equals, Some(number)) => number.halves().map(finder).into(),
+            (Operator::Equals, Some(number)) => {
+                // Every spelling of the number contains one half of its digits, wherever it has its point.
+                let digits = number.significant();
+                let (first, second) = digits.split_at(digits.len() / 2);
+                vec![finder(first), finder(second)]
+            }
             (Operator::Equals, _) if time.is_none() => [text]
                 .into_iter()
                 .chain(keyword(text))
@@ -174,7 +178,7 @@ impl Predicate {
 
     fn by_number(&self, text: &str) -> Option<Ordering> {
         let operand = self.number.as_ref()?;
-        Some(Number::parse(text)?.compare(operand))
+        Some(Digits::parse(text)?.cmp(operand))
     }
 }
 

@@ -7,7 +7,7 @@ use super::rules::{Assertion, Type, Unit, Values};
 use super::run::{Instance, Run};
 use super::Exhausted;
 use crate::json::document::{Form, NodeId, Value};
-use crate::json::number::Decimal;
+use klamm_value::Digits;
 
 /// Steps to parse a number, besides reading its text.
 const NUMBER_STEPS: usize = 4;
@@ -100,10 +100,10 @@ impl<'a> Run<'a> {
         })
     }
 
-    fn number(&mut self, text: &str) -> Result<Decimal, Exhausted> {
+    fn number(&mut self, text: &str) -> Result<Digits, Exhausted> {
         self.budget.spend(NUMBER_STEPS)?;
         self.budget.read(text)?;
-        Ok(Decimal::of(text))
+        Ok(Digits::of(text))
     }
 
     fn size(&mut self, value: &Value, unit: Unit) -> Result<Option<usize>, Exhausted> {

@@ -12,8 +12,8 @@ use super::rules::{
 use crate::json::document::{shorten, Document, Form, NodeId, Value};
 use crate::json::keywords::{Draft, Keyword, Keywords};
 use crate::json::library::{Library, Place, Target};
-use crate::json::number::Decimal;
 use crate::json::uri::split_fragment;
+use klamm_value::Digits;
 
 /// Bytes of the name of a dynamic anchor, which is hashed for each use. A longer one counts as a plain anchor.
 const LONGEST_ANCHOR: usize = 4096;
@@ -261,7 +261,7 @@ impl<'a> Source<'a> {
     fn number(&self, keyword: Keyword) -> Option<Number> {
         match self.value(keyword)? {
             Value::Number(text) => Some(Number {
-                value: Decimal::of(text),
+                value: Digits::of(text),
                 text: text.clone(),
             }),
             _ => None,
@@ -347,7 +347,7 @@ impl<'a> Source<'a> {
             all.extend(limit(exclusive, strict));
         }
         if let Some(divisor) = self.number(Keyword::MultipleOf) {
-            // A divisor that is too long for `Decimal` doesn't even divide itself.
+            // A divisor that is too long for `Digits` doesn't even divide itself.
             all.push(match divisor.value.is_multiple_of(&divisor.value) {
                 true => Assertion::MultipleOf(divisor),
                 false => Assertion::Undecidable,

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use super::regex::Regex;
-use crate::json::number::Decimal;
+use klamm_value::Digits;
 
 /// An index into [`Rules::schemas`]. 0 is the whole schema.
 pub(super) type Id = usize;
@@ -100,7 +100,7 @@ pub(super) struct Values {
 
 #[derive(Debug)]
 pub(super) struct Number {
-    pub(super) value: Decimal,
+    pub(super) value: Digits,
     pub(super) text: Box<str>,
 }
 

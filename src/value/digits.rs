@@ -1,4 +1,5 @@
-//! Exact decimal numbers, as the limits of a schema need them.
+//! [`Digits`]: compares numbers that are text, exactly and in linear time, whatever their size. A [`Decimal`](crate::Decimal) is
+//! for values that are stored, and has limits.
 
 use std::cmp::Ordering;
 
@@ -8,7 +9,7 @@ const LONGEST_SHIFT: i64 = 120;
 /// `0.digits` times ten to the power of `exponent`, without zeros at either end of the digits. So equal numbers have equal
 /// fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Decimal {
+pub struct Digits {
     negative: bool,
     digits: Box<str>,
     exponent: i64,
@@ -46,40 +47,54 @@ impl<'a> Parts<'a> {
     }
 }
 
-impl Decimal {
+impl Digits {
     /// `text` is a number of JSON.
-    pub(super) fn of(text: &str) -> Decimal {
+    pub fn of(text: &str) -> Digits {
         let parts = Parts::of(text);
         let digits = format!("{}{}", parts.whole, parts.fraction);
         let significant = digits.trim_start_matches('0');
         let leading = digits.len() - significant.len();
         let significant = significant.trim_end_matches('0');
         if significant.is_empty() {
-            return Decimal::default();
+            return Digits::default();
         }
-        Decimal {
+        Digits {
             negative: parts.negative,
             digits: significant.into(),
             exponent: (parts.whole.len() as i64 - leading as i64).saturating_add(parts.power),
         }
     }
 
+    /// Also takes numbers as people write them, such as `+007.` and `.5`.
+    pub fn parse(text: &str) -> Option<Digits> {
+        let is_number =
+            text.parse::<f64>().is_ok() && text.contains(|it: char| it.is_ascii_digit());
+        is_number.then(|| Digits::of(text.trim_start_matches('+')))
+    }
+
+    /// The digits without zeros at either end.
+    pub fn significant(&self) -> &str {
+        &self.digits
+    }
+
     /// The same text for equal numbers.
-    pub(super) fn to_text(&self) -> String {
+    pub fn to_text(&self) -> String {
         let sign = if self.negative { "-" } else { "" };
         format!("{sign}0.{}E{}", self.digits, self.exponent)
     }
 
-    pub(super) fn is_zero(&self) -> bool {
+    /// Whether it is zero.
+    pub fn is_zero(&self) -> bool {
         self.digits.is_empty()
     }
 
-    pub(super) fn is_whole(&self) -> bool {
+    /// Whether it has no fraction.
+    pub fn is_whole(&self) -> bool {
         self.exponent >= self.digits.len() as i64
     }
 
     /// `None` for a fraction, and for a number beyond 64 bits.
-    pub(super) fn to_whole(&self) -> Option<i64> {
+    pub fn to_whole(&self) -> Option<i64> {
         if self.is_zero() {
             return Some(0);
         }
@@ -93,8 +108,8 @@ impl Decimal {
     }
 
     /// False also when the divisor has too many digits to tell: more than 36.
-    pub(super) fn is_multiple_of(&self, divisor: &Decimal) -> bool {
-        let last = |number: &Decimal| number.exponent - number.digits.len() as i64;
+    pub fn is_multiple_of(&self, divisor: &Digits) -> bool {
+        let last = |number: &Digits| number.exponent - number.digits.len() as i64;
         let unit = last(self).min(last(divisor));
         let divisor_zeros = last(divisor) - unit;
         let zeros = (last(self) - unit).min(LONGEST_SHIFT);
@@ -119,9 +134,9 @@ impl Decimal {
     }
 }
 
-impl Ord for Decimal {
-    fn cmp(&self, other: &Decimal) -> Ordering {
-        let sign = |number: &Decimal| match (number.digits.is_empty(), number.negative) {
+impl Ord for Digits {
+    fn cmp(&self, other: &Digits) -> Ordering {
+        let sign = |number: &Digits| match (number.digits.is_empty(), number.negative) {
             (true, _) => 0,
             (false, true) => -1,
             (false, false) => 1,
@@ -137,15 +152,15 @@ impl Ord for Decimal {
     }
 }
 
-impl PartialOrd for Decimal {
-    fn partial_cmp(&self, other: &Decimal) -> Option<Ordering> {
+impl PartialOrd for Digits {
+    fn partial_cmp(&self, other: &Digits) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
 /// The text that Java's registry writes for a number of JSON: that of `BigDecimal`, which keeps zeros at the end and chooses
 /// its own exponent. `None` beyond Java's range of exponents.
-pub(super) fn stored_text(text: &str) -> Option<String> {
+pub fn java_text(text: &str) -> Option<String> {
     if !text.contains(['.', 'e', 'E']) {
         return Some(if text == "-0" { "0" } else { text }.to_owned());
     }
@@ -194,7 +209,7 @@ mod tests {
             ("-0", "0.00"),
             ("0.05", "5E-2"),
         ] {
-            assert_eq!(Decimal::of(one), Decimal::of(other), "{one} {other}");
+            assert_eq!(Digits::of(one), Digits::of(other), "{one} {other}");
         }
     }
 
@@ -204,7 +219,7 @@ mod tests {
             "-1e30", "-10", "-9.5", "-0.1", "0", "1e-400", "0.09", "0.1", "9", "10", "1e99",
         ];
         for pair in sorted.windows(2) {
-            assert!(Decimal::of(pair[0]) < Decimal::of(pair[1]), "{pair:?}");
+            assert!(Digits::of(pair[0]) < Digits::of(pair[1]), "{pair:?}");
         }
     }
 
@@ -220,7 +235,7 @@ mod tests {
             ("5", "10", false),
             ("1", "1e300", false),
         ] {
-            let found = Decimal::of(number).is_multiple_of(&Decimal::of(divisor));
+            let found = Digits::of(number).is_multiple_of(&Digits::of(divisor));
             assert_eq!(found, expected, "{number} {divisor}");
         }
     }
@@ -237,7 +252,7 @@ mod tests {
             ("-20", Some(-20)),
             ("1e99", None),
         ] {
-            assert_eq!(Decimal::of(text).to_whole(), expected, "{text}");
+            assert_eq!(Digits::of(text).to_whole(), expected, "{text}");
         }
     }
 
@@ -260,8 +275,8 @@ mod tests {
                 "123456789012345678901234567890",
             ),
         ] {
-            assert_eq!(stored_text(text).as_deref(), Some(expected), "{text}");
+            assert_eq!(java_text(text).as_deref(), Some(expected), "{text}");
         }
-        assert_eq!(stored_text("1e99999999999"), None);
+        assert_eq!(java_text("1e99999999999"), None);
     }
 }
