@@ -10,7 +10,10 @@ mod formats;
 mod grace;
 mod keys;
 mod launch;
+mod matrix;
 mod memory;
+#[path = "../connect/servers/minio.rs"]
+mod minio;
 mod output;
 mod postgres;
 #[path = "../connect/servers/postgresql.rs"]

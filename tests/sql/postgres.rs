@@ -42,7 +42,7 @@ fn apply(server: &Server, config: &Value) {
         .stdout();
 }
 
-fn start_source(server: &Server, database: &PostgreSql, name: &str, settings: Value) {
+pub fn start_source(server: &Server, database: &PostgreSql, name: &str, settings: Value) {
     let mut config = json!({
         "name": name, "topic.prefix": name, "slot.name": name, "publication.name": name, "table.include.list": "public.t",
         "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
@@ -69,6 +69,10 @@ fn each_type_passes_each_converter_a_query_and_the_sink() {
     let selects = writers().map(|(name, settings)| {
         start_source(&server, &database, name, settings);
         server.await_rows(&format!("SELECT count(*) FROM {name}.public.t"), &["1"]);
+let filter = "--filter=value.after.price<-19.9 and value.after.exact=12345678901234567890.125 and value.after.day=1969-12-31 \
+            and value.after.clock=23:59:59.5 and value.after.local=2026-07-01 02:00:00.25 and value.after.prices>499";
+let found = server.klamm(&["consume", &format!("{name}.public.t"), "--interpret", filter], "");
+assert_eq!(found.objects().len(), 1, "{name}: {}", found.stderr());
         format!("SELECT {fields}, array_max(after.prices) AS highest FROM {name}.public.t")
     });
     for select in &selects {
@@ -82,10 +86,14 @@ fn each_type_passes_each_converter_a_query_and_the_sink() {
         "CREATE STREAM copies AS {}",
         selects.join(" UNION ALL ")
     ));
+    server.run("CREATE STREAM local_times AS SELECT after.local AS local FROM defaults.public.t");
     let _worker = server.worker("state");
     database.sql("ALTER TABLE t ADD note text, ALTER id TYPE bigint; UPDATE t SET note = 'new'");
     server.await_rows("SELECT * FROM copies", &[ROW; 10]);
     assert_eq!(server.consume("copies")[0]["value"]["price"], "-19.99");
+    let in_tokyo =
+        "SELECT DISTINCT extract(hour FROM local AT TIME ZONE 'Asia/Tokyo') FROM local_times";
+    server.await_rows(in_tokyo, &["17"]);
 
     database.sql("CREATE TABLE copies AS SELECT *, 0.0 AS highest FROM t LIMIT 0");
     apply(

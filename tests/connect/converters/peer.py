@@ -36,25 +36,27 @@ def message_class(url, schema_id):
     return message_factory.GetMessageClass(messages[file.message_type[0].name])
 
 
-def main(url):
+def main(url, topic=None):
     for number, line in enumerate(sys.stdin):
         record = bytes.fromhex(line)
         schema_id = int.from_bytes(record[1:5], "big")
         registry = SchemaRegistryClient({"url": url})
         schema = registry.get_schema(schema_id)
-        context = SerializationContext(f"peer{number}", MessageField.VALUE)
+        context = SerializationContext(topic or f"peer{number}", MessageField.VALUE)
+        # The first client would take the schema that it has read for one that is registered under this topic.
+        target = SchemaRegistryClient({"url": url})
         if schema.schema_type == "PROTOBUF":
             kind = message_class(url, schema_id)
             value = ProtobufDeserializer(kind, {})(record, context)
             shown = json_format.MessageToDict(value, preserving_proto_field_name=True)
-            written = ProtobufSerializer(kind, registry, {})(value, context)
+            written = ProtobufSerializer(kind, target, {})(value, context)
         elif schema.schema_type == "JSON":
             shown = JSONDeserializer(None, schema_registry_client=registry)(record, context)
-            written = JSONSerializer(schema, registry)(shown, context)
+            written = JSONSerializer(schema, target)(shown, context)
         else:
             shown = AvroDeserializer(registry)(record, context)
-            written = AvroSerializer(registry, schema)(shown, context)
+            written = AvroSerializer(target, schema)(shown, context)
         print(json.dumps(shown, default=str), written.hex(), sep="\t")
 
 
-main(sys.argv[1])
+main(*sys.argv[1:])

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# peer.sh REGISTRY_URL: runs peer.py with Confluent's client for Python, which it installs once.
+# peer.sh REGISTRY_URL [TOPIC]: runs peer.py with Confluent's client for Python, which it installs once.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 # shellcheck source=tests/kafka/cache.sh

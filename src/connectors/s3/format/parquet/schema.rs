@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use klamm_connect::{logical, Decimal, Error, Result, Schema, Type, Value};
+use klamm_value::{Logical, Unit};
 use parquet::basic::{LogicalType, Repetition, TimeUnit, Type as Physical};
 use parquet::schema::types::{Type as ParquetType, TypePtr};
 
@@ -146,6 +147,7 @@ fn leaf(schema: &Schema) -> (Leaf, Option<LogicalType>) {
         // Parquet has no struct without fields, so the column says that it is there.
         (Type::Boolean | Type::Struct(_), _) => (Physical::BOOLEAN, None),
         (Type::Int8 | Type::Int16 | Type::Int32, _) => (Physical::INT32, None),
+        (Type::Int64, None) => (Physical::INT64, schema.meaning().and_then(avro_time)),
         (Type::Int64, _) => (Physical::INT64, None),
         (Type::Float32, _) => (Physical::FLOAT, None),
         (Type::Float64, _) => (Physical::DOUBLE, None),
@@ -153,6 +155,21 @@ fn leaf(schema: &Schema) -> (Leaf, Option<LogicalType>) {
         _ => (Physical::BYTE_ARRAY, None),
     };
     (Leaf::Plain(physical), meaning)
+}
+
+/// The times that Avro has and Kafka Connect lacks, as in the results of SQL.
+fn avro_time(logical: Logical) -> Option<LogicalType> {
+    let unit = |unit| match unit {
+        Unit::Millis => TimeUnit::MILLIS,
+        Unit::Micros => TimeUnit::MICROS,
+        Unit::Nanos => TimeUnit::NANOS,
+    };
+    match logical {
+        Logical::Time(it) => Some(LogicalType::time(true, unit(it))),
+        Logical::Timestamp(it) => Some(LogicalType::timestamp(true, unit(it))),
+        Logical::LocalTimestamp(it) => Some(LogicalType::timestamp(false, unit(it))),
+        _ => None,
+    }
 }
 
 /// Parquet has no negative scale, and none above the precision.
