@@ -1,7 +1,7 @@
 //! Flags the logs that may lack their last records, because the journal couldn't restore them.
 //!
-//! A flag is the file `<data>/journal/<topic id>-<partition>.incomplete`, with the name of one of the journal's files on each
-//! line. A log with other replicas removes it when it is opened. Any other log stays offline until a later replay of those
+//! A flag is the file `<data>/journal/<topic id>-<partition>.incomplete`. After a read error it names the journal's files, one on
+//! each line. A log with other replicas removes it when it is opened. Any other log stays offline until a later replay of those
 //! files succeeds, or an operator removes the flag.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,7 +38,7 @@ pub(super) fn set_flag(fs: &dyn FileSystem, flag: &Path, journal: &[FileId]) -> 
     replace_file(fs, flag, names.join("\n").as_bytes())
 }
 
-/// The flags in the journal's directory, grouped by the files that they name. Damaged ones are left out.
+/// The flags in the journal's directory, grouped by the files that they name. Empty and damaged ones are left out.
 pub(super) fn flags_by_journal(
     fs: &dyn FileSystem,
     dir: &Path,

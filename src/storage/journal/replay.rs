@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use super::format::{Entry, FileId};
 use super::incomplete::{flag_of_segment, flags_by_journal, flags_of_awake_logs, set_flag};
-use super::restore::{restore, Copies};
+use super::restore::{is_read_error, restore, Copies};
 use super::writer::remove_in_order;
 use super::JOURNAL_DIR;
 use crate::data_dir::{storage, DataDirError, Layout, Registration};
@@ -116,10 +116,13 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     let _ = fs.write_back(data_dir);
     let (mut restored, mut is_complete) = (0, damaged.is_empty());
     // A damaged commit doesn't tell which logs it was for.
-    let mut flags = match is_complete {
+    let affected = match is_complete {
         true => Vec::new(),
         false => flags_of_awake_logs(fs, data_dir)?,
     };
+    // Each with whether a later start should retry. Only a read error may pass: a missing file may come back as another.
+    let has_read_error = journal.iter().any(|it| it.unreadable_at.is_some());
+    let mut flags = BTreeMap::from_iter(affected.into_iter().map(|it| (it, has_read_error)));
     for (name, copies) in &files {
         let path = data_dir.join(name);
         match restore(fs, &path, copies) {
@@ -127,7 +130,9 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
             // The recovery of its log decides what becomes of it.
             Err(error) if matches!(error.kind(), InvalidData | NotFound | UnexpectedEof) => {
                 is_complete = false;
-                flags.push(flag_of_segment(data_dir, &path));
+                *flags
+                    .entry(flag_of_segment(data_dir, &path))
+                    .or_insert(true) &= is_read_error(&error);
                 log::warn!(
                     "can't restore the last records of {} from the journal: {error}. They are kept in {}/*.{UNRESTORED}",
                     path.display(),
@@ -145,8 +150,9 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     let emptied = match is_complete {
         true => remove_in_order(fs, &paths),
         false => {
-            for flag in &flags {
-                set_flag(fs, flag, &ids).map_err(storage("create", flag))?;
+            for (flag, retries) in &flags {
+                let journal = if *retries { &ids[..] } else { &[] };
+                set_flag(fs, flag, journal).map_err(storage("create", flag))?;
             }
             fs.sync_dir(&dir).map_err(storage("sync", &dir))?;
             Registration::record_loss(fs, data_dir)?;

@@ -42,6 +42,12 @@ pub(super) fn restore(fs: &dyn FileSystem, path: &Path, copies: &Copies<'_>) -> 
     Ok(restored)
 }
 
+/// Whether [`restore`] has failed because the disk couldn't read the segment.
+pub(super) fn is_read_error(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|it| it.downcast_ref());
+    cause.is_some_and(is_unreadable)
+}
+
 /// A block that can't be read is damage to this file alone. What was restored before it is synced.
 fn read_or_give_up(file: &dyn File, buffer: &mut [u8], position: u64) -> io::Result<usize> {
     match file.read_at(buffer, position) {
