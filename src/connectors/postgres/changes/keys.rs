@@ -31,7 +31,6 @@ pub const KEYS: &[Key] = &[
     Key::string("topic.prefix", "Begins the names of the topics, and identifies the offset. Required, unless database.server.name is set."),
     Key::string("topic.delimiter", "Separates the parts of a topic's name.").default("."),
     Key::choice("topic.naming.strategy", &[PLAIN_TOPICS, UNICODE_TOPICS], "Whether a character that topics can't have becomes _, or _u and its number.").default(PLAIN_TOPICS),
-    Key::boolean("klamm.topic.sharing", "Whether tables whose names give the same topic may share it.").default("false"),
     Key::string("topic.heartbeat.prefix", "Begins the name of the heartbeats' topic.").default("__debezium-heartbeat"),
     Key::string("topic.heartbeat.name", "The whole name of the heartbeats' topic."),
     Key::string("topic.transaction", "Ends the name of the transactions' topic.").default("transaction"),

@@ -22,7 +22,6 @@ pub struct Options {
     pub prefix: Text,
     delimiter: String,
     escapes_topics: bool,
-    pub allows_shared_topics: bool,
     pub heartbeat_topic: Text,
     pub transaction_topic: Text,
     pub slot: String,
@@ -94,7 +93,6 @@ impl Options {
             prefix: prefix.into(),
             delimiter: delimiter.into(),
             escapes_topics: settings.text("topic.naming.strategy") == UNICODE_TOPICS,
-            allows_shared_topics: settings.boolean("klamm.topic.sharing"),
             heartbeat_topic: heartbeat_topic.into(),
             transaction_topic: [prefix, topic_part(settings, "topic.transaction")?]
                 .join(delimiter)

@@ -1,8 +1,8 @@
-//! [`Topics`]: keeps two tables from sharing a topic, where rows with equal keys would replace each other.
+//! [`Topics`]: warns of tables that share a topic, where rows with equal keys replace each other.
 
 use std::collections::{HashMap, HashSet};
 
-use klamm_connect::{Error, Result};
+use klamm_connect::Result;
 
 use super::keys::UNICODE_TOPICS;
 use super::server::Server;
@@ -13,21 +13,18 @@ use super::{catalog, publication};
 pub struct Topics(HashSet<(String, String)>);
 
 impl Topics {
-    /// Fails if two captured tables have the same topic.
+    /// Warns if two captured tables have the same topic.
     pub async fn check_all(server: &mut Server) -> Result<Topics> {
         let tables = catalog::list(&mut server.connection).await?;
         let (options, mut owners) = (&server.options, HashMap::new());
         for table in publication::captured(options, &tables)? {
             let topic = options.topic(&table.schema, &table.name);
-            match owners.insert(topic.clone(), table) {
-                Some(other) if !options.allows_shared_topics => {
-                    return Err(Error::fatal(format!(
-                        "the tables {} and {} would share the topic {topic}: set topic.naming.strategy={UNICODE_TOPICS} or \
-                         another topic.delimiter, leave one of them out, or set klamm.topic.sharing=true",
-                        other.sql_name(), table.sql_name()
-                    )))
-                }
-                _ => {}
+            if let Some(other) = owners.insert(topic.clone(), table) {
+                server.context.warn(&format!(
+                    "the tables {} and {} share the topic {topic}, where rows with equal keys may replace each other; \
+                     topic.naming.strategy={UNICODE_TOPICS} or another topic.delimiter separates them",
+                    other.sql_name(), table.sql_name()
+                ));
             }
         }
         Ok(Topics(

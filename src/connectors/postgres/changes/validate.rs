@@ -8,7 +8,6 @@ use tokio::time::timeout;
 
 use super::options::{Options, SnapshotMode};
 use super::server::Server;
-use super::topics::Topics;
 use super::{catalog, publication, slot};
 use crate::postgres::connection::{is_about_password, VALIDATION_LOGIN_TIMEOUT};
 
@@ -40,10 +39,7 @@ fn no_answer(limit: Duration) -> Vec<ConfigError> {
 
 async fn check(server: &mut Server) -> Vec<ConfigError> {
     let options = server.options.clone();
-    let mut outcomes = vec![(
-        "topic.naming.strategy",
-        Topics::check_all(server).await.map(drop),
-    )];
+    let mut outcomes = Vec::new();
     if options.snapshot_mode != SnapshotMode::Never {
         outcomes.push(("database.user", may_read(server).await));
     }

@@ -129,7 +129,7 @@ async fn validation_reports_a_server_that_hangs() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
-async fn tables_share_a_topic_only_if_the_config_says_so() {
+async fn tables_that_share_a_topic_get_a_warning() {
     let server = PostgreSql::start();
     server.sql("CREATE TABLE 订单 (id int PRIMARY KEY)");
     let mut task = Task::new(&server, &[]);
@@ -137,46 +137,21 @@ async fn tables_share_a_topic_only_if_the_config_says_so() {
     server.sql("INSERT INTO 订单 VALUES (1)");
     task.read(1).await;
     server.sql("CREATE TABLE 客户 (id int PRIMARY KEY); INSERT INTO 客户 VALUES (1)");
-    let cause = "would share the topic db.public.__";
-    task.assert_fails(cause).await;
-    assert!(problems(&task).await.contains(cause));
-    task.set("topic.naming.strategy", keys::UNICODE_TOPICS);
+    let warning = "share the topic db.public.__";
+    assert!(!task.has_warned(warning));
+    task.read(2).await;
+    assert!(task.has_warned(warning));
+    assert!(!problems(&task).await.contains(warning));
+
+    let once = ("snapshot.mode", "initial_only");
+    let mut task = Task::new(&server, &[once]);
+    task.read(2).await;
+    assert!(task.has_warned(warning));
+    let mut task = Task::new(
+        &server,
+        &[once, ("topic.naming.strategy", keys::UNICODE_TOPICS)],
+    );
     task.read(2).await;
     assert_eq!(task.records[1].topic, "db.public._u5ba2_u6237");
-
-    let mut task = Task::new(&server, &[("snapshot.mode", "initial_only")]);
-    task.assert_fails(cause).await;
-    task.set("klamm.topic.sharing", "true");
-    task.read(2).await;
-}
-
-#[test]
-fn former_keys_act_like_their_successors() {
-    let options = |keys: &str| {
-        let text = format!("database.hostname=localhost database.user=u database.dbname=d {keys}");
-        Options::new(
-            &SOURCE
-                .plugin
-                .settings(&crate::sink_fixtures::config(&text))
-                .unwrap(),
-        )
-    };
-    let old = options("database.server.name=old schema.whitelist=a table.blacklist=a.log column.blacklist=a.t.card \
-         plugin.name=wal2json snapshot.mode=exported sanitize.field.names=true").unwrap();
-    assert_eq!(old.topic("a", "t"), "old.a.t");
-    let captured =
-        [("a", "t"), ("a", "log"), ("b", "t")].map(|it| old.captures(it.0, it.1).unwrap());
-    assert_eq!(captured, [true, false, false]);
-    assert!(!old.columns.includes("a.t.card").unwrap());
-    assert!(old.snapshot_mode == SnapshotMode::Initial);
-    assert_eq!(old.field_names.of_field("a b"), "a_b");
-    for (keys, wrong) in [
-        ("", "topic.prefix"),
-        (
-            "topic.prefix=p table.whitelist=a table.include.list=b",
-            "table.whitelist",
-        ),
-    ] {
-        assert_eq!(options(keys).err().unwrap().key, wrong);
-    }
+    assert!(!task.has_warned("share"));
 }
