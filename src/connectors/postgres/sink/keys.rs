@@ -1,11 +1,11 @@
 //! The config keys of the PostgreSQL sink, and the [`Options`] that they make.
 
-use klamm_connect::{ConfigError, Key, Settings};
+use klamm_connect::{ConfigError, Key, Settings, Warnings};
 
 use super::fields::Selection;
 use super::names::{Naming, TableName};
 use super::placeholder::Placeholder;
-use super::spelling::Calendar;
+use super::spelling::Locale;
 use super::url;
 use crate::postgres::connection::Endpoint;
 use crate::postgres::markers;
@@ -43,7 +43,7 @@ pub const KEYS: &[Key] = &[
     Key::boolean("replace.null.with.default", "Whether null becomes its field's default. If not set, only where the column can't be null."),
     Key::string("unavailable.value.placeholder", "What Debezium sends for a large value that hasn't changed. If empty, all values are written as they are.").default("__debezium_unavailable_value"),
     Key::string("db.timezone", "The zone in which timestamps are written to columns that have none.").default("UTC"),
-    Key::choice("klamm.date.order", &["", "DMY", "MDY"], "How a string such as 01/02/2026 is read as a date. If not set, it is rejected."),
+    Key::choice("klamm.date.order", &["", "DMY", "MDY"], "How a string such as 01/02/2026 is read as a date. If not set, in the server's order and with a warning."),
     Key::list("timestamp.fields.list", "Fields whose integers or strings are timestamps."),
     Key::choice("timestamp.precision.mode", &["microseconds", "nanoseconds"], "The unit of those integers.").default("microseconds"),
     Key::boolean("trim.sensitive.log", "Whether errors leave out the database's explanation, which may quote values.").default("false"),
@@ -83,7 +83,8 @@ pub struct Options {
     /// `None` replaces null only where the column can't hold it.
     pub replaces_null: Option<bool>,
     pub placeholder: Option<Placeholder>,
-    pub calendar: Calendar,
+    pub locale: Locale,
+    pub warnings: Warnings,
     pub hides_values: bool,
 }
 
@@ -119,7 +120,8 @@ impl Options {
             batch_size: settings.integer::<usize>("batch.size").max(1),
             replaces_null: settings.text("replace.null.with.default").parse().ok(),
             placeholder: (!placeholder.is_empty()).then(|| Placeholder::new(placeholder)),
-            calendar: Calendar::new(settings)?,
+            locale: Locale::new(settings)?,
+            warnings: Warnings::default(),
             hides_values: settings.boolean("trim.sensitive.log"),
         })
     }

@@ -24,7 +24,7 @@ use std::collections::BTreeSet;
 
 use klamm_connect::{
     async_trait, ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result,
-    Sandbox, Settings, Sink, TaskContext, TopicPartition,
+    Sandbox, Settings, Sink, TaskContext, TopicPartition, Warnings,
 };
 
 use super::connection::{is_about_password, Connection, SqlError, VALIDATION_LOGIN_TIMEOUT};
@@ -148,8 +148,10 @@ impl PostgresSink {
 #[async_trait]
 impl Sink for PostgresSink {
     async fn start(settings: &Settings, context: TaskContext) -> Result<PostgresSink> {
-        let options = Options::new(settings)?;
+        let (mut options, reporter) = (Options::new(settings)?, context.clone());
+        options.warnings = Warnings::new(move |message| reporter.warn(message));
         let mut connection = Connection::open_for_task(&options.endpoint, &context).await?;
+        options.locale.complete(&mut connection).await?;
         let table = &options.offsets_table;
         Ok(PostgresSink {
             offsets: Offsets::new(&mut connection, table, &context.connector).await?,

@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 
-use klamm_connect::{Error, ErrorKind, Record, Result, Schema, Text, Value};
+use klamm_connect::{Error, ErrorKind, Record, Result, Schema, Text};
 
 use super::fields::Field;
 use super::keys::{InsertMode, Options};
@@ -134,7 +134,7 @@ impl<'a, 'r> Planner<'a, 'r> {
                 }
                 // Later tombstones have a table now.
                 self.plans.retain(|_, plan| !matches!(plan, Ok(None)));
-                let sql = table::create(&name, &fields, &options.calendar)?;
+                let sql = table::create(&name, &fields, &options.locale)?;
                 Table::change(connection, &name, &sql).await?
             }
         };
@@ -186,7 +186,7 @@ impl<'a, 'r> Planner<'a, 'r> {
             Some(field) if field.is_key => "is part of the primary key",
             Some(_) if !self.options.adds_columns => "isn't added, since auto.evolve is false",
             Some(_) => {
-                let sql = table::add_columns(name, &missing, &self.options.calendar)?;
+                let sql = table::add_columns(name, &missing, &self.options.locale)?;
                 return Table::change(connection, name, &sql).await;
             }
         };
@@ -258,7 +258,7 @@ impl Plan {
         let written: Vec<_> = written.map(|(_, it)| it).collect();
         let (mut parameters, mut bytes) = (Vec::with_capacity(written.len()), 0);
         for (field, column) in &written {
-            let text = parameter(field, column, &*field.value(record)?, options);
+            let text = parameter(field, column, record, options);
             let text = text.map_err(|it| it.context(format_args!("column {}", field.column)))?;
             count_bytes(&mut bytes, text.as_deref())?;
             parameters.push(text);
@@ -284,16 +284,18 @@ impl Plan {
 fn parameter(
     field: &Field,
     column: &Column,
-    value: &Value,
+    record: &Record,
     options: &Options,
 ) -> Result<Option<Text>> {
+    let value = &*field.value(record)?;
     let takes_default = value.is_null() && options.replaces_null.unwrap_or(column.is_required);
     let default = field.schema.default().filter(|_| takes_default);
     let encoder = Encoder {
         schema: &field.schema,
         meaning: field.meaning,
         target: column.target,
-        calendar: &options.calendar,
+        locale: &options.locale,
+        losses: options.warnings.about(&record.topic),
     };
     encoder.text(default.unwrap_or(value))
 }

@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 
-use klamm_connect::{Error, Result};
+use klamm_connect::{Error, Losses, Result};
 
 use super::fields::Field;
 use super::names::TableName;
-use super::spelling::Calendar;
+use super::spelling::Locale;
 use super::text::Encoder;
 use super::transaction::is_refusal;
 use super::types::{Target, TargetKind};
@@ -111,11 +111,11 @@ fn column(row: &Row) -> Column {
     }
 }
 
-pub fn create(name: &TableName, fields: &[Field], calendar: &Calendar) -> Result<String> {
+pub fn create(name: &TableName, fields: &[Field], locale: &Locale) -> Result<String> {
     let mut parts = Vec::new();
     for field in fields {
         let is_required = !field.schema.is_optional() && field.schema.default().is_none();
-        parts.push(definition(field, calendar)? + if is_required { " NOT NULL" } else { "" });
+        parts.push(definition(field, locale)? + if is_required { " NOT NULL" } else { "" });
     }
     let keys = fields.iter().filter(|field| field.is_key);
     let keys: Vec<_> = keys.map(|field| field.column.to_string()).collect();
@@ -129,24 +129,25 @@ pub fn create(name: &TableName, fields: &[Field], calendar: &Calendar) -> Result
 }
 
 /// The new columns allow null, since the existing rows have no values for them.
-pub fn add_columns(name: &TableName, fields: &[&Field], calendar: &Calendar) -> Result<String> {
+pub fn add_columns(name: &TableName, fields: &[&Field], locale: &Locale) -> Result<String> {
     let mut additions = Vec::new();
     for field in fields {
         additions.push(format!(
             "ADD COLUMN IF NOT EXISTS {}",
-            definition(field, calendar)?
+            definition(field, locale)?
         ));
     }
     Ok(format!("ALTER TABLE {name} {}", additions.join(", ")))
 }
 
-fn definition(field: &Field, calendar: &Calendar) -> Result<String> {
+fn definition(field: &Field, locale: &Locale) -> Result<String> {
     let column_type = field.meaning.column_type(&field.schema);
     let encoder = Encoder {
         schema: &field.schema,
         meaning: field.meaning,
         target: Target::of_new_column(&column_type),
-        calendar,
+        locale,
+        losses: Losses::IGNORED,
     };
     let default = field.schema.default().map(|value| encoder.text(value));
     let default = default.transpose()?.flatten();

@@ -1,9 +1,9 @@
 //! [`Encoder`]: a value as the text that PostgreSQL reads for its column.
 
 use jiff::tz::TimeZone;
-use klamm_connect::{java, Data, Decimal, Error, Result, Schema, Text, Type, Value};
+use klamm_connect::{java, Data, Decimal, Error, Losses, Result, Schema, Text, Type, Value};
 
-use super::spelling::{self, Calendar};
+use super::spelling::Locale;
 use super::time;
 use super::types::{bit_count, Meaning, Target, TargetKind};
 
@@ -29,7 +29,8 @@ pub struct Encoder<'a> {
     pub schema: &'a Schema,
     pub meaning: Meaning,
     pub target: Target,
-    pub calendar: &'a Calendar,
+    pub locale: &'a Locale,
+    pub losses: Losses<'a>,
 }
 
 impl Encoder<'_> {
@@ -45,16 +46,17 @@ impl Encoder<'_> {
             }
             // Debezium ends them with Z, although they have no zone.
             (Value::String(text), Meaning::Iso("timestamp" | "date"), _) => with_era(text.clone()),
-            (Value::String(text), _, TargetKind::Zoneless) => {
-                with_era(self.calendar.local(self.calendar.year_first(text)?)?)
-            }
+            (Value::String(text), _, TargetKind::Zoneless) => with_era(
+                self.locale
+                    .local(self.locale.year_first(text, self.losses), self.losses)?,
+            ),
             (Value::String(text), _, TargetKind::Dated) => {
-                with_era(self.calendar.year_first(text)?)
+                with_era(self.locale.year_first(text, self.losses))
             }
             (Value::String(text), Meaning::Iso(_) | Meaning::TimestampText, _) => {
                 with_era(text.clone())
             }
-            (Value::String(text), _, TargetKind::Money) => spelling::amount(text),
+            (Value::String(text), _, TargetKind::Money) => self.locale.amount(text, self.losses),
             // Debezium's decimals as strings
             (Value::String(text), _, TargetKind::Number) => match &**text {
                 "POSITIVE_INFINITY" => "Infinity".into(),
@@ -105,7 +107,7 @@ impl Encoder<'_> {
             _ if self.target.kind == TargetKind::Number => number.to_string(),
             Meaning::Date => time::day(number),
             Meaning::Time(unit) | Meaning::Duration(unit) => time::clock(number, unit),
-            Meaning::Instant(unit) => time::timestamp(number, unit, &self.calendar.zone),
+            Meaning::Instant(unit) => time::timestamp(number, unit, &self.locale.zone),
             Meaning::LocalTimestamp(unit) => time::timestamp(number, unit, &TimeZone::UTC),
             _ => number.to_string(),
         }
@@ -140,7 +142,7 @@ impl Encoder<'_> {
                 is_array: is_nested,
                 ..self.target
             },
-            calendar: self.calendar,
+            ..*self
         };
         let (mut elements, mut bytes) = (Vec::<String>::new(), 0);
         for item in items {

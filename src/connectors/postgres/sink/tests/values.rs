@@ -238,25 +238,44 @@ async fn a_placeholder_never_reaches_the_table() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
-async fn text_whose_meaning_depends_on_the_server_is_rejected() {
+async fn ambiguous_text_gets_a_warning_and_a_lost_zone_is_rejected() {
     let server = PostgreSql::start();
     server.sql("CREATE TABLE m (id int, note money); CREATE TABLE t (id int, note timestamp)");
-    let records = [
-        note("m", 0, "12,34"),
-        note("t", 1, "01/02/2026"),
-        note("t", 2, "01-Feb-03"),
-        note("t", 3, "2026-01-02 03:04 Europe/Berlin"),
-        note("t", 4, "Jan 2, 2026 03:04 GMT"),
-        note("t", 5, "-0043-03-15T12:00:00Z"),
+    let berlin = "db.timezone=Europe/Berlin";
+    // The config, the table, the text, what is stored, and a part of the warning.
+    #[rustfmt::skip]
+    let cases = [
+        ("", "t", "01/02/2026", "2026-01-02 00:00:00", "klamm.date.order"),
+        ("", "t", "01-Feb-03", "2003-02-01 00:00:00", "klamm.date.order"),
+        ("klamm.date.order=DMY", "t", "1/2/70 03:04+01", "1970-02-01 02:04:00", ""),
+        ("", "t", "03:04 Jan 2, 2026", "2026-01-02 03:04:00", ""),
+        ("", "t", "-0043-03-15T12:00:00Z", "0044-03-15 12:00:00 BC", ""),
+        ("db.timezone=Etc/UTC", "t", "Jan 2, 2026 03:04 GMT", "2026-01-02 03:04:00", ""),
+        ("db.timezone=+05:30", "t", "Jan 2, 2026 03:04 +0530", "2026-01-02 03:04:00", ""),
+        (berlin, "t", "2026-01-02 03:04 Europe/Berlin", "2026-01-02 03:04:00", ""),
+        (berlin, "t", "Thu Jul 02 03:04:05 CEST 2026", "2026-07-02 03:04:05", "local time"),
+        ("", "m", "($1,234.50)", "-$1,234.50", ""),
+        ("", "m", "12,34", "$12.34", ""),
+        ("", "m", "1,234", "$1,234.00", "lc_monetary"),
     ];
-    write(&server, "", records).await.assert_rejected(&[
-        (0, "numeric"),
-        (1, "klamm.date.order"),
-        (2, "four digits"),
-        (3, "time zone"),
-    ]);
-    assert_eq!(
-        rows(&server, "t"),
-        "4|2026-01-02 03:04:00 5|0044-03-15 12:00:00 BC"
-    );
+    for (changes, table, text, stored, warning) in cases {
+        let reports = write(&server, changes, [note(table, 0, text)]).await;
+        reports.assert_rejected(&[]);
+        assert_eq!(
+            server.sql(&format!("DELETE FROM {table} RETURNING note")),
+            stored
+        );
+        let warnings = reports.warnings.lock().unwrap().concat();
+        assert!(
+            warnings.contains(warning) && warnings.is_empty() == warning.is_empty(),
+            "{text}: {warnings}"
+        );
+    }
+    let records = [
+        note("m", 0, "12 €"),
+        note("t", 1, "2026-01-02 03:04 Europe/Berlin"),
+    ];
+    write(&server, "", records)
+        .await
+        .assert_rejected(&[(0, "numeric"), (1, "time zone")]);
 }
