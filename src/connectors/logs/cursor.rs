@@ -29,6 +29,9 @@ pub struct Cursor {
     pub modified: i64,
     /// The file's size when it was read last.
     pub size: u64,
+    /// How many of those bytes were NULs at its end.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub padding: u64,
     /// Nothing is left to read while the file stays unmodified: it is compressed, skipped, or continued by a newer version.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub finished: bool,
@@ -65,6 +68,10 @@ impl Cursor {
     pub fn is_rotated(&self) -> bool {
         self.path != self.origin
     }
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// Stores large numbers as text, since tools that edit offsets as JSON would round them.

@@ -50,28 +50,18 @@ impl Tail {
             }
             if kinship != Kinship::Copy {
                 let is_skipped = kinship == Kinship::Backup || self.is_history(candidate);
-                if !is_skipped {
-                    self.warn_of_ambiguous_name(candidate);
-                }
                 let mark = match is_skipped {
                     true => self.mark_after(candidate),
                     false => self.first_mark(candidate)?,
                 };
-                series.cursors.push(self.add(candidate, mark));
+                let id = self.add(candidate, mark);
+                series.cursors.push(id);
+                if !is_skipped {
+                    self.judge_new_file(id);
+                }
             }
         }
         Ok(())
-    }
-
-    /// `node.1.log` may be a rotation of `node.log`, or another program's log.
-    fn warn_of_ambiguous_name(&mut self, Candidate { path, origin, .. }: &Candidate) {
-        if !names::file_name(path).starts_with(names::file_name(origin))
-            && self.rules.selection.matches(path)
-        {
-            self.problems.warn(format!(
-                "{path} is named like a rotation of {origin}, so its lines get that path; if it is another log, rename it"
-            ));
-        }
     }
 
     fn find_copies(&mut self, series: &mut Series) -> Result<(), Postponed> {
@@ -166,11 +156,21 @@ impl Tail {
         let was_unwatched = file.state != State::Lost(Loss::Removed) && !file.cursor.is_rotated();
         let was_reported = file.state == State::Lost(Loss::RemovedWhileUnmounted);
         let was_replaced = file.cursor.finished && self.listed.contains_key(path);
-        let consequence = match file.unread_bytes() {
+        // The size of a truncated file is that of its new content, and a padded file may have grown by more padding.
+        let unread = match (is_truncated || file.cursor.padding > 0) && !file.cursor.finished {
+            true => {
+                (file.cursor.size.saturating_sub(file.cursor.padding)).saturating_sub(*position)
+            }
+            false => file.unread_bytes(),
+        };
+        let consequence = match unread {
             _ if was_reported || was_replaced => None,
             _ if *position == 0 && has_rotations => None,
-            0 if !was_unwatched => None,
+            0 if !was_unwatched && (file.cursor.finished || file.stat.size <= file.cursor.size) => {
+                None
+            }
             0 => Some("anything that was written after that is lost".into()),
+            _ if *position == 0 => Some("all of its text is lost".into()),
             unread => Some(format!("at least {unread} more bytes are lost")),
         };
         if let Some(consequence) = consequence {

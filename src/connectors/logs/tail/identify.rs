@@ -172,7 +172,9 @@ impl Tail {
             self.lose(id, Loss::Truncated);
             return Ok(());
         }
-        let origin = self.origin_of(path, origins);
+        let origin = self
+            .origin_of(path, origins)
+            .filter(|_| path != cursor.origin);
         self.attach(id, path, stat);
         let file = self.file_mut(id);
         file.next_origin = origin.filter(|origin| *origin != file.cursor.origin);
@@ -265,6 +267,7 @@ impl Tail {
         let before = file.cursor.clone();
         let Cursor { size, modified, .. } = before;
         file.cursor.finished &= (size, modified) == (stat.size, stat.modified);
+        file.is_unrelated &= file.cursor.path == path;
         file.cursor.path = path.into();
         (file.cursor.inode, file.cursor.created) = (stat.inode, stat.created.unwrap_or(0));
         if file.state != State::Present {

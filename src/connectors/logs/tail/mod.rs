@@ -10,6 +10,7 @@
 //! - [`listing`] finds the files.
 //! - [`identify`] follows their inodes.
 //! - [`replacement`] and [`copies`] compare the content of the rest, and [`start`] makes new cursors.
+//! - [`namesakes`] finds the logs that are only named like rotations.
 //! - [`read`] reads them in order, up to their [`padding`].
 //! - [`problems`] decides when to report one that can't be read.
 
@@ -17,6 +18,7 @@ mod candidate;
 mod copies;
 mod identify;
 mod listing;
+mod namesakes;
 mod padding;
 mod problems;
 mod read;
@@ -129,6 +131,8 @@ struct Followed {
     next_origin: Option<String>,
     /// How many listings have had nothing at its path since it has left, or the maximum once another file has followed it.
     absences: u8,
+    /// Whether it was found under this name, and neither renamed nor copied from a file that was being read.
+    is_unrelated: bool,
     warned_at: Option<Duration>,
 }
 
@@ -357,6 +361,7 @@ impl Followed {
             due_at: None,
             next_origin: None,
             absences: 0,
+            is_unrelated: false,
             warned_at: None,
         }
     }

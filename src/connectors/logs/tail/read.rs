@@ -89,6 +89,7 @@ impl Tail {
                 break;
             };
             let id = series[0];
+            self.separate_namesake(id);
             let position = self.files[&id].cursor.position;
             let origin = Text::from(&*self.files[&id].cursor.origin);
             let entries = match self.read_file(id, room) {
@@ -261,6 +262,7 @@ impl Tail {
         file.cursor.in_long_line = split.in_long_line;
         file.cursor.finished = is_done && file.compression().is_some();
         (file.cursor.size, file.cursor.modified) = (file.stat.size, file.stat.modified);
+        file.cursor.padding = file.stat.size - file.text_size();
         let waits = timeouts.into_iter().flatten().chain([RECHECK_AFTER]);
         let next = waits
             .map(|wait| file.changed_at + wait)

@@ -112,3 +112,24 @@ fn a_stored_position_in_the_padding_returns_to_the_text() {
     write_at(&home, 1500, "new\n");
     assert_eq!(run.read(), ["new"]);
 }
+
+#[test]
+fn padding_does_not_count_as_lost() {
+    for (text, warning) in [
+        ("one\n", "anything that was written after"),
+        ("one\ntw", "at least 2 more bytes"),
+    ] {
+        for is_removed in [true, false] {
+            let home = preallocated(text, 5000);
+            let mut run = Run::new(&home, &[]);
+            assert_eq!(run.read(), ["one"]);
+            run.restart();
+            match is_removed {
+                true => home.remove("a.log"),
+                false => home.write("a.log", [0; 6000]),
+            }
+            run.read();
+            assert!(run.has_warned(warning), "{:?}", run.warnings);
+        }
+    }
+}

@@ -178,7 +178,7 @@ async fn config_errors_name_their_key() {
 }
 
 #[test]
-fn a_log_with_a_similar_name_keeps_its_path_or_gets_a_warning() {
+fn a_log_with_a_similar_name_keeps_its_path() {
     let home = Home::new();
     for name in ["host.log", "host-10.0.0.11.log", "host-483920.log"] {
         home.write(name, format!("{name}\n"));
@@ -186,7 +186,46 @@ fn a_log_with_a_similar_name_keeps_its_path_or_gets_a_warning() {
     let mut run = Run::new(&home, &[]);
     assert_eq!(run.read().len(), 3);
     assert_eq!(run.paths, run.entries);
-    home.write("host.1.log", "one\n");
-    assert_eq!(run.read(), ["one"]);
-    assert!(run.has_warned("host.1.log is named like a rotation of host.log"));
+    home.write("host.1.log", "host.1.log\n");
+    for _ in 0..3 {
+        assert_eq!(run.read(), ["host.1.log"]);
+        assert_eq!(run.paths, run.entries);
+        run.restart();
+        home.append("host.1.log", "host.1.log\n");
+    }
+    assert_eq!(run.warnings, NOTHING);
+}
+
+#[test]
+fn an_older_file_counts_as_a_rotation_until_it_grows() {
+    let home = Home::new();
+    for (name, seconds) in [("node.1.log", 1), ("node.log", 2)] {
+        home.write(name, format!("{name}\n"));
+        home.set_modified(
+            name,
+            std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds),
+        );
+    }
+    let mut run = Run::new(&home, &[]);
+    assert_eq!(run.read(), ["node.1.log", "node.log"]);
+    assert_eq!(run.paths, ["node.log"; 2]);
+    assert!(run.has_warned("node.1.log is named like a rotation of node.log"));
+    run.restart();
+    home.append("node.1.log", "live\n");
+    assert_eq!(run.read(), ["live"]);
+    assert_eq!(run.paths, ["node.1.log"]);
+}
+
+#[test]
+fn late_lines_in_a_renamed_file_keep_its_former_path() {
+    let home = Home::new();
+    home.write("node.log", "one\n");
+    let mut run = Run::new(&home, &[]);
+    run.read();
+    home.rename("node.log", "node.1.log");
+    home.write("node.log", "two\n");
+    run.read();
+    home.append("node.1.log", "late\n");
+    assert_eq!(run.read(), ["late"]);
+    assert_eq!(run.paths, ["node.log"]);
 }
