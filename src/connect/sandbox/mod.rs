@@ -27,7 +27,7 @@ pub use addresses::{AddressRule, AddressRules};
 pub use directories::{Access, Directories, Place};
 pub use proxy::Proxy;
 
-/// How long a host may take to accept a connection.
+/// How long a host may take to accept a connection, by default.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Opens what the node's config allows. A refusal is a fatal error that names the node's setting. Clones are cheap.
@@ -36,6 +36,7 @@ pub struct Sandbox {
     directories: Arc<Directories>,
     listen: Arc<AddressRules>,
     dial: Arc<AddressRules>,
+    connect_timeout: Duration,
 }
 
 impl Sandbox {
@@ -45,6 +46,7 @@ impl Sandbox {
             directories: Arc::new(directories),
             listen: Arc::new(AddressRules::loopback()),
             dial: Arc::new(AddressRules::any()),
+            connect_timeout: CONNECT_TIMEOUT,
         }
     }
 
@@ -60,6 +62,14 @@ impl Sandbox {
     pub fn dialing(self, rules: AddressRules) -> Sandbox {
         Sandbox {
             dial: Arc::new(rules),
+            ..self
+        }
+    }
+
+    /// Sets how long a host may take to accept a connection.
+    pub fn with_connect_timeout(self, connect_timeout: Duration) -> Sandbox {
+        Sandbox {
+            connect_timeout,
             ..self
         }
     }
@@ -99,7 +109,7 @@ impl Sandbox {
         let allowed = resolved
             .filter(|address| self.dial.allow(Some(host), address))
             .ok_or_else(|| refusal(&address))?;
-        let connected = timeout(CONNECT_TIMEOUT, allowed.connect(CONNECT_TIMEOUT)).await;
+        let connected = timeout(self.connect_timeout, allowed.connect(self.connect_timeout)).await;
         let socket = connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         socket
             .and_then(|socket| socket.set_nodelay(true).map(|()| socket))

@@ -7,7 +7,7 @@ use klamm_model::TopicName;
 use klamm_transforms::Chain;
 
 use super::keys::{CLASS, COMMON, NAME, SINK, SOURCE};
-use super::unused::Unused;
+use super::unused::{is_tolerated, Unused};
 use super::{
     converters, ConnectorConfig, ConverterConfigs, ErrorPolicy, Role, SinkConfig, SourceConfig,
 };
@@ -162,7 +162,8 @@ impl Parts {
     fn new(config: &Config, connector: &Connector) -> Parts {
         let mut parts = Parts::default();
         for (key, value) in config.iter().filter(|(key, _)| !converters::owns(key)) {
-            if let Some(unused) = unused(connector, key, value) {
+            let invalid = is_tolerated(&connector.plugin, config, key).then_some(Unused::Invalid);
+            if let Some(unused) = unused(connector, key, value).or(invalid) {
                 parts.unused.entry(unused).or_default().push(key.clone());
                 continue;
             }

@@ -337,3 +337,26 @@ fn unused_keys_are_shown_unless_they_are_secret() {
     let count = |text| shown.values().filter(|it| *it == text).count();
     assert_eq!(["shown", "s3cret"].map(count), [2, 0]);
 }
+
+#[test]
+fn a_key_that_once_took_any_value_still_does() {
+    let http = "name=c connector.class=HttpSink topics=a http.api.url=http://127.0.0.1";
+    let parse = |keys: &str| {
+        Plugins::new(Config::new())
+            .unwrap()
+            .parse(&config(&format!("{http} {keys}")))
+    };
+    for keys in [
+        "ssl.enabled=",
+        "http.connect.timeout.ms=5s",
+        "reporter.error.topic.key.format=avro",
+    ] {
+        assert!(parse(keys)
+            .unwrap()
+            .warning
+            .unwrap()
+            .ends_with("the value is invalid"));
+        assert!(parse(&format!("{keys} reporter.error.topic.name=e")).is_err());
+    }
+    assert_eq!(parse("http.connect.timeout.ms=5").unwrap().warning, None);
+}

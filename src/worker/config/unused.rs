@@ -1,5 +1,7 @@
 //! The keys that published configs carry, and that change no record. They are accepted unless the connector declares them.
 
+use klamm_connect::{Config, Key, Plugin};
+
 /// The settings of a client that concern its login, after `consumer.override.` and the like.
 const LOGIN: &[&str] = &["sasl.*", "security.*", "ssl.*"];
 /// Those that tune it.
@@ -57,10 +59,35 @@ const OF_WORKERS: &[&str] = &[
     "plugin.path",
 ];
 
+/// Release 0.3.0 took any value for these, and stored configs have to keep running.
+const ONCE_IGNORED: &[&str] = &[
+    "http.connect.timeout.ms",
+    "incremental.snapshot.chunk.size",
+    "report.errors.as",
+    "reporter.*",
+    "s3.send.digest",
+    "ssl.enabled",
+];
+
+/// Whether a key keeps its default because its value is invalid. That release couldn't write reports, so a config that does is new.
+pub fn is_tolerated(plugin: &Plugin, config: &Config, key: &str) -> bool {
+    let is_set = |topic| {
+        config
+            .get(&format!("reporter.{topic}.topic.name"))
+            .is_some_and(|it| !it.trim().is_empty())
+    };
+    is_among(key, ONCE_IGNORED)
+        && plugin.key(key).is_some()
+        && !["result", "error"].into_iter().any(is_set)
+        && (plugin.settings(&Config::from([(key.into(), config[key].clone())])))
+            .is_err_and(|errors| errors.iter().any(|it| it.key == key))
+}
+
 /// Why a key has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Unused {
     Harmless,
+    Invalid,
     Login,
     Misplaced,
     NoReports,
@@ -104,6 +131,7 @@ impl Unused {
     pub fn reason(self) -> Option<&'static str> {
         match self {
             Unused::Harmless => None,
+            Unused::Invalid => Some("the value is invalid"),
             Unused::Login => Some("tasks have the rights of the connector's user"),
             Unused::Misplaced => Some("only a Java worker's own properties can set this"),
             Unused::NoReports => Some("this connector writes no reports"),
@@ -115,5 +143,5 @@ impl Unused {
 fn is_among(name: &str, patterns: &[&'static str]) -> bool {
     patterns
         .iter()
-        .any(|pattern| klamm_connect::Key::ignored(pattern).matches(name))
+        .any(|pattern| Key::ignored(pattern).matches(name))
 }

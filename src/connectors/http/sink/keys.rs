@@ -29,6 +29,7 @@ pub const KEYS: &[Key] = &[
     Key::string("connection.user", "The user for BASIC."),
     Key::password("connection.password", "The password for BASIC."),
     Key::password("bearer.token", "The token for BEARER."),
+    Key::integer("http.connect.timeout.ms", 0, i32::MAX as i64, "How long the server or the proxy may take to accept a connection. 0 is as long as the request may take.").default("10000"),
     Key::integer("http.request.timeout.ms", 1, HOUR_MS, "How long a request may take.").default("30000"),
     Key::string("retry.on.status.codes", "The statuses and ranges after which a request is repeated.").default("408,425,429,500-"),
     Key::string("refuse.on.status.codes", "Further statuses and ranges that are the fault of a record, such as 403."),
@@ -71,7 +72,6 @@ pub const KEYS: &[Key] = &[
     Key::choice("report.errors.as", &["error_string", "http_response"], "Whether an error's value is a sentence, or the answer's body.").default("error_string"),
     // These may contain the password of a Kafka cluster.
     Key::password("reporter.*", "Has no effect: reports are written to this cluster."),
-    Key::ignored("http.connect.timeout.ms"),
     Key::ignored("https.ssl.keystore.type"),
     Key::ignored("https.ssl.protocol"),
     Key::ignored("https.ssl.truststore.type"),

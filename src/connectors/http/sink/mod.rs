@@ -111,11 +111,12 @@ impl Sink for HttpSink {
 
 impl HttpSink {
     fn new(settings: &Settings, context: TaskContext) -> Result<HttpSink, ConfigError> {
-        let client = HttpClient::new(
-            context.sandbox.clone(),
-            settings.duration_ms("http.request.timeout.ms"),
-        )
-        .with_proxy(proxy(settings)?);
+        let timeout = settings.duration_ms("http.request.timeout.ms");
+        let connect_timeout =
+            Some(settings.duration_ms("http.connect.timeout.ms")).filter(|it| !it.is_zero());
+        let sandbox =
+            (context.sandbox.clone()).with_connect_timeout(connect_timeout.unwrap_or(timeout));
+        let client = HttpClient::new(sandbox, timeout).with_proxy(proxy(settings)?);
         let requests = Requests::new(settings, context.connector.clone())?;
         Ok(HttpSink {
             client: tls(settings, &context.sandbox)?

@@ -115,3 +115,16 @@ async fn the_node_has_to_allow_the_proxy_and_the_host_behind_it() {
     }
     assert!(proxy.take().is_empty() && server.take().is_empty());
 }
+
+#[tokio::test]
+async fn connecting_has_its_own_timeout() {
+    // A listener whose backlog is full doesn't answer.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let listener = socket.listen(0).unwrap();
+    let address = listener.local_addr().unwrap();
+    let _waiting = TcpStream::connect(address).await.unwrap();
+    let keys = format!("http.api.url=http://{address}\nmax.retries=0\nhttp.connect.timeout.ms=20\nhttp.request.timeout.ms=9000");
+    let error = put(context(), &keys, records([1])).await.unwrap_err();
+    assert!(error.to_string().contains("can't connect"), "{error}");
+}
