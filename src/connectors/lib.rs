@@ -22,6 +22,7 @@ pub static CONNECTORS: &[&Connector] = &[
     &logs::SOURCE,
     &postgres::SOURCE,
     &postgres::sink::SINK,
+    &postgres::sink::DEBEZIUM_SINK,
     &s3::SINK,
     &syslog::SOURCE,
 ];

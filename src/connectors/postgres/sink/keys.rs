@@ -10,6 +10,14 @@ use super::url;
 use crate::postgres::connection::Endpoint;
 use crate::postgres::markers;
 
+pub const DATE_ORDER: Key = Key::choice("klamm.date.order", &["", "DMY", "MDY"], "How a string such as 01/02/2026 is read as a date. If not set, in the server's order and with a warning.");
+pub const OFFSETS_TABLE: Key = Key::string(
+    "klamm.offsets.table",
+    "The table where the connector stores its offsets.",
+)
+.default("klamm_connect_offsets");
+pub const PLACEHOLDER: Key = Key::string("unavailable.value.placeholder", "What Debezium sends for a large value that hasn't changed. If empty, all values are written as they are.").default("__debezium_unavailable_value");
+
 #[rustfmt::skip]
 pub const KEYS: &[Key] = &[
     // The database
@@ -21,7 +29,7 @@ pub const KEYS: &[Key] = &[
     Key::ignored("connection.backoff.ms"),
     Key::string("connection.*", "A parameter that could also be in the URL, such as connection.sslmode."),
     Key::choice("dialect.name", &["", "PostgreSqlDatabaseDialect"], "Only PostgreSQL is supported."),
-    Key::string("klamm.offsets.table", "The table where the connector stores its offsets.").default("klamm_connect_offsets"),
+    OFFSETS_TABLE,
 
     // Tables
     Key::string("table.name.format", "The table, or schema.table. ${topic} stands for the record's topic.").default("${topic}"),
@@ -41,9 +49,9 @@ pub const KEYS: &[Key] = &[
 
     // Values
     Key::boolean("replace.null.with.default", "Whether null becomes its field's default. If not set, only where the column can't be null."),
-    Key::string("unavailable.value.placeholder", "What Debezium sends for a large value that hasn't changed. If empty, all values are written as they are.").default("__debezium_unavailable_value"),
+    PLACEHOLDER,
     Key::string("db.timezone", "The zone in which timestamps are written to columns that have none.").default("UTC"),
-    Key::choice("klamm.date.order", &["", "DMY", "MDY"], "How a string such as 01/02/2026 is read as a date. If not set, in the server's order and with a warning."),
+    DATE_ORDER,
     Key::list("timestamp.fields.list", "Fields whose integers or strings are timestamps."),
     Key::choice("timestamp.precision.mode", &["microseconds", "nanoseconds"], "The unit of those integers.").default("microseconds"),
     Key::boolean("trim.sensitive.log", "Whether errors leave out the database's explanation, which may quote values.").default("false"),

@@ -3,6 +3,7 @@
 //! The `Planner` turns each record into one statement with parameters. A batch of them is sent in one round trip and
 //! in the order of the records, in a transaction that also advances the `Offsets`.
 
+mod debezium;
 mod fields;
 mod keys;
 mod names;
@@ -28,6 +29,7 @@ use klamm_connect::{
 };
 
 use super::connection::{is_about_password, Connection, SqlError, VALIDATION_LOGIN_TIMEOUT};
+pub use debezium::DEBEZIUM_SINK;
 use keys::Options;
 use offsets::Offsets;
 use plan::{Batch, Planner};

@@ -2,6 +2,7 @@
 
 mod configs;
 mod deferred;
+mod events;
 mod exactly_once;
 mod rows;
 mod values;
