@@ -2,7 +2,8 @@
 
 use klamm_connect::{ConfigError, Plugin, Settings};
 
-use crate::debezium::{EventRouter, ExtractNewRecordState, LogicalRouter};
+use crate::confluent;
+use crate::debezium::{EventRouter, ExtractNewRecordState, LogicalRouter, TimezoneConverter};
 use crate::fields::{
     Cast, ExtractField, Flatten, HeaderFrom, HoistField, InsertField, MaskField, OnPart, Part,
     PartTransform, ReplaceField, SetSchemaMetadata, TimestampConverter, ValueToKey,
@@ -44,27 +45,25 @@ pub struct PredicateClass {
 }
 
 macro_rules! transform {
-    ($name:ident) => {
+    (confluent::$name:ident $(, $part:ident)?) => {
+        transform!("io.confluent.connect.transforms.", $name, confluent::$name $(, $part)?)
+    };
+    ($name:ident $(, $part:ident)?) => {
+        transform!("org.apache.kafka.connect.transforms.", $name, $name $(, $part)?)
+    };
+    ($package:literal, $name:ident, $type:ty) => {
         TransformClass {
-            plugin: Plugin::new(
-                concat!("org.apache.kafka.connect.transforms.", stringify!($name)),
-                $name::KEYS,
-            ),
-            scope: Scope::Record($name::create),
+            plugin: Plugin::new(concat!($package, stringify!($name)), <$type>::KEYS),
+            scope: Scope::Record(<$type>::create),
         }
     };
-    ($name:ident, $part:ident) => {
+    ($package:literal, $name:ident, $type:ty, $part:ident) => {
         TransformClass {
             plugin: Plugin::new(
-                concat!(
-                    "org.apache.kafka.connect.transforms.",
-                    stringify!($name),
-                    "$",
-                    stringify!($part)
-                ),
-                $name::KEYS,
+                concat!($package, stringify!($name), "$", stringify!($part)),
+                <$type>::KEYS,
             ),
-            scope: Scope::Part(Part::$part, $name::create),
+            scope: Scope::Part(Part::$part, <$type>::create),
         }
     };
 }
@@ -84,7 +83,7 @@ macro_rules! predicate {
     };
 }
 
-/// All transforms.
+/// All transforms. A name without a package means the first that has it.
 pub static TRANSFORMS: &[TransformClass] = &[
     transform!(Cast, Key),
     transform!(Cast, Value),
@@ -140,6 +139,26 @@ pub static TRANSFORMS: &[TransformClass] = &[
         ),
         scope: Scope::Record(EventRouter::create),
     },
+    transform!(
+        "io.debezium.transforms.",
+        TimezoneConverter,
+        TimezoneConverter
+    ),
+    TransformClass {
+        plugin: Plugin::new(
+            "io.debezium.transforms.UnwrapFromEnvelope",
+            ExtractNewRecordState::KEYS,
+        ),
+        scope: Scope::Record(ExtractNewRecordState::create_former),
+    },
+    transform!(confluent::Flatten, Key),
+    transform!(confluent::Flatten, Value),
+    transform!(confluent::GzipDecompress, Key),
+    transform!(confluent::GzipDecompress, Value),
+    transform!(confluent::MessageTimestampRouter),
+    transform!(confluent::ReplaceField, Key),
+    transform!(confluent::ReplaceField, Value),
+    transform!(confluent::TombstoneHandler),
 ];
 
 /// All predicates.

@@ -174,13 +174,13 @@ impl Section {
         if classes().any(|plugin| plugin.is_named(&format!("{name}$Value"))) {
             return Err(format!("must be {name}$Key or {name}$Value"));
         }
-        let known: Vec<_> = classes()
+        let known: indexmap::IndexSet<_> = classes()
             .filter_map(|plugin| plugin.class.rsplit('.').next())
             .collect();
         Err(format!(
             "{name} isn't built in, so it needs one of Java's workers; the built-in {} are: {}",
             self.list.name,
-            known.join(", ")
+            Vec::from_iter(known).join(", ")
         ))
     }
 }

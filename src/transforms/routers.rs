@@ -67,11 +67,25 @@ impl TimestampRouter {
     ];
 
     pub fn create(settings: &Settings) -> Result<Box<dyn Transform>, ConfigError> {
-        let format = DateFormat::new(settings.text("timestamp.format"));
-        Ok(Box::new(TimestampRouter {
+        Ok(Box::new(TimestampRouter::new(
+            settings,
+            "timestamp.format",
+        )?))
+    }
+
+    pub fn new(settings: &Settings, format_key: &str) -> Result<TimestampRouter, ConfigError> {
+        let format = DateFormat::new(settings.text(format_key));
+        Ok(TimestampRouter {
             template: settings.text("topic.format").into(),
-            format: format.map_err(|cause| ConfigError::new("timestamp.format", cause))?,
-        }))
+            format: format.map_err(|cause| ConfigError::new(format_key, cause))?,
+        })
+    }
+
+    pub fn route(&self, record: &mut Record, timestamp: i64) {
+        let topic = self.template.replace("${topic}", &record.topic);
+        record.topic = topic
+            .replace("${timestamp}", &self.format.write(timestamp))
+            .into();
     }
 }
 
@@ -80,10 +94,7 @@ impl Transform for TimestampRouter {
         let timestamp = record
             .timestamp
             .ok_or_else(|| Error::data("the record has no timestamp"))?;
-        let topic = self.template.replace("${topic}", &record.topic);
-        record.topic = topic
-            .replace("${timestamp}", &self.format.write(timestamp))
-            .into();
+        self.route(record, timestamp);
         Ok(Verdict::Keep)
     }
 }

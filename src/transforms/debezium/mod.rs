@@ -4,12 +4,14 @@
 mod outbox;
 mod payload;
 mod router;
+mod timezone;
 mod unwrap;
 
 use klamm_connect::{Data, Value};
 
 pub use outbox::EventRouter;
 pub use router::LogicalRouter;
+pub use timezone::TimezoneConverter;
 pub use unwrap::ExtractNewRecordState;
 
 /// The fields of an envelope that hold the row.

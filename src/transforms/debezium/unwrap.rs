@@ -42,7 +42,7 @@ enum Mode {
 
 impl Mode {
     /// Also returns whether tombstones are kept. The former keys mean what they did in Debezium 2, unless their successor is set.
-    fn of(settings: &Settings) -> (Mode, bool) {
+    fn of(settings: &Settings, default: &str) -> (Mode, bool) {
         let (deletes, drops_tombstones) = (
             settings.get("delete.handling.mode"),
             settings.get("drop.tombstones"),
@@ -50,7 +50,7 @@ impl Mode {
         let (name, keeps_tombstones) = match (settings.get(MODE), deletes.or(drops_tombstones)) {
             (Some(name), _) => (name, name == "rewrite-with-tombstone"),
             (None, Some(_)) => (deletes.unwrap_or("drop"), drops_tombstones == Some("false")),
-            (None, None) => ("tombstone", false),
+            (None, None) => (default, false),
         };
         let mode = match name {
             "drop" => Mode::Drop,
@@ -119,7 +119,18 @@ impl ExtractNewRecordState {
     ];
 
     pub fn create(settings: &Settings) -> Result<Box<dyn Transform>, ConfigError> {
-        let (mode, keeps_tombstones) = Mode::of(settings);
+        Self::with_mode(settings, Mode::of(settings, "tombstone"))
+    }
+
+    /// For the class's name before Debezium 0.10, when deletes were dropped by default.
+    pub fn create_former(settings: &Settings) -> Result<Box<dyn Transform>, ConfigError> {
+        Self::with_mode(settings, Mode::of(settings, "drop"))
+    }
+
+    fn with_mode(
+        settings: &Settings,
+        (mode, keeps_tombstones): (Mode, bool),
+    ) -> Result<Box<dyn Transform>, ConfigError> {
         let options = Options {
             mode,
             keeps_tombstones,

@@ -30,6 +30,8 @@ impl ReplaceField {
         Key::list("exclude", "The fields to remove."),
         Key::list("include", "If set, the only fields to keep."),
         Key::list("renames", "Old and new names, such as a:b,c:d."),
+        Key::list("blacklist", "The former name of exclude."),
+        Key::list("whitelist", "The former name of include."),
         Nulls::KEY,
     ];
 
@@ -45,9 +47,20 @@ impl ReplaceField {
                     format!("{item:?} must have the form old:new"),
                 )),
             });
+        let names = |key, former| match (settings.get(key), settings.get(former)) {
+            (Some(new), Some(old)) if new != old => Err(ConfigError::new(
+                former,
+                format!("differs from {key}, which has replaced it"),
+            )),
+            _ => Ok(settings
+                .list(key)
+                .chain(settings.list(former))
+                .map(Text::from)
+                .collect()),
+        };
         let rules = Rules {
-            excluded: settings.list("exclude").map(Text::from).collect(),
-            included: settings.list("include").map(Text::from).collect(),
+            excluded: names("exclude", "blacklist")?,
+            included: names("include", "whitelist")?,
             renames: renames.collect::<Result<_, _>>()?,
         };
         Ok(Box::new(ReplaceField {

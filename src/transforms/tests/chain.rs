@@ -312,3 +312,86 @@ fn a_field_that_is_lost_as_in_java_gets_one_warning() {
         assert_eq!(Vec::from_iter(lines.try_iter()), expected);
     }
 }
+
+#[test]
+fn has_confluents_simple_transforms() {
+    let confluent = |keys: &str| single(&format!("type=io.confluent.connect.transforms.{keys}"));
+    let run = |keys: &str, value| {
+        Chain::new(&confluent(keys))
+            .unwrap()
+            .apply(Record::new("t", Data::schemaless(value)))
+            .ok()
+    };
+    let result = |keys, value| run(keys, value).flatten().map(|it| it.value.value);
+    let map = |name: &str, value| Value::Map(vec![(name.into(), value)]);
+
+    assert_eq!(result("TombstoneHandler", 1.into()), Some(1.into()));
+    assert!(run("TombstoneHandler", Value::Null).unwrap().is_none());
+    assert!(run("TombstoneHandler\nbehavior=fail", Value::Null).is_none());
+    assert_eq!(
+        result("Flatten$Value", map("a", map("b", 1.into()))),
+        Some(map("a.b", 1.into()))
+    );
+    assert_eq!(
+        result("ReplaceField$Value\nrenames=a:b", map("a", 1.into())),
+        Some(map("b", 1.into()))
+    );
+    assert_refused(
+        confluent("ReplaceField$Value\nexclude=a.b"),
+        &["transforms.t.exclude: nested"],
+    );
+
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), Default::default());
+    std::io::Write::write_all(&mut encoder, b"ab").unwrap();
+    let (gzip, bytes) = (encoder.finish().unwrap(), |it: &[u8]| {
+        Value::Bytes(it.to_vec().into())
+    });
+    assert_eq!(
+        result("GzipDecompress$Value", bytes(&gzip.repeat(2))),
+        Some(bytes(b"abab"))
+    );
+    assert!(run("GzipDecompress$Value", bytes(&gzip[..gzip.len() - 1])).is_none());
+
+    for (format, time) in [("", 86_400_000.into()), ("dd/MM/yyyy", "02/01/1970".into())] {
+        let keys = format!(
+            "MessageTimestampRouter\nmessage.timestamp.keys=a,b\nmessage.timestamp.format={format}"
+        );
+        assert_eq!(
+            run(&keys, map("b", time)).flatten().unwrap().topic,
+            "t-1970.01.02"
+        );
+        assert!(run(&keys, map("b", "soon".into())).is_none());
+    }
+}
+
+#[test]
+fn former_names_mean_what_they_did() {
+    let map = |names: &[&str]| Value::Map(names.iter().map(|&it| (it.into(), 1.into())).collect());
+    for keys in ["blacklist=a", "whitelist=b"] {
+        let config = single(&format!("type=ReplaceField$Value\n{keys}"));
+        assert_eq!(
+            apply(config, Data::schemaless(map(&["a", "b"]))),
+            Ok(map(&["b"]))
+        );
+    }
+    let row = Schema::of_struct([]).optional();
+    let fields = [
+        Field::new("before", row.clone()),
+        Field::new("after", row.clone()),
+        Field::new("op", Schema::of(Type::String)),
+    ];
+    let envelope = Schema::of_struct(fields).with_name("t.Envelope");
+    let delete = Struct::new(
+        &envelope,
+        vec![Struct::new(&row, vec![]).into(), Value::Null, "d".into()],
+    );
+    for (class, is_kept) in [
+        ("UnwrapFromEnvelope", false),
+        ("ExtractNewRecordState", true),
+    ] {
+        let result = Chain::new(&single(&format!("type={class}")))
+            .unwrap()
+            .apply(Record::new("t", delete.clone()));
+        assert_eq!(result.ok().unwrap().is_some(), is_kept);
+    }
+}

@@ -33,7 +33,12 @@ fn has_kafkas_classes_and_keys() {
     let ours = kafkas.map(|it| {
         (
             it.class,
-            json!(it.keys.iter().map(|key| key.name).collect::<BTreeSet<_>>()),
+            json!(it
+                .keys
+                .iter()
+                .map(|key| key.name)
+                .filter(|it| !["blacklist", "whitelist"].contains(it))
+                .collect::<BTreeSet<_>>()),
         )
     });
     assert_eq!(ours.collect::<Json>(), java);
@@ -125,7 +130,9 @@ fn assert_same_answers(cases: &str) {
         changing,
         TRANSFORMS
             .iter()
+            .filter(|it| !it.plugin.class.starts_with("io.confluent."))
             .map(|it| family(it.plugin.class))
+            .filter(|it| it != "UnwrapFromEnvelope")
             .collect(),
         "a transform has no effective case"
     );
