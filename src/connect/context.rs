@@ -1,5 +1,6 @@
 //! [`TaskContext`]: what the runtime offers a task.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -51,6 +52,16 @@ impl TaskContext {
         self.reporter.publish(record, report).await
     }
 
+    /// Lets a source take commands from a topic of this cluster, with the rights of its user. Returns some of the committed records
+    /// after the positions, with bytes as keys and values, and advances the positions. A missing topic has none.
+    pub async fn read_topic(
+        &self,
+        topic: &str,
+        positions: &mut TopicPositions,
+    ) -> Result<Vec<Record>> {
+        self.reporter.read_topic(topic, positions).await
+    }
+
     /// Sets a number that `klamm actors` and the metrics show, such as `lag_bytes`.
     pub fn gauge(&self, name: &'static str, value: i64) {
         self.reporter.gauge(name, value);
@@ -61,6 +72,9 @@ impl TaskContext {
         self.reporter.warn(message);
     }
 }
+
+/// How far [`TaskContext::read_topic`] has come. It starts empty, and belongs in the source's offset.
+pub type TopicPositions = BTreeMap<String, i64>;
 
 /// What [`TaskContext::publish`] writes. The runtime adds headers with the place of the record.
 #[derive(Clone, Debug, Default)]
@@ -86,6 +100,14 @@ pub trait Reporter: Send + Sync {
 
     async fn publish(&self, _record: &Record, _report: Report) -> Result<()> {
         Ok(())
+    }
+
+    async fn read_topic(
+        &self,
+        _topic: &str,
+        _positions: &mut TopicPositions,
+    ) -> Result<Vec<Record>> {
+        Err(Error::fatal("this task can't read topics"))
     }
 
     fn gauge(&self, _name: &'static str, _value: i64) {}

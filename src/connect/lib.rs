@@ -55,7 +55,7 @@ pub use async_trait::async_trait;
 
 pub use config::{Config, ConfigError, Key, KeyType, Plugin, Settings, Usage};
 pub use connector::{Connector, Direction, SinkFactory, SourceFactory};
-pub use context::{Report, Reporter, TaskContext};
+pub use context::{Report, Reporter, TaskContext, TopicPositions};
 pub use data::{logical, Data, Decimal, Field, Schema, Struct, Text, Type, Value};
 pub use error::{Error, ErrorKind, Result};
 pub use record::{Header, Origin, Record, TopicPartition};

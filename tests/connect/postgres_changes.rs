@@ -5,6 +5,7 @@ use std::process::{Child, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use klamm_client::ProducerRecord;
 use klamm_harness::{eventually, Connect, Node, WAIT_MAX};
 use serde_json::{json, Value};
 
@@ -202,4 +203,35 @@ fn a_lost_slot_fails_the_task_until_its_offsets_are_reset() {
         Vec::from_iter(records.iter().map(|it| it.json()["after"]["id"].clone())),
         [1, 1, 2]
     );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_signal_in_a_topic_acts_once() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1), (2), (3)");
+    let mut node = Node::start_with(&[("KLAMM__TRANSACTIONS__STATE_LOG_NUM_PARTITIONS", "1")]);
+    let (connect, mut config) = (Connect::of(&node), config(&server));
+    config["snapshot.mode"] = "no_data".into();
+    config["signal.enabled.channels"] = "kafka".into();
+    config["signal.poll.interval.ms"] = "20".into();
+    connect.start("db", &config);
+    connect.create_topic("db.public.items", 1);
+    connect.create_topic("db-signal", 2);
+    let signal = |key: &str, id: i32| {
+        let data = json!({ "data-collections": ["public.items"], "additional-condition": format!("id = {id}") });
+        let value = json!({ "type": "execute-snapshot", "data": data }).to_string();
+        connect.produce_records([ProducerRecord::to("db-signal")
+            .partition(id % 2)
+            .key(key.as_bytes())
+            .value(value.as_bytes())]);
+    };
+    signal("another", 3);
+    signal("db", 1);
+    connect.read_until("db.public.items", |records| !records.is_empty());
+    node.kill_and_restart();
+    signal("db", 2);
+    let records = connect.read_until("db.public.items", |records| records.len() >= 2);
+    let keys = Vec::from_iter(records.into_iter().filter_map(|it| it.key));
+    assert_eq!(keys, [br#"{"id":1}"#, br#"{"id":2}"#]);
 }

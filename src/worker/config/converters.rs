@@ -11,6 +11,12 @@ const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
 const SIMPLE_HEADERS: &str = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
 /// Chooses among the installed versions of a class in Java.
 const VERSION: Key = Key::ignored("plugin.version");
+/// How the keys for a registry's login begin. Configs often keep them for a converter that uses no registry.
+const REGISTRY_LOGIN: [&str; 3] = [
+    "basic.auth.",
+    "schema.registry.basic.auth.",
+    "schema.registry.ssl.",
+];
 
 /// The keys that name the classes. Their defaults are those of the worker properties that Kafka ships.
 static CLASSES: [(Key, Part); 3] = [
@@ -123,7 +129,10 @@ impl ConverterConfig {
                 format!("must be one of: {}", classes.join(", ")),
             )]
         })?;
-        let config = keys_below(whole, key);
+        let mut config = keys_below(whole, key);
+        if plugin.key("basic.auth.user.info").is_none() {
+            config.retain(|name, _| !REGISTRY_LOGIN.iter().any(|it| name.starts_with(it)));
+        }
         plugin
             .settings(&config)
             .map_err(|errors| below(key, errors))?;

@@ -47,7 +47,6 @@ pub static SOURCE: Plugin = Plugin::new(
         Key::choice("transaction.boundary", &["poll", "interval"], "Has no effect: a transaction has the batches that were read during the previous commit.").default("poll"),
         Key::ignored("transaction.boundary.interval.ms"),
         Key::string("offsets.storage.topic", "All offsets are stored in one internal topic.").only_default(),
-        Key::string("errors.deadletterqueue.*", "Only sinks have a dead letter topic; errors.log.enable logs the failed records of a source.").only_default(),
         Key::boolean("topic.creation.enable", "Whether missing topics are created.").default("true"),
         Key::list("topic.creation.groups", "The groups of rules for new topics. The first that matches applies, and default is the last."),
         Key::string("topic.creation.*", "A group's include, exclude, partitions, replication.factor and topic configs."),

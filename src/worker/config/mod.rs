@@ -21,7 +21,7 @@ use klamm_record::Codec;
 pub use converters::ConverterConfigs;
 pub use keys::{CLASS, NODE};
 pub use plugins::Plugins;
-pub use sink::{SideTopicConfig, SinkConfig, StartPolicy, Topics};
+pub use sink::{check_readable, SideTopicConfig, SinkConfig, StartPolicy, Topics};
 pub use topic_creation::{TopicCreation, TopicTemplate};
 
 use crate::task::{Host, Owner};

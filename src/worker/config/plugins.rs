@@ -197,7 +197,17 @@ impl Parts {
 
 fn unused(connector: &Connector, key: &str, value: &str) -> Option<Unused> {
     match (connector.plugin.key(key), keys_of_role(connector).key(key)) {
-        (Some(_), _) => (key == "reporter.bootstrap.servers").then_some(Unused::ReportsStayHere),
+        (Some(_), _) => [
+            "reporter.bootstrap.servers",
+            "signal.kafka.bootstrap.servers",
+        ]
+        .contains(&key)
+        .then_some(Unused::OtherCluster),
+        _ if key.starts_with("errors.deadletterqueue.")
+            && matches!(connector.direction, Direction::Source(_)) =>
+        {
+            Some(Unused::NoDeadLetters)
+        }
         (_, Some(declared)) if declared.name == key => None,
         _ => Unused::of(key, value),
     }

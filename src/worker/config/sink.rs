@@ -128,7 +128,7 @@ impl Topics {
 }
 
 /// Connect's own topics have the passwords and the offsets of other users' connectors.
-fn check_readable(topic: &str) -> Result<(), String> {
+pub fn check_readable(topic: &str) -> Result<(), String> {
     topic
         .parse::<TopicName>()
         .map_err(|error| error.to_string())?;

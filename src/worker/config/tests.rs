@@ -105,11 +105,6 @@ fn a_refused_key_is_named_with_the_reason() {
         ),
         (
             SOURCE,
-            "errors.deadletterqueue.topic.name=d",
-            "Only sinks have a dead letter topic",
-        ),
-        (
-            SOURCE,
             "offsets.storage.topic=mine",
             "stored in one internal topic",
         ),
@@ -359,4 +354,27 @@ fn a_key_that_once_took_any_value_still_does() {
         assert!(parse(&format!("{keys} reporter.error.topic.name=e")).is_err());
     }
     assert_eq!(parse("http.connect.timeout.ms=5").unwrap().warning, None);
+}
+
+#[test]
+fn keys_that_java_ignores_in_their_place_are_accepted() {
+    let warning = parse(SOURCE, "errors.deadletterqueue.topic.name=d")
+        .unwrap()
+        .warning;
+    assert!(warning
+        .unwrap()
+        .contains("only sinks have a dead letter topic"));
+    assert!(errors(SINK, "errors.deadletterqueue.topic=d").starts_with("errors."));
+
+    let login =
+        "key.converter=StringConverter key.converter.schema.registry.basic.auth.user.info=a:s3cret";
+    assert!(parse(SOURCE, login).is_ok());
+    let config = config(&format!("{SOURCE} {login}"));
+    let shown = crate::secrets::Passwords(plugins("").keys(&config)).hide(&config);
+    assert!(!format!("{shown:?}").contains("s3cret"));
+    assert!(parse(
+        SOURCE,
+        "key.converter=AvroConverter key.converter.schema.registry.ssl.typo=x"
+    )
+    .is_err());
 }

@@ -66,6 +66,7 @@ const ONCE_IGNORED: &[&str] = &[
     "report.errors.as",
     "reporter.*",
     "s3.send.digest",
+    "signal.poll.interval.ms",
     "ssl.enabled",
 ];
 
@@ -90,8 +91,9 @@ pub enum Unused {
     Invalid,
     Login,
     Misplaced,
+    NoDeadLetters,
     NoReports,
-    ReportsStayHere,
+    OtherCluster,
 }
 
 impl Unused {
@@ -135,7 +137,8 @@ impl Unused {
             Unused::Login => Some("tasks have the rights of the connector's user"),
             Unused::Misplaced => Some("only a Java worker's own properties can set this"),
             Unused::NoReports => Some("this connector writes no reports"),
-            Unused::ReportsStayHere => Some("reports are written to this cluster"),
+            Unused::OtherCluster => Some("tasks always use this cluster"),
+Unused::NoDeadLetters => Some("only sinks have a dead letter topic (errors.log.enable logs the failed records of a source)"),
         }
     }
 }

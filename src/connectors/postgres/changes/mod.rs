@@ -17,6 +17,7 @@ mod history;
 mod incremental;
 mod key_history;
 mod keys;
+mod masks;
 mod names;
 mod offset;
 mod options;
@@ -178,7 +179,7 @@ impl Source for PostgresSource {
             .for_each(|warning| server.context.warn(&warning));
         let mut offset = events.position.offset.clone();
         offset.publication = self.outdated.clone().or(offset.publication);
-        if server.options.signal_table.is_some() {
+        if server.options.signal_table.is_some() || server.options.signal_topic.is_some() {
             let tables = offset.backlog.requests.len() as i64;
             server.context.gauge("incremental_snapshot_tables", tables);
         }

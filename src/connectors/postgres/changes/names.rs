@@ -68,7 +68,7 @@ impl Filter {
 }
 
 /// A comma within an expression is written `\,`.
-fn patterns(settings: &Settings, key: &str) -> Result<Vec<Pattern>, ConfigError> {
+pub fn patterns(settings: &Settings, key: &str) -> Result<Vec<Pattern>, ConfigError> {
     let list = settings.text(key).replace("\\,", "\0");
     let expressions = list.split(',').map(str::trim).filter(|it| !it.is_empty());
     expressions

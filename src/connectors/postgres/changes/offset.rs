@@ -310,8 +310,8 @@ impl Offset {
         if let Some(keys) = self.row_keys.text() {
             put("row_keys", keys.into());
         }
-        if !self.backlog.requests.is_empty() {
-            let json = serde_json::to_string(&self.backlog).expect("it has no maps");
+        if self.backlog != Backlog::default() {
+            let json = serde_json::to_string(&self.backlog).expect("its keys are strings");
             put(BACKLOG, json.into());
         }
         if self.lsn > last {

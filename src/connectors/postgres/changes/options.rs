@@ -6,6 +6,7 @@ use klamm_connect::{ConfigError, Properties, Result, Settings, Text};
 use klamm_transforms::Pattern;
 
 use super::keys::UNICODE_TOPICS;
+use super::masks::Masks;
 use super::names::{self, Adjustment, Filter};
 use super::types::Modes;
 use crate::postgres::connection::{Endpoint, Tls};
@@ -54,6 +55,10 @@ pub struct Options {
     pub batch_records: usize,
     /// As `schema.table`.
     pub signal_table: Option<String>,
+    pub reads_signal_table: bool,
+    pub signal_topic: Option<String>,
+    pub signal_interval: Duration,
+    pub masks: Masks,
     pub chunk_rows: usize,
 }
 
@@ -146,6 +151,14 @@ impl Options {
             signal_table: settings
                 .get("signal.data.collection")
                 .map(|it| it.replace('"', "")),
+            reads_signal_table: has_channel(settings, "source")?,
+            signal_topic: has_channel(settings, "kafka")?.then(|| {
+                settings
+                    .get("signal.kafka.topic")
+                    .map_or(format!("{prefix}-signal"), Into::into)
+            }),
+            signal_interval: settings.duration_ms("signal.poll.interval.ms"),
+            masks: Masks::new(settings)?,
             chunk_rows: settings.integer("incremental.snapshot.chunk.size"),
         })
     }
@@ -217,6 +230,15 @@ fn endpoint(settings: &Settings) -> Endpoint {
         timeout: Some(settings.duration_ms("database.query.timeout.ms"))
             .filter(|it| !it.is_zero())
             .unwrap_or(FOREVER),
+    }
+}
+
+fn has_channel(settings: &Settings, name: &str) -> Result<bool, ConfigError> {
+    const KEY: &str = "signal.enabled.channels";
+    let mut channels = settings.list(KEY).map(str::to_lowercase);
+    match channels.all(|it| it == "source" || it == "kafka") {
+        true => Ok(settings.list(KEY).any(|it| it.eq_ignore_ascii_case(name))),
+        false => Err(ConfigError::new(KEY, "only source and kafka are supported")),
     }
 }
 

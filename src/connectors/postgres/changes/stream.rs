@@ -28,6 +28,7 @@ pub struct Stream {
     topics: Topics,
     incremental: Incremental,
     heartbeats: Interval,
+    signal_polls: Interval,
     /// The position of the last batch.
     reported: Option<Lsn>,
     /// Whether to return a batch for a new position even without records.
@@ -49,6 +50,13 @@ impl Stream {
             topics: Topics::default(),
             incremental: Incremental::resume(server, &from.backlog).await?,
             heartbeats,
+            signal_polls: ticks(
+                server
+                    .options
+                    .signal_topic
+                    .as_ref()
+                    .map_or(FOREVER, |_| server.options.signal_interval),
+            ),
             reported: None,
             is_report_due: true,
         })
@@ -109,6 +117,9 @@ impl Stream {
         if server.ticks.tick().now_or_never().is_some() {
             self.tick(server, events).await?;
         }
+        if self.signal_polls.tick().now_or_never().is_some() {
+            self.poll_signals(server, events).await?;
+        }
         if self.heartbeats.tick().now_or_never().is_some() {
             heartbeat(server, events).await?;
         }
@@ -121,11 +132,27 @@ impl Stream {
             biased;
             _ = server.ticks.tick() => self.tick(server, events).await,
             _ = self.heartbeats.tick() => heartbeat(server, events).await,
+            _ = self.signal_polls.tick() => self.poll_signals(server, events).await,
             outcome = self.session.exchange() => Ok(outcome?),
             () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                 Ok(self.session.queue_copy_data(&server.status_update(true))?)
             }
         }
+    }
+
+    async fn poll_signals(&mut self, server: &mut Server, events: &mut Events) -> Result<()> {
+        let backlog = &mut events.position.offset.backlog;
+        let before = backlog.clone();
+        signal::poll(server, backlog).await?;
+        // Reading may take longer than the interval, and must leave time for the changes.
+        self.signal_polls.reset();
+        if backlog.current() != before.current() {
+            self.incremental = Incremental::default();
+        }
+        if *backlog != before {
+            (self.is_report_due, self.reported) = (true, None);
+        }
+        Ok(())
     }
 
     async fn tick(&mut self, server: &mut Server, events: &mut Events) -> Result<()> {
@@ -211,7 +238,8 @@ impl Stream {
         if let Some(chunk) = self.incremental.touch(events, oid) {
             chunk.apply(&streamed.table.definition, &change);
         }
-        let is_signal = server.options.is_signal_table(&streamed.table.full_name);
+        let is_signal = server.options.reads_signal_table
+            && server.options.is_signal_table(&streamed.table.full_name);
         if let (true, Change::Insert(row)) = (is_signal, &change) {
             let backlog = &mut events.position.offset.backlog;
             let before = backlog.current().cloned();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use klamm_connect::{Data, Error, Field, Result, Schema, Struct, Text, Type, Value};
 
 use super::events::schemas::Schemas;
+use super::masks::Mask;
 use super::offset::Version;
 use super::options::{OnFailure, Options};
 use super::pgoutput::Cell;
@@ -79,6 +80,8 @@ pub struct Table {
     pub unknown_columns: Vec<String>,
     value: Layout,
     key: Layout,
+    /// With the positions of their fields in `value`.
+    masks: Vec<(usize, Mask)>,
     options: Arc<Options>,
     schemas: Arc<Schemas>,
     /// How many values have been replaced by null.
@@ -113,6 +116,14 @@ impl Table {
                 }
             }
         }
+        let mut masks = Vec::new();
+        for (field, (index, codec)) in values.iter_mut().enumerate() {
+            let data_type = &definition.columns[*index].data_type;
+            let mask = options
+                .masks
+                .choose(&names[*index], data_type, &mut codec.schema)?;
+            masks.extend(mask.map(|it| (field, it)));
+        }
         let mut keys = definition.configured_key(&options)?;
         if keys.is_empty() {
             keys.extend(
@@ -143,6 +154,7 @@ impl Table {
             definition,
             value,
             key,
+            masks,
             options,
             schemas,
             failures: 0,
@@ -237,6 +249,13 @@ impl Table {
                 Some(value) => value,
                 None => self.unconvertible(*index, warnings)?,
             });
+        }
+        for (field, mask) in &self.masks {
+            // A sink would take a truncated placeholder for the new value.
+            let is_placeholder = cells.get(self.value.columns[*field].0) == Some(&Cell::Unchanged);
+            if !(is_placeholder && matches!(mask, Mask::Truncate(_))) {
+                mask.apply(&mut values[*field]);
+            }
         }
         Ok(values)
     }

@@ -3,6 +3,7 @@
 //! A transaction has all batches that were read during the previous one. So a quiet source's records are committed at once,
 //! and a busy one's in large transactions.
 
+mod commands;
 mod encoded;
 mod encoder;
 mod writer;
@@ -13,7 +14,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, Semaphore, SemaphorePermit};
 
 use klamm_client::{ProducerConfig, TransactionConfig};
-use klamm_connect::{async_trait, Batch, Error, Record, Reporter, Result, Source};
+use klamm_connect::{async_trait, Batch, Error, Record, Reporter, Result, Source, TopicPositions};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::CONNECT_OFFSETS_TOPIC;
 
@@ -21,6 +22,7 @@ use super::errors::{ErrorHandler, Fault, Stage};
 use super::{Attempt, Host, Task};
 use crate::config::SourceConfig;
 use crate::offsets::{self, Claim};
+use commands::Commands;
 use encoded::Encoded;
 use encoder::{contents_of, Encoder};
 use writer::Writer;
@@ -112,6 +114,7 @@ async fn start<'a>(
         .get_or_init(|| attempt.client.transactional_producer(records, transactions));
     let offsets = offsets::take_over(&attempt.client, producer, &claim).await?;
     let reporter = SourceReporter {
+        commands: Commands::new(attempt),
         errors: attempt.errors.clone(),
         class: connector.connector.plugin.class,
     };
@@ -164,6 +167,7 @@ impl Reader<'_> {
 }
 
 struct SourceReporter {
+    commands: Commands,
     errors: Arc<ErrorHandler>,
     class: &'static str,
 }
@@ -174,6 +178,10 @@ impl Reporter for SourceReporter {
         let fault = Fault::new(Stage::Poll, self.class, Error::data(error));
         self.errors
             .tolerate(&fault, "a record", || contents_of(record))
+    }
+
+    async fn read_topic(&self, topic: &str, positions: &mut TopicPositions) -> Result<Vec<Record>> {
+        self.commands.read(topic, positions).await
     }
 
     fn gauge(&self, name: &'static str, value: i64) {

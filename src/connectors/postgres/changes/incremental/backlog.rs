@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use klamm_connect::TopicPositions;
 use serde::{Deserialize, Serialize};
 
 use super::super::offset::Cursor;
@@ -10,6 +11,9 @@ use super::super::offset::Cursor;
 pub struct Backlog {
     pub requests: VecDeque<Request>,
     pub is_paused: bool,
+    /// How far the topic of signals has been read.
+    #[serde(default, skip_serializing_if = "TopicPositions::is_empty")]
+    pub positions: TopicPositions,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -1,8 +1,8 @@
-//! Debezium's signals: rows with an id, a type and JSON data that users insert into the table `signal.data.collection`.
+//! Debezium's signals: an id, a type and JSON data, in the table `signal.data.collection` or in `signal.kafka.topic`.
 
 use std::collections::HashSet;
 
-use klamm_connect::{Error, Result};
+use klamm_connect::{Error, Result, Value};
 use serde::Deserialize;
 
 use super::super::catalog::{self, Listed};
@@ -33,12 +33,57 @@ struct Condition {
     filter: String,
 }
 
-/// A faulty signal is only warned of, since nobody could take it out of the log again.
+/// Follows a row of the table.
 pub async fn receive(server: &mut Server, backlog: &mut Backlog, row: &[Cell]) -> Result<()> {
     let [id, kind, data] = [0, 1, 2].map(|index| match row.get(index) {
         Some(Cell::Text(text)) => text.trim(),
         _ => "",
     });
+    follow(server, backlog, [id, kind, data]).await
+}
+
+/// Follows the topic's new records. Several connectors can share it, since a record's key is the `topic.prefix` of one.
+pub async fn poll(server: &mut Server, backlog: &mut Backlog) -> Result<()> {
+    let options = server.options.clone();
+    let Some(topic) = &options.signal_topic else {
+        return Ok(());
+    };
+    for record in server
+        .context
+        .read_topic(topic, &mut backlog.positions)
+        .await?
+    {
+        let signal = match (&record.key.value, &record.value.value) {
+            (Value::Bytes(key), Value::Bytes(json)) if key == options.prefix.as_bytes() => {
+                serde_json::from_slice::<serde_json::Value>(json)
+                    .map_err(|error| format!("it isn't JSON: {error}"))
+            }
+            (_, Value::Null) => continue,
+            _ => Err(format!("its key isn't {}", options.prefix)),
+        };
+        match signal {
+            Ok(signal) => {
+                let [id, kind] = ["id", "type"].map(|it| signal[it].as_str().unwrap_or_default());
+                let data = signal
+                    .get("data")
+                    .map(ToString::to_string)
+                    .unwrap_or_default();
+                follow(server, backlog, [id, kind, &data]).await?;
+            }
+            Err(cause) => server
+                .context
+                .warn(&format!("a signal in {topic} is ignored: {cause}")),
+        }
+    }
+    Ok(())
+}
+
+/// A faulty signal is only warned of, since nobody could take it out of the log again.
+async fn follow(
+    server: &mut Server,
+    backlog: &mut Backlog,
+    [id, kind, data]: [&str; 3],
+) -> Result<()> {
     let mut outcome = Ok(());
     match kind {
         "execute-snapshot" | "stop-snapshot" => {

@@ -64,6 +64,11 @@ const CONFIGS: [&[(&str, &str)]; 5] = [
         ("table.include.list", "public.(key.*|others|times.*)"),
         ("message.key.columns", "public.keyless:a;public.keys:b,a"),
         ("tombstones.on.delete", "false"),
+        (
+            "column.truncate.to.2.chars",
+            "public.others.(words|short|blob),public.keyless.b",
+        ),
+        ("column.truncate.to.4.chars", "public.others.padded"),
         ("extended.headers.enabled", "false"),
         ("skip.messages.without.change", "true"),
         ("heartbeat.interval.ms", "600000"),
@@ -71,6 +76,7 @@ const CONFIGS: [&[(&str, &str)]; 5] = [
     &[
         ("time.precision.mode", "adaptive_time_microseconds"),
         ("table.include.list", "public.(keys|parts|times)"),
+        ("column.mask.with.4.chars", "public.keys.(note|secret)"),
         ("snapshot.include.collection.list", "public.(parts|times)"),
         ("publication.name", "filtered"),
         ("publication.autocreate.mode", "filtered"),

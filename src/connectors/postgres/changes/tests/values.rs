@@ -94,3 +94,41 @@ async fn an_unchanged_value_without_a_placeholder_doesnt_become_null() {
     server.sql("UPDATE items SET n = 2");
     task.assert_fails("public.items.flags").await;
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn columns_are_masked_and_truncated_but_not_their_placeholders() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE t (id int PRIMARY KEY, card text, note text); ALTER TABLE t ALTER note SET STORAGE EXTERNAL;
+         INSERT INTO t VALUES (1, '4111', repeat('ä', 9000))",
+    );
+    let mut task = Task::new(
+        &server,
+        &[
+            ("column.mask.with.3.chars", "public.t.card"),
+            ("column.truncate.to.2.chars", ".*"),
+        ],
+    );
+    task.read(1).await;
+    server.sql("UPDATE t SET card = NULL");
+    task.read(2).await;
+    for (record, note) in task
+        .records
+        .iter()
+        .zip(["ää", "__debezium_unavailable_value"])
+    {
+        let row = record.value.value.get("after").unwrap();
+        assert_eq!(
+            ["card", "note"].map(|it| row.get(it).unwrap().as_str().unwrap()),
+            ["***", note]
+        );
+    }
+    let keys = [
+        ("column.mask.with.3.chars", ".*"),
+        ("snapshot.mode", "initial_only"),
+    ];
+    Task::new(&server, &keys)
+        .assert_fails("public.t.id can't be masked")
+        .await;
+}
