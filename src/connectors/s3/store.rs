@@ -49,7 +49,11 @@ impl Store {
         let is_in_host = !settings.boolean("s3.path.style.access.enabled");
         let mut builder = AmazonS3Builder::new()
             .with_credentials(Arc::new(credentials))
-            .with_http_connector(Transport::new(settings, sandbox)?)
+            .with_http_connector(Transport::new(
+                settings,
+                sandbox,
+                self::credentials(settings)?,
+            )?)
             .with_client_options(client_options(settings))
             .with_retry(retries(settings))
             .with_bucket_name(bucket)

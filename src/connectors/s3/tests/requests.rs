@@ -48,6 +48,7 @@ async fn an_upload_has_its_digest_and_the_login_at_the_proxy() {
         .await
         .unwrap();
     assert_eq!(server.headers("content-md5"), ["kAFQmDzST7DWlj99KOF/cg=="]);
+    assert!(server.headers("authorization")[0].contains("SignedHeaders=content-md5;"));
     assert_eq!(server.headers("proxy-authorization"), ["Basic YTpi"]);
     assert_eq!(
         server.take(),
