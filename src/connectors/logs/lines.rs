@@ -12,7 +12,7 @@ use regex::Regex;
 use super::charset::{Charset, CR, LF};
 use super::content::MARK_BYTES;
 
-/// Fewer NUL bytes at the beginning of a file are data, such as the id of a schema.
+/// Fewer NUL bytes at the beginning of a line are data, such as the id of a schema.
 pub const HOLE_BYTES_MIN: usize = 8;
 /// Further on, this many end a line and are skipped. A crash leaves them. After them a block has only NULs before its cursor,
 /// so the rest is skipped like a hole at the beginning.
@@ -134,7 +134,7 @@ impl Splitter<'_> {
         let line_bytes_max = self.format.line_bytes_max;
         while self.split.entries.len() < self.block.entries_max {
             let rest = &bytes[self.index..];
-            if rest.starts_with(&GAP) {
+            if rest.starts_with(&GAP[..HOLE_BYTES_MIN]) {
                 self.skip_gap();
                 continue;
             }

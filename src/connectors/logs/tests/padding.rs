@@ -133,3 +133,13 @@ fn padding_does_not_count_as_lost() {
         }
     }
 }
+
+#[test]
+fn a_line_after_a_crash_does_not_begin_with_nuls() {
+    let home = preallocated("a\n", 100);
+    let mut run = Run::new(&home, &[]);
+    assert_eq!(run.read(), ["a"]);
+    home.append("a.log", "b\n");
+    assert_eq!(run.read(), ["b"]);
+    assert!(run.has_warned("NUL bytes"));
+}
