@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 
-use klamm_connect::{Error, ErrorKind, Record, Result, Schema, Text};
+use klamm_connect::{Error, ErrorKind, Record, Result, Schema, Text, Type};
 
 use super::fields::Field;
 use super::keys::{InsertMode, Options};
@@ -12,6 +12,7 @@ use super::names::TableName;
 use super::placeholder;
 use super::table::{self, Column, Table};
 use super::text::{count_bytes, Encoder};
+use super::types::{Meaning, TargetKind};
 use crate::postgres::connection::Connection;
 
 /// A batch ends once its parameters have this many bytes.
@@ -201,8 +202,8 @@ impl<'a, 'r> Planner<'a, 'r> {
 struct Plan {
     table: TableName,
     columns: Vec<(Field, Column)>,
-    /// By the indices of the columns with placeholders.
-    statements: HashMap<Vec<usize>, usize>,
+    /// By the indices of the columns with placeholders, and of the parameters in another time zone.
+    statements: HashMap<[Vec<usize>; 2], usize>,
 }
 
 impl Plan {
@@ -257,20 +258,37 @@ impl Plan {
             });
         let written: Vec<_> = written.map(|(_, it)| it).collect();
         let (mut parameters, mut bytes) = (Vec::with_capacity(written.len()), 0);
+        let (mut zoned, losses) = (Vec::new(), options.warnings.about(&record.topic));
         for (field, column) in &written {
             let text = parameter(field, column, record, options);
             let text = text.map_err(|it| it.context(format_args!("column {}", field.column)))?;
             count_bytes(&mut bytes, text.as_deref())?;
+            if let Some(text) = &text {
+                if needs_own_zone(field, column) && options.locale.has_other_zone(text, losses) {
+                    zoned.push(parameters.len());
+                }
+                if let Some(loss) = column.precision.and_then(|it| it.loss(text)) {
+                    losses.report_in(field.column.as_str(), loss);
+                }
+            }
             parameters.push(text);
         }
-        let statement = *self.statements.entry(unchanged).or_insert_with(|| {
-            batch
-                .statements
-                .push((action, sql(action, &self.table, &written)));
-            let key = (0..written.len()).filter(|&it| written[it].0.is_key);
-            batch.keys.push((self.table.clone(), key.collect()));
-            batch.statements.len() - 1
-        });
+        let statement = *self
+            .statements
+            .entry([unchanged, zoned])
+            .or_insert_with_key(|[_, zoned]| {
+                let cast = |index| match zoned.contains(&index) {
+                    true => options.locale.conversion(),
+                    false => written[index].1.target.cast().into(),
+                };
+
+                batch
+                    .statements
+                    .push((action, sql(action, &self.table, &written, &cast)));
+                let key = (0..written.len()).filter(|&it| written[it].0.is_key);
+                batch.keys.push((self.table.clone(), key.collect()));
+                batch.statements.len() - 1
+            });
         batch.bytes += bytes;
         batch.changes.push(Change {
             record,
@@ -279,6 +297,13 @@ impl Plan {
         });
         Ok(())
     }
+}
+
+/// Whether it is a string that is stored as a time in the configured zone.
+fn needs_own_zone(field: &Field, column: &Column) -> bool {
+    column.target.kind == TargetKind::Timestamp
+        && *field.schema.kind() == Type::String
+        && !matches!(field.meaning, Meaning::Iso("timestamp" | "date"))
 }
 
 fn parameter(
@@ -300,8 +325,13 @@ fn parameter(
     encoder.text(default.unwrap_or(value))
 }
 
-/// A statement with one parameter for each field.
-fn sql(action: Action, table: &TableName, columns: &[&(Field, Column)]) -> String {
+/// A statement with one parameter for each field. `cast` gives what follows the one with an index.
+fn sql(
+    action: Action,
+    table: &TableName,
+    columns: &[&(Field, Column)],
+    cast: &dyn Fn(usize) -> String,
+) -> String {
     type Choice = fn(&Field, &Column) -> bool;
     let (all, keys): (Choice, Choice) = (|_, _| true, |field, _| field.is_key);
     let assignable: Choice = |field, column| !field.is_key && !column.is_always_identity;
@@ -311,9 +341,7 @@ fn sql(action: Action, table: &TableName, columns: &[&(Field, Column)]) -> Strin
             .zip(1..)
             .filter(|((field, column), _)| is_chosen(field, column));
         let items: Vec<_> = chosen
-            .map(|((field, column), number)| {
-                item(field, format!("${number}{}", column.target.cast()))
-            })
+            .map(|((field, _), number)| item(field, format!("${number}{}", cast(number - 1))))
             .collect();
         items.join(separator)
     };

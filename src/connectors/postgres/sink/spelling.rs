@@ -4,13 +4,12 @@
 
 use std::sync::LazyLock;
 
-use jiff::fmt::rfc2822;
 use jiff::tz::{Offset, TimeZone};
 use jiff::{Timestamp, Zoned};
-use klamm_connect::{ConfigError, Error, Losses, Result, Settings, Text};
+use klamm_connect::{ConfigError, Losses, Result, Settings, Text};
 use regex::Regex;
 
-use crate::postgres::connection::Connection;
+use crate::postgres::connection::{literal, Connection};
 
 /// A date that doesn't begin with a whole year, also within a range or an array.
 static SHORT_DATE: LazyLock<Regex> = LazyLock::new(|| {
@@ -23,8 +22,12 @@ static ZONE: LazyLock<Regex> = LazyLock::new(|| {
     let names = "bc|ad|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec|mon|tue|wed|thu|fri|sat|sun";
     let rest =
         format!(r"\s*[ap]m\b|\s+\d+(?:-\w+-\d+)?\b,?|\s*(?:{names})(?:[a-z]*[ehlry]|ust)?\b,?");
-    regex(&format!(r"\d:\d[\d:.]*(?:{rest})*\s*([-+a-z][-+\w:/]*)?"))
+    regex(&format!(
+        r"(?:\d:\d|\d{{8}}[ T]\d)[\d:.]*(?:{rest})*\s*([-+a-z][-+\w:/]*)?"
+    ))
 });
+/// `GMT+0100`, which PostgreSQL would take for 100 hours west.
+static PREFIXED_OFFSET: LazyLock<Regex> = LazyLock::new(|| regex(r"([\s\d])(?:gmt|utc)([-+]\d)"));
 static UTC: LazyLock<Regex> = LazyLock::new(|| regex(r"^(z|utc|gmt)?([-+][0:]+)?$"));
 /// An amount's whole part, which may be grouped, and its fraction: after a point, and after a comma.
 static AMOUNTS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
@@ -123,9 +126,10 @@ impl Locale {
         })
     }
 
-    /// Puts dates such as `01/02/2026` into the order of ISO 8601.
-    pub fn year_first(&self, text: &Text, losses: Losses<'_>) -> Text {
-        let (mut ordered, mut rest) = (String::new(), &**text);
+    /// Puts dates such as `01/02/2026` into the order of ISO 8601, and leaves only the offset of `GMT+0100`.
+    pub fn normalize(&self, text: &Text, losses: Losses<'_>) -> Text {
+        let plain = PREFIXED_OFFSET.replace_all(text, "${1}${2}");
+        let (mut ordered, mut rest) = (String::new(), &*plain);
         while let Some(found) = SHORT_DATE.captures(rest) {
             let (_, [before, first, second, year, after]) = found.extract();
             let whole = found.get_match();
@@ -146,41 +150,51 @@ impl Locale {
             ordered.extend([&rest[..start], &date]);
             rest = &rest[end..];
         }
-        match ordered.is_empty() {
+        match rest.len() == text.len() {
             true => text.clone(),
             false => (ordered + rest).into(),
         }
     }
 
-    /// For a column without a zone. A timestamp with an offset is converted to the configured zone, and a time of day to UTC.
-    pub fn local(&self, text: Text, losses: Losses<'_>) -> Result<Text> {
+    /// For a column without a zone. Converts a timestamp in ISO 8601 to the configured zone, and a time of day to UTC.
+    pub fn local(&self, text: Text) -> Text {
         let iso = text
             .trim()
             .replace(" +", "+")
             .replace(" -", "-")
             .replace(" UTC", "Z");
-        let instant = iso
-            .parse::<Timestamp>()
-            .or_else(|_| rfc2822::parse(&text).map(|it| it.timestamp()));
-        if let Ok(instant) = instant {
-            return Ok(self
-                .zone
+        // The library would drop a leap second.
+        if iso.contains(":60") {
+            text
+        } else if let Ok(instant) = iso.parse() {
+            self.zone
                 .to_datetime(instant)
                 .to_string()
                 .replace('T', " ")
-                .into());
+                .into()
+        } else if let Ok(instant) = format!("1970-01-01T{iso}").parse() {
+            Offset::UTC.to_datetime(instant).time().to_string().into()
+        } else if iso == "24:00:00Z" {
+            "24:00:00".into()
+        } else {
+            text
         }
-        if let Ok(instant) = format!("1970-01-01T{iso}").parse() {
-            return Ok(Offset::UTC.to_datetime(instant).time().to_string().into());
-        }
-        let is_lost = |zone: regex::Match| !self.is_own_zone(zone.as_str(), losses);
-        match ZONE.captures_iter(&text).filter_map(|it| it.get(1)).any(is_lost) {
-            true => Err(Error::data(
-                "the column would ignore the value's time zone: write the value like 2026-01-02T03:04:05+01:00, \
-                 or give the column a type with a time zone",
-            )),
-            false => Ok(text),
-        }
+    }
+
+    /// Whether the text names a zone other than the configured one.
+    pub fn has_other_zone(&self, text: &str, losses: Losses<'_>) -> bool {
+        let mut zones = ZONE.captures_iter(text).filter_map(|it| it.get(1));
+        zones.any(|it| !self.is_own_zone(it.as_str(), losses))
+    }
+
+    /// What follows a parameter with such a text, so that the server converts it to the configured zone.
+    pub fn conversion(&self) -> String {
+        let zone = match self.zone.to_fixed_offset() {
+            Ok(offset) => format!("INTERVAL '{} seconds'", offset.seconds()),
+            // Without the colon, the zone CET would be the abbreviation, which has no summer time.
+            Err(_) => literal(&format!(":{}", self.zone.iana_name().unwrap_or_default())),
+        };
+        format!("::timestamptz AT TIME ZONE {zone}")
     }
 
     /// Whether a time with this zone needs no conversion.
@@ -239,7 +253,7 @@ mod tests {
             assert_eq!(german.amount(&text.into(), Losses::IGNORED), number);
         }
         assert_eq!(
-            german.year_first(&"1.2.26".into(), Losses::IGNORED),
+            german.normalize(&"1.2.26".into(), Losses::IGNORED),
             "2026-02-01"
         );
     }

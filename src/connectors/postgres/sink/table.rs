@@ -49,6 +49,31 @@ pub struct Column {
     pub is_generated: bool,
     /// `GENERATED ALWAYS AS IDENTITY`: an insert can set it, but no update.
     pub is_always_identity: bool,
+    pub precision: Option<Precision>,
+}
+
+/// What a column silently rounds numbers to.
+#[derive(Clone, Copy)]
+pub enum Precision {
+    Real,
+    /// Digits after the point.
+    Scale(usize),
+}
+
+impl Precision {
+    /// The warning for a number, or an array of them, that would be rounded.
+    pub fn loss(self, text: &str) -> Option<&'static str> {
+        let mut numbers = text.split('"');
+        let as_real = |number: f64| (number as f32).to_string().parse();
+        match self {
+            Precision::Real => (numbers.flat_map(str::parse::<f64>))
+                .any(|it| it.is_finite() && f64::from(it as f32) != it && as_real(it) != Ok(it))
+                .then_some("its column is a real, which rounds its values; change that to double precision"),
+            Precision::Scale(scale) => numbers
+                .any(|it| it.split_once('.').is_some_and(|(_, digits)| digits.trim_end_matches('0').len() > scale))
+                .then_some("its column rounds its values; give that a larger scale"),
+        }
+    }
 }
 
 impl Table {
@@ -86,6 +111,7 @@ impl Table {
 fn column(row: &Row) -> Column {
     let kind = match (row.text(6), row.text(7)) {
         (_, "cash_out") => TargetKind::Money,
+        (_, "timestamp_out") if !row.flag(5) => TargetKind::Timestamp,
         (_, "timestamp_out" | "time_out") => TargetKind::Zoneless,
         ("D", _) => TargetKind::Dated,
         ("R", _) => match &*row.text(10).replace("multi", "") {
@@ -108,6 +134,12 @@ fn column(row: &Row) -> Column {
         is_required: row.flag(3),
         is_generated: row.flag(4),
         is_always_identity: row.flag(9),
+        precision: match (row.text(7), row.parse::<usize>(8)) {
+            ("float4out", _) => Some(Precision::Real),
+            // The modifier is 4 more than the precision and the scale, in 16 bits each.
+            ("numeric_out", Ok(modifier @ 4..)) => Some(Precision::Scale((modifier - 4) & 0xffff)),
+            _ => None,
+        },
     }
 }
 

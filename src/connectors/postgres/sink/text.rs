@@ -46,12 +46,15 @@ impl Encoder<'_> {
             }
             // Debezium ends them with Z, although they have no zone.
             (Value::String(text), Meaning::Iso("timestamp" | "date"), _) => with_era(text.clone()),
-            (Value::String(text), _, TargetKind::Zoneless) => with_era(
-                self.locale
-                    .local(self.locale.year_first(text, self.losses), self.losses)?,
-            ),
+            (Value::String(text), _, kind @ (TargetKind::Timestamp | TargetKind::Zoneless)) => {
+                let text = self.locale.local(self.locale.normalize(text, self.losses));
+                if kind == TargetKind::Zoneless && self.locale.has_other_zone(&text, self.losses) {
+                    return Err(Error::data("the column would ignore the value's time zone: give it a type with a time zone"));
+                }
+                with_era(text)
+            }
             (Value::String(text), _, TargetKind::Dated) => {
-                with_era(self.locale.year_first(text, self.losses))
+                with_era(self.locale.normalize(text, self.losses))
             }
             (Value::String(text), Meaning::Iso(_) | Meaning::TimestampText, _) => {
                 with_era(text.clone())
@@ -101,9 +104,12 @@ impl Encoder<'_> {
         })
     }
 
-    /// A column of numbers gets the number, whatever it means.
+    /// A column of numbers gets the number, whatever it means. So does one of text for Avro's times, as in release 0.3.0.
     fn integer(&self, number: i64) -> String {
+        let is_avros =
+            || self.schema.name().is_none() && self.schema.parameter("logicalType").is_some();
         match self.meaning {
+            _ if self.target.kind == TargetKind::Other && is_avros() => number.to_string(),
             _ if self.target.kind == TargetKind::Number => number.to_string(),
             Meaning::Date => time::day(number),
             Meaning::Time(unit) | Meaning::Duration(unit) => time::clock(number, unit),

@@ -129,7 +129,9 @@ pub struct Target {
 pub enum TargetKind {
     Number,
     Money,
-    /// `timestamp` and `time`, which ignore an offset in their text.
+    /// A single `timestamp`, which the statement can convert from another zone.
+    Timestamp,
+    /// The other types that ignore a zone in their text, such as `time`.
     Zoneless,
     /// The other types whose text may have dates.
     Dated,

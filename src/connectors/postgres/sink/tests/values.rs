@@ -77,6 +77,7 @@ fn cases() -> Vec<(Schema, Value, &'static str, &'static str)> {
         (text(), "Fri Jan 2 03:04:05 PM 2026".into(), "timestamp", "2026-01-02 15:04:05"),
         (text(), "2026-03-08 02:30:00".into(), "timestamp", "2026-03-08 02:30:00"),
         (text(), "2026-01-02 12:00 EST".into(), "timestamptz", "2026-01-02 17:00:00+00"),
+        (Schema::of(Int64).with_parameter("logicalType", "timestamp-micros"), 7_i64.into(), "text", "7"),
         (text(), "1.2.2026".into(), "date", "2026-02-01"),
         (text(), "[01/02/2026,03/04/2026)".into(), "daterange", "[2026-02-01,2026-04-03)"),
         (text(), "[1.5,10)".into(), "numrange", "[1.5,10)"),
@@ -238,9 +239,20 @@ async fn a_placeholder_never_reaches_the_table() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
-async fn ambiguous_text_gets_a_warning_and_a_lost_zone_is_rejected() {
+async fn text_keeps_its_meaning_or_gets_a_warning_or_is_rejected() {
     let server = PostgreSql::start();
-    server.sql("CREATE TABLE m (id int, note money); CREATE TABLE t (id int, note timestamp)");
+    let tables = [
+        ("m", "money"),
+        ("t", "timestamp"),
+        ("c", "time"),
+        ("r", "real"),
+        ("n", "numeric(9,2)"),
+    ];
+    server.sql(
+        &tables
+            .map(|(name, kind)| format!("CREATE TABLE {name} (id int, note {kind});"))
+            .concat(),
+    );
     let berlin = "db.timezone=Europe/Berlin";
     // The config, the table, the text, what is stored, and a part of the warning.
     #[rustfmt::skip]
@@ -254,6 +266,20 @@ async fn ambiguous_text_gets_a_warning_and_a_lost_zone_is_rejected() {
         ("db.timezone=+05:30", "t", "Jan 2, 2026 03:04 +0530", "2026-01-02 03:04:00", ""),
         (berlin, "t", "2026-01-02 03:04 Europe/Berlin", "2026-01-02 03:04:00", ""),
         (berlin, "t", "Thu Jul 02 03:04:05 CEST 2026", "2026-07-02 03:04:05", "local time"),
+        (berlin, "t", "Fri, 02 Jan 2026 03:04:05 CET", "2026-01-02 03:04:05", "local time"),
+        ("", "t", "Fri, 02 Jan 2026 09:04:05 JST", "2026-01-02 00:04:05", ""),
+        ("", "t", "20260102 030405 EST", "2026-01-02 08:04:05", ""),
+        ("", "t", "2016-12-31T23:59:60Z", "2017-01-01 00:00:00", ""),
+        ("", "t", "9999-12-31T23:59:59+01:00", "9999-12-31 22:59:59", ""),
+        ("db.timezone=CET", "t", "Thu Jul 02 03:04:05 UTC 2026", "2026-07-02 05:04:05", ""),
+        ("db.timezone=-03:30", "t", "2026-01-02 12:00 Europe/Berlin", "2026-01-02 07:30:00", ""),
+        ("", "t", "Fri Jan 02 2026 03:04:05 GMT+0100", "2026-01-02 02:04:05", ""),
+        (berlin, "c", "24:00:00Z", "24:00:00", ""),
+        ("", "r", "0.1", "0.1", ""),
+        ("", "r", "1234567.89", "1.2345679e+06", "double precision"),
+        ("", "n", "1.230", "1.23", ""),
+        ("", "n", "1.239", "1.24", "scale"),
+        ("", "m", "$ 1,234,567", "$1,234,567.00", ""),
         ("", "m", "($1,234.50)", "-$1,234.50", ""),
         ("", "m", "12,34", "$12.34", ""),
         ("", "m", "1,234", "$1,234.00", "lc_monetary"),
@@ -273,7 +299,7 @@ async fn ambiguous_text_gets_a_warning_and_a_lost_zone_is_rejected() {
     }
     let records = [
         note("m", 0, "12 €"),
-        note("t", 1, "2026-01-02 03:04 Europe/Berlin"),
+        note("c", 1, "2026-01-02 03:04 Europe/Berlin"),
     ];
     write(&server, "", records)
         .await
