@@ -245,7 +245,17 @@ impl Transform for EventRouter {
             Some("u") => {
                 (self.warnings.about(&record.topic)).report("updates of the outbox make no events")
             }
-            _ => return self.route(record, &change).map(|()| Verdict::Keep),
+            _ => {
+                return self
+                    .route(record, &change)
+                    .map(|()| Verdict::Keep)
+                    .map_err(|error| {
+                        Error::data(format!(
+                            "{error}; if {} isn't an outbox, leave it out with a predicate",
+                            record.topic
+                        ))
+                    })
+            }
         }
         Ok(Verdict::Drop)
     }

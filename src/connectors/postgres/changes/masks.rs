@@ -58,9 +58,11 @@ impl Masks {
             let (parameter, value) = match *mask {
                 _ if !pattern.matches(name)? => continue,
                 Mask::Replace(_) if is_text => ("masked", "true".into()),
-                Mask::Replace(_) => return Err(Error::fatal(format!(
+                Mask::Replace(_) => {
+                    return Err(Error::fatal(format!(
                     "{name} can't be masked, since it isn't text; put it in column.exclude.list"
-                ))),
+                )))
+                }
                 Mask::Truncate(length) => {
                     let declared = usize::try_from(data_type.modifier - HEADER_BYTES);
                     if !(is_bytes || *schema.kind() == Type::String)

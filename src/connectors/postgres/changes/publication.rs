@@ -29,6 +29,11 @@ pub async fn prepare(server: &mut Server) -> Result<Revision> {
 
 /// Does that in the caller's transaction.
 pub async fn set_up(server: &mut Server) -> Result<Revision> {
+    // Connectors that start together would each create it. The number spells "klammp".
+    server
+        .connection
+        .query("SELECT pg_advisory_xact_lock(118113235201392)")
+        .await?;
     if let Some(statement) = plan(server).await? {
         let outcome = server.connection.query(&statement).await;
         outcome.map_err(|error| Error::from(error).context("can't set up the publication"))?;

@@ -224,6 +224,12 @@ impl Events {
     }
 
     pub fn truncate(&mut self, table: &Table, lsn: Lsn) {
+        if self.options.skips("t") {
+            self.warnings.push(format!(
+                "{} was truncated, which its topic doesn't show, since skipped.operations has t",
+                table.full_name
+            ));
+        }
         self.push(
             table,
             Provenance::Log(lsn),

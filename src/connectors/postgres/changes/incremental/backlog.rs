@@ -24,6 +24,8 @@ pub struct Request {
     pub filter: Option<String>,
     /// The last row that has been written.
     pub cursor: Option<Cursor>,
+    /// The table's last row when reading began. Later ones arrive as changes, and may never stop coming.
+    pub end: Option<Cursor>,
 }
 
 impl Backlog {

@@ -26,6 +26,8 @@ use reader::{Attempt, Reader};
 const WATERMARK_INTERVAL: Duration = Duration::from_millis(20);
 /// How soon a chunk that couldn't be read is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// After so many attempts in a row, the user is told.
+const QUIET_ATTEMPTS_MAX: u32 = 20;
 
 /// The work on the current request of the [`Backlog`]. Dropping it loses nothing.
 #[derive(Default)]
@@ -34,6 +36,7 @@ pub struct Incremental {
     /// With its watermark.
     chunk: Option<(Box<Chunk>, Lsn)>,
     retry_at: Option<Instant>,
+    blocked_attempts: u32,
     /// Nothing is read until the stream is here.
     start: Option<Lsn>,
 }
@@ -119,9 +122,17 @@ impl Incremental {
         };
         match reader.read(server, events, request).await? {
             Attempt::Read(chunk) => {
+                self.blocked_attempts = 0;
                 self.chunk = Some((chunk, reader::watermark(&mut server.connection).await?))
             }
-            Attempt::Blocked => {}
+            Attempt::Blocked => {
+                self.blocked_attempts += 1;
+                if self.blocked_attempts == QUIET_ATTEMPTS_MAX {
+                    server.context.warn(&format!(
+"the incremental snapshot of {} waits for a lock, or for an older transaction in any of the server's databases; \
+                         see backend_xid in pg_stat_activity", reader.table.sql_name()));
+                }
+            }
             Attempt::Moved => self.reader = None,
         }
         self.retry_at = self

@@ -6,7 +6,7 @@ use klamm_connect::{Error, Result};
 
 use super::super::catalog::{self, Listed};
 use super::super::events::Events;
-use super::super::offset::Lsn;
+use super::super::offset::{Cursor, Lsn};
 use super::super::order::Order;
 use super::super::published::Published;
 use super::super::server::Server;
@@ -116,6 +116,18 @@ impl Reader {
         Ok(false)
     }
 
+    async fn last_row(&self, connection: &mut Connection, order: &Order) -> Result<Option<Cursor>> {
+        let (key, source) = (order.expressions(), self.table.sql_source());
+        let sql = format!(
+            "SELECT {} FROM {source} ORDER BY {} DESC LIMIT 1",
+            key.join(", "),
+            key.join(" DESC, ")
+        );
+        let row = connection.query(&sql).await?.pop();
+        let key = row.map(|Row(values)| values.iter().flatten().map(ToString::to_string).collect());
+        Ok(key.map(|key| order.cursor(self.table.oid, key, 1, 0)))
+    }
+
     async fn select(
         &self,
         connection: &mut Connection,
@@ -136,13 +148,22 @@ impl Reader {
         let table = events.table(definition)?;
         let order = Order::choose(&table);
         // After a change of the key, the table is read from its beginning.
-        let cursor = request.cursor.as_ref().filter(|cursor| {
+        let is_valid = |cursor: &Cursor| {
             let earlier = Order::resume(&table.definition, cursor);
             earlier.is_ok_and(|it| it.expressions() == order.expressions())
-        });
+        };
+        let cursor = request.cursor.clone().filter(is_valid);
+        let end = match request.end.clone().filter(is_valid) {
+            None => self.last_row(connection, &order).await?,
+            end => end,
+        };
+        events.position.offset.backlog.requests[0]
+            .end
+            .clone_from(&end);
+        let [after_cursor, after_end] =
+            [cursor, end].map(|it| it.map_or("true".into(), |it| order.after(&it)));
         let condition = format!(
-            "{} AND ({}) AND ({}\n)",
-            cursor.map_or("true".into(), |it| order.after(it)),
+            "{after_cursor} AND NOT ({after_end}) AND ({}) AND ({}\n)",
             self.published.row_filter(*oid),
             request.filter.as_deref().unwrap_or("true")
         );

@@ -126,10 +126,12 @@ struct Tables {
 impl Tables {
     /// The OIDs of the captured tables that a regular expression names, or that are partitions of those.
     fn matching(&self, expression: &str) -> Result<Vec<u32>> {
-        let pattern = names::pattern("data-collections", &expression.replace('"', ""))?;
+        let unquoted = expression.replace('"', "");
+        let pattern = names::pattern("data-collections", &unquoted)?;
         let mut named = HashSet::new();
         for table in &self.all {
-            if pattern.matches(&format!("{}.{}", table.schema, table.name))? {
+            let name = format!("{}.{}", table.schema, table.name);
+            if name == unquoted || pattern.matches(&name)? {
                 named.insert(table.oid);
             }
         }
@@ -176,7 +178,8 @@ impl Arguments {
             let filter = own.map(|it| it.1).or(self.additional_condition.as_ref());
             let request = Request {
                 table,
-                filter: filter.cloned(),
+                filter: filter.filter(|it| !it.trim().is_empty()).cloned(),
+                end: None,
                 cursor: None,
             };
             if !backlog.requests.contains(&request) {

@@ -142,3 +142,25 @@ async fn signals_pause_and_stop_snapshots_and_faulty_ones_are_warned_of() {
         assert_eq!(rows(&task).len(), count);
     }
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_snapshot_ends_at_the_key_that_was_the_last_when_it_began() {
+    let server = PostgreSql::start();
+    let mut task = start(&server).await;
+    server.sql(EXECUTE);
+    task.read(2).await;
+    task.stop();
+    server.sql("INSERT INTO items SELECT id + 12, n, large FROM items");
+    finish(&mut task).await;
+    assert_eq!(rows(&task).len(), 12);
+
+    server.sql(
+        r#"TRUNCATE items; ALTER TABLE items RENAME TO "i$d"; INSERT INTO "i$d" VALUES (1, 0, repeat('x', 3000));
+           INSERT INTO signals VALUES (0, 'execute-snapshot', '{"data-collections": ["\"public\".\"i$d\""], "additional-condition": ""}')"#,
+    );
+    task.read(task.records.len() + 2).await;
+    finish(&mut task).await;
+    assert_eq!(rows(&task).len(), 13);
+    assert!(task.has_warned("public.items was truncated"));
+}

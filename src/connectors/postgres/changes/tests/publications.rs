@@ -352,3 +352,22 @@ async fn a_publication_is_checked_once_for_each_change() {
         ));
     }
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn connectors_that_start_together_share_a_new_publication() {
+    let server = PostgreSql::start();
+    let options = Arc::new(Options::new(&Task::new(&server, &[]).settings()).unwrap());
+    let open = || Server::connect(options.clone(), TaskContext::new("test", sandbox(&server)));
+    let (mut first, mut second) = (open().await.unwrap(), open().await.unwrap());
+    first.connection.query("BEGIN").await.unwrap();
+    publication::set_up(&mut first).await.unwrap();
+    let committing = async {
+        let waiting = "SELECT FROM pg_locks WHERE NOT granted";
+        while first.connection.query(waiting).await.unwrap().is_empty() {}
+        first.connection.query("COMMIT").await.unwrap();
+    };
+    tokio::join!(publication::prepare(&mut second), committing)
+        .0
+        .unwrap();
+}
