@@ -235,3 +235,44 @@ fn a_signal_in_a_topic_acts_once() {
     let keys = Vec::from_iter(records.into_iter().filter_map(|it| it.key));
     assert_eq!(keys, [br#"{"id":1}"#, br#"{"id":2}"#]);
 }
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn null_stays_null_by_default_and_its_replacement_gets_a_warning() {
+    let server = PostgreSql::start();
+    server.sql(
+        "CREATE TABLE items (id int PRIMARY KEY, n int DEFAULT 5, m int NOT NULL DEFAULT 6); CREATE TABLE db_public_items (LIKE items INCLUDING ALL);
+         INSERT INTO items VALUES (1, NULL, 0), (2, 0, 0)",
+    );
+    let node = Node::start_with(&[("KLAMM__TRANSACTIONS__STATE_LOG_NUM_PARTITIONS", "1")]);
+    let (connect, mut named) = (Connect::of(&node), config(&server));
+    named["table.include.list"] = "public.items".into();
+    let mut unnamed = named.clone();
+    unnamed
+        .as_object_mut()
+        .unwrap()
+        .retain(|key, _| !key.contains("converter"));
+    (named["topic.prefix"], named["snapshot.mode"]) = ("named".into(), "initial_only".into());
+    connect.create_topic("db.public.items", 1);
+    connect.start("db", &unnamed);
+    connect.start("named", &named);
+    let has_warned = |name| {
+        connect
+            .status(name)
+            .to_string()
+            .contains("value.converter.replace.null.with.default=false")
+    };
+    eventually("the task warns", || has_warned("named"));
+    let sink = json!({
+        "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "topics": "db.public.items",
+        "connection.url": format!("jdbc:postgresql://127.0.0.1:{}/postgres", server.port()),
+        "connection.username": PostgreSql::USER, "connection.password": PostgreSql::PASSWORD,
+        "primary.key.mode": "record_key", "delete.enabled": "true",
+    });
+    connect.start("sink", &sink);
+    let copy = || server.sql("SELECT * FROM db_public_items ORDER BY id");
+    eventually("the rows are copied", || copy() == "1||0\n2|0|0");
+    server.sql("DELETE FROM items WHERE id = 2");
+    eventually("the row is deleted", || copy() == "1||0");
+    assert!(!has_warned("db"));
+}

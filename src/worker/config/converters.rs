@@ -4,6 +4,7 @@ use klamm_connect::config::with_prefix;
 use klamm_connect::{Config, ConfigError, Key, Plugin};
 use klamm_converters::{Converter, Environment, Part, CONVERTERS};
 
+use super::nulls::REPLACE;
 use super::plugins::collect;
 use crate::task::Converters;
 
@@ -53,6 +54,8 @@ struct ConverterConfig {
     key: &'static Key,
     part: Part,
     plugin: &'static Plugin,
+    /// Whether a config has chosen the class.
+    is_named: bool,
     /// Without the prefix.
     config: Config,
 }
@@ -69,6 +72,33 @@ impl ConverterConfigs {
         });
         let converters = ConverterConfigs(converters.collect());
         errors.is_empty().then_some(converters).ok_or(errors)
+    }
+
+    /// Lets a value converter that nobody has chosen keep nulls, unless the node's or the connector's config says otherwise.
+    pub(super) fn keep_nulls(&mut self, config: &Config) {
+        for it in self
+            .0
+            .iter_mut()
+            .filter(|it| matches!(it.part, Part::Value) && !it.is_named)
+        {
+            let replaces = keys_below(config, it.key)
+                .get(REPLACE)
+                .is_some_and(|it| it.trim() == "true");
+            it.config
+                .entry(REPLACE.into())
+                .or_insert(replaces.to_string());
+        }
+    }
+
+    /// The keys of the value converter that aren't set.
+    pub(super) fn unset_value_keys(&self) -> impl Iterator<Item = &'static Key> + '_ {
+        let of_values = self.0.iter().filter(|it| matches!(it.part, Part::Value));
+        of_values.flat_map(|it| {
+            it.plugin
+                .keys
+                .iter()
+                .filter(|key| !it.config.contains_key(key.name))
+        })
     }
 
     /// The converters that a connector's config names, and these for the rest.
@@ -140,6 +170,7 @@ impl ConverterConfig {
             key,
             part,
             plugin,
+            is_named: class_in(whole, key).is_some(),
             config,
         })
     }

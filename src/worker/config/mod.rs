@@ -5,6 +5,7 @@
 
 mod converters;
 mod keys;
+mod nulls;
 mod plugins;
 mod sink;
 #[cfg(test)]
@@ -43,6 +44,8 @@ pub struct ConnectorConfig {
     pub role: Role,
     /// Names the keys that have no effect, although their author may expect one.
     pub warning: Option<String>,
+    /// For a source's change event with NULL in a column that has a default.
+    pub null_warning: Option<String>,
 }
 
 /// The settings that are specific to sources or to sinks.

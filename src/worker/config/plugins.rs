@@ -9,7 +9,8 @@ use klamm_transforms::Chain;
 use super::keys::{CLASS, COMMON, NAME, SINK, SOURCE};
 use super::unused::{is_tolerated, Unused};
 use super::{
-    converters, ConnectorConfig, ConverterConfigs, ErrorPolicy, Role, SinkConfig, SourceConfig,
+    converters, nulls, ConnectorConfig, ConverterConfigs, ErrorPolicy, Role, SinkConfig,
+    SourceConfig,
 };
 
 /// The key in which most sources name their topic.
@@ -91,7 +92,14 @@ impl Plugins {
             let name = config.get(NAME).map_or("", |name| name.trim_ascii());
             collect(&mut errors, role(name, connector, keys))
         });
-        let converters = collect(&mut errors, self.defaults.overridden_by(config));
+        let (mut defaults, has_events) = (
+            self.defaults.clone(),
+            nulls::has_change_events(connector, &parts.transforms),
+        );
+        if has_events {
+            defaults.keep_nulls(config);
+        }
+        let converters = collect(&mut errors, defaults.overridden_by(config));
         let chain = collect(&mut errors, Chain::new(&parts.transforms));
         let settings = collect(&mut errors, check_own(connector, &parts.own));
         let (
@@ -133,6 +141,8 @@ impl Plugins {
             settings,
             tasks,
             warning: parts.warning(),
+            null_warning: nulls::warning(config, converters.unset_value_keys())
+                .filter(|_| has_events),
             transforms: parts.transforms,
             converters,
             errors: ErrorPolicy::new(&common),

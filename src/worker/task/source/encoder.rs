@@ -5,7 +5,7 @@ use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use klamm_connect::{Batch, Properties, Record, Result, Text};
+use klamm_connect::{Batch, Properties, Record, Result, Text, Value, Warnings};
 use klamm_converters::write_json;
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::Timestamp;
@@ -27,6 +27,7 @@ pub struct Encoder<'a> {
     config: &'a SourceConfig,
     chain: Chain,
     converters: Converters,
+    warnings: Warnings,
     /// The topics as they are in `image`.
     targets: HashMap<Text, Rc<Target>>,
     image: Arc<MetadataImage>,
@@ -43,6 +44,7 @@ impl<'a> Encoder<'a> {
             config,
             chain: attempt.transforms()?,
             converters: attempt.converters()?,
+            warnings: attempt.warnings(),
             targets: HashMap::new(),
             image: attempt.task.host.image(),
             now: Timestamp::now(),
@@ -97,7 +99,24 @@ impl<'a> Encoder<'a> {
         Ok(encoded)
     }
 
+    fn warn_of_replaced_nulls(&self, record: &Record) {
+        let Some(warning) = &self.attempt.task.config.null_warning else {
+            return;
+        };
+        if let Some(Value::Struct(row)) = record.value.value.get("after") {
+            for (field, _) in row
+                .fields()
+                .filter(|(field, value)| value.is_null() && field.schema.default().is_some())
+            {
+                self.warnings
+                    .about(&record.topic)
+                    .report_in(&field.name, warning);
+            }
+        }
+    }
+
     async fn add(&mut self, record: Record, encoded: &mut Encoded) -> Result<(), Fault> {
+        self.warn_of_replaced_nulls(&record);
         let Some(record) = self.chain.apply(record)? else {
             return Ok(());
         };
