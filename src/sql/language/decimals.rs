@@ -4,8 +4,8 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
-use datafusion::logical_expr::{lit, Expr, ExprSchemable, Operator};
-use datafusion::sql::sqlparser::ast::BinaryOperator::{Minus, Multiply, Plus};
+use datafusion::logical_expr::{cast, lit, Expr, ExprSchemable, Operator};
+use datafusion::sql::sqlparser::ast::BinaryOperator::{Divide, Minus, Multiply, Plus};
 use klamm_value::Decimal;
 
 /// A double keeps this many digits of what was written.
@@ -24,17 +24,18 @@ impl ExprPlanner for DecimalLiterals {
         input: &DFSchema,
     ) -> Result<PlannerResult<RawBinaryExpr>> {
         let is_decimal = |it: &Expr| matches!(it.get_type(input), Ok(DataType::Decimal128(..)));
+        // A quotient of decimals has only four more places than its dividend, so one with such a literal stays a double.
+        for operand in [&mut expr.left, &mut expr.right] {
+            let is_literal = |it: &Expr| Ok(it.as_literal().is_some() && is_decimal(it));
+            if expr.op == Divide && operand.exists(is_literal)? {
+                *operand = cast(operand.clone(), DataType::Float64);
+            }
+        }
         let other = match expr.op {
             Plus | Minus | Multiply if is_decimal(&expr.left) => &mut expr.right,
             Plus | Minus | Multiply if is_decimal(&expr.right) => &mut expr.left,
             _ => return Ok(PlannerResult::Original(expr)),
         };
-        // `100.0 * part / total` is the usual way to ask for all digits of a quotient.
-        if expr.op == Multiply
-            && matches!(other.as_literal(), Some(ScalarValue::Float64(Some(it))) if it.fract() == 0.0)
-        {
-            return Ok(PlannerResult::Original(expr));
-        }
         let exact = other
             .clone()
             .transform_down(|it| Ok(with_decimals(it)))

@@ -182,6 +182,8 @@ async fn declared_columns_ignore_case_unless_they_are_quoted() {
 #[tokio::test]
 async fn a_literal_next_to_a_decimal_is_exact() {
     let rig = Rig::of(&[r#"k {"price": 2.50}"#]);
+    let quotient = rig.once("SELECT 1 / sum(price * 1.2) AS q FROM t AS t (price DECIMAL(10, 2))");
+    assert_eq!(quotient.await.unwrap(), [r#"{"q":0.3333333333333333}"#]);
     for factor in [
         "1.19",
         "(1 + 0.19)",
