@@ -258,7 +258,11 @@ fn null_stays_null_by_default_and_its_replacement_gets_a_warning() {
     connect.start("named", &named);
     let has_warned = |name| {
         connect
-            .status(name)
+            .ok(
+                "GET",
+                &format!("/connectors/{name}/status?warnings=true"),
+                &Value::Null,
+            )
             .to_string()
             .contains("value.converter.replace.null.with.default=false")
     };
