@@ -96,7 +96,7 @@ impl<'a> Reader<'a> {
         }
         let kind = schema.kind();
         Ok(match (self.lexer.peek(), kind) {
-            (b'n', _) if self.lexer.skip_word("null") => self.null(schema, self.nulls)?,
+            (b'n', _) if self.lexer.skip_word("null") => self.explicit_null(schema)?,
             (b't' | b'f', Type::Boolean) => self.lexer.boolean()?.into(),
             (b'-' | b'0'..=b'9', _) => match number(&self.lexer.number()?, schema)? {
                 decimal @ Value::Decimal(_) => self.allowance.admit(decimal)?,
@@ -117,6 +117,17 @@ impl<'a> Reader<'a> {
             (b'{', Type::Struct(fields)) => Struct::new(schema, self.fields(fields)?).into(),
             _ => return Err(Fault::expected(schema, self.lexer.describe_value()?)),
         })
+    }
+
+    fn explicit_null(&mut self, schema: &Schema) -> Converted<Value> {
+        let value = self.null(schema, self.nulls)?;
+        if schema.is_optional() && !value.is_null() {
+            self.losses.report(match self.has_json_schema {
+                true => "null is read as its field's default; see the converter's ignore.default.for.nullables",
+                false => "null is read as its field's default; see the converter's replace.null.with.default",
+            });
+        }
+        Ok(value)
     }
 
     /// The value of a field that is null or missing.

@@ -120,3 +120,11 @@ async fn nulls_that_protobuf_cannot_keep() {
         }
     }
 }
+
+#[tokio::test]
+async fn null_that_is_read_as_a_default() {
+    let record = br#"{"schema":{"type":"int32","optional":true,"default":5},"payload":null}"#;
+    let (json, warnings) = read(converter("Json"), record).await;
+    assert_eq!(json, "5");
+    assert!(warnings.contains("replace.null.with.default"), "{warnings}");
+}
