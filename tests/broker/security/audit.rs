@@ -437,11 +437,9 @@ fn a_users_topic_of_that_name_stays_theirs_and_events_wait_or_are_counted_as_los
     Events::until(broker.address, deleted.clone());
     let events = Events::until(broker.address, json!({ "event": "lost" }));
     let created = |topic| json!({ "event": "create_topic", "details": { "topic": topic } });
-    events.assert_once(json!([
-        created("unwritten"),
-        created("before-a-crash"),
-        deleted
-    ]));
+    events.assert_once(json!([created("unwritten"), deleted]));
+    // The crash may come between saving its outcome and removing its provisional event.
+    assert!((1..=2).contains(&events.count(&created("before-a-crash"))));
     assert_eq!(events.count(&json!({ "event": "start" })), 3);
     let lost = 51 - events.count(&json!({ "event": "delete_topic" }));
     events.assert_once(json!([{ "event": "lost", "details": { "refused_changes": lost } }]));
