@@ -39,7 +39,9 @@ hand_over() {
 
 # make_template DIRECTORY: a data directory, which is quicker to copy than to make.
 make_template() {
-    cd "$1" && mkdir data && echo secret >password && hand_over data || return
+    # The password with one round of hashing. In a debug build the usual 4,096 can outlast a login's timeout.
+    local verifier="SCRAM-SHA-256\$1:a2xhbW0tdGVzdHMh\$+EoopBovcUTmyha6mxwlmPVofyAx9fjW2+g98enKAak=:ySBcXMLzD7lM5doMBQYrBrxLwP5rTogkC9H+/nwBg/U="
+    cd "$1" && mkdir data && echo "$verifier" >password && hand_over data || return
     "${unprivileged[@]}" "$(program initdb)" data --username postgres --pwfile password --auth scram-sha-256 \
         --encoding UTF8 --locale C --wal-segsize 1 --no-sync || return
     cat >>data/postgresql.conf <<SETTINGS
