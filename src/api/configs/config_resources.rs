@@ -83,11 +83,11 @@ pub async fn change<C: Configs>(
             })),
         });
     }
+    // Log levels have changed already, and their events must be saved too.
+    session.guard.security().audit.saved().await;
     let topics = change_valid(cluster, session, intent, topics, C::change_topics).await;
     let brokers = change_valid(cluster, session, intent, brokers, C::change_brokers).await;
     let groups = change_valid(cluster, session, intent, groups, Change::AlterGroupConfigs).await;
-    // For the log levels, which have changed at once.
-    session.guard.security().audit.saved().await;
     let [mut topics, mut brokers, mut groups] = [topics, brokers, groups].map(Vec::into_iter);
     let decided = outcomes.into_iter().map(|outcome| {
         let decided = match outcome {
