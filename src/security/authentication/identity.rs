@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use tokio::time::sleep_until;
 
+use super::users::exists_since;
 use super::Authenticator;
 use klamm_engine::access::Access;
 use klamm_model::{ErrorCode, Principal, Refusal, ScramCredential, ScramMechanism, TokenKey};
@@ -171,11 +172,7 @@ impl Password {
 
 impl OwnToken {
     pub fn is_valid(&self, access: &Access) -> bool {
-        let exists = |(name, version): &(String, u64)| {
-            access
-                .user(name)
-                .is_some_and(|user| user.created <= *version)
-        };
+        let exists = |(name, version): &(String, u64)| exists_since(access, name, *version);
         access.token_key() == Some(&self.key)
             && self.stored_user.as_ref().is_none_or(exists)
             && (self.password.as_ref()).is_none_or(|it| it.is_current(access))

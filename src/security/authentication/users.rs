@@ -70,13 +70,20 @@ impl State {
             let Some(deletion) = deletion.upgrade() else {
                 return false;
             };
-            let stays = now.user(name).is_some_and(|user| user.created <= seen);
+            let stays = exists_since(now, name, seen);
             if !stays {
                 deletion.cancel();
             }
             stays
         });
     }
+}
+
+/// Whether the user has existed ever since this version of the metadata.
+pub(super) fn exists_since(access: &Access, name: &str, version: u64) -> bool {
+    access
+        .user(name)
+        .is_some_and(|user| user.created <= version)
 }
 
 #[cfg(test)]
