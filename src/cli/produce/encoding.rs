@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use klamm_serdes::{Encoder, PlainFormat, RecordPart, Schema};
+use klamm_inspect::records::Formats;
+use klamm_serdes::{Encoder, RecordPart, Schema};
 
 use super::entry::{Content, Entry};
 use super::Args;
@@ -15,8 +16,7 @@ pub struct Encoding {
     default_key: Option<Content>,
     key: Option<Encoder>,
     value: Option<Encoder>,
-    /// Of the key and the value.
-    formats: [Option<PlainFormat>; 2],
+    formats: Formats,
 }
 
 impl Encoding {
@@ -26,7 +26,10 @@ impl Encoding {
             default_key: args.key.clone().map(|key| Content::Text(key.into())),
             key: encoder(args, &args.key_schema, &args.key_subject, "key").await?,
             value: encoder(args, &args.value_schema, &args.value_subject, "value").await?,
-            formats: [args.key_format, args.value_format],
+            formats: Formats {
+                key: args.key_format,
+                value: args.value_format,
+            },
         })
     }
 
@@ -41,9 +44,9 @@ impl Encoding {
             (RecordPart::Key, &self.key, &mut entry.key),
             (RecordPart::Value, &self.value, &mut entry.value),
         ];
-        for ((part, encoder, content), format) in parts.into_iter().zip(self.formats) {
+        for (part, encoder, content) in parts {
             if let (Some(format), Some(Content::Text(text) | Content::Json(text))) =
-                (format, &*content)
+                (self.formats.of(part), &*content)
             {
                 let text =
                     str::from_utf8(text).map_err(|_| format!("the {part} isn't UTF-8 text"))?;

@@ -163,7 +163,7 @@ impl Decoding {
         let (interpreter, (_, report)) = self.interpreter.as_mut().zip(self.decoder.as_ref())?;
         let framed = part.unframe(stored(view, part)?, view.headers.raw())?;
         let json = interpreter
-            .registered(&format!("{topic}-{part}"), framed.schema, &framed.data())
+            .registered(format!("{topic}-{part}"), framed.schema, &framed.data())
             .await;
         json.map_err(|error| report(Notice::NotInterpreted(framed.schema, error)))
             .ok()?

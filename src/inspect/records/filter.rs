@@ -121,20 +121,15 @@ impl Term {
                     .into()
             }
             Field::Part(part, path) => match record.shown(*part) {
-                Some((bytes, shown)) => match record
-                    .meaning(*part)
-                    .map(|it| self.on_meaning(it, shown, path))
-                {
-                    // The order of base64 means nothing.
-                    Some(outcome) if outcome >= Outcome::Fails && predicate.is_ordering() => {
-                        outcome
+                Some((bytes, shown)) => {
+                    let meaning = record.meaning(*part);
+                    match meaning.map_or(Outcome::Missing, |it| self.on_meaning(it, shown, path)) {
+                        Outcome::Passes => Outcome::Passes,
+                        // The order of base64 means nothing.
+                        Outcome::Fails if predicate.is_ordering() => Outcome::Fails,
+                        outcome => outcome.max(self.on_part(bytes, shown, path)),
                     }
-                    outcome => best(
-                        outcome
-                            .into_iter()
-                            .chain([self.on_part(bytes, shown, path)]),
-                    ),
-                },
+                }
                 None if path.is_empty() => predicate.on_absent(),
                 None => Outcome::Missing,
             },

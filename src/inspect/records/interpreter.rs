@@ -49,14 +49,14 @@ impl Interpreter {
     /// `None` if there is nothing to interpret. It fails at most once for each schema.
     pub async fn registered(
         &mut self,
-        subject: &str,
+        subject: String,
         id: SchemaIdentifier,
         data: &[u8],
     ) -> Result<Option<String>, SerdesError> {
-        let key = (subject.to_owned(), id);
+        let key = (subject, id);
         if !self.plans.contains_key(&key) {
             self.plans.insert(key.clone(), Plan::AsWritten);
-            let plan = Box::pin(self.plan(subject, id)).await?;
+            let plan = Box::pin(self.plan(&key.0, id)).await?;
             self.plans.insert(key.clone(), plan);
         }
         Ok(match &self.plans[&key] {

@@ -13,7 +13,7 @@ pub struct Formats {
 }
 
 impl Formats {
-    pub(super) fn of(self, part: RecordPart) -> Option<PlainFormat> {
+    pub fn of(self, part: RecordPart) -> Option<PlainFormat> {
         match part {
             RecordPart::Key => self.key,
             RecordPart::Value => self.value,
