@@ -26,7 +26,7 @@ use reader::{Attempt, Reader};
 const WATERMARK_INTERVAL: Duration = Duration::from_millis(20);
 /// How soon a chunk that couldn't be read is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
-/// After so many attempts in a row, the user is told.
+/// The task warns after this many blocked attempts in a row.
 const QUIET_ATTEMPTS_MAX: u32 = 20;
 
 /// The work on the current request of the [`Backlog`]. Dropping it loses nothing.
