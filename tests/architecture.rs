@@ -43,7 +43,7 @@ fn only_the_platform_crate_depends_on_linux() {
         let is_test = file
             .iter()
             .any(|part| part == "tests" || part == "tests.rs");
-        file.starts_with("src/platform") || is_test
+        file.starts_with("src/system/platform") || is_test
     };
     let mut files = sources(Path::new("src"));
     files.retain(|file| !is_exempt(file));
@@ -75,7 +75,7 @@ fn the_node_and_its_services_spawn_nothing_without_supervision() {
         "spawn_local",
         "thread::Builder",
     ];
-    let files = ["src/node", "src/services"].map(|folder| sources(Path::new(folder)));
+    let files = ["src/broker/node", "src/broker/services"].map(|folder| sources(Path::new(folder)));
     let mut found = mentions(files.concat(), &spawns);
     found.retain(|line| !line.contains(".await"));
     assert!(

@@ -28,7 +28,7 @@ fill_once "$packages" install_packages
 # Node.js looks for packages above a file, so the files are copied below them.
 work=$(mktemp -d -p "$packages")
 trap 'rm -rf "$work"' EXIT
-cp -r tests/console/*.{js,json} src/console/ui docs/openapi.json "$work"
+cp -r tests/console/*.{js,json} src/tools/console/ui docs/openapi.json "$work"
 PATH=$packages/node_modules/.bin:$PATH
 
 case ${1:-} in

@@ -8,7 +8,7 @@ import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.record.internal.MemoryRecordsBuilder;
 import org.apache.kafka.common.record.internal.Record;
 
-/** Prints src/record/tests/legacy.txt. */
+/** Prints src/protocol/record/tests/legacy.txt. */
 public final class LegacyMessages {
     public static void main(String[] arguments) {
         System.out.println("# Written by tests/mirror/LegacyMessages.java: a name, an entry of a log in hex, and the records");

@@ -282,7 +282,7 @@ fn the_old_message_formats_of_the_unit_test_are_javas() {
         let lines = file.lines().map(|line| Vec::from_iter(line.splitn(3, ' ')));
         Vec::from_iter(lines.map(|words| format!("{} {}", words[0], words[2])))
     };
-    let expected = records(include_str!("../../src/record/tests/legacy.txt"));
+    let expected = records(include_str!("../../src/protocol/record/tests/legacy.txt"));
     assert_eq!(
         records(&text(&output.stdout)),
         expected,

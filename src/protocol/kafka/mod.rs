@@ -1,7 +1,7 @@
 //! Kafka's binary encoding of the messages.
 //!
 //! Each struct describes its fields with attributes, as Kafka's message files do: their versions,
-//! whether they may be null, and whether they are tagged. `#[derive(Kafka)]` (`src/kafka-derive`)
+//! whether they may be null, and whether they are tagged. `#[derive(Kafka)]` (`src/protocol/kafka-derive`)
 //! implements [`Field`] from them. The list in [`super::api`] contains the supported versions of each
 //! API, and the first *flexible* one (KIP-482), with compact lengths and tagged fields after each
 //! struct.

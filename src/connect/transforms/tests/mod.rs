@@ -2,5 +2,5 @@
 
 mod chain;
 mod java;
-#[path = "../../../tests/connect/java/notation.rs"]
+#[path = "../../../../tests/connect/java/notation.rs"]
 mod notation;

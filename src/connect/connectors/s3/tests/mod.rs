@@ -3,7 +3,7 @@
 mod bucket;
 mod exactly_once;
 mod files;
-#[path = "../../../../tests/connect/servers/minio.rs"]
+#[path = "../../../../../tests/connect/servers/minio.rs"]
 mod minio;
 mod real_store;
 mod requests;

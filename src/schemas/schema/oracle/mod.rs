@@ -14,7 +14,7 @@ pub fn seeds(count: u64) -> Range<u64> {
 /// The answer of `tests/schema/<folder>/Judge.java` to each line of the input.
 pub fn judge(folder: &str, input: String) -> Vec<String> {
     let package = env!("CARGO_MANIFEST_DIR");
-    let script = format!("{package}/../../tests/schema/{folder}/judge.sh");
+    let script = format!("{package}/../../../tests/schema/{folder}/judge.sh");
     let mut java = Command::new(&script)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -54,7 +54,7 @@ fn gives_the_stored_answers() {
 #[ignore = "needs Java 17"]
 fn java_gives_the_stored_answers_and_agrees_on_more_cases() {
     let folder = env!("CARGO_MANIFEST_DIR");
-    let mut oracle = Command::new(format!("{folder}/../../tests/connect/java/run.sh"));
+    let mut oracle = Command::new(format!("{folder}/../../../tests/connect/java/run.sh"));
     let rounds = (STORED_ROUNDS + FRESH_ROUNDS).to_string();
     oracle.args([
         &format!("{folder}/tests/java/Oracle.java"),

@@ -192,14 +192,14 @@ mod tests {
 
     #[test]
     fn just_bench_runs_the_documented_commands_and_they_parse() {
-        let page = include_str!("../../docs/PERFORMANCE.md");
+        let page = include_str!("../../../docs/PERFORMANCE.md");
         let (_, table) = page.split_once("Command: `klamm perf`").unwrap();
         let rows = table.lines().skip(1).take_while(|row| row.starts_with('|'));
         let commands = rows.filter_map(|row| row.rsplit('|').nth(1));
         let commands = commands.flat_map(|cell| cell.split('`').skip(1).step_by(2));
         let documented: BTreeSet<&str> = commands.collect();
 
-        let recipe = include_str!("../../justfile").lines();
+        let recipe = include_str!("../../../justfile").lines();
         let commands = recipe.filter_map(|line| line.split_once("-- perf "));
         let recipe: BTreeSet<&str> = commands
             .filter_map(|(_, command)| command.strip_suffix(" {{ARGS}}"))

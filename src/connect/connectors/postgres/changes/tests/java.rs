@@ -13,8 +13,8 @@ use serde_json::{json, Value as Json};
 use super::*;
 use crate::postgres::server::repository_file;
 
-const TABLES: &str = include_str!("../../../../../tests/connect/debezium/tables.sql");
-const CHANGES: &str = include_str!("../../../../../tests/connect/debezium/changes.sql");
+const TABLES: &str = include_str!("../../../../../../tests/connect/debezium/tables.sql");
+const CHANGES: &str = include_str!("../../../../../../tests/connect/debezium/changes.sql");
 const HEARTBEATS: &str = "__debezium-heartbeat.db";
 
 /// In some modes Debezium has null for these when they are unchanged, and Klamm has a placeholder.

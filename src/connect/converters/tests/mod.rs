@@ -141,7 +141,7 @@ fn order() -> Data {
 
 /// What a script in `tests/connect` prints for these lines: one line for each.
 fn ask(script: &str, argument: &str, lines: Vec<String>) -> Vec<String> {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/connect");
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/connect");
     let mut command = Command::new(format!("{folder}/{script}"));
     command
         .arg(argument)

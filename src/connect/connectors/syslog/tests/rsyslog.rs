@@ -11,7 +11,7 @@ use crate::logs::tests::Home;
 
 const SCRIPT: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
-    "/../../tests/connect/servers/rsyslog.sh"
+    "/../../../tests/connect/servers/rsyslog.sh"
 );
 const LINES: [&str; 4] = [
     "plain",

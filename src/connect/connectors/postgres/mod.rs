@@ -4,7 +4,7 @@ mod changes;
 pub mod connection;
 mod markers;
 #[cfg(test)]
-#[path = "../../../tests/connect/servers/postgresql.rs"]
+#[path = "../../../../tests/connect/servers/postgresql.rs"]
 mod server;
 pub mod sink;
 
