@@ -174,7 +174,7 @@ fn apis() -> Vec<(String, String, String, String)> {
 fn fields() -> String {
     let mut out = String::new();
     for (name, key, module, versions) in apis() {
-        let source = read(&format!("src/protocol/{module}.rs"));
+        let source = read(&format!("src/protocol/messages/{module}.rs"));
         let (about, structs) = parse(&source);
         let (first, last) = versions.split_once("..=").unwrap();
         let versions = match first == last {
@@ -201,7 +201,7 @@ fn fields() -> String {
         assert!(source.contains("Serialize"), "{module}");
     }
     writeln!(out, "### Shared\n\nWhat several of the APIs above hold.\n").unwrap();
-    for item in &parse_structs(&read("src/protocol/leader.rs")).1 {
+    for item in &parse_structs(&read("src/protocol/messages/leader.rs")).1 {
         write_struct(&mut out, item);
     }
     out

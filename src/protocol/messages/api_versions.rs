@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
 
-use super::ApiKey;
+use crate::ApiKey;
 use klamm_model::ErrorCode;
 
 /// Identifies this API as a type.

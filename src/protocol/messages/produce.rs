@@ -4,7 +4,7 @@ use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
 
 use super::leader::{LeaderIdAndEpoch, NodeEndpoint};
-use super::Records;
+use crate::Records;
 use klamm_model::{ErrorCode, Offset, Timestamp, TopicId};
 
 /// Identifies this API as a type.

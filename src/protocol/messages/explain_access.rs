@@ -3,7 +3,7 @@
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
 
-use super::sasl::oauth::TOKEN_ROLES_MAX;
+use crate::sasl::oauth::TOKEN_ROLES_MAX;
 use klamm_model::ErrorCode;
 
 /// Identifies this API as a type.

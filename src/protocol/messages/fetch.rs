@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::leader::{LeaderIdAndEpoch, NodeEndpoint};
-use super::Records;
+use crate::Records;
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId};
 
 /// Identifies this API as a type.

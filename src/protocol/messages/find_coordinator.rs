@@ -3,7 +3,7 @@
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
 
-use super::kafka::Adapt;
+use crate::kafka::Adapt;
 use klamm_model::{BrokerId, ErrorCode};
 
 /// Identifies this API as a type.
