@@ -1,4 +1,4 @@
-# The broker and its command line, without a shell. See docs/CONTAINERS.md.
+# The broker and its command line, without a shell. See docs/operating/containers.md.
 #
 #   docker build --tag klamm .
 

@@ -177,7 +177,7 @@ in_turns memory 'memory at most (RSS), MiB' VmHWM
 cat <<T
 - **Systems:** Apache Kafka $kafka_version (nodes: $nodes, ${broker_heap[*]}) and Klamm $(git describe --always --dirty 2>/dev/null || true)
 $(machine_line)
-- **Figures:** medians of $rounds rounds with their ranges; scale $scale, $SECONDS s. docs/PERFORMANCE.md describes the method.
+- **Figures:** medians of $rounds rounds with their ranges; scale $scale, $SECONDS s. docs/reference/performance.md describes the method.
 
 $(table)
 

@@ -1,7 +1,7 @@
 //! Klamm: a distributed, partitioned, replicated log broker, built as a system of actors.
 //!
 //! Each folder is a crate. Together they are the architecture, from the words that everything shares up to
-//! the process that puts it all together; `docs/ARCHITECTURE.md` draws them. Programs that talk to a broker
+//! the process that puts it all together; `docs/internals/architecture.md` draws them. Programs that talk to a broker
 //! need [`client`] alone, which is what the package is with `default-features = false`. The features `admin`
 //! and `serdes` add administrative tasks and records with schemas, still without the broker.
 //!

@@ -1,4 +1,4 @@
-//! Rules of `docs/ARCHITECTURE.md` that the compiler and Cargo don't check. The manifests of the crates say which crate
+//! Rules of `docs/internals/architecture.md` that the compiler and Cargo don't check. The manifests of the crates say which crate
 //! may use which.
 
 use std::fs;

@@ -1,4 +1,4 @@
-//! The matrix in `docs/CLIENTS.md` claims only what the tests with Kafka's clients check.
+//! The matrix in `docs/reference/clients.md` claims only what the tests with Kafka's clients check.
 //!
 //! Those tests keep the list in `tests/kafka/CHECKS.md` up to date, and the matrix is derived from that list.
 //! `KLAMM_UPDATE_DOCS=1 cargo test --test kafka_matrix` rewrites it.
@@ -163,7 +163,7 @@ fn the_matrix_of_clients_matches_their_checks() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let list = fs::read_to_string(root.join("tests/kafka/CHECKS.md")).unwrap();
     let checks = passed_checks(&list);
-    let path = root.join("docs/CLIENTS.md");
+    let path = root.join("docs/reference/clients.md");
     let page = fs::read_to_string(&path).unwrap();
     let expected = replace_section(&page, "matrix", &matrix(&checks));
     let expected = replace_section(&expected, "tools", &tools(&checks));

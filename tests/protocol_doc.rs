@@ -1,4 +1,4 @@
-//! `docs/PROTOCOL.md` and `docs/KAFKA.md` say what the code does: their tables of fields, error codes,
+//! `docs/reference/protocol.md` and `docs/reference/kafka.md` say what the code does: their tables of fields, error codes,
 //! APIs and topic configs are made from the code itself, and these tests fail when they differ.
 //!
 //! `KLAMM_UPDATE_DOCS=1 cargo test --test protocol_doc` writes them anew.
@@ -276,18 +276,18 @@ fn replace(document: &str, section: &str, made: &str) -> String {
 
 #[test]
 fn the_document_has_the_fields_and_error_codes_of_the_code() {
-    let document = read("docs/PROTOCOL.md");
+    let document = read("docs/reference/protocol.md");
     let made = replace(&document, "fields", &fields());
     let made = replace(&made, "error codes", &error_codes());
-    hold("docs/PROTOCOL.md", &document, &made);
+    hold("docs/reference/protocol.md", &document, &made);
 }
 
 #[test]
 fn the_document_for_kafkas_clients_has_the_apis_and_topic_configs_of_the_code() {
-    let document = read("docs/KAFKA.md");
+    let document = read("docs/reference/kafka.md");
     let made = replace(&document, "apis", &kafka_apis());
     let made = replace(&made, "topic configs", &topic_configs());
-    hold("docs/KAFKA.md", &document, &made);
+    hold("docs/reference/kafka.md", &document, &made);
 }
 
 /// The document is as it was made, or is written so where that is asked for.

@@ -1,4 +1,4 @@
-//! The Python example, which was written from `docs/PROTOCOL.md`, works against a real broker.
+//! The Python example, which was written from `docs/reference/protocol.md`, works against a real broker.
 #![cfg(feature = "cli")]
 
 use std::path::Path;

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A small Klamm client, written from docs/PROTOCOL.md alone.
+"""A small Klamm client, written from docs/reference/protocol.md alone.
 
 It creates a topic, produces records into it and consumes them again, and needs nothing but
 Python 3.8 and the package `msgpack`:

@@ -86,7 +86,7 @@ clean_up() {
 
 # The text: the repository's license and its pages, except the generated description of the protocol.
 text() {
-    find LICENSE README.md docs -type f \( -name LICENSE -o -name '*.md' \) ! -name PROTOCOL.md |
+    find LICENSE README.md docs -type f \( -name LICENSE -o -name '*.md' \) ! -name protocol.md |
         LC_ALL=C sort | xargs cat
 }
 

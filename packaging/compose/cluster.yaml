@@ -1,4 +1,4 @@
-# Three nodes on one host without authentication, for development. See docs/CONTAINERS.md.
+# Three nodes on one host without authentication, for development. See docs/operating/containers.md.
 #
 #   Node N, from 1 to 3   from other services   from the host
 #   Kafka's clients       klamm-N:9092          127.0.0.1:909N

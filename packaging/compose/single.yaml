@@ -1,4 +1,4 @@
-# One node without authentication, for development. See docs/CONTAINERS.md.
+# One node without authentication, for development. See docs/operating/containers.md.
 #
 #                      from other services   from the host
 #   Kafka's clients    klamm:9092            127.0.0.1:9092

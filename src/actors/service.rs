@@ -5,7 +5,7 @@
 //! returns without an error, its work is done.
 //!
 //! Each service is listed among the actors, with the kind `service`, and takes the same injected faults.
-//! [ADR 0039](../../docs/adr/0039-services.md) has the reasons.
+//! [ADR 0039](../../docs/internals/adr/0039-services.md) has the reasons.
 
 mod runner;
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! Frames are written whole, so Nagle's algorithm would only delay them. Connections within a machine also needn't be
 //! paced. BBR, the default of many servers, sends at the estimated rate of the path, with a timer for each 64 KiB.
 //! That helps on a shared network. Within a machine it helps nobody, and the timers cost several times as much as the
-//! sending ([ADR 0028](../../docs/adr/0028-congestion-control.md)).
+//! sending ([ADR 0028](../../docs/internals/adr/0028-congestion-control.md)).
 
 use std::io;
 use std::os::fd::AsFd;

@@ -9,7 +9,7 @@ use klamm_model::Refusal;
 /// The encoding of a listener's messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
-    /// Klamm's own, see `docs/PROTOCOL.md`. Responses come in any order.
+    /// Klamm's own, see `docs/reference/protocol.md`. Responses come in any order.
     MessagePack,
     /// Apache Kafka's. Responses come in the order of the requests.
     Kafka,

@@ -3,7 +3,7 @@
 //! Each API has a file in `messages/` with its request and response, which have Kafka's names and fields. serde
 //! encodes them in MessagePack, as arrays of the fields in the order of the struct. [`Api`] connects
 //! the pair to its key; dispatch and ApiVersions both come from the list in [`mod@api`].
-//! `docs/PROTOCOL.md` describes the protocol for authors of clients.
+//! `docs/reference/protocol.md` describes the protocol for authors of clients.
 
 pub mod api;
 pub mod codec;

@@ -4,7 +4,7 @@
 //! or replaced disk has forgotten that, and could help to elect a leader that lacks committed
 //! entries. So each copy gets a random [`DirectoryId`], which is part of every message (KIP-853).
 //! Each voter stores the first id that it sees of every other one. A voter with another copy takes
-//! no part until the cluster has replaced the lost one (`docs/adr/0012-voter-identity.md`).
+//! no part until the cluster has replaced the lost one (`docs/internals/adr/0012-voter-identity.md`).
 //!
 //! This concerns the founders of a cluster. Their list is stored too, since a founder with another
 //! list would count other majorities. Once the voters have changed, the log names each one's copy.

@@ -5,7 +5,7 @@
 //! acknowledged entries. So the copy joins only when so many others recognise it that one of them
 //! would know of an earlier copy. If the cluster already has entries, it needs an answer from all
 //! others, and then copies the leader's state (proof in
-//! `docs/adr/0012-voter-identity.md`).
+//! `docs/internals/adr/0012-voter-identity.md`).
 //!
 //! The config may also be out of date. If any node reports that the cluster exists and that this
 //! copy isn't one of its voters, the node becomes an observer. The active controller then

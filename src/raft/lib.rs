@@ -2,7 +2,7 @@
 //! keeps a copy of it.
 //!
 //! All use of the crate async-raft is in here, behind the handle [`Raft`]. async-raft has serious bugs
-//! (`docs/adr/0002-async-raft.md`), so only a small part of it is used: without its membership changes, its
+//! (`docs/internals/adr/0002-async-raft.md`), so only a small part of it is used: without its membership changes, its
 //! snapshots and its reads. This crate decides which entries to apply, from this node's own log.
 //!
 //! | File | Contents |

@@ -1,4 +1,4 @@
-//! Who votes, and the rules for changing that (`docs/adr/0050-changing-voters.md`).
+//! Who votes, and the rules for changing that (`docs/internals/adr/0050-changing-voters.md`).
 //!
 //! A cluster begins with its founders, which the config names. Later voters are in the log. Each node goes by the
 //! latest ones in its own log, whether they are committed or not, as in section 4.1 of the Raft dissertation.

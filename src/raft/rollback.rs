@@ -1,4 +1,4 @@
-//! Keeps a voter whose disk was rolled back from helping to lose entries (`docs/adr/0056-damaged-metadata.md`).
+//! Keeps a voter whose disk was rolled back from helping to lose entries (`docs/internals/adr/0056-damaged-metadata.md`).
 //!
 //! It has forgotten votes and entries. But each candidate that it voted for knows that term, and each committed entry
 //! is on another voter too. So it asks all of them, takes their highest term, and votes only for logs that are as recent

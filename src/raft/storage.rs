@@ -4,7 +4,7 @@
 //! async-raft's members are fixed while it runs. Its snapshots are disabled: this crate
 //! writes its own ([`super::snapshot`]) and truncates the log at the one before the last. So a node
 //! that was away briefly still finds the entries that it lacks. One that was away longer copies the
-//! whole state (`docs/adr/0020-raft-log-truncation.md`).
+//! whole state (`docs/internals/adr/0020-raft-log-truncation.md`).
 //!
 //! On a full disk async-raft's writes wait for room, and another voter takes over leadership
 //! meanwhile. After the first failure nothing is written any more, and the node has to stop

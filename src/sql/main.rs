@@ -1,4 +1,4 @@
-//! `klamm sql`: queries over topics, once or continuously. `docs/SQL.md` is the manual.
+//! `klamm sql`: queries over topics, once or continuously. `docs/guides/sql.md` is the manual.
 //!
 //! | Module | Contents |
 //! |---|---|

@@ -2,7 +2,7 @@
 //!
 //! The partitions' actors submit [`SyncJob`]s and are called back. [`Syncer`] hides how the jobs
 //! are run, so that strategies can be compared (`benches/sync.rs`; the figures are in
-//! `docs/adr/0003-group-commit.md`). Each log has at most one job at a time, so the queue is
+//! `docs/internals/adr/0003-group-commit.md`). Each log has at most one job at a time, so the queue is
 //! bounded by the number of logs.
 //!
 //! A failed sync ends the process. The kernel may have marked the pages clean, so another attempt

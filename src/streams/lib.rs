@@ -1,5 +1,5 @@
 //! Stream processing: typed streams and tables over topics, with aggregates, windows and joins. Each input record takes
-//! effect exactly once. `docs/STREAMS.md` is the manual.
+//! effect exactly once. `docs/guides/streams.md` is the manual.
 //!
 //! A [`Topology`] describes the computation. Any number of instances run it, and share its partitions:
 //!
@@ -63,5 +63,5 @@ pub use topic::Topic;
 use error::Result;
 
 #[cfg(doctest)]
-#[doc = include_str!("../../docs/STREAMS.md")]
+#[doc = include_str!("../../docs/guides/streams.md")]
 struct Manual;

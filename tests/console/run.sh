@@ -3,7 +3,7 @@
 #
 #   tests/console/run.sh [PATTERN]             the tests whose names match, or all
 #   KLAMM_BINARY=FILE tests/console/run.sh     … with this binary, which needs the feature chaos, instead of a new build
-#   tests/console/run.sh lint                  lints the page and the tests, and checks the page's types against docs/openapi.json
+#   tests/console/run.sh lint                  lints the page and the tests, and checks the page's types against docs/reference/openapi.json
 #   tests/console/run.sh install               only installs the tools: Chromium from Debian needs root
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -28,7 +28,7 @@ fill_once "$packages" install_packages
 # Node.js looks for packages above a file, so the files are copied below them.
 work=$(mktemp -d -p "$packages")
 trap 'rm -rf "$work"' EXIT
-cp -r tests/console/*.{js,json} src/tools/console/ui docs/openapi.json "$work"
+cp -r tests/console/*.{js,json} src/tools/console/ui docs/reference/openapi.json "$work"
 PATH=$packages/node_modules/.bin:$PATH
 
 case ${1:-} in

@@ -66,7 +66,7 @@ check_kafkas_tools() {
     java_check VerifiableConsumer 'in a group: is assigned all partitions, consumes and commits' verifiable_consumer
     java_check ConsoleConsumer 'in a group in the consumer protocol (KIP-848): reads all records, commits, and continues at the committed offsets' console_consumers
     java_check ConsumerGroupCommand 'describes a running group in the consumer protocol: members, assignments, state' describe_consumers
-    java_check BrokerApiVersionsCommand 'shows the APIs of docs/KAFKA.md, with a usable version of each' api_versions
+    java_check BrokerApiVersionsCommand 'shows the APIs of docs/reference/kafka.md, with a usable version of each' api_versions
     java_check LogDirsCommand "shows the size of each partition" log_dirs
     java_check ReassignPartitionsCommand "accepts the broker's log directory in a plan, and reports an error for another one" replica_log_dirs
     java_check FeatureCommand 'describes the features, with transaction.version 2, accepts their present levels, and reports errors for others' features
@@ -307,7 +307,7 @@ api_versions() {
     at BrokerApiVersionsCommand >"$work/described"
     says "^$klamm_kafka \(id: 1 rack: null isFenced: false\)" '^.Produce\(0\): 0 to 13 \[usable: 13\]' <"$work/described"
     # A key and its versions, as the document has them. Produce is advertised from 0.
-    sed -n 's/^| \([A-Za-z]*\) | \([0-9]*\) | \([0-9]* to [0-9]*\) | .*/\1(\2): \3/p' docs/KAFKA.md |
+    sed -n 's/^| \([A-Za-z]*\) | \([0-9]*\) | \([0-9]* to [0-9]*\) | .*/\1(\2): \3/p' docs/reference/kafka.md |
         sed 's/^Produce(0): 3 /Produce(0): 0 /' >"$work/expected"
     sed -n 's/^.\([A-Za-z]*([0-9]*): [0-9]*\( to [0-9]*\)\{0,1\}\) \[usable: [0-9]*\],\{0,1\}$/\1/p' "$work/described" |
         sed 's/: \([0-9]*\)$/: \1 to \1/' | diff "$work/expected" -

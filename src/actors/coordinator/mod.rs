@@ -17,7 +17,7 @@
 //! | `lifecycle.rs` | starts and ends coordinators as the leadership of partitions changes |
 //! | `handle.rs` | finds the coordinator of a partition, and waits for it |
 //!
-//! [ADR 0017](../../../docs/adr/0017-coordinators.md) has the reasons.
+//! [ADR 0017](../../../docs/internals/adr/0017-coordinators.md) has the reasons.
 
 mod actor;
 mod handle;

@@ -1,5 +1,5 @@
 //! Stops a node that would harm its cluster: one that founds a second cluster, has the id of another process, or belongs
-//! to a copy of the cluster (`docs/adr/0056-damaged-metadata.md`).
+//! to a copy of the cluster (`docs/internals/adr/0056-damaged-metadata.md`).
 //!
 //! A supervisor would start it again until the evidence is gone. So the reason is left in a file, which refuses further
 //! starts with the same settings.

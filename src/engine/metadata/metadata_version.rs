@@ -5,7 +5,7 @@
 //! when it registers, as KRaft brokers do with their features. If the commands of a change need a later version than
 //! the cluster's, the same proposal upgrades the cluster to exactly that version, provided that all registered brokers
 //! and all voters support it. Otherwise the change is refused, and the refusal names the nodes that don't support the
-//! version (`docs/adr/0025-metadata-version.md`).
+//! version (`docs/internals/adr/0025-metadata-version.md`).
 //!
 //! So the nodes of a cluster can be upgraded one at a time, in any order. They can also be downgraded as long as no
 //! change has needed a new version. Registrations and changes are replayed in one order, so no node with an earlier

@@ -1,7 +1,7 @@
 //! Readmits a voter that has permanently lost its copy of the metadata, with a new copy.
 //!
 //! The voter itself is absent. So when this command is committed, a majority of the other voters has everything that
-//! was committed before, and nothing depends on the lost copy any more (`docs/adr/0012-voter-identity.md`).
+//! was committed before, and nothing depends on the lost copy any more (`docs/internals/adr/0012-voter-identity.md`).
 
 use super::change::Decided;
 use super::{MetadataCommand, MetadataImage, Refusal};

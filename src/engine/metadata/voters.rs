@@ -1,4 +1,4 @@
-//! Adds and removes voters, one at a time (KIP-853, `docs/adr/0050-changing-voters.md`).
+//! Adds and removes voters, one at a time (KIP-853, `docs/internals/adr/0050-changing-voters.md`).
 //!
 //! Raft keeps each such change safe. The checks here keep the cluster available: a change is refused unless a majority
 //! of the resulting voters is caught up.

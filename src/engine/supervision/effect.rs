@@ -13,7 +13,7 @@ use klamm_model::{BrokerId, LeaderEpoch, LogSummary, PartitionId, TopicId};
 /// What happens to the data of a partition that no longer has a replica here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cleanup {
-    /// Its topic is deleted, or other brokers have the data by now (`docs/adr/0013-reassignment.md`).
+    /// Its topic is deleted, or other brokers have the data by now (`docs/internals/adr/0013-reassignment.md`).
     DeleteData,
     /// The metadata don't prove that the data isn't needed any more.
     KeepData,

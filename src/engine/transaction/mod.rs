@@ -19,7 +19,7 @@
 //! | `shard` | all ids of the partition: timers, expiry, the interface to the runtime |
 //! | `records` | Kafka's format of `__transaction_state` |
 //!
-//! [ADR 0034](../../../docs/adr/0034-transactions.md) has the reasons.
+//! [ADR 0034](../../../docs/internals/adr/0034-transactions.md) has the reasons.
 
 mod connections;
 mod decide;

@@ -1,7 +1,7 @@
 //! Corrects the messages between voters, because async-raft 0.6.1 mishandles them.
 //!
 //! On its own, async-raft loses acknowledged entries, commits entries that only the leader has, and
-//! can get stuck without a leader (`docs/adr/0002-async-raft.md`). The checks are plain
+//! can get stuck without a leader (`docs/internals/adr/0002-async-raft.md`). The checks are plain
 //! functions of a message and a log, so that they can be tested directly.
 //!
 //! The table lists all known bugs of async-raft, the module that works around each, and the test in

@@ -2,7 +2,7 @@
 //!
 //! If a file has grown since its last sync, or has blocks that were never written, a sync must also
 //! commit the file system's journal. It then costs about twice as much
-//! (`docs/adr/0015-preallocation.md` has the figures). So if syncs are small, an
+//! (`docs/internals/adr/0015-preallocation.md` has the figures). So if syncs are small, an
 //! append that reaches the end of the file writes zeros behind its batches, and later appends
 //! overwrite them.
 //!

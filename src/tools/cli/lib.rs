@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn just_bench_runs_the_documented_commands_and_they_parse() {
-        let page = include_str!("../../../docs/PERFORMANCE.md");
+        let page = include_str!("../../../docs/reference/performance.md");
         let (_, table) = page.split_once("Command: `klamm perf`").unwrap();
         let rows = table.lines().skip(1).take_while(|row| row.starts_with('|'));
         let commands = rows.filter_map(|row| row.rsplit('|').nth(1));

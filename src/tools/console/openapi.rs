@@ -104,7 +104,10 @@ mod tests {
     /// The page's type checker and the tests of the API read that file.
     #[test]
     fn the_published_description_is_that_of_the_endpoints() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/openapi.json");
+        let path = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../../docs/reference/openapi.json"
+        );
         let current = format!("{:#}\n", document(&crate::api::endpoints()));
         if std::env::var_os("KLAMM_UPDATE_DOCS").is_some() {
             std::fs::write(path, &current).unwrap();

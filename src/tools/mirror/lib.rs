@@ -1,4 +1,4 @@
-//! Copies an Apache Kafka cluster into Klamm, at the same offsets. `docs/MIRROR.md` is the manual, and ADR 0043 has the
+//! Copies an Apache Kafka cluster into Klamm, at the same offsets. `docs/guides/mirror.md` is the manual, and ADR 0043 has the
 //! reasons.
 //!
 //! The mirror stores nothing of its own. A topic at the target names its source in a config, and its end says where to

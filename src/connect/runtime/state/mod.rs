@@ -9,7 +9,7 @@
 //!
 //! It has no clock and no I/O. A decision edits a copy of the state. The difference is appended to the topic unless
 //! somebody else was faster, and takes effect when it is replayed
-//! ([ADR 0041](../../../../docs/adr/0041-connector-placement.md)).
+//! ([ADR 0041](../../../../docs/internals/adr/0041-connector-placement.md)).
 
 mod changes;
 mod placement;

@@ -1,5 +1,5 @@
 //! The rights of a connector's user, checked by the same [`Guard`] as those of a client
-//! (`docs/adr/0042-connector-rights.md`).
+//! (`docs/internals/adr/0042-connector-rights.md`).
 //!
 //! A task outlasts the token with which its user has logged in, so the roles of that token give it no rights. ACLs that deny
 //! something to those roles still apply. Hence each right is checked twice: with the roles, and without them.

@@ -25,7 +25,7 @@
 //! | `draft.rs`, `group.rs` | how decisions are made one after another, and written |
 //! | `classic_members.rs`, `migration.rs` | members of the classic protocol, and groups that change their protocol |
 //!
-//! For the reason why decisions are made on a draft, see [ADR 0018](../../../../docs/adr/0018-group-decisions.md).
+//! For the reason why decisions are made on a draft, see [ADR 0018](../../../../docs/internals/adr/0018-group-decisions.md).
 
 mod admin;
 mod classic_members;

@@ -1,4 +1,4 @@
-//! Builds the tree of a JSON text, for JSON schemas and their records, and for Avro's. `docs/adr/0040-schema-parsers.md` says
+//! Builds the tree of a JSON text, for JSON schemas and their records, and for Avro's. `docs/internals/adr/0040-schema-parsers.md` says
 //! why it isn't `serde_json`.
 
 use klamm_value::json::{Lexed, Lexer, Problem};

@@ -1,7 +1,7 @@
 //! Compares verdicts of compatibility with those of Apicurio Registry 2.3.1.
 //!
 //! Its rules aren't Confluent's, so the tests of each format sort the disagreements into the classes of
-//! `docs/adr/0031-compatibility-rules.md`.
+//! `docs/internals/adr/0031-compatibility-rules.md`.
 
 use std::collections::BTreeMap;
 

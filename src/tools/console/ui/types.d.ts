@@ -1,4 +1,4 @@
-// The types of the page. `openapi` is generated from docs/openapi.json, so the page can only use what that describes.
+// The types of the page. `openapi` is generated from docs/reference/openapi.json, so the page can only use what that describes.
 
 type Paths = import('./openapi').paths;
 type Schemas = import('./openapi').components['schemas'];

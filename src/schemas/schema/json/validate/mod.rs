@@ -1,5 +1,5 @@
 //! Checks a record against its schema, as the schema's draft specifies. `compile` turns the schema into `rules` once, and
-//! `run` applies them to each record. `docs/adr/0032-json-validation.md` says why no library does this.
+//! `run` applies them to each record. `docs/internals/adr/0032-json-validation.md` says why no library does this.
 //!
 //! A record is refused, with a message that names the limit, if it
 //! - takes more than [`BASE_STEPS`] steps plus [`STEPS_PER_BYTE`] for each byte of the record, the schema and its references

@@ -1,5 +1,5 @@
 //! Reads a `.proto` text into its [tree](super::tree). The compiler checks afterwards what this grammar leaves open.
-//! `docs/adr/0040-schema-parsers.md` says why `protox-parse` can't do this.
+//! `docs/internals/adr/0040-schema-parsers.md` says why `protox-parse` can't do this.
 
 mod lexer;
 mod options;
