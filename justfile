@@ -25,20 +25,18 @@ bench *ARGS:
     cargo run --profile dist -- perf latency --topic lat --records 2000 --acks 1 {{ARGS}}
     cargo run --profile dist -- perf latency --topic lat --records 2000 --with-machine {{ARGS}}
 
-# Rows that the comparison prints, but docs/reference/performance.md leaves out
-kafka_details := 'generator|passes until|replayed|without the groups: (records|ack)'
-
 # Apache Kafka and this broker under the same load, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-kafka:
-    KLAMM_DOCS_OMIT='{{kafka_details}}' benches/write-section.sh docs/reference/performance.md one-node benches/compare-kafka.sh
+    benches/write-section.sh docs/reference/performance.md one-node benches/compare-kafka.sh
+    [ "${KLAMM_UPDATE_DOCS:-0}" != 1 ] || benches/chart.py
 
 # The same with three nodes each
 compare-kafka-cluster:
-    KLAMM_COMPARE_NODES=3 KLAMM_DOCS_OMIT='{{kafka_details}}' benches/write-section.sh docs/reference/performance.md three-nodes benches/compare-kafka.sh
+    KLAMM_COMPARE_NODES=3 benches/write-section.sh docs/reference/performance.md three-nodes benches/compare-kafka.sh
 
 # Transactions on three nodes beside Kafka's, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-transactions:
-    benches/write-section.sh docs/reference/performance.md transactions benches/compare-transactions.sh
+    benches/compare-transactions.sh
 
 # 100,000 partitions beside as many as Kafka manages, and a fourth node that joins, as a table
 compare-partitions *STAGES:
@@ -46,7 +44,7 @@ compare-partitions *STAGES:
 
 # An hour of a simulated cluster, as tables
 simulate-cluster NODES='1000' PARTITIONS='100000':
-    benches/write-section.sh docs/reference/performance.md thousand-nodes cargo run --release --package klamm-scale -- {{NODES}} {{PARTITIONS}}
+    cargo run --release --package klamm-scale -- {{NODES}} {{PARTITIONS}}
 
 # Connectors beside the same ones in Kafka Connect, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-connect:
@@ -66,15 +64,15 @@ compare-mirror:
 
 # What TLS costs the broker, beside Kafka, as a table
 compare-tls:
-    benches/write-section.sh docs/reference/performance.md tls benches/compare-tls.sh
+    benches/compare-tls.sh
 
 # What connections that never log in cost the broker, as a table
 bench-strangers:
-    benches/write-section.sh docs/reference/performance.md strangers benches/strangers.py
+    benches/strangers.py
 
 # A broker with one arbiter beside one with two, as a table
 bench-arbiters:
-    benches/write-section.sh docs/reference/performance.md arbiters benches/arbiters.sh
+    benches/arbiters.sh
 
 # The console's pages, lists and searches, and what it costs a node, as a table
 bench-console *STAGES:
@@ -82,7 +80,7 @@ bench-console *STAGES:
 
 # How closely the broker keeps quotas, as a table
 bench-quotas:
-    benches/write-section.sh docs/reference/performance.md quotas benches/quotas.sh
+    benches/quotas.sh
 
 # Two binaries of Klamm under the same short loads in turns, as a table
 compare-builds EARLIER LATER:
@@ -90,7 +88,7 @@ compare-builds EARLIER LATER:
 
 # The Schema Registry beside Apicurio's, /metrics and schema validation, as tables; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-registry *JOBS:
-    {{ if JOBS == "" { "KLAMM_DOCS_OMIT='memory when empty' benches/write-section.sh docs/reference/performance.md registry" } else { "" } }} benches/registry/main.py {{JOBS}}
+    benches/registry/main.py {{JOBS}}
 
 # How long writers wait when a node goes
 failover ROUNDS='20':
