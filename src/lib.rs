@@ -1,12 +1,11 @@
 //! Klamm: a distributed, partitioned, replicated log broker, built as a system of actors.
 //!
-//! Each folder is a crate. Together they are the architecture, from the words that everything shares up to
-//! the process that puts it all together; `docs/internals/architecture.md` draws them. Programs that talk to a broker
-//! need [`client`] alone, which is what the package is with `default-features = false`. The features `admin`
-//! and `serdes` add administrative tasks and records with schemas, still without the broker.
+//! Each module is a crate, and `src/README.md` describes them. Programs that talk to a broker need [`client`] alone,
+//! which is what the package is with `default-features = false`. The features `admin` and `serdes` add administrative
+//! tasks and records with schemas, still without the broker.
 //!
-//! Only [`client`] and the types in its interface are [stable](client#stability). `admin` and `serdes` are new, and may
-//! still change. The other modules are public for Klamm's own binary, tests and benchmarks, and may change in any release.
+//! [`client`], `admin`, `serdes`, `connect` and the types in their interfaces are [stable](client#stability). The other
+//! modules are public for Klamm's own binary, tests and benchmarks.
 //!
 //! A request goes this way: connection ([`server`]) → [`api`] → actor ([`actors`]) → [`engine`] → [`storage`].
 

@@ -2,7 +2,7 @@
 //!
 //! A service is a client of its own cluster. Its function `install` mounts its HTTP routes and starts its tasks. That
 //! happens before the node joins its cluster, so both reach the broker through a [`NodeHandle`], which is filled later.
-//! "Adding a service" in `docs/internals/architecture.md` has an example.
+//! "Adding a service" in `docs/internals/extending.md` has an example.
 
 mod audit;
 mod blocking;

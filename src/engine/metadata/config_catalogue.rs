@@ -1,6 +1,6 @@
 //! The catalogue of topic configs, with Kafka's names, types, defaults and valid values.
 //!
-//! It contains all of Kafka's topic configs, because tools copy them from one cluster to another. Configs without an
+//! It contains most of Kafka's topic configs, because tools copy them from one cluster to another. Configs without an
 //! effect in Klamm are stored and described like the others. [`ConfigKey::has_effect`] tells them apart.
 
 use super::valid_value::{list_items, ConfigKind, Valid};
