@@ -13,7 +13,14 @@ use crate::service::Services;
 use klamm_engine::coordinator::Location;
 use klamm_engine::group::{Answer, GroupShard, NamedTopic, Request};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{ErrorCode, TopicId, OFFSETS_TOPIC};
+use klamm_model::{ErrorCode, TopicId};
+
+// For programs written against 0.2.0.
+#[doc(hidden)]
+pub use {
+    klamm_engine::metadata::internal_topics::is_coordinator_topic as is_internal_topic,
+    klamm_model::OFFSETS_TOPIC,
+};
 
 /// Kafka's `offsets.commit.timeout.ms`. The offsets may still be committed later.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -14,6 +14,10 @@ pub const FRAME_BYTES_MAX: usize = 100 * 1024 * 1024;
 pub const ANSWER_BYTES_MAX: usize = FRAME_BYTES_MAX + 1024 * 1024;
 /// Largest frame until the client has sent ApiVersions, so that an unknown peer can't occupy much memory.
 pub const FRAME_BYTES_MAX_INITIAL: usize = 512 * 1024;
+
+// For programs written against 0.1.0.
+#[doc(hidden)]
+pub use FRAME_BYTES_MAX_INITIAL as FRAME_BYTES_MAX_UNGREETED;
 /// Size of the length before each frame.
 pub const FRAME_LENGTH_BYTES: usize = 4;
 

@@ -35,6 +35,7 @@ pub use codec::{
 pub use encoding::{Decoded, Encoding, Envelope, Refused};
 pub use frame::{
     split_frame, FrameError, Segments, ANSWER_BYTES_MAX, FRAME_BYTES_MAX, FRAME_BYTES_MAX_INITIAL,
+    FRAME_BYTES_MAX_UNGREETED,
 };
 pub use messages::*;
 pub use opaque::Opaque;

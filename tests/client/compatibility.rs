@@ -566,3 +566,15 @@ async fn a_program_produces_consumes_and_commits() -> Result<(), Box<dyn Error>>
     assert_eq!(client.admin().group_offsets("baristas").await?, committed);
     Ok(())
 }
+
+/// Items outside the client that have moved, under the paths that those commits gave them.
+#[allow(unused_imports)]
+mod former_paths {
+    use klamm::actors::group_coordinator::{is_internal_topic, OFFSETS_TOPIC};
+    use klamm::actors::peer::Services;
+    use klamm::api::{audit::Audit, authentication::Authenticator, authorization::Authorizer};
+    use klamm::api::{quotas::Throttle, ListenerSettings};
+    use klamm::engine::{metadata::SCHEMAS_TOPIC, transaction::TRANSACTIONS_TOPIC};
+    use klamm::protocol::kafka::{decode_nullable_struct, encode_nullable_struct};
+    use klamm::protocol::FRAME_BYTES_MAX_UNGREETED;
+}

@@ -75,6 +75,10 @@ pub use state::{Down, LinkState};
 pub use tls::LinkTls;
 pub use visitor::{visit, Visit};
 
+// For programs written against 0.2.0.
+#[doc(hidden)]
+pub use Handlers as Services;
+
 use session::assumed_frame_bytes_max;
 
 /// A peer's identity, which it has proved in the handshake.

@@ -17,7 +17,7 @@ mod errors;
 mod groups;
 mod internal_topics;
 mod limits;
-mod quotas;
+pub mod quotas;
 mod records;
 mod refusals;
 mod replicas;
@@ -37,6 +37,10 @@ pub use records::produce;
 pub use session::Session;
 pub use topics::create_topics::{answer as create_topics, is_topic_created};
 pub use transactions::producer_ids::ProducerIds;
+
+// For programs written against 0.2.0.
+#[doc(hidden)]
+pub use klamm_security::{audit, authentication, authentication::ListenerSettings, authorization};
 
 use changes::{change_partitions, change_valid};
 use errors::{invalid, with_error};

@@ -13,6 +13,10 @@
 
 pub use klamm_model::Refusal;
 
+// For programs written against 0.2.0.
+#[doc(hidden)]
+pub use klamm_model::SCHEMAS_TOPIC;
+
 pub mod alter_acls;
 pub mod alter_configs;
 pub mod alter_credentials;

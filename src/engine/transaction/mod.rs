@@ -38,6 +38,10 @@ pub use metadata::{Predecessor, Replaced, TransactionMetadata, TransactionState,
 pub use records::TransactionRecord;
 pub use shard::{Purpose, TransactionShard};
 
+// For programs written against 0.2.0.
+#[doc(hidden)]
+pub use klamm_model::TRANSACTIONS_TOPIC;
+
 /// A producer's `transactional.id`.
 pub type TransactionalId = std::sync::Arc<str>;
 

@@ -21,25 +21,35 @@ pub trait Field: Sized {
     }
 }
 
-/// A type that has an encoding for null. The provided one is for structs: a byte before them tells whether they are null.
+/// A type that has an encoding for null. The provided one is for structs.
 pub trait NullableField: Field {
     /// Writes the value, or null for `None`.
     fn encode_nullable(this: Option<&Self>, out: &mut Encoder) {
-        match this {
-            None => (-1i8).encode(out),
-            Some(value) => {
-                1i8.encode(out);
-                value.encode(out);
-            }
-        }
+        encode_nullable_struct(this, out);
     }
 
     /// Reads a value; `None` for null.
     fn decode_nullable(input: &mut Decoder<'_>) -> Result<Option<Self>, DecodeError> {
-        match i8::decode(input)? {
-            ..0 => Ok(None),
-            _ => Self::decode(input).map(Some),
+        decode_nullable_struct(input)
+    }
+}
+
+/// Encodes a struct that may be null, after a byte that tells whether it is.
+pub fn encode_nullable_struct<T: Field>(value: Option<&T>, out: &mut Encoder) {
+    match value {
+        None => (-1i8).encode(out),
+        Some(value) => {
+            1i8.encode(out);
+            value.encode(out);
         }
+    }
+}
+
+/// The counterpart of [`encode_nullable_struct`].
+pub fn decode_nullable_struct<T: Field>(input: &mut Decoder<'_>) -> Result<Option<T>, DecodeError> {
+    match i8::decode(input)? {
+        ..0 => Ok(None),
+        _ => T::decode(input).map(Some),
     }
 }
 

@@ -1,5 +1,9 @@
 //! Administration of client quotas. [`klamm_security::quotas`] enforces them.
 
-pub mod alter_client_quotas;
-pub mod describe_client_quotas;
-pub mod quota_entities;
+pub(crate) mod alter_client_quotas;
+pub(crate) mod describe_client_quotas;
+pub(crate) mod quota_entities;
+
+// For programs written against 0.2.0.
+#[doc(hidden)]
+pub use klamm_security::quotas::*;
