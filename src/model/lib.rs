@@ -5,6 +5,7 @@
 
 mod acl;
 mod authentication;
+mod backoff;
 mod credential;
 mod error_code;
 mod ids;
@@ -28,6 +29,7 @@ pub use acl::{
     ACL_TEXT_BYTES_MAX, ACL_WILDCARD, USER_NAME_BYTES_MAX,
 };
 pub use authentication::Authentication;
+pub use backoff::Backoff;
 pub use credential::{ScramCredential, ScramMechanism, TokenKey, SCRAM_ITERATIONS};
 pub use error_code::ErrorCode;
 pub use ids::{

@@ -21,6 +21,7 @@ use tokio::time::{sleep, timeout, Duration, Instant};
 use super::network::{Exclusion, PeerClient};
 use super::rpc::{Lead, Reply, Request};
 use super::{Leadership, RaftSettings};
+use klamm_model::Backoff;
 
 /// A voter reports no leader after this many missed heartbeats. With a higher number, it would
 /// still report one when the first voter's election timeout expires.
@@ -203,6 +204,7 @@ impl PreVote<'_> {
     async fn await_leaderless(&self, voter: NodeId) -> Duration {
         // The voters learn of a leader's exit at almost the same time.
         let mut pause = Duration::from_millis(2);
+        let backoff = Backoff::new(pause, self.leader_contact.heartbeat / 3);
         loop {
             let requests = self.client.call(voter, Request::Greet);
             if let Ok(Ok(Reply::Greeted(greeted))) =
@@ -226,7 +228,7 @@ impl PreVote<'_> {
                 }
             }
             sleep(pause).await;
-            pause = (2 * pause).min(self.leader_contact.heartbeat / 3);
+            pause = backoff.after(pause);
         }
     }
 }

@@ -20,11 +20,9 @@ use crate::service::{OnFailure, Services};
 use crate::status::{ActorStatus, Kind, Registration, Registry};
 use klamm_engine::metadata::{MetadataImage, TopicConfig};
 use klamm_engine::supervision::Role;
-use klamm_model::{BrokerId, LeaderEpoch, PartitionId};
+use klamm_model::{Backoff, BrokerId, LeaderEpoch, PartitionId};
 
-/// The delay after the first failure. It doubles with each one.
-const RESTART_DELAY_MIN: Duration = Duration::from_millis(10);
-const RESTART_DELAY_MAX: Duration = Duration::from_secs(2);
+const RESTART_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_secs(2));
 
 /// The settings shared by all coordinators of one kind.
 pub struct CoordinatorSettings<C> {
@@ -242,9 +240,9 @@ impl<C: HostedCore> CoordinatorHost<C> {
         };
         slot.handle.disconnect();
         slot.handle.status().restarting();
-        let delay = RESTART_DELAY_MIN * 2u32.saturating_pow(slot.failures.min(16));
+        let delay = RESTART_BACKOFF.delay(slot.failures);
         slot.failures += 1;
-        slot.state = SlotState::Waiting(Instant::now() + delay.min(RESTART_DELAY_MAX));
+        slot.state = SlotState::Waiting(Instant::now() + delay);
     }
 
     /// When the next restart delay is over. Slots whose delay was over at `now` wait for their partition's leader,

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use klamm_model::Backoff;
+
 /// The pause after the second failure; there is none after the first. Each later one is twice as long, up to
 /// [`SOON_MAX`].
 const FIRST: Duration = Duration::from_millis(5);
@@ -31,11 +33,11 @@ pub enum Attempt {
 
 /// The pauses between attempts.
 #[derive(Debug, Default)]
-pub struct Backoff {
+pub struct DialBackoff {
     failed: u32,
 }
 
-impl Backoff {
+impl DialBackoff {
     /// The pause after an attempt. `random` is any number.
     pub fn after(&mut self, attempt: Attempt, random: u32) -> Duration {
         if attempt == Attempt::Held {
@@ -44,8 +46,8 @@ impl Backoff {
         }
         let pause = match self.failed {
             0 => Duration::ZERO,
-            soon if soon < SOON_ATTEMPTS => doubled(FIRST, soon - 1).min(SOON_MAX),
-            late => doubled(SOON_MAX, late - SOON_ATTEMPTS + 1).min(LATE_MAX),
+            soon if soon < SOON_ATTEMPTS => Backoff::new(FIRST, SOON_MAX).delay(soon - 1),
+            late => Backoff::new(SOON_MAX, LATE_MAX).delay(late - SOON_ATTEMPTS + 1),
         };
         let pause = match attempt {
             Attempt::Rejected => pause.max(REJECTED_MIN),
@@ -62,17 +64,13 @@ impl Backoff {
     }
 }
 
-fn doubled(pause: Duration, times: u32) -> Duration {
-    pause.saturating_mul(1 << times.min(16))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_broken_link_is_dialed_at_once_then_soon_then_less_often() {
-        let mut backoff = Backoff::default();
+        let mut backoff = DialBackoff::default();
         assert_eq!(backoff.after(Attempt::Held, 7), Duration::ZERO);
         let pauses: Vec<u128> = (0..=60)
             .map(|_| backoff.after(Attempt::Failed, 0).as_millis())
@@ -88,7 +86,7 @@ mod tests {
     #[test]
     fn jitter_lengthens_a_pause_by_at_most_a_quarter() {
         for random in [0, 1, 511, 1023, 1024, u32::MAX] {
-            let pause = Backoff::default().after(Attempt::Rejected, random);
+            let pause = DialBackoff::default().after(Attempt::Rejected, random);
             assert!((REJECTED_MIN..=REJECTED_MIN * 5 / 4).contains(&pause));
         }
     }

@@ -15,7 +15,7 @@ use tokio::sync::{watch, Notify};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::backoff::{Attempt, Backoff, REDIAL_INTERVAL_MAX};
+use super::backoff::{Attempt, DialBackoff, REDIAL_INTERVAL_MAX};
 use super::conflicts::DUPLICATE;
 use super::drive::{drive, Ended};
 use super::gauges::LinkGauges;
@@ -178,7 +178,7 @@ impl Link {
 
     /// Connects again and again, and drives each connection until it ends.
     async fn run(self: Arc<Link>, hub: Arc<Hub>) {
-        let mut backoff = Backoff::default();
+        let mut backoff = DialBackoff::default();
         while !hub.is_closing() {
             let dialed = tokio::select! {
                 dialed = self.dial_when_allowed(&hub) => dialed,

@@ -15,11 +15,9 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::{OnFailure, Outcome, FAILED_AT_GAUGE};
 use crate::exit_guard::panic_message;
 use crate::status::{locked, ActorStatus, Gauges};
-use klamm_model::Timestamp;
+use klamm_model::{Backoff, Timestamp};
 
-/// The pause after the first failure. It doubles with each further one.
-const RESTART_DELAY_MIN: Duration = Duration::from_millis(50);
-const RESTART_DELAY_MAX: Duration = Duration::from_secs(1);
+const RESTART_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 /// After a run of this length, a failure counts as the first.
 const HEALTHY_RUN: Duration = Duration::from_secs(5);
 
@@ -53,7 +51,7 @@ impl Runner {
 
     async fn run(&self, mut service: Box<dyn Run>) {
         let name = self.status.name();
-        let mut delay = RESTART_DELAY_MIN;
+        let mut backoff = RESTART_BACKOFF;
         while !self.stop.is_cancelled() {
             let began = Instant::now();
             self.status.started();
@@ -71,12 +69,12 @@ impl Runner {
                 return;
             }
             if began.elapsed() >= HEALTHY_RUN {
-                delay = RESTART_DELAY_MIN;
+                backoff = RESTART_BACKOFF;
             }
+            let delay = backoff.next_delay();
             log::error!("service {name} failed: {reason}. Restarting it in {delay:?}");
             self.status.restarting();
             self.stop.run_until_cancelled(sleep(delay)).await;
-            delay = RESTART_DELAY_MAX.min(delay * 2);
         }
         self.status.stopped();
     }

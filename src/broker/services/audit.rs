@@ -9,13 +9,11 @@ use crate::{Broker, Setup};
 use klamm_actors::service::OnFailure;
 use klamm_client::{Producer, ProducerConfig, ProducerRecord};
 use klamm_config::AUDIT_BATCH_BYTES_MAX;
-use klamm_model::AUDIT_TOPIC;
+use klamm_model::{Backoff, AUDIT_TOPIC};
 
 /// How long the producer resends a record. After that another producer sends it, which may duplicate it.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
-/// It doubles with each failure.
-const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
-const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
+const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
 /// Before the first warning, since a new cluster needs a moment until it has enough brokers.
 const FIRST_WARNING: Duration = Duration::from_secs(5);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -52,14 +50,13 @@ impl Writer {
                 self.taken = broker.context.security.audit.take_records().await;
             }
             let mut next_warning = Instant::now() + FIRST_WARNING;
-            let mut delay = RETRY_DELAY_MIN;
+            let mut backoff = RETRY_BACKOFF;
             while let Err(error) = self.write(broker).await {
                 if Instant::now() >= next_warning {
                     log::warn!("can't write the audit events to {AUDIT_TOPIC}: {error}. Retrying");
                     next_warning = Instant::now() + WARNING_INTERVAL;
                 }
-                sleep(delay).await;
-                delay = RETRY_DELAY_MAX.min(delay * 2);
+                sleep(backoff.next_delay()).await;
             }
         }
     }

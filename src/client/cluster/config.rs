@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::{bootstrap, FOREVER};
 use crate::ClientError;
+use klamm_model::Backoff;
 
 /// The first retries of a transaction's request have short pauses: this many, of this length. They cover a fail-over.
 const QUICK_RETRIES: u32 = 50;
@@ -76,9 +77,9 @@ impl ClientConfig {
     /// The pause after this many failures in a row. It doubles each time, and is up to a fifth shorter at random,
     /// so that clients don't retry in step.
     pub(crate) fn backoff(&self, failures: u32) -> Duration {
-        let doubled = self.retry_backoff * 2u32.saturating_pow(failures.saturating_sub(1).min(16));
+        let backoff = Backoff::new(self.retry_backoff, self.retry_backoff_max);
         let chance = RandomState::new().hash_one(failures) % 200;
-        doubled.min(self.retry_backoff_max) * (1000 - chance as u32) / 1000
+        backoff.delay(failures.saturating_sub(1).min(16)) * (1000 - chance as u32) / 1000
     }
 
     /// Like [`ClientConfig::backoff`], for a transaction: consumers wait for its end.

@@ -60,7 +60,7 @@ pub use comparison::{Answer, Answers, Question};
 pub use effect::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser, OpenError, Role};
 pub use reconcile::has_moved_away;
 pub use repair::Verdict;
-use replica::{LocalReplica, Phase, GIVE_UP_DELAY, RESTART_DELAY_MAX, RESTART_DELAY_MIN};
+use replica::{LocalReplica, Phase, GIVE_UP_DELAY, RESTART_BACKOFF};
 pub use report::Reporting;
 pub use sleep::{Asleep, SleepOutcome, SleepSettings};
 use sleep::{Schedule, Sleeper};
@@ -327,7 +327,7 @@ impl Supervision {
         after: Duration,
     ) -> Option<Effect> {
         let replica = self.replicas.get(&id)?;
-        let after = (2 * after).clamp(RESTART_DELAY_MIN, RESTART_DELAY_MAX);
+        let after = RESTART_BACKOFF.after(after);
         let waits = replica.phase == Phase::LeaderDied(seen) && self.end == End::NotYet;
         waits.then_some(Effect::RaiseEpoch { id, seen, after })
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser, Role};
-use klamm_model::{LeaderEpoch, PartitionId, Uptime};
+use klamm_model::{Backoff, LeaderEpoch, PartitionId, Uptime};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
@@ -53,12 +53,11 @@ pub(super) struct LocalReplica {
 pub(super) const GIVE_UP_DELAY: Duration = Duration::from_secs(10);
 /// How long to wait before a log that could not be opened is opened again; longer each time. A broker that shuts down
 /// waits for it.
-const REOPEN_DELAY_MIN: Duration = Duration::from_secs(1);
-const REOPEN_DELAY_MAX: Duration = Duration::from_secs(5);
+const REOPEN_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
 /// A replica that dies again within this time is restarted after a longer delay each time.
 const CALM: Duration = Duration::from_secs(60);
-pub(super) const RESTART_DELAY_MIN: Duration = Duration::from_millis(50);
-pub(super) const RESTART_DELAY_MAX: Duration = Duration::from_secs(5);
+pub(super) const RESTART_BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 impl LocalReplica {
     pub fn new(assignment: Assignment, role: Role) -> LocalReplica {
@@ -199,9 +198,9 @@ impl LocalReplica {
             LastUser::CorruptReplica => LastUser::DeadReplica,
             last_user => last_user,
         };
-        let after = REOPEN_DELAY_MIN * 2u32.saturating_pow(self.failures.min(16));
+        let after = REOPEN_BACKOFF.delay(self.failures);
         self.failures += 1;
-        self.open(id, last_user, after.min(REOPEN_DELAY_MAX))
+        self.open(id, last_user, after)
     }
 
     /// Steps down if this replica leads and another one could.
@@ -272,6 +271,6 @@ impl LocalReplica {
 fn restart_delay(deaths: u32) -> Duration {
     match deaths {
         0 | 1 => Duration::ZERO,
-        more => (RESTART_DELAY_MIN * 2u32.saturating_pow(more.min(16) - 2)).min(RESTART_DELAY_MAX),
+        more => RESTART_BACKOFF.delay(more - 2),
     }
 }

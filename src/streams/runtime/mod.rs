@@ -17,8 +17,9 @@ mod writer;
 use std::time::Duration;
 
 pub use instance::{Instance, Local, Status};
+use klamm_model::Backoff;
 use threads::{block_on, spawn};
 use worker::Worker;
 
-/// The pause after a failure. It doubles each time, up to the second value.
-const RETRY_DELAYS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
+/// The pause after a failure.
+const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));

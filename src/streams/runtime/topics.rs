@@ -11,7 +11,7 @@ use klamm_protocol::describe_configs::ConfigSource;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
-use super::RETRY_DELAYS;
+use super::RETRY_BACKOFF;
 use crate::task::{Layout, Plan, Stage};
 use crate::{Config, Error, Result};
 
@@ -134,7 +134,7 @@ pub async fn prepare_with_retries(
     plan: Arc<Plan>,
     config: Config,
 ) -> Result<Topics> {
-    let mut delay = RETRY_DELAYS.0;
+    let mut backoff = RETRY_BACKOFF;
     loop {
         match prepare(client, plan.clone(), config.clone()).await {
             Err(error) if error.is_retriable() => {
@@ -142,8 +142,7 @@ pub async fn prepare_with_retries(
             }
             outcome => return outcome,
         }
-        tokio::time::sleep(delay).await;
-        delay = (delay * 2).min(RETRY_DELAYS.1);
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 

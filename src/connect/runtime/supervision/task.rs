@@ -18,10 +18,9 @@ use crate::Worker;
 use klamm_actors::service::guarded;
 use klamm_actors::status::{ActorStatus, Kind, Registration};
 use klamm_connect::{Error, ErrorKind, Result};
+use klamm_model::Backoff;
 
-/// The pause after the first failure. It doubles with each further one.
-const RESTART_DELAY_MIN: Duration = Duration::from_millis(100);
-const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
+const RESTART_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
 /// After a run of this length, the status no longer shows the last failure, and the next one counts as the first.
 const HEALTHY_RUN: Duration = Duration::from_secs(30);
 /// How long a task may take to stop. Then its future is dropped.
@@ -87,7 +86,7 @@ impl TaskActor {
 
     /// Returns when the order is superseded, or with an error that a restart wouldn't cure.
     async fn keep_running(&self, order: &Order) -> Result<()> {
-        let (mut delay, mut last_failure) = (RESTART_DELAY_MIN, None);
+        let (mut backoff, mut last_failure) = (RESTART_BACKOFF, None);
         loop {
             let began = Instant::now();
             let cause = match self.attempt(order, last_failure.take()).await {
@@ -95,8 +94,9 @@ impl TaskActor {
                 ended => return ended,
             };
             if began.elapsed() >= HEALTHY_RUN {
-                delay = RESTART_DELAY_MIN;
+                backoff = RESTART_BACKOFF;
             }
+            let delay = backoff.next_delay();
             log::warn!(
                 "task {} failed: {}. Restarting it in {delay:?}",
                 self.id,
@@ -109,7 +109,7 @@ impl TaskActor {
             if timeout(delay, self.superseded(order)).await.is_ok() {
                 return Ok(());
             }
-            (delay, last_failure) = (RESTART_DELAY_MAX.min(delay * 2), Some(cause));
+            last_failure = Some(cause);
         }
     }
 

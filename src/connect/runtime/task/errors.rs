@@ -9,7 +9,7 @@ use tokio::time::{sleep, Instant};
 
 use klamm_client::{ClientError, ProduceError, TransactionError};
 use klamm_connect::{Error, ErrorKind, Result};
-use klamm_model::ErrorCode;
+use klamm_model::{Backoff, ErrorCode};
 
 use super::Observer;
 use crate::config::ErrorPolicy;
@@ -167,11 +167,8 @@ impl ErrorHandler {
             ));
             return Err(Fault { error, ..fault });
         }
-        retries.delay = retries
-            .delay
-            .saturating_mul(2)
-            .max(RETRY_DELAY_MIN)
-            .min(self.policy.retry_delay_max);
+        let backoff = Backoff::new(RETRY_DELAY_MIN, self.policy.retry_delay_max);
+        retries.delay = backoff.after(retries.delay);
         self.count("total_record_failures", 1);
         self.count("total_retries", 1);
         self.warn(format_args!(

@@ -11,7 +11,7 @@ use std::future::ready;
 use std::time::Duration;
 
 use klamm_client::{Batches, Client, ClientError, Consumer, GroupOffsets};
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{Backoff, Offset, Timestamp};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout, Instant};
@@ -23,7 +23,7 @@ use super::input::Pause;
 use super::restore::{Job, Restorer};
 use super::topics::Topics;
 use super::writer::Writer;
-use super::{block_on, Status, RETRY_DELAYS};
+use super::{block_on, Status, RETRY_BACKOFF};
 use crate::task::Outbox;
 use crate::{Error, Result};
 use rebalance::Losses;
@@ -55,7 +55,7 @@ pub struct Worker {
     /// When the last commit began, and since when there is something for the next.
     committed_at: Instant,
     dirty_since: Option<Instant>,
-    retry_delay: Duration,
+    backoff: Backoff,
     /// The record at which each partition has failed, if any, and why.
     malformed: BTreeMap<(String, i32), (Offset, Error)>,
     upkeep: Upkeep,
@@ -88,7 +88,7 @@ impl Worker {
             topics,
             committed_at: Instant::now(),
             dirty_since: None,
-            retry_delay: RETRY_DELAYS.0,
+            backoff: RETRY_BACKOFF,
             malformed: BTreeMap::new(),
             upkeep: Upkeep::new(),
             mailbox,
@@ -182,8 +182,7 @@ impl Worker {
 
     /// Returns to the last commit, after a pause.
     async fn recover(&mut self) -> Result {
-        sleep(self.retry_delay).await;
-        self.retry_delay = (self.retry_delay * 2).min(RETRY_DELAYS.1);
+        sleep(self.backoff.next_delay()).await;
         self.topics = self.topics.refreshed(&self.client).await?;
         // First, since the offsets of lost partitions may never be free of their new owner's transactions.
         self.consumer.rebalance()?;
@@ -358,7 +357,7 @@ impl Worker {
         });
         self.malformed
             .retain(|partition, (offset, _)| offsets.get(partition) <= Some(&*offset));
-        (self.dirty_since, self.retry_delay) = (None, RETRY_DELAYS.0);
+        (self.dirty_since, self.backoff) = (None, RETRY_BACKOFF);
         Ok(())
     }
 

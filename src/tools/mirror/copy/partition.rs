@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use klamm_client::TopicPartition;
-use klamm_model::{ErrorCode, Offset, TopicId, SCHEMAS_TOPIC};
+use klamm_model::{Backoff, ErrorCode, Offset, TopicId, SCHEMAS_TOPIC};
 use klamm_protocol::produce::{self, PartitionProduceData, TopicProduceData};
 use klamm_protocol::Records;
 use klamm_record::Batch;
@@ -77,7 +77,7 @@ impl Copier {
                 *failure = Some((error, since));
                 pause = match began.elapsed() > RETRY_PAUSE_MAX {
                     true => RETRY_PAUSE_MIN,
-                    false => (pause * 2).min(RETRY_PAUSE_MAX),
+                    false => Backoff::new(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX).after(pause),
                 };
             }
             sleep(pause).await;

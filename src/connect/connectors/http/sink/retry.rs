@@ -8,6 +8,7 @@ use bytes::Bytes;
 use http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{Method, Response};
 use klamm_connect::{ConfigError, ErrorKind, Result, Settings};
+use klamm_model::Backoff;
 
 use super::requests::Requests;
 
@@ -92,10 +93,7 @@ impl Policy {
         if !self.is_exponential {
             return self.backoff;
         }
-        let grown = self
-            .backoff
-            .saturating_mul(2u32.saturating_pow(retries))
-            .min(BACKOFF_MAX.max(self.backoff));
+        let grown = Backoff::new(self.backoff, BACKOFF_MAX.max(self.backoff)).delay(retries);
         grown + grown * (self.jitter.hash_one(retries) % 25) as u32 / 100
     }
 }

@@ -15,7 +15,7 @@ use klamm_client::{
     TopicPartition,
 };
 use klamm_connect::Result;
-use klamm_model::Offset;
+use klamm_model::{Backoff, Offset};
 
 use super::subscription::Subscription;
 use crate::config::SinkConfig;
@@ -29,8 +29,8 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(300);
 const BUFFER_BYTES: usize = 8 * 1024 * 1024;
 /// The size of the records that are converted between two looks at the group and the topics.
 const POLL_BYTES_MAX: usize = 1024 * 1024;
-/// The pause before a task looks at its group again. It doubles each time, up to the second value.
-const LOOK_DELAYS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
+/// The pause before a task looks at its group again.
+const LOOK_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_secs(1));
 
 /// A change of the assignment.
 pub enum Change {
@@ -121,14 +121,13 @@ pub(super) fn join(
 /// Removes this task's members for other subscriptions, and those of tasks that the connector no longer has. It waits until
 /// the task has joined, since a group that has become empty delays its next rebalance.
 pub(super) async fn remove_obsolete(attempt: &Attempt<'_>, group: &str, own: Option<String>) {
-    let (mut delay, delay_max) = LOOK_DELAYS;
+    let mut backoff = LOOK_BACKOFF;
     // If it fails for long, the sessions of those members end anyway.
     while !try_remove_obsolete(attempt, group, own.as_deref())
         .await
         .unwrap_or(false)
     {
-        sleep(delay).await;
-        delay = (delay * 2).min(delay_max);
+        sleep(backoff.next_delay()).await;
     }
 }
 

@@ -9,7 +9,7 @@ use tokio::time::{sleep, sleep_until, Instant};
 
 use klamm_client::{ClientError, ProduceError, Producer, TransactionError};
 use klamm_connect::{Error, ErrorKind, Result};
-use klamm_model::{ErrorCode, Operation, Timestamp};
+use klamm_model::{Backoff, ErrorCode, Operation, Timestamp};
 
 use super::encoded::Encoded;
 use super::Queued;
@@ -17,8 +17,9 @@ use crate::config::SourceConfig;
 use crate::task::target::Target;
 use crate::task::{transaction_error, Attempt};
 
-/// The pause before a transaction is repeated. It doubles each time, up to the second value.
-const RETRY_DELAYS: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
+/// The pause before a transaction is repeated.
+const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), RETRY_DELAY_MAX);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
 /// How often a commit that doesn't complete is logged.
 const STALL_REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -101,7 +102,7 @@ impl<'a> Writer<'a> {
     /// Only the first attempt is paced, in case that has made it time out.
     async fn repeat_until_committed(&self, batches: &[Encoded]) -> Result<()> {
         let mut is_paced = true;
-        let (mut delay, delay_max) = RETRY_DELAYS;
+        let mut backoff = RETRY_BACKOFF;
         while let Err(error) = self.transact(batches, is_paced).await {
             is_paced = false;
             if !error.is_retriable() || error.is_outcome_unknown() || lacks_partition(&error) {
@@ -111,8 +112,7 @@ impl<'a> Writer<'a> {
             self.attempt
                 .errors
                 .warn(format_args!("{error}; it will be repeated"));
-            sleep(delay).await;
-            delay = (delay * 2).min(delay_max);
+            sleep(backoff.next_delay()).await;
         }
         Ok(())
     }
@@ -166,7 +166,7 @@ impl<'a> Writer<'a> {
                 {
                     Ok(_) => {}
                     Err(error) if error.kind() == ErrorKind::Retriable => {
-                        retry_at = Instant::now() + RETRY_DELAYS.1
+                        retry_at = Instant::now() + RETRY_DELAY_MAX
                     }
                     Err(error) => return error,
                 }
