@@ -7,7 +7,7 @@ use std::time::Duration;
 use actix::prelude::*;
 use tokio::sync::mpsc;
 
-use crate::status::locked;
+use klamm_model::lock;
 use klamm_storage::fs::full_disk;
 
 /// A fault of one actor or service.
@@ -34,12 +34,12 @@ enum Target {
 impl FaultInjector {
     /// To be called when an actor has started.
     pub fn connect(&self, recipient: Recipient<Fault>) {
-        *locked(&self.0) = Some(Target::Actor(recipient));
+        *lock(&self.0) = Some(Target::Actor(recipient));
     }
 
     /// Returns `false` if nothing is running.
     pub fn inject(&self, fault: Fault) -> bool {
-        match &*locked(&self.0) {
+        match &*lock(&self.0) {
             Some(Target::Actor(actor)) => actor.try_send(fault).is_ok(),
             Some(Target::Service(service)) => service.send(fault).is_ok(),
             None => false,
@@ -53,7 +53,7 @@ pub(crate) async fn with_faults(
     injector: &FaultInjector,
 ) -> Result<(), String> {
     let (sender, mut faults) = mpsc::unbounded_channel();
-    *locked(&injector.0) = Some(Target::Service(sender));
+    *lock(&injector.0) = Some(Target::Service(sender));
     let mut stall = None;
     loop {
         let resumed = async {

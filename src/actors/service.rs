@@ -21,7 +21,8 @@ use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::handle::Handle;
-use crate::status::{locked, ActorStatus, Kind, Registration, Registry, State};
+use crate::status::{ActorStatus, Kind, Registration, Registry, State};
+use klamm_model::lock;
 use runner::{LastFailure, Runner};
 
 pub use runner::guarded;
@@ -173,14 +174,14 @@ impl Services {
             abort: started.abort.clone(),
             _running: started.ended.clone().drop_guard(),
         };
-        locked(&self.started).push(started);
+        lock(&self.started).push(started);
         runner
     }
 
     /// Stops the service of this name, if the set has one, and removes it from the list of actors.
     pub async fn stop(&self, name: &str) {
         let found = {
-            let mut started = locked(&self.started);
+            let mut started = lock(&self.started);
             let index = started.iter().position(|it| it.status.name() == name);
             index.map(|index| started.remove(index))
         };
@@ -191,7 +192,7 @@ impl Services {
 
     /// Stops the services one by one, the newest first.
     pub async fn stop_all(&self) {
-        let newest = || locked(&self.started).pop();
+        let newest = || lock(&self.started).pop();
         while let Some(service) = newest() {
             service.stop().await;
         }

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicI64, AtomicU64, AtomicU8};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use klamm_model::{Timestamp, Uptime};
+use klamm_model::{lock, Timestamp, Uptime};
 
 /// The failures of all actors of this process, so that nobody has to look at each actor to learn that there were none.
 static FAILURES: AtomicU64 = AtomicU64::new(0);
@@ -204,12 +204,12 @@ impl ActorStatus {
 
     /// Its present kind.
     pub fn kind(&self) -> Kind {
-        *locked(&self.kind)
+        *lock(&self.kind)
     }
 
     /// To be called before an actor of another kind starts.
     pub fn set_kind(&self, kind: Kind) {
-        *locked(&self.kind) = kind;
+        *lock(&self.kind) = kind;
     }
 
     /// Unique among the actors of its kind: `orders-0`, say.
@@ -231,7 +231,7 @@ impl ActorStatus {
 
     /// Records why the actor has ended.
     pub fn failed(&self, reason: String) {
-        let mut failure = locked(&self.failure);
+        let mut failure = lock(&self.failure);
         *failure = Some(Box::new(Failure {
             number: FAILURES.fetch_add(1, Release) + 1,
             time: Timestamp::now(),
@@ -241,7 +241,7 @@ impl ActorStatus {
 
     /// `None` if it has never failed.
     pub fn last_failure(&self) -> Option<Failure> {
-        locked(&self.failure).as_deref().cloned()
+        lock(&self.failure).as_deref().cloned()
     }
 
     /// The actor has failed, and another one is about to take its place.
@@ -336,7 +336,7 @@ impl Registry {
     /// Lists the actor until the registration is dropped.
     pub fn register(&self, status: Arc<ActorStatus>) -> Registration {
         let number = self.registered.fetch_add(1, Relaxed);
-        locked(&self.actors).insert(number, status);
+        lock(&self.actors).insert(number, status);
         Registration {
             registry: self.clone(),
             number,
@@ -345,12 +345,12 @@ impl Registry {
 
     /// In the order of their registration.
     pub fn unsorted(&self) -> Vec<Arc<ActorStatus>> {
-        locked(&self.actors).values().cloned().collect()
+        lock(&self.actors).values().cloned().collect()
     }
 
     /// Likewise, each with a number that no other actor ever has.
     pub fn numbered(&self) -> Vec<(u64, Arc<ActorStatus>)> {
-        let actors = locked(&self.actors);
+        let actors = lock(&self.actors);
         actors
             .iter()
             .map(|(number, it)| (*number, it.clone()))
@@ -366,7 +366,7 @@ impl Registry {
 
     /// The newest one of this name: a topic may have been deleted and created again.
     pub fn find(&self, kind: &str, name: &str) -> Option<Arc<ActorStatus>> {
-        let actors = locked(&self.actors);
+        let actors = lock(&self.actors);
         let mut newest_first = actors.values().rev();
         let found = newest_first.find(|status| status.name == name && status.kind().name() == kind);
         found.cloned()
@@ -381,13 +381,8 @@ pub struct Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        locked(&self.registry.actors).remove(&self.number);
+        lock(&self.registry.actors).remove(&self.number);
     }
-}
-
-/// Ignores poisoning: no holder of these locks can leave anything half-done.
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

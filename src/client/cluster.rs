@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::time::{sleep_until, timeout, Instant};
@@ -24,7 +24,7 @@ use super::{
     Admin, Appender, ClientError, Consumer, ConsumerConfig, Producer, ProducerConfig, Security,
     TransactionConfig,
 };
-use klamm_model::{BrokerId, Caller, Isolation};
+use klamm_model::{lock, BrokerId, Caller, Isolation};
 use klamm_protocol::{act_as, metadata, Api, Encoding};
 
 /// The code of an `async fn` is compiled again in each crate that awaits it, and that of a boxed future only here. So large
@@ -107,10 +107,6 @@ struct SlotState {
     failures: u32,
     /// The last failed attempt. Callers that waited for it share its error.
     last_failure: Option<(Instant, ClientError)>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Client {

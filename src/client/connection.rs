@@ -16,7 +16,7 @@ use std::collections::HashMap;
 use std::io;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,6 +25,7 @@ use tokio::time::{sleep, timeout, timeout_at, Instant};
 
 use super::node::{self, NodeDialer, NodeRoute};
 use super::{ClientConfig, ClientError, Security};
+use klamm_model::lock;
 use klamm_protocol::fetch::QUOTA_WAIT_MAX;
 use klamm_protocol::kafka::Field;
 use klamm_protocol::{api_versions, Api, ApiKey, EncodeError, Encoding, RequestHeader, Segments};
@@ -469,7 +470,7 @@ fn lost(address: &str, reason: &str) -> ClientError {
 
 impl Shared {
     fn pending(&self) -> MutexGuard<'_, Pending> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.pending)
     }
 
     /// Ends the connection and fails its pending calls. The first reason is kept.

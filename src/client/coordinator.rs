@@ -2,7 +2,7 @@
 //! and moves with it.
 
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout, Instant};
@@ -11,7 +11,7 @@ use super::admin::{check_code, only_result};
 use super::cluster::{Boxed, LEADER_CHECK_INTERVAL};
 use super::connection::{Call, Connection, Purpose};
 use super::{Client, ClientError};
-use klamm_model::{BrokerId, ErrorCode};
+use klamm_model::{lock, BrokerId, ErrorCode};
 use klamm_protocol::find_coordinator::{KEY_GROUP, KEY_TRANSACTION};
 use klamm_protocol::{find_coordinator, Api};
 
@@ -157,7 +157,7 @@ impl Coordinator {
 
     /// The coordinator as of the last call, unless that has failed.
     pub(super) fn known(&self) -> Option<BrokerId> {
-        *self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.known)
     }
 
     async fn broker(&self) -> Result<BrokerId, ClientError> {
@@ -168,7 +168,7 @@ impl Coordinator {
     }
 
     fn remember(&self, broker: Option<BrokerId>) {
-        *self.known.lock().unwrap_or_else(PoisonError::into_inner) = broker;
+        *lock(&self.known) = broker;
     }
 
     fn forget_if_failed<T>(&self, result: Result<T, ClientError>) -> Result<T, ClientError> {

@@ -3,9 +3,10 @@
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use crate::ClientError;
+use klamm_model::lock;
 use klamm_protocol::sasl::oauth::TOKEN_BYTES_MAX;
 use klamm_protocol::sasl::Credentials;
 
@@ -29,7 +30,7 @@ impl TokenFile {
     }
 
     fn latest(&self) -> String {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = lock(&self.last);
         match read_token(&self.path) {
             Ok(token) => *last = token,
             Err(error) => log::info!("using the previous token: {error}"),

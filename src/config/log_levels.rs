@@ -1,9 +1,10 @@
 //! Which messages this process logs. It starts with filters as in `RUST_LOG`, and can change single levels later.
 
 use std::collections::BTreeMap;
-use std::sync::{LazyLock, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{LazyLock, RwLock, RwLockReadGuard};
 
 use env_filter::Filter;
+use klamm_model::{read_lock, write_lock};
 use log::{Level, LevelFilter, Metadata, Record};
 
 /// The logger whose level applies where no other has one. The others are named by the start of their modules' paths.
@@ -21,12 +22,12 @@ pub struct LogLevels {
 
 /// The levels of this process. Nothing may be logged while they are held.
 pub fn current() -> RwLockReadGuard<'static, LogLevels> {
-    LEVELS.read().unwrap_or_else(PoisonError::into_inner)
+    read_lock(&LEVELS)
 }
 
 /// Changes the levels of this process.
 pub fn update(change: impl FnOnce(&mut LogLevels)) {
-    let mut levels = LEVELS.write().unwrap_or_else(PoisonError::into_inner);
+    let mut levels = write_lock(&LEVELS);
     change(&mut levels);
     log::set_max_level(levels.filter.filter());
 }

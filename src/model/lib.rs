@@ -10,6 +10,7 @@ mod credential;
 mod error_code;
 mod ids;
 mod internal_topics;
+mod locks;
 mod mirror;
 mod offset;
 mod plural;
@@ -40,6 +41,7 @@ pub use internal_topics::{
     AUDIT_TOPIC, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, KEEP_OFFSET, OFFSETS_TOPIC, SCHEMAS_TOPIC,
     SQL_PREFIX, TRANSACTIONS_TOPIC,
 };
+pub use locks::{lock, read_lock, write_lock};
 pub use mirror::{MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
 pub use offset::Offset;
 pub use plural::plural;

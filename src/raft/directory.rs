@@ -10,7 +10,7 @@
 //! list would count other majorities. Once the voters have changed, the log names each one's copy.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use async_raft::NodeId;
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::codec::{decode, encode};
 use super::log::has_entries_or_votes;
 use super::RaftError;
-use klamm_model::DirectoryId;
+use klamm_model::{lock, DirectoryId};
 use klamm_storage::meta::{MetaBatch, MetaTree};
 
 const KEY_DIRECTORY: &[u8] = b"d";
@@ -110,32 +110,32 @@ impl Directory {
     }
 
     pub fn id(&self) -> DirectoryId {
-        self.record().id
+        lock(&self.record).id
     }
 
     /// The first copy that was seen of another voter.
     pub fn known(&self, voter: NodeId) -> Option<DirectoryId> {
-        self.record().known.get(&voter).copied()
+        lock(&self.record).known.get(&voter).copied()
     }
 
     /// Only a founder is sure of them. Any other node has them from its config.
     pub fn founders(&self) -> HashSet<NodeId> {
-        self.record().voters.iter().copied().collect()
+        lock(&self.record).voters.iter().copied().collect()
     }
 
     /// Whether this node and that one are both founders.
     pub fn is_fellow_founder(&self, node: NodeId) -> bool {
-        let record = self.record();
+        let record = lock(&self.record);
         record.state != JoinState::Observing && record.voters.contains(&node)
     }
 
     pub fn is_joining(&self) -> bool {
-        self.record().state == JoinState::Joining
+        lock(&self.record).state == JoinState::Joining
     }
 
     /// Whether this copy takes part as a founder.
     pub fn has_joined(&self) -> bool {
-        self.record().state == JoinState::Joined
+        lock(&self.record).state == JoinState::Joined
     }
 
     /// Allows this copy to vote and acknowledge entries. On disk when it returns.
@@ -169,7 +169,7 @@ impl Directory {
                 true
             }
         };
-        if !is_known && self.refused().insert((voter, id)) {
+        if !is_known && lock(&self.refused).insert((voter, id)) {
             log::warn!(
                 "voter {voter} has a different copy of the metadata than before, {id}, which has no vote yet: its disk \
                  was lost, damaged or replaced"
@@ -179,21 +179,12 @@ impl Directory {
     }
 
     fn change(&self, change: impl FnOnce(&mut Record)) -> Result<(), RaftError> {
-        let mut record = self.record();
+        let mut record = lock(&self.record);
         let mut changed = record.clone();
         change(&mut changed);
         write(&self.tree, &changed)?;
         *record = changed;
         Ok(())
-    }
-
-    fn record(&self) -> MutexGuard<'_, Record> {
-        self.record.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn refused(&self) -> MutexGuard<'_, BTreeSet<(NodeId, DirectoryId)>> {
-        let refused = self.refused.lock();
-        refused.unwrap_or_else(PoisonError::into_inner)
     }
 }
 

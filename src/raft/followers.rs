@@ -1,9 +1,10 @@
 //! A leader's view of the other voters, based on their responses in the current term.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use async_raft::NodeId;
+use klamm_model::lock;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -33,7 +34,7 @@ impl Followers {
     /// Forgets all that is known, and tracks these voters from now on.
     pub fn reset(&self, others: impl IntoIterator<Item = NodeId>) {
         let unknown = others.into_iter().map(|voter| (voter, Follower::default()));
-        self.inner().followers = unknown.collect();
+        lock(&self.inner).followers = unknown.collect();
     }
 
     /// Records that a voter has answered, as a follower, a request from the time `sent`.
@@ -58,7 +59,7 @@ impl Followers {
 
     /// The last entry that a voter has acknowledged in this term.
     pub fn acknowledged_by(&self, term: u64, voter: NodeId) -> Option<u64> {
-        let inner = self.inner();
+        let inner = lock(&self.inner);
         let follower = inner.followers.get(&voter)?;
         follower.acknowledged.filter(|_| inner.term == term)
     }
@@ -72,7 +73,7 @@ impl Followers {
 
     /// All other voters, with what is known of them in this term.
     pub fn all(&self, term: u64) -> Vec<(NodeId, Follower)> {
-        let inner = self.inner();
+        let inner = lock(&self.inner);
         let known = |(voter, follower): (&NodeId, &Follower)| match inner.term == term {
             true => (*voter, *follower),
             false => (*voter, Follower::default()),
@@ -83,7 +84,7 @@ impl Followers {
     /// Whether a voter that has answered since then may lack entries. The others wouldn't receive
     /// any.
     pub fn any_lags(&self, term: u64, last: u64, since: Instant) -> bool {
-        let inner = self.inner();
+        let inner = lock(&self.inner);
         let lags = |follower: &&Follower| {
             follower.last_contact >= Some(since) && follower.acknowledged < Some(last)
         };
@@ -92,7 +93,7 @@ impl Followers {
 
     /// Whether a majority of all voters, including this one, has followed since then.
     pub fn majority_since(&self, term: u64, since: Instant) -> bool {
-        let inner = self.inner();
+        let inner = lock(&self.inner);
         let voters = inner.followers.len() + 1;
         let recent = inner.followers.values();
         let recent = recent.filter(|follower| follower.last_contact >= Some(since));
@@ -101,7 +102,7 @@ impl Followers {
     }
 
     fn update(&self, term: u64, voter: NodeId, change: impl FnOnce(&mut Follower)) {
-        let mut inner = self.inner();
+        let mut inner = lock(&self.inner);
         if term > inner.term {
             inner.term = term;
             inner.followers.values_mut().for_each(|follower| {
@@ -114,10 +115,6 @@ impl Followers {
         if let Some(follower) = inner.followers.get_mut(&voter) {
             change(follower);
         }
-    }
-
-    fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -10,7 +10,7 @@
 //! between. So its position has a key of its own.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use async_raft::raft::{Entry, EntryPayload};
 use async_raft::storage::HardState;
@@ -20,6 +20,7 @@ use super::codec::{decode, encode, LogBatch};
 use super::progress::Progress;
 use super::RaftError;
 use klamm_engine::metadata::voters::Voters;
+use klamm_model::lock;
 use klamm_storage::meta::{MetaBatch, MetaError, MetaTree};
 
 mod parts;
@@ -164,7 +165,7 @@ impl Log {
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.inner)
     }
 
     pub fn progress(&self) -> &Progress {

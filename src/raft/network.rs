@@ -1,7 +1,7 @@
 //! Requests to other voters.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use anyhow::{anyhow, Result};
 use async_raft::async_trait::async_trait;
@@ -23,6 +23,7 @@ use super::rpc::{broker_id, Answered, Envelope, Greeted, Reply, Request};
 use super::storage::Storage;
 use super::transport::RaftTransport;
 use super::RaftRpc;
+use klamm_model::lock;
 
 /// Sends requests to other voters, and checks that the answers come from the known copies of their
 /// metadata.
@@ -216,7 +217,7 @@ impl RaftNetwork<LogBatch> for Network {
     }
 
     async fn vote(&self, target: NodeId, request: VoteRequest) -> Result<VoteResponse> {
-        let votes = || self.votes.lock().unwrap_or_else(PoisonError::into_inner);
+        let votes = || lock(&self.votes);
         let term = request.term;
         let candidacy = [term, request.last_log_term, request.last_log_index];
         if votes().get(&target) == Some(&candidacy) {

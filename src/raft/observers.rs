@@ -1,13 +1,13 @@
 //! A voter's view of the observers, based on their requests.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use async_raft::NodeId;
 use tokio::time::Instant;
 
-use klamm_model::DirectoryId;
+use klamm_model::{lock, DirectoryId};
 
 /// An observer that was silent for longer follows another voter, or is gone. Kafka's value.
 const SESSION: Duration = Duration::from_secs(300);
@@ -40,7 +40,7 @@ impl Observers {
         committed: u64,
         now: Instant,
     ) {
-        let mut known = self.known();
+        let mut known = lock(&self.known);
         known.retain(|_, observer| is_recent(observer, now));
         let before = known.get(&node).and_then(|observer| observer.caught_up);
         let caught_up = (last >= committed).then_some(now).or(before);
@@ -55,15 +55,11 @@ impl Observers {
 
     /// The observers that have sent a request recently, by id.
     pub fn recent(&self, now: Instant) -> Vec<(NodeId, Observer)> {
-        let known = self.known();
+        let known = lock(&self.known);
         let recent = known
             .iter()
             .filter(|(_, observer)| is_recent(observer, now));
         recent.map(|(node, observer)| (*node, *observer)).collect()
-    }
-
-    fn known(&self) -> MutexGuard<'_, BTreeMap<NodeId, Observer>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

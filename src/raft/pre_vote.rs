@@ -11,7 +11,7 @@
 
 use std::collections::HashSet;
 use std::future::pending;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use async_raft::NodeId;
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -21,7 +21,7 @@ use tokio::time::{sleep, timeout, Duration, Instant};
 use super::network::{Exclusion, PeerClient};
 use super::rpc::{Lead, Reply, Request};
 use super::{Leadership, RaftSettings};
-use klamm_model::Backoff;
+use klamm_model::{lock, Backoff};
 
 /// A voter reports no leader after this many missed heartbeats. With a higher number, it would
 /// still report one when the first voter's election timeout expires.
@@ -49,16 +49,12 @@ impl PreVoteRequests {
     /// Requests from now on go to this receiver.
     pub fn subscribe(&self) -> mpsc::Receiver<oneshot::Sender<PreVoteOutcome>> {
         let (sender, requests) = mpsc::channel(1);
-        *self.sender() = Some(sender);
+        *lock(&self.sender) = Some(sender);
         requests
     }
 
-    fn sender(&self) -> MutexGuard<'_, Option<RequestSender>> {
-        self.sender.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub async fn request(&self) -> PreVoteOutcome {
-        let sender = self.sender().clone();
+        let sender = lock(&self.sender).clone();
         let Some(sender) = sender else {
             return PreVoteOutcome::Won;
         };

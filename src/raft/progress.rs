@@ -5,7 +5,7 @@
 //! that receives a higher count for itself than it has reported was rolled back. [`super::rollback`] handles that.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use async_raft::NodeId;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use super::codec::{decode, encode};
 use super::log::LogPosition;
 use super::RaftError;
-use klamm_model::DirectoryId;
+use klamm_model::{lock, DirectoryId};
 use klamm_storage::meta::{MetaBatch, MetaTree};
 
 const KEY_PROGRESS: &[u8] = b"p";
@@ -86,7 +86,7 @@ impl Progress {
     /// Writes a batch together with the counts. Blocks until it is on disk.
     pub fn write(&self, tree: &MetaTree, mut batch: MetaBatch) -> Result<(), RaftError> {
         let record = {
-            let inner = self.inner();
+            let inner = lock(&self.inner);
             Record {
                 writes: inner.writes.saturating_add(1),
                 seen: inner.seen.clone(),
@@ -96,14 +96,14 @@ impl Progress {
         batch.put(KEY_PROGRESS, encode(&record)?);
         tree.apply(batch)?;
         tree.flush()?;
-        let mut inner = self.inner();
+        let mut inner = lock(&self.inner);
         inner.writes = inner.writes.max(record.writes);
         Ok(())
     }
 
     /// The counts for a message of this node.
     pub fn report(&self, node: NodeId, directory: DirectoryId) -> WriteCounts {
-        let mut inner = self.inner();
+        let mut inner = lock(&self.inner);
         inner.reported = inner.writes;
         let mut counts = inner.seen.clone();
         counts.insert(node, (directory, inner.writes));
@@ -112,7 +112,7 @@ impl Progress {
 
     /// Remembers the highest count of each copy that votes.
     pub fn merge(&self, counts: &WriteCounts, votes: impl Fn(NodeId, DirectoryId) -> bool) {
-        let seen = &mut self.inner().seen;
+        let seen = &mut lock(&self.inner).seen;
         seen.retain(|node, (directory, _)| votes(*node, *directory));
         for (&node, &(directory, count)) in counts {
             let is_known = (seen.get(&node))
@@ -125,7 +125,7 @@ impl Progress {
 
     /// Compares this copy with the count that `witness` has seen of it.
     pub fn compare(&self, witness: NodeId, count: u64) {
-        let mut inner = self.inner();
+        let mut inner = lock(&self.inner);
         if count <= inner.reported {
             return;
         }
@@ -163,20 +163,16 @@ impl Progress {
 
     /// It isn't stored.
     pub fn set_limit_after_start(&self, limit: VoteLimit) {
-        self.inner().after_start = limit;
+        lock(&self.inner).after_start = limit;
     }
 
     /// Whether this node refuses all candidates.
     pub fn abstains(&self) -> bool {
-        self.is_rolled_back() || self.inner().after_start == VoteLimit::Nobody
+        self.is_rolled_back() || lock(&self.inner).after_start == VoteLimit::Nobody
     }
 
     /// Whether this node may vote for a candidate whose log ends here.
     pub fn may_vote_for(&self, last: LogPosition) -> bool {
-        self.limit_after_rollback().allows(last) && self.inner().after_start.allows(last)
-    }
-
-    fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.limit_after_rollback().allows(last) && lock(&self.inner).after_start.allows(last)
     }
 }

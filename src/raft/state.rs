@@ -8,7 +8,7 @@
 //! log, and the half-changed image is neither published nor saved.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use async_raft::raft::EntryPayload;
 use tokio::sync::watch;
@@ -17,6 +17,7 @@ use super::codec::{check_version, decode_commands, LogBatch};
 use super::log::{Log, LogPosition};
 use super::RaftError;
 use klamm_engine::metadata::{MetadataImage, Proposal};
+use klamm_model::lock;
 
 #[derive(Debug)]
 struct Inner {
@@ -77,12 +78,12 @@ impl StateMachine {
 
     /// The index of the last applied entry.
     pub fn applied(&self) -> u64 {
-        self.inner().applied.index
+        lock(&self.inner).applied.index
     }
 
     /// The last applied entry.
     pub fn position(&self) -> LogPosition {
-        self.inner().applied
+        lock(&self.inner).applied
     }
 
     /// Replaces the image by another voter's, and runs `replace` under the same lock, so that
@@ -93,7 +94,7 @@ impl StateMachine {
         applied: LogPosition,
         replace: impl FnOnce() -> Result<(), RaftError>,
     ) -> Result<(), RaftError> {
-        let mut inner = self.inner();
+        let mut inner = lock(&self.inner);
         inner.check()?;
         replace()?;
         inner.image = image;
@@ -109,14 +110,14 @@ impl StateMachine {
 
     /// The image and the position that it corresponds to.
     pub fn image_and_position(&self) -> Result<(MetadataImage, LogPosition), RaftError> {
-        let inner = self.inner();
+        let inner = lock(&self.inner);
         inner.check()?;
         Ok((inner.image.clone(), inner.applied))
     }
 
     /// Applies all entries up to a committed one that aren't applied yet.
     pub fn apply_up_to(&self, committed: u64, log: &Log) -> Result<(), RaftError> {
-        let mut inner = self.inner();
+        let mut inner = lock(&self.inner);
         inner.check()?;
         let before = inner.image.version();
         while inner.applied.index < committed {
@@ -143,10 +144,6 @@ impl StateMachine {
     fn panic_on_request(&self, entry: LogPosition) {
         let panics_at = self.panics_at.load(std::sync::atomic::Ordering::Relaxed);
         assert!(panics_at != entry.index, "this panic is part of the test");
-    }
-
-    fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -12,7 +12,7 @@
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use async_raft::raft::EntryPayload;
 use async_raft::storage::HardState;
@@ -33,7 +33,7 @@ use super::state::StateMachine;
 use super::state_copy::{EncodedCopy, StateCopy};
 use super::RaftError;
 use klamm_engine::metadata::voters::Voters;
-use klamm_model::DirectoryId;
+use klamm_model::{lock, DirectoryId};
 use klamm_storage::meta::{MetaBatch, MetaError, MetaStore};
 
 mod raft_storage;
@@ -112,12 +112,6 @@ impl Parts {
         let applied = || self.state.images().borrow().voters().cloned();
         self.log.voters().or_else(applied)
     }
-
-    fn snapshots(&self) -> MutexGuard<'_, Snapshots> {
-        self.snapshots
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Storage {
@@ -178,7 +172,7 @@ impl Storage {
 
     /// The voters that async-raft starts with.
     pub fn members(&self) -> MutexGuard<'_, HashSet<NodeId>> {
-        self.members.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.members)
     }
 
     /// Pre-votes, which async-raft's storage calls ask for.
@@ -363,7 +357,7 @@ impl Storage {
                 continue;
             }
             let written = self.blocking(|parts| {
-                let snapshots = parts.snapshots();
+                let snapshots = lock(&parts.snapshots);
                 let (image, position) = parts.state.image_and_position()?;
                 let bytes = snapshots.write(&image, position)?;
                 Ok((bytes, position.index))
@@ -383,7 +377,7 @@ impl Storage {
             let covered = self.parts.log.bytes_up_to(index);
             self.covered_bytes.store(covered, Ordering::Relaxed);
             let removed = self.blocking(|parts| {
-                let _snapshots = parts.snapshots();
+                let _snapshots = lock(&parts.snapshots);
                 parts.log.remove(removed_keys)
             });
             if removed.await.is_err() {
@@ -452,7 +446,7 @@ impl Storage {
                     "a copy of the state lacks its last entry".into(),
                 ));
             }
-            let snapshots = parts.snapshots();
+            let snapshots = lock(&parts.snapshots);
             let prepared = snapshots.prepare(&image, position)?;
             let mut batch = MetaBatch::default();
             prepared.activate(&mut batch)?;

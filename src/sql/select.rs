@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -15,6 +15,7 @@ use datafusion::prelude::SessionConfig;
 use futures_util::TryStreamExt;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use klamm_command::output::{counted, warn};
+use klamm_model::lock;
 
 use crate::language::{self, Select, Sources};
 use crate::output::Printer;
@@ -85,11 +86,7 @@ impl Query<'_> {
                 .flat_map(|it| it.column(1).as_string::<i32>())
                 .flatten()
                 .map(str::trim_end);
-            let reads = scans
-                .planned
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .join("\n");
+            let reads = lock(&scans.planned).join("\n");
             return self
                 .session
                 .print_text("plan", Vec::from_iter(plans.chain([&*reads])).join("\n\n"));

@@ -39,7 +39,7 @@ use super::fs::{
 use super::lease::Lease;
 use super::log::{record_start, LargestTimestamp};
 use super::log_marker::LogMarker;
-use klamm_model::{LeaderEpoch, Offset, Timestamp};
+use klamm_model::{lock, LeaderEpoch, Offset, Timestamp};
 use klamm_record::checksum;
 
 /// The file's name in the log's directory.
@@ -323,11 +323,11 @@ impl CheckpointJob {
     }
 
     fn written(&self) -> MutexGuard<'_, u64> {
-        crate::lock(&self.order.written)
+        lock(&self.order.written)
     }
 
     fn removals(&self) -> MutexGuard<'_, Vec<Removal>> {
-        crate::lock(&self.order.removals)
+        lock(&self.order.removals)
     }
 
     fn write(&self, newest: &mut u64) -> io::Result<()> {

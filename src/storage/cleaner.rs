@@ -11,13 +11,14 @@ use std::collections::VecDeque;
 use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::mpsc::{sync_channel, SyncSender};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use super::log::{
     Compaction, CompactionOutcome, LogError, ReplacedSegments, Replacement, Throttle,
 };
+use klamm_model::lock;
 
 /// Takes the owner's answer. Dropped without one, it means that the owner is gone.
 pub type ReplaceReply = SyncSender<Result<ReplacedSegments, LogError>>;
@@ -89,7 +90,7 @@ impl Cleaner {
 
     /// Changes the settings. Running compactions continue, at the new rate.
     pub fn configure(&self, settings: CleanerSettings) -> io::Result<()> {
-        let mut threads = crate::lock(&self.threads);
+        let mut threads = lock(&self.threads);
         for number in threads.len()..settings.threads {
             let shared = self.shared.clone();
             let thread = std::thread::Builder::new().name(format!("cleaner-{number}"));
@@ -97,14 +98,14 @@ impl Cleaner {
         }
         self.throttle
             .set_rate(settings.bytes_per_second, Instant::now());
-        self.shared.queue().settings = settings;
+        lock(&self.shared.queue).settings = settings;
         self.shared.changed.notify_all();
         Ok(())
     }
 
     /// The current settings.
     pub fn settings(&self) -> CleanerSettings {
-        self.shared.queue().settings
+        lock(&self.shared.queue).settings
     }
 
     /// The most memory that the key map of one compaction may take, in bytes.
@@ -116,7 +117,7 @@ impl Cleaner {
     /// Queues a compaction.
     pub fn submit(&self, mut compaction: Compaction, owner: Box<dyn LogOwner>) {
         compaction.throttle = self.throttle.clone();
-        self.shared.queue().jobs.push_back((compaction, owner));
+        lock(&self.shared.queue).jobs.push_back((compaction, owner));
         self.shared.changed.notify_all();
     }
 }
@@ -124,9 +125,9 @@ impl Cleaner {
 impl Drop for Cleaner {
     fn drop(&mut self) {
         self.throttle.set_rate(None, Instant::now());
-        self.shared.queue().closed = true;
+        lock(&self.shared.queue).closed = true;
         self.shared.changed.notify_all();
-        for thread in crate::lock(&self.threads).drain(..) {
+        for thread in lock(&self.threads).drain(..) {
             if thread.join().is_err() {
                 log::error!("a cleaner thread panicked");
             }
@@ -135,10 +136,6 @@ impl Drop for Cleaner {
 }
 
 impl Shared {
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        crate::lock(&self.queue)
-    }
-
     fn work(&self, thread: usize) {
         while let Some((compaction, owner)) = self.take(thread) {
             // A panic must only affect the log that caused it.
@@ -151,7 +148,7 @@ impl Shared {
     }
 
     fn take(&self, thread: usize) -> Option<(Compaction, Box<dyn LogOwner>)> {
-        let mut queue = self.queue();
+        let mut queue = lock(&self.queue);
         loop {
             if queue.closed {
                 return None;

@@ -26,10 +26,3 @@ pub mod meta;
 pub mod quarantine;
 pub mod replica_table;
 pub mod syncer;
-
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
-/// Locks a mutex whose content stays usable after a panic.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

@@ -23,9 +23,10 @@ use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use klamm_model::lock;
 use klamm_platform::platform;
 
 use super::fs::drop_cache;
@@ -128,7 +129,7 @@ impl MetaStore {
     /// Also counts the flushes in a file outside the store's directory. Fails if that shows that the whole directory was
     /// replaced by an earlier copy.
     pub(crate) fn with_outer_mark(self, path: &Path) -> Result<MetaStore, MetaError> {
-        let (dir, held) = (&self.shared.dir, self.shared.flushes().begun);
+        let (dir, held) = (&self.shared.dir, lock(&self.shared.flushes).begun);
         let io_error = |error: io::Error| open_error(dir, error.into());
         let counter = match FlushCounter::open(path).map_err(io_error)? {
             LoadedCounter::Valid(counter) if counter.flushes() <= held => counter,
@@ -144,7 +145,7 @@ impl MetaStore {
             }
             _ => FlushCounter::create(path).map_err(io_error)?,
         };
-        self.shared.flushes().counters.push(counter);
+        lock(&self.shared.flushes).counters.push(counter);
         Ok(self)
     }
 
@@ -211,7 +212,7 @@ impl Shared {
     fn flush(&self) -> Result<(), MetaError> {
         self.check()?;
         let number = {
-            let mut flushes = self.flushes();
+            let mut flushes = lock(&self.flushes);
             flushes.begun += 1;
             let number = flushes.begun;
             let numbered = flushes.tree.insert(KEY_FLUSHES, &number.to_be_bytes());
@@ -222,16 +223,12 @@ impl Shared {
         self.file
             .sync_data()
             .map_err(|error| self.fail(error.into()))?;
-        for counter in &mut self.flushes().counters {
+        for counter in &mut lock(&self.flushes).counters {
             counter
                 .raise(number)
                 .map_err(|error| self.fail(error.into()))?;
         }
         self.check()
-    }
-
-    fn flushes(&self) -> MutexGuard<'_, Flushes> {
-        crate::lock(&self.flushes)
     }
 }
 
@@ -382,7 +379,7 @@ impl MetaTree {
     /// Blocks every flush until the returned guard is dropped, like a disk that hangs.
     #[cfg(any(test, feature = "chaos"))]
     pub fn hang_for_test(&self) -> impl Sized + '_ {
-        self.shared.flushes()
+        lock(&self.shared.flushes)
     }
 
     /// The same as [`MetaStore::flush`].

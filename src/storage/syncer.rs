@@ -18,7 +18,7 @@ use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::thread::{self, JoinHandle, Thread};
 use std::time::Instant;
 
@@ -26,6 +26,7 @@ use prometheus::{register_histogram, Histogram};
 
 use super::fs::is_failed_sync;
 use super::log::{SyncJob, SyncPoint};
+use klamm_model::lock;
 
 pub use journaling::JournalingSyncer;
 
@@ -199,7 +200,7 @@ const SYNC_STACK_BYTES: usize = 128 << 10;
 impl Syncer for SyncPool {
     fn submit(&self, job: SyncJob, done: SyncDone) {
         self.shared.pending.fetch_add(1, Ordering::AcqRel);
-        let mut queue = self.shared.queue();
+        let mut queue = lock(&self.shared.queue);
         queue.jobs.push_back((job, done));
         let idle = queue.idle.pop();
         drop(queue);
@@ -211,8 +212,8 @@ impl Syncer for SyncPool {
 
 impl Drop for SyncPool {
     fn drop(&mut self) {
-        self.shared.queue().closed = true;
-        self.shared.queue().wake_all();
+        lock(&self.shared.queue).closed = true;
+        lock(&self.shared.queue).wake_all();
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
                 log::error!("a sync thread panicked");
@@ -222,10 +223,6 @@ impl Drop for SyncPool {
 }
 
 impl Shared {
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        crate::lock(&self.queue)
-    }
-
     fn work(&self) {
         let this = thread::current();
         while let Some((job, done)) = self.next_job(&this) {
@@ -240,7 +237,7 @@ impl Shared {
     /// Waits for a job. When many wait, it first syncs their file system. `None` when the pool is closed.
     fn next_job(&self, this: &Thread) -> Option<Job> {
         loop {
-            let mut queue = self.queue();
+            let mut queue = lock(&self.queue);
             // `park` may return although nobody has woken the thread.
             queue.idle.retain(|thread| thread.id() != this.id());
             if matches!(self.whole, SyncFileSystem::FromJobs(n) if queue.jobs.len() >= n.max(2)) {
@@ -279,7 +276,7 @@ impl Shared {
         if let Err(e) = synced {
             log::debug!("can't sync the whole file system, so each log is synced separately: {e}");
         }
-        let mut queue = self.queue();
+        let mut queue = lock(&self.queue);
         queue.written_back.extend(jobs);
         queue.wake_all();
     }

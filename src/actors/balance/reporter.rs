@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use crate::log_dir::LogDir;
 use crate::partition::{PartitionHandle, Partitions};
-use crate::status::{locked, State};
+use crate::status::State;
 use klamm_engine::balance::{Disk, LoadReport, PartitionLoad};
 use klamm_engine::supervision::Role;
-use klamm_model::{PartitionId, Uptime};
+use klamm_model::{lock, PartitionId, Uptime};
 
 /// A disk with less room for records is reported as completely full, since the next push may not fit.
 const ROOM_BYTES_MIN: u64 = 2 << 20;
@@ -66,7 +66,7 @@ impl LoadReporter {
                 total_bytes: space.used_bytes.saturating_add(space.usable_bytes),
                 used_bytes: space.used_bytes,
             },
-            elapsed_ms: now - std::mem::replace(&mut locked(&self.reported_at), now),
+            elapsed_ms: now - std::mem::replace(&mut lock(&self.reported_at), now),
             has_everything,
             partitions: directory.partitions().filter_map(load).collect(),
         })

@@ -11,9 +11,9 @@ use super::writes::Write;
 use super::{Coordinators, HostedCore, Participants, Ticket};
 use crate::exit_guard::ExitGuard;
 use crate::partition::{PartitionHandle, Partitions};
-use crate::status::{locked, values_in_words, ActorStatus, Gauges};
+use crate::status::{values_in_words, ActorStatus, Gauges};
 use klamm_engine::coordinator::{Effect, EffectOf, LoadedPartition, Markers};
-use klamm_model::{ErrorCode, LeaderEpoch, Now, Refusal, Uptime};
+use klamm_model::{lock, ErrorCode, LeaderEpoch, Now, Refusal, Uptime};
 
 /// How often the gauges are updated.
 const GAUGES_INTERVAL: Duration = Duration::from_secs(1);
@@ -278,17 +278,17 @@ pub(super) struct CoordinatorGauges(Mutex<Vec<(&'static str, i64)>>);
 
 impl CoordinatorGauges {
     pub fn is_active(&self) -> bool {
-        !locked(&self.0).is_empty()
+        !lock(&self.0).is_empty()
     }
 
     fn set(&self, values: Vec<(&'static str, i64)>) {
-        *locked(&self.0) = values;
+        *lock(&self.0) = values;
     }
 }
 
 impl Gauges for CoordinatorGauges {
     fn values(&self) -> Vec<(&'static str, i64)> {
-        locked(&self.0).clone()
+        lock(&self.0).clone()
     }
 
     fn detail(&self) -> String {

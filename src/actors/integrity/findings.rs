@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use crate::status::locked;
-use klamm_model::{Offset, PartitionId, Timestamp};
+use klamm_model::{lock, Offset, PartitionId, Timestamp};
 use klamm_protocol::describe_integrity::{DAMAGED, DIVERGED};
 use klamm_storage::log::Patch;
 
@@ -77,7 +76,7 @@ impl Damage {
 impl Findings {
     /// Records that a log seems damaged. That lasts until an examination finds it intact, or it is replaced.
     pub(crate) fn suspect(&self, id: PartitionId, text: String) {
-        locked(&self.0).damaged.entry(id).or_insert_with(|| Damage {
+        lock(&self.0).damaged.entry(id).or_insert_with(|| Damage {
             text,
             since: Instant::now(),
             repair: Repair::default(),
@@ -93,15 +92,15 @@ impl Findings {
         id: PartitionId,
         change: impl FnOnce(&mut Damage) -> T,
     ) -> Option<T> {
-        locked(&self.0).damaged.get_mut(&id).map(change)
+        lock(&self.0).damaged.get_mut(&id).map(change)
     }
 
     pub(super) fn clear(&self, id: PartitionId) {
-        locked(&self.0).damaged.remove(&id);
+        lock(&self.0).damaged.remove(&id);
     }
 
     pub(crate) fn is_damaged(&self, id: PartitionId) -> bool {
-        locked(&self.0).damaged.contains_key(&id)
+        lock(&self.0).damaged.contains_key(&id)
     }
 
     /// Where the last valid batch of a damaged log ends. `None` until it was examined.
@@ -110,12 +109,12 @@ impl Findings {
     }
 
     pub(crate) fn damaged(&self) -> Vec<PartitionId> {
-        locked(&self.0).damaged.keys().copied().collect()
+        lock(&self.0).damaged.keys().copied().collect()
     }
 
     /// Forgets the partitions that have left this node.
     pub(crate) fn retain(&self, is_here: impl Fn(&PartitionId) -> bool) {
-        let mut state = locked(&self.0);
+        let mut state = lock(&self.0);
         state.damaged.retain(|id, _| is_here(id));
         state.diverged.retain(|id, _| is_here(id));
     }
@@ -147,7 +146,7 @@ impl Findings {
         from: Offset,
         difference: Option<String>,
     ) {
-        let diverged = &mut locked(&self.0).diverged;
+        let diverged = &mut lock(&self.0).diverged;
         if diverged.get(&id).is_none_or(|(known, _)| *known >= from) {
             match difference {
                 Some(text) => diverged.insert(id, (from, text)),
@@ -157,11 +156,11 @@ impl Findings {
     }
 
     pub(super) fn count(&self, change: impl FnOnce(&mut Totals)) {
-        change(&mut locked(&self.0).totals);
+        change(&mut lock(&self.0).totals);
     }
 
     pub(super) fn totals(&self) -> Totals {
-        let state = locked(&self.0);
+        let state = lock(&self.0);
         Totals {
             damaged_logs: state.damaged.len(),
             diverged_partitions: state.diverged.len(),
@@ -171,7 +170,7 @@ impl Findings {
 
     /// The first findings, each with its kind and text.
     pub(super) fn list(&self, count_max: usize) -> Vec<(PartitionId, &'static str, String)> {
-        let state = locked(&self.0);
+        let state = lock(&self.0);
         let diverged = state
             .diverged
             .iter()

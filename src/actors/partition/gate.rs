@@ -7,9 +7,8 @@ use std::sync::{Mutex, MutexGuard};
 
 use super::PartitionHandle;
 use crate::handle::Unavailable;
-use crate::status::locked;
 use klamm_engine::supervision::{Asleep, Role};
-use klamm_model::PartitionEpoch;
+use klamm_model::{lock, PartitionEpoch};
 
 /// Sends a message to the replica, or refuses it for the given reason. It must not use the gate.
 pub(super) trait Delivery:
@@ -56,7 +55,7 @@ impl State {
 
 impl Gate {
     pub fn lock(&self) -> MutexGuard<'_, State> {
-        locked(&self.0)
+        lock(&self.0)
     }
 
     /// Delivers a message for a replica in the role `to`, now or when the gate opens. Returns whether the replica has to

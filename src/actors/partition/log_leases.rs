@@ -5,9 +5,9 @@
 //! partition may come back. So a lease belongs to the partition's id, not to a handle.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
-use klamm_model::PartitionId;
+use klamm_model::{lock, PartitionId};
 
 /// To be locked while the log's directory is used.
 pub type LogLease = Arc<tokio::sync::Mutex<()>>;
@@ -26,7 +26,7 @@ struct Known {
 impl LogLeases {
     /// Returns the same lease to all callers as long as one of them keeps it.
     pub fn of(&self, id: PartitionId) -> LogLease {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = lock(&self.0);
         if let Some(lease) = known.leases.get(&id).and_then(Weak::upgrade) {
             return lease;
         }

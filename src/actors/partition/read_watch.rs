@@ -3,11 +3,11 @@
 //! A fetch asks all of its partitions, of which most have nothing new. A message to each would cost more than the rest of
 //! the fetch.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::messages::{Read, ReadFrom, ReadReply, Reader};
 use klamm_engine::replica::{check_epoch, Readers};
-use klamm_model::{Isolation, LeaderEpoch, LogSummary, Offset};
+use klamm_model::{lock, Isolation, LeaderEpoch, LogSummary, Offset};
 use klamm_storage::log::Log;
 
 /// Shared by a partition's handle and its replica.
@@ -106,7 +106,7 @@ impl ReadWatch {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

@@ -3,8 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Instant;
 
-use crate::status::locked;
-use klamm_model::{BrokerId, Offset};
+use klamm_model::{lock, BrokerId, Offset};
 
 /// Shared by the batch's ticket and the request that waits for it.
 #[derive(Default)]
@@ -30,7 +29,7 @@ pub struct Milestones {
 impl BatchTrace {
     /// Locks them.
     pub fn milestones(&self) -> MutexGuard<'_, Milestones> {
-        locked(&self.0)
+        lock(&self.0)
     }
 }
 

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
-use klamm_model::TopicId;
+use klamm_model::{lock, TopicId};
 
 /// Counters that only grow, with the meaning of Kafka's `BrokerTopicMetrics`.
 #[derive(Default)]
@@ -98,7 +98,7 @@ impl NodeTraffic {
 
     /// Of each topic that has a replica here. Its counters start again if it has had none in between.
     pub fn counts_by_topic(&self) -> Vec<(TopicId, TrafficCounts)> {
-        let topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner);
+        let topics = lock(&self.topics);
         let counts = topics
             .iter()
             .filter_map(|(id, it)| Some((*id, it.upgrade()?.counts())));
@@ -107,7 +107,7 @@ impl NodeTraffic {
 
     /// The counters that a replica adds to: its topic's and the node's.
     pub(crate) fn counters_of(&self, topic: TopicId) -> [Arc<Traffic>; 2] {
-        let mut topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut topics = lock(&self.topics);
         if topics.len() == topics.capacity() {
             topics.retain(|_, traffic| traffic.strong_count() > 0);
         }

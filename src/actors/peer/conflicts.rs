@@ -5,8 +5,7 @@ use std::sync::Mutex;
 
 use tokio::sync::watch;
 
-use crate::status::locked;
-use klamm_model::{BrokerId, ClusterId, Incarnation};
+use klamm_model::{lock, BrokerId, ClusterId, Incarnation};
 use klamm_protocol::peer::{Refusal, RefusalCode};
 
 /// After the handshake, this refusal means that another process has the node's id, and that this one must give up.
@@ -43,21 +42,21 @@ impl Conflicts {
 
     /// The cluster of the first authenticated peer that had one while this node had none.
     pub fn cluster_of_peers(&self) -> Option<ClusterId> {
-        locked(&self.cluster_of_peers).clone()
+        lock(&self.cluster_of_peers).clone()
     }
 
     /// Sets the processes that keep their node ids for as long as they answer.
     pub fn set_registered(&self, registered: BTreeMap<BrokerId, Incarnation>) {
-        *locked(&self.registered) = registered;
+        *lock(&self.registered) = registered;
     }
 
     pub(super) fn is_registered(&self, node: BrokerId, incarnation: Incarnation) -> bool {
-        locked(&self.registered).get(&node) == Some(&incarnation)
+        lock(&self.registered).get(&node) == Some(&incarnation)
     }
 
     /// Keeps a node without a cluster from talking to two of them.
     pub(super) fn check_first_cluster(&self, theirs: &ClusterId) -> Result<(), Refusal> {
-        match locked(&self.cluster_of_peers).get_or_insert_with(|| theirs.clone()) {
+        match lock(&self.cluster_of_peers).get_or_insert_with(|| theirs.clone()) {
             first if first == theirs => Ok(()),
             first => Err(Refusal::new(
                 RefusalCode::ForeignCluster,

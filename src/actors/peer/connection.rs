@@ -25,6 +25,7 @@ use super::tls::TlsRecords;
 use super::traffic::Traffic;
 use crate::socket::send_at_once;
 use crate::status::{ActorStatus, Kind, Registration};
+use klamm_model::lock;
 use klamm_protocol::peer::{FrameReader, FrameWriter, Hello, Outgoing, Refusal, RefusalCode};
 
 /// Handshakes at the same time. One more ends the oldest: a peer's takes a moment, so a slow one isn't a peer's.
@@ -58,9 +59,7 @@ pub async fn accept_all(socket: TcpListener, hub: &Arc<Hub>, permits: &Arc<Semap
         let rejections = rejections.clone();
         let handshake = actix_rt::spawn(async move {
             if let Err(error) = admit(socket, &hub, &permits).await {
-                let mut rejections = rejections
-                    .lock()
-                    .unwrap_or_else(std::sync::PoisonError::into_inner);
+                let mut rejections = lock(&rejections);
                 rejections.log(address, &error);
             }
         });

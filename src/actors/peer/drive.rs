@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -18,6 +18,7 @@ use tokio::time::timeout;
 use super::handlers::{Handlers, PeerReceiver};
 use super::session::{NextWrite, Received, Session, CALLS_MAX};
 use super::tls::TlsRecords;
+use klamm_model::lock;
 use klamm_protocol::frame::FRAME_LENGTH_BYTES;
 use klamm_protocol::peer::{
     CallError, CallErrorCode, FrameReader, FrameWriter, Kind, Lane, Message, Outgoing,
@@ -348,7 +349,7 @@ impl Requests {
             Lane::Control => CONTROL_REQUESTS_MAX,
             Lane::Data | Lane::Client => CALLS_MAX,
         };
-        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = lock(&self.0);
         let count = counts.entry(kind).or_default();
         if *count >= count_max {
             return None;
@@ -363,8 +364,7 @@ impl Requests {
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        let counts = self.requests.0.lock();
-        let mut counts = counts.unwrap_or_else(PoisonError::into_inner);
+        let mut counts = lock(&self.requests.0);
         if let Some(count) = counts.get_mut(&self.kind) {
             *count -= 1;
         }

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use super::session::Session;
 use super::state::LinkState;
 use super::traffic::Traffic;
-use crate::status::{gauge, locked, Gauges};
-use klamm_model::plural;
+use crate::status::{gauge, Gauges};
+use klamm_model::{lock, plural};
 
 /// Of a link that this node dials, through all of its connections.
 pub struct LinkGauges {
@@ -34,12 +34,12 @@ impl LinkGauges {
 
     pub fn connected(&self, session: &Arc<Session>) {
         self.connects.fetch_add(1, Relaxed);
-        *locked(&self.session) = Arc::downgrade(session);
+        *lock(&self.session) = Arc::downgrade(session);
     }
 
     /// Returns whether the error differs from the last one.
     pub fn failed(&self, reason: &str) -> bool {
-        let mut last = locked(&self.last_error);
+        let mut last = lock(&self.last_error);
         let is_new = *last != reason;
         if is_new {
             *last = reason.to_owned();
@@ -49,7 +49,7 @@ impl LinkGauges {
 
     /// Bytes that wait to be sent, and requests that wait for an answer.
     fn in_flight(&self) -> (usize, usize) {
-        let session = locked(&self.session).upgrade();
+        let session = lock(&self.session).upgrade();
         session.map_or((0, 0), |session| {
             (session.in_flight_bytes(), session.calls())
         })
@@ -82,7 +82,7 @@ impl Gauges for LinkGauges {
                 format!("down {} ms, {why}", since.elapsed().as_millis())
             }
         };
-        let error = match locked(&self.last_error).as_str() {
+        let error = match lock(&self.last_error).as_str() {
             "" => String::new(),
             error => format!(", last error: {error}"),
         };

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, RwLock};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -10,6 +10,7 @@ use tokio::sync::watch;
 
 use super::session::{Received, Session};
 use super::{ClientSocket, PeerIdentity};
+use klamm_model::{read_lock, write_lock};
 use klamm_protocol::peer::{CallError, Kind};
 use klamm_protocol::Segments;
 
@@ -58,8 +59,7 @@ impl Default for Served {
 impl Handlers {
     /// Registers `service` for requests of this kind.
     pub fn serve(&self, kind: Kind, service: Arc<dyn PeerService>) {
-        let calls = self.0.calls.write();
-        let mut calls = calls.unwrap_or_else(PoisonError::into_inner);
+        let mut calls = write_lock(&self.0.calls);
         calls.insert(kind, service);
     }
 
@@ -81,8 +81,7 @@ impl Handlers {
     }
 
     pub(super) fn service(&self, kind: Kind) -> Option<Arc<dyn PeerService>> {
-        let calls = self.0.calls.read();
-        let calls = calls.unwrap_or_else(PoisonError::into_inner);
+        let calls = read_lock(&self.0.calls);
         calls.get(&kind).cloned()
     }
 

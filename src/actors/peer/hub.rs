@@ -17,8 +17,7 @@ use super::roster::{Roster, Side};
 use super::session::Session;
 use super::{PeerIdentity, PeerSettings};
 use crate::service::Services;
-use crate::status::locked;
-use klamm_model::{BrokerId, ClusterId, Incarnation};
+use klamm_model::{lock, BrokerId, ClusterId, Incarnation};
 use klamm_protocol::peer::{Hello, Kind, Lane, Refusal, RefusalCode};
 use klamm_protocol::Segments;
 
@@ -84,7 +83,7 @@ impl Hub {
         LocalIdentity {
             node: settings.node,
             incarnation: settings.incarnation,
-            cluster_id: locked(&self.cluster_id).clone(),
+            cluster_id: lock(&self.cluster_id).clone(),
             address: settings.address.clone(),
             secret: settings.secret.clone(),
             tls: settings.tls.mode(),
@@ -95,7 +94,7 @@ impl Hub {
 
     /// From now on peers of another cluster are refused.
     pub fn join(&self, cluster_id: ClusterId) {
-        *locked(&self.cluster_id) = Some(cluster_id);
+        *lock(&self.cluster_id) = Some(cluster_id);
     }
 
     /// The node belongs to the cluster. Starts the links to it, unless it was known already.
@@ -103,8 +102,8 @@ impl Hub {
         if node == self.settings.node || self.is_closing() {
             return;
         }
-        locked(&self.roster).introduce(node, address);
-        let mut links = locked(&self.links);
+        lock(&self.roster).introduce(node, address);
+        let mut links = lock(&self.links);
         if links.contains_key(&node) {
             return;
         }
@@ -119,21 +118,21 @@ impl Hub {
 
     /// The node has left the cluster. Ends the links to it.
     pub async fn forget(&self, node: BrokerId) {
-        let Some(Links { control, data }) = locked(&self.links).remove(&node) else {
+        let Some(Links { control, data }) = lock(&self.links).remove(&node) else {
             return;
         };
         self.links_changed.send_replace(());
         control.end(self).await;
         data.end(self).await;
-        locked(&self.roster).forget(node);
+        lock(&self.roster).forget(node);
     }
 
     pub fn links(&self, node: BrokerId) -> Option<Links> {
-        locked(&self.links).get(&node).cloned()
+        lock(&self.links).get(&node).cloned()
     }
 
     pub fn nodes(&self) -> Vec<BrokerId> {
-        locked(&self.links).keys().copied().collect()
+        lock(&self.links).keys().copied().collect()
     }
 
     /// The node has just connected: it can be reached too.
@@ -145,7 +144,7 @@ impl Hub {
     }
 
     pub fn address(&self, node: BrokerId) -> Option<Arc<str>> {
-        locked(&self.roster).address(node).map(Arc::from)
+        lock(&self.roster).address(node).map(Arc::from)
     }
 
     /// The thread for this lane's links with a node.
@@ -161,13 +160,13 @@ impl Hub {
 
     /// Whether this incarnation of the node may connect.
     pub fn check(&self, peer: &PeerIdentity) -> Result<(), Refusal> {
-        locked(&self.roster).check(peer.node, peer.incarnation)
+        lock(&self.roster).check(peer.node, peer.incarnation)
     }
 
     /// Records a hello that takes this node for a member of another cluster.
     pub fn record_claim(&self, hello: &Hello) {
         let is_claim =
-            hello.to == self.settings.node && hello.cluster_id != *locked(&self.cluster_id);
+            hello.to == self.settings.node && hello.cluster_id != *lock(&self.cluster_id);
         if let Some(cluster_id) = hello.cluster_id.clone().filter(|_| is_claim) {
             let node = hello.node;
             self.conflicts
@@ -178,7 +177,7 @@ impl Hub {
 
     /// The handshake has compared the clusters only if this node has one.
     pub fn check_cluster(&self, peer: &Established) -> Result<(), Refusal> {
-        match (&*locked(&self.cluster_id), &peer.cluster_id) {
+        match (&*lock(&self.cluster_id), &peer.cluster_id) {
             (None, Some(theirs)) => self.conflicts.check_first_cluster(theirs),
             _ => Ok(()),
         }
@@ -186,7 +185,7 @@ impl Hub {
 
     /// Another process that is connected with the peer's node id.
     fn rival(&self, peer: &PeerIdentity) -> Option<Incarnation> {
-        locked(&self.roster)
+        lock(&self.roster)
             .connected(peer.node)
             .filter(|it| *it != peer.incarnation)
     }
@@ -232,7 +231,7 @@ impl Hub {
 
     /// Registers the session, and closes those that it replaces.
     pub fn add_session(&self, side: Side, session: &Arc<Session>) -> Result<(), Refusal> {
-        let replaced = locked(&self.roster).add_session(side, session)?;
+        let replaced = lock(&self.roster).add_session(side, session)?;
         for session in replaced {
             let message = "a newer connection from the same node replaced this one";
             session.close(Some(Refusal::new(RefusalCode::Superseded, message)));
@@ -254,7 +253,7 @@ impl Hub {
     }
 
     pub fn remove_session(&self, session: &Arc<Session>) {
-        let (mut roster, node) = (locked(&self.roster), session.peer().node);
+        let (mut roster, node) = (lock(&self.roster), session.peer().node);
         roster.remove_session(session);
         if !roster.has_accepted(node) {
             self.announced
@@ -267,14 +266,14 @@ impl Hub {
     /// Closes all sessions, and returns when they have ended.
     pub async fn close(&self) {
         self.closing.cancel();
-        for session in locked(&self.roster).sessions() {
+        for session in lock(&self.roster).sessions() {
             session.close(Some(stopping()));
         }
         loop {
             let ended = self.session_ended.notified();
             tokio::pin!(ended);
             ended.as_mut().enable();
-            if locked(&self.roster).sessions().is_empty() {
+            if lock(&self.roster).sessions().is_empty() {
                 return;
             }
             ended.await;
@@ -285,7 +284,7 @@ impl Hub {
     pub fn set_isolated(&self, isolated: bool) {
         self.isolated.send_replace(isolated);
         if isolated {
-            for session in locked(&self.roster).sessions() {
+            for session in lock(&self.roster).sessions() {
                 session.close(None);
             }
         }

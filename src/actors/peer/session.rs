@@ -6,7 +6,7 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use thiserror::Error;
@@ -15,6 +15,7 @@ use tokio::sync::{oneshot, Notify};
 use super::traffic::Traffic;
 use super::PeerIdentity;
 use klamm_config::PEER_FRAME_BYTES_MAX;
+use klamm_model::lock;
 use klamm_protocol::peer::{CallError, Kind, Lane, Outgoing, Refusal};
 use klamm_protocol::Segments;
 
@@ -187,7 +188,7 @@ impl Session {
             tokio::pin!(room);
             room.as_mut().enable();
             {
-                let outbox = self.outbox();
+                let outbox = lock(&self.outbox);
                 if outbox.state == State::Closed || self.has_room(&outbox) {
                     return;
                 }
@@ -198,17 +199,17 @@ impl Session {
 
     /// Whether it accepts messages.
     pub fn is_open(&self) -> bool {
-        self.outbox().state == State::Open
+        lock(&self.outbox).state == State::Open
     }
 
     /// Bytes that wait to be sent.
     pub fn in_flight_bytes(&self) -> usize {
-        self.outbox().bytes
+        lock(&self.outbox).bytes
     }
 
     /// Requests that wait for an answer.
     pub fn calls(&self) -> usize {
-        self.waiting().waiting.len()
+        lock(&self.calls).waiting.len()
     }
 
     fn has_room(&self, outbox: &Outbox) -> bool {
@@ -223,7 +224,7 @@ impl Session {
     ) -> Result<PendingCall, PushError> {
         let (answer, answered) = oneshot::channel();
         let id = {
-            let mut calls = self.waiting();
+            let mut calls = lock(&self.calls);
             if calls.waiting.len() >= CALLS_MAX {
                 return Err(PushError::Full);
             }
@@ -243,7 +244,7 @@ impl Session {
 
     /// An answer was received. Ignored if the caller has given up.
     pub(super) fn complete_call(&self, id: u64, outcome: Result<Bytes, CallError>) {
-        let waiting = self.waiting().waiting.remove(&id);
+        let waiting = lock(&self.calls).waiting.remove(&id);
         if let Some(waiting) = waiting {
             // An error means that the caller has given up.
             let _ = waiting.send(outcome);
@@ -255,7 +256,7 @@ impl Session {
     pub(super) fn answer(&self, id: u64, outcome: Result<Segments, CallError>) {
         let answer = Outgoing::Answer { id, outcome };
         let bytes = answer.bytes();
-        self.add(&mut self.outbox(), answer, bytes);
+        self.add(&mut lock(&self.outbox), answer, bytes);
     }
 
     fn enqueue(&self, message: Outgoing) -> Result<(), PushError> {
@@ -263,7 +264,7 @@ impl Session {
         if bytes + FRAME_OVERHEAD_BYTES > self.limits.frame_bytes_max {
             return Err(PushError::TooLarge);
         }
-        let mut outbox = self.outbox();
+        let mut outbox = lock(&self.outbox);
         if outbox.state != State::Open {
             return Err(PushError::Down);
         }
@@ -288,7 +289,7 @@ impl Session {
 
     /// Ends the connection when the queue is written. The peer gets the reason last, if there is one.
     pub(super) fn close(&self, goodbye: Option<Refusal>) {
-        let mut outbox = self.outbox();
+        let mut outbox = lock(&self.outbox);
         if let Some(refusal) = goodbye {
             self.add(&mut outbox, Outgoing::Close(refusal), 0);
         }
@@ -302,19 +303,19 @@ impl Session {
 
     /// The connection has ended.
     pub(super) fn closed(&self) {
-        let mut outbox = self.outbox();
+        let mut outbox = lock(&self.outbox);
         outbox.state = State::Closed;
         outbox.messages.clear();
         outbox.bytes = 0;
         drop(outbox);
-        self.waiting().waiting.clear();
+        lock(&self.calls).waiting.clear();
         self.room.notify_waiters();
         self.wake.notify_one();
     }
 
     /// For the write loop: takes as many messages as one write holds.
     pub(super) fn take(&self, into: &mut Vec<Outgoing>) -> NextWrite {
-        let mut outbox = self.outbox();
+        let mut outbox = lock(&self.outbox);
         let mut bytes = 0;
         while bytes < WRITE_BYTES_MAX {
             let Some(message) = outbox.messages.pop_front() else {
@@ -341,7 +342,7 @@ impl Session {
     /// For the write loop: these are written.
     pub(super) fn written(&self, messages: usize, bytes: usize) {
         self.traffic.sent(messages, bytes);
-        let mut outbox = self.outbox();
+        let mut outbox = lock(&self.outbox);
         outbox.bytes = outbox.bytes.saturating_sub(bytes);
         let has_room = self.has_room(&outbox);
         drop(outbox);
@@ -379,14 +380,6 @@ impl Session {
     pub(super) fn count_received(&self, messages: usize, bytes: usize) {
         self.traffic.received(messages, bytes);
     }
-
-    fn outbox(&self) -> MutexGuard<'_, Outbox> {
-        self.outbox.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn waiting(&self) -> MutexGuard<'_, Calls> {
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// A request without an answer yet. If it is dropped, the answer is ignored.
@@ -405,7 +398,7 @@ impl PendingCall {
 
 impl Drop for PendingCall {
     fn drop(&mut self) {
-        self.session.waiting().waiting.remove(&self.id);
+        lock(&self.session.calls).waiting.remove(&self.id);
     }
 }
 

@@ -2,7 +2,7 @@
 //! `engine::replica` ([`CatchUpTurns`], [`Throttle`]).
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use actix::prelude::*;
@@ -17,7 +17,7 @@ use klamm_engine::replica::{
     pause_after, CatchUpTurns, Reservation, Throttle, ThrottleRates, ThrottledPush,
     CATCH_UP_PUSH_BYTES_MAX,
 };
-use klamm_model::{BrokerId, Uptime};
+use klamm_model::{lock, BrokerId, Uptime};
 
 /// The leader that has asked for a turn gets it.
 #[derive(Message)]
@@ -183,7 +183,7 @@ impl CatchUp {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0.state)
     }
 }
 

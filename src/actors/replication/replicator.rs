@@ -1,14 +1,14 @@
 //! [`Replicator`]: sends the pushes of all leaders over the links to other nodes.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use actix::prelude::*;
 use async_trait::async_trait;
 
 use super::{CatchUp, LeaderInbox, PushMessage};
 use crate::peer::{Peers, PushError};
-use klamm_model::BrokerId;
+use klamm_model::{lock, BrokerId};
 use klamm_protocol::peer::{encode_body, Kind};
 use klamm_protocol::Segments;
 
@@ -122,7 +122,7 @@ impl Replicator {
 
     /// One task waits for all leaders that need room on the same link.
     fn wait_for_room(&self, to: BrokerId, leader: LeaderInbox<LinkEvent>) {
-        let mut waiting = self.waiting();
+        let mut waiting = lock(&self.waiting);
         let leaders = waiting.entry(to).or_default();
         leaders.push(leader);
         if leaders.len() > 1 {
@@ -133,14 +133,10 @@ impl Replicator {
             if let Some(links) = &replicator.links {
                 links.room(to).await;
             }
-            let leaders = replicator.waiting().remove(&to).unwrap_or_default();
+            let leaders = lock(&replicator.waiting).remove(&to).unwrap_or_default();
             for leader in leaders {
                 leader.send(LinkEvent::HasRoom(to));
             }
         });
-    }
-
-    fn waiting(&self) -> MutexGuard<'_, HashMap<BrokerId, Vec<LeaderInbox<LinkEvent>>>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

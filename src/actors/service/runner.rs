@@ -14,8 +14,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{OnFailure, Outcome, FAILED_AT_GAUGE};
 use crate::exit_guard::panic_message;
-use crate::status::{locked, ActorStatus, Gauges};
-use klamm_model::{Backoff, Timestamp};
+use crate::status::{ActorStatus, Gauges};
+use klamm_model::{lock, Backoff, Timestamp};
 
 const RESTART_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 /// After a run of this length, a failure counts as the first.
@@ -59,7 +59,7 @@ impl Runner {
             let Err(reason) = guarded(&self.status, work).await else {
                 break;
             };
-            *locked(&self.last_failure.0) = Some((Timestamp::now(), reason.clone()));
+            *lock(&self.last_failure.0) = Some((Timestamp::now(), reason.clone()));
             self.status.failed(reason.clone());
             if self.on_failure == OnFailure::Exit {
                 let failure = format!("service {name} failed: {reason}");
@@ -106,12 +106,12 @@ pub(super) struct LastFailure(Mutex<Option<(Timestamp, String)>>);
 
 impl Gauges for LastFailure {
     fn values(&self) -> Vec<(&'static str, i64)> {
-        let failure = locked(&self.0);
+        let failure = lock(&self.0);
         Vec::from_iter(failure.as_ref().map(|(time, _)| (FAILED_AT_GAUGE, time.0)))
     }
 
     fn detail(&self) -> String {
-        let Some((time, reason)) = &*locked(&self.0) else {
+        let Some((time, reason)) = &*lock(&self.0) else {
             return String::new();
         };
         let seconds = (Timestamp::now().0 - time.0).max(0) / 1000;

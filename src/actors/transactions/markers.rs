@@ -1,7 +1,7 @@
 //! Writes a transaction's markers: one request to each node that leads some of its partitions, until all are committed.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -14,7 +14,7 @@ use crate::partition::{
 };
 use klamm_engine::coordinator::Markers;
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{BrokerId, ErrorCode, PartitionId, TopicPartition, Uptime, OFFSETS_TOPIC};
+use klamm_model::{lock, BrokerId, ErrorCode, PartitionId, TopicPartition, Uptime, OFFSETS_TOPIC};
 use klamm_protocol::peer::Kind;
 
 /// How long one attempt waits for a marker's commit.
@@ -201,7 +201,7 @@ struct Reply(Mutex<Option<oneshot::Sender<AppendResult>>>);
 
 impl AppendReplies for Reply {
     fn deliver(&self, mut results: Vec<(AppendKey, AppendResult)>) {
-        let to = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let to = lock(&self.0).take();
         if let (Some(to), Some((_, result))) = (to, results.pop()) {
             // An error means that nobody waits for the answer any more.
             let _ = to.send(result);

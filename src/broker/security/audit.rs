@@ -31,8 +31,7 @@ use serde_json::{json, Value};
 use tokio::sync::{watch, Notify};
 use tokio::time::timeout;
 
-use crate::lock;
-use klamm_model::{BrokerId, Caller, Operation, Principal, Resource, Timestamp};
+use klamm_model::{lock, BrokerId, Caller, Operation, Principal, Resource, Timestamp};
 
 pub use backlog::BacklogUpdate;
 pub use changes::{ChangeEvent, Outcome, PendingChanges};

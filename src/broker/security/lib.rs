@@ -11,7 +11,7 @@ mod guard;
 pub mod quotas;
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use tokio::sync::watch;
 
@@ -62,8 +62,4 @@ impl Security {
     pub fn access(&self) -> Arc<Access> {
         self.images.borrow().access().clone()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use actix::prelude::*;
@@ -20,7 +20,7 @@ use super::socket::{Socket, TcpSocket};
 use super::warnings::Warnings;
 use klamm_actors::socket::send_at_once;
 use klamm_api::ApiContext;
-use klamm_model::Principal;
+use klamm_model::{lock, Principal};
 use klamm_security::authentication::{ListenerSettings, TlsSession};
 use klamm_security::quotas::{admit_connection, Admission};
 
@@ -289,7 +289,7 @@ struct Addresses(Mutex<HashMap<IpAddr, Weak<Semaphore>>>);
 
 impl Addresses {
     fn semaphore(&self, address: IpAddr, connections_max: usize) -> Arc<Semaphore> {
-        let mut addresses = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut addresses = lock(&self.0);
         if let Some(semaphore) = addresses.get(&address).and_then(Weak::upgrade) {
             return semaphore;
         }

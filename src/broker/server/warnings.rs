@@ -3,10 +3,11 @@
 use std::collections::HashMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::reader::{TOKEN_FRAME_BYTES_MAX, UNAUTHENTICATED_FRAME_BYTES_MAX};
+use klamm_model::lock;
 use klamm_protocol::FrameError;
 
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -33,7 +34,7 @@ impl Warnings {
     }
 
     fn is_due(&self, address: IpAddr, now: Instant) -> bool {
-        let mut warned = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warned = lock(&self.0);
         let is_recent = |at: &Instant| now.duration_since(*at) < INTERVAL;
         if warned.get(&address).is_some_and(is_recent) {
             return false;

@@ -2,7 +2,7 @@
 
 use std::future::Future;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use axum::extract::Request;
@@ -14,7 +14,7 @@ use base64::prelude::{Engine, BASE64_STANDARD};
 use crate::node::NodeState;
 use crate::HttpError;
 use klamm_config::{Authentication, HttpListener};
-use klamm_model::{Caller, Principal};
+use klamm_model::{lock, Caller, Principal};
 use klamm_protocol::sasl::oauth::bearer_token;
 use klamm_security::audit::{Audit, LoginEvent};
 use klamm_security::authentication::{Identity, TokenError};
@@ -200,7 +200,7 @@ impl Logins {
 
     /// Logs why a login has failed, and returns it.
     fn logged(&self, remote: &Remote, reason: &'static str) -> &'static str {
-        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warned = lock(&self.warned);
         let mut level = log::Level::Debug;
         if warned.is_none_or(|time| time.elapsed() >= WARNING_INTERVAL) {
             *warned = Some(Instant::now());

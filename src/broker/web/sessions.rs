@@ -1,12 +1,13 @@
 //! [`Sessions`]: the logins of browsers. A browser gets a random cookie, and the node keeps the identity in memory.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use axum::http::header::COOKIE;
 use axum::http::HeaderMap;
 
+use klamm_model::lock;
 use klamm_security::authentication::Identity;
 
 const LIFETIME: Duration = Duration::from_secs(8 * 3600);
@@ -53,7 +54,7 @@ impl Sessions {
     }
 
     fn locked(&self) -> MutexGuard<'_, HashMap<String, (Identity, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use tokio::time::{sleep, sleep_until, timeout, Instant};
 
-use super::{lock, Boxed, Client, FIRST_ATTEMPT_TIMEOUT, LATE_AFTER, LEADER_CHECK_INTERVAL};
+use super::{Boxed, Client, FIRST_ATTEMPT_TIMEOUT, LATE_AFTER, LEADER_CHECK_INTERVAL};
 use crate::metadata::TopicMetadata;
 use crate::{denial, ClientError};
-use klamm_model::{BrokerId, ErrorCode, Operation};
+use klamm_model::{lock, BrokerId, ErrorCode, Operation};
 use klamm_protocol::metadata;
 
 /// How long an unknown topic is retried: not every broker knows a new topic at once.

@@ -24,7 +24,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::mem::take;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -40,7 +40,7 @@ use super::cluster::FOREVER;
 use super::{Client, ClientError};
 use budget::FetchBudget;
 use group::Group;
-use klamm_model::{Isolation, Offset, Timestamp};
+use klamm_model::{lock, Isolation, Offset, Timestamp};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use state::{Key, PartitionRequest, Ready, State};
 
@@ -104,7 +104,7 @@ enum Rebalances {
 
 impl Shared {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 
     /// Records a failed request.

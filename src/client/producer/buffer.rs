@@ -1,7 +1,7 @@
 //! The buffer of one partition: full batches that wait to be sent, and the one that is being filled.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::record::{DeliveryFuture, ProducerRecord, Receipt};
 use crate::ProduceError;
-use klamm_model::Timestamp;
+use klamm_model::{lock, Timestamp};
 use klamm_record::BatchBuilder;
 
 /// The initial size of a batch's buffer, until the partition has needed more.
@@ -109,12 +109,8 @@ impl Partition {
         Partition::new(self.topic.clone(), self.index)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Buffer> {
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn lock_if_open(&self) -> Result<MutexGuard<'_, Buffer>, ProduceError> {
-        let buffer = self.lock();
+        let buffer = lock(&self.buffer);
         match &buffer.closed {
             Some(reason) => Err(reason.clone()),
             None => Ok(buffer),
@@ -162,7 +158,7 @@ impl Partition {
 
     /// Takes the next batch that is full or has waited for `linger`. `None` means that batches don't wait.
     pub(super) fn take(&self, linger: Option<Duration>) -> Take {
-        let mut buffer = self.lock();
+        let mut buffer = lock(&self.buffer);
         if let Some(batch) = buffer.full.pop_front() {
             return Take::Batch(batch);
         }
@@ -189,7 +185,7 @@ impl Partition {
     /// Makes the sender send everything at once. Returns the outcome of the newest batch, which is the last to
     /// become known.
     pub(super) fn flush(&self) -> Option<Arc<Receipt>> {
-        let mut buffer = self.lock();
+        let mut buffer = lock(&self.buffer);
         buffer.flushing = true;
         let newest = buffer.newest.clone();
         drop(buffer);
@@ -199,7 +195,7 @@ impl Partition {
 
     /// Refuses further records. Those in the buffer are still sent.
     pub(super) fn close(&self, reason: ProduceError) {
-        self.lock().closed.get_or_insert(reason);
+        lock(&self.buffer).closed.get_or_insert(reason);
         self.changed.notify_one();
     }
 }

@@ -21,7 +21,7 @@ mod topic;
 mod transaction;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use foldhash::HashMap;
@@ -37,7 +37,7 @@ use super::connection::Purpose;
 use super::{Client, ClientError, ProduceError, TopicMetadata};
 use buffer::{reserved_bytes, BatchState, Partition};
 use identity::Identity;
-use klamm_model::{ErrorCode, LeaderEpoch};
+use klamm_model::{lock, read_lock, write_lock, ErrorCode, LeaderEpoch};
 use klamm_protocol::list_offsets::{self, ListOffsetsPartition, ListOffsetsTopic};
 use sender::Sender;
 use throttled::ThrottledLeaders;
@@ -251,8 +251,7 @@ impl Producer {
 
     /// The first error of any batch, for callers that don't await each record. A [`Transaction`] reports its own.
     pub fn first_error(&self) -> Option<ProduceError> {
-        let first = &self.inner.shared.first_error;
-        first.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.inner.shared.first_error).clone()
     }
 
     fn partitions(&self) -> Vec<Arc<Partition>> {
@@ -260,11 +259,7 @@ impl Producer {
     }
 
     fn known_topic(&self, name: &str) -> Option<Arc<Topic>> {
-        let topics = self
-            .inner
-            .topics
-            .read()
-            .unwrap_or_else(PoisonError::into_inner);
+        let topics = read_lock(&self.inner.topics);
         topics.get(name).cloned()
     }
 
@@ -311,11 +306,7 @@ impl Producer {
     /// Starts senders for new partitions, and updates the number of partitions.
     fn add_partitions(&self, metadata: &TopicMetadata) -> Result<Arc<Topic>, ProduceError> {
         let shared = &self.inner.shared;
-        let mut topics = self
-            .inner
-            .topics
-            .write()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut topics = write_lock(&self.inner.topics);
         // Checked under the lock, so that `close` sees every partition.
         if shared.closed.load(Ordering::SeqCst) {
             return Err(ProduceError::Closed);
@@ -333,7 +324,7 @@ impl Producer {
 
 impl Inner {
     fn partitions(&self) -> Vec<Arc<Partition>> {
-        let topics = self.topics.read().unwrap_or_else(PoisonError::into_inner);
+        let topics = read_lock(&self.topics);
         let mut all = Vec::new();
         for topic in topics.values() {
             all.extend(topic.partitions());

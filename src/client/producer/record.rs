@@ -2,12 +2,12 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use crate::ProduceError;
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{lock, Offset, Timestamp};
 use klamm_record::Header;
 
 /// A record to be sent. [`Producer::send`](super::Producer::send) copies the borrowed data.
@@ -183,7 +183,7 @@ impl Receipt {
 
     /// Sets the outcome and wakes all futures. Only the first call counts.
     pub(super) fn resolve(&self, outcome: Result<Appended, ProduceError>) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = lock(&self.state);
         let ReceiptState::Waiting(wakers) = &mut *state else {
             return;
         };
@@ -196,7 +196,7 @@ impl Receipt {
     }
 
     fn poll(&self, waker: &Waker) -> Poll<Result<Appended, ProduceError>> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = lock(&self.state);
         match &mut *state {
             ReceiptState::Known(outcome) => Poll::Ready(outcome.clone()),
             ReceiptState::Waiting(wakers) => {

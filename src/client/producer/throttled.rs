@@ -3,11 +3,11 @@
 //! The batches of all its partitions queue on one connection, so their delivery timeouts count from then.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 
 use tokio::time::Instant;
 
-use klamm_model::BrokerId;
+use klamm_model::{lock, BrokerId};
 
 /// A producer that was never throttled takes no lock.
 #[derive(Debug, Default)]
@@ -15,12 +15,11 @@ pub(super) struct ThrottledLeaders(OnceLock<Mutex<HashMap<BrokerId, Instant>>>);
 
 impl ThrottledLeaders {
     pub(super) fn note(&self, leader: BrokerId) {
-        let times = self.0.get_or_init(Mutex::default).lock();
-        (times.unwrap_or_else(PoisonError::into_inner)).insert(leader, Instant::now());
+        lock(self.0.get_or_init(Mutex::default)).insert(leader, Instant::now());
     }
 
     pub(super) fn last_delivery(&self, leader: BrokerId) -> Option<Instant> {
-        let times = self.0.get()?.lock().unwrap_or_else(PoisonError::into_inner);
+        let times = lock(self.0.get()?);
         times.get(&leader).copied()
     }
 }

@@ -1,7 +1,7 @@
 //! The partitions of a topic, and the choice of a record's partition.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::buffer::{BatchState, Partition};
 use super::ProducerRecord;
 use crate::partitioner::partition_of_key;
+use klamm_model::{lock, read_lock, write_lock};
 
 #[derive(Debug)]
 pub(super) struct Topic {
@@ -39,8 +40,7 @@ impl Topic {
 
     /// Every partition that the topic has ever had.
     pub fn partitions(&self) -> Vec<Arc<Partition>> {
-        let partitions = self.partitions.read();
-        partitions.unwrap_or_else(PoisonError::into_inner).clone()
+        read_lock(&self.partitions).clone()
     }
 
     /// Updates the number of partitions. Calls `start_sender` for each new one.
@@ -49,10 +49,7 @@ impl Topic {
         count: usize,
         start_sender: impl Fn(&Arc<Partition>, &Arc<AtomicUsize>),
     ) {
-        let mut partitions = self
-            .partitions
-            .write()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut partitions = write_lock(&self.partitions);
         for index in partitions.len()..count {
             let partition = Partition::new(self.name.clone(), index as i32);
             start_sender(&partition, &self.count);
@@ -63,10 +60,7 @@ impl Topic {
 
     /// Picks the record's partition. `None` if it isn't known.
     pub fn choose(&self, record: &ProducerRecord<'_>) -> Option<Arc<Partition>> {
-        let partitions = self
-            .partitions
-            .read()
-            .unwrap_or_else(PoisonError::into_inner);
+        let partitions = read_lock(&self.partitions);
         let count = self.count.load(Ordering::Relaxed);
         let partitions = partitions.get(..count)?;
         if partitions.is_empty() {
@@ -79,10 +73,7 @@ impl Topic {
 
     /// Whether the metadata is due for a refresh. Only one caller gets `true`.
     pub fn claim_refresh(&self, age_max: Duration) -> bool {
-        let mut refreshed_at = self
-            .refreshed_at
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut refreshed_at = lock(&self.refreshed_at);
         let is_due = refreshed_at.elapsed() >= age_max;
         if is_due {
             *refreshed_at = Instant::now();

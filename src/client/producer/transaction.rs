@@ -10,7 +10,7 @@ mod session;
 
 use std::future::Future;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::runtime::Handle;
@@ -22,6 +22,7 @@ pub(super) use session::Session;
 use super::{Acks, DeliveryFuture, Producer, ProducerConfig, ProducerRecord};
 use crate::consumer::SentOffsets;
 use crate::{Client, ClientError, Consumer, GroupOffsets};
+use klamm_model::lock;
 use session::Turn;
 
 /// A producer's settings for transactions. Can be made from a transactional id, with the default timeout.
@@ -225,7 +226,7 @@ impl Transaction {
     ) -> Result<(), TransactionError> {
         let sent = self.commit_offsets(consumer.commit_in(&self.progress.stamp, chosen));
         let sent = sent.await?;
-        sent.add_to(&mut self.offsets.lock().unwrap_or_else(PoisonError::into_inner));
+        sent.add_to(&mut lock(&self.offsets));
         Ok(())
     }
 
@@ -257,7 +258,7 @@ impl Transaction {
         self.progress.flush().await;
         let session = &self.producer.inner.session;
         session.commit(&self.progress).await?;
-        let offsets = self.offsets.lock().unwrap_or_else(PoisonError::into_inner);
+        let offsets = lock(&self.offsets);
         offsets.iter().for_each(SentOffsets::mark_committed);
         Ok(())
     }

@@ -27,7 +27,7 @@ mod task;
 mod thread;
 mod worker;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
@@ -77,9 +77,4 @@ pub fn install(setup: &mut Setup<'_>) -> Result<(), ConfigError> {
     };
     setup.metrics.add(Box::new(series));
     Ok(())
-}
-
-/// A task that panics must not make its supervisor panic too.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,14 +2,14 @@
 
 use std::fmt;
 use std::panic::RefUnwindSafe;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use subtle::ConstantTimeEq;
 
 use super::node::{NodeKey, Proofs};
 use super::scram::{salted_password, ClientFirst};
 use super::{oauth, plain, random_token, Mechanism, SaslError};
-use klamm_model::ScramMechanism;
+use klamm_model::{lock, ScramMechanism};
 
 /// What a client logs in with. Clones are cheap, and `Debug` shows no secret.
 #[derive(Clone)]
@@ -46,7 +46,7 @@ impl Password {
     }
 
     fn salted(&self, mechanism: ScramMechanism, salt: &[u8], iterations: u32) -> Vec<u8> {
-        let mut last = self.salted.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = lock(&self.salted);
         last.take_if(|it| it.salt != salt || it.iterations != iterations);
         let salted = last.get_or_insert_with(|| Salted {
             salt: salt.to_vec(),

@@ -2,8 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 use std::mem;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
+use klamm_model::lock;
 use klamm_schema::json::JsonSchema;
 use klamm_schema::protobuf::ProtobufSchema;
 use klamm_schema::{Reference, Schema, SchemaError, SchemaType};
@@ -126,7 +127,7 @@ impl ParsedSchemas {
     }
 
     fn generations(&self) -> MutexGuard<'_, Generations> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

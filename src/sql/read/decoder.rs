@@ -1,9 +1,10 @@
 //! [`Decoder`]: reads some of a source's columns from its records.
 
 use std::borrow::Cow;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use klamm_converters::{text_of, Converted, EnvelopeSchemas, Fault};
+use klamm_model::lock;
 use klamm_record::RecordView;
 use klamm_schema::{AvroJson, Framed, RecordPart, Schema};
 use klamm_streams::format::FormatError;
@@ -106,12 +107,7 @@ impl Decoder {
 
     #[inline]
     fn read_json<'a>(&self, text: &'a str, row: &mut [Value<'a>]) -> Converted<()> {
-        let open = || {
-            self.envelopes
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .open(text)
-        };
+        let open = || lock(&self.envelopes).open(text);
         let (schema, text) = match self.source.envelopes {
             Envelopes::None => (None, text),
             Envelopes::Kept => (

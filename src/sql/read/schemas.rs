@@ -1,9 +1,10 @@
 //! [`Schemas`]: the registry's schemas, each fetched once.
 
 use std::future::Future;
-use std::sync::{mpsc, Arc, Mutex, PoisonError, RwLock};
+use std::sync::{mpsc, Arc, Mutex, RwLock};
 
 use foldhash::HashMap;
+use klamm_model::{lock, read_lock, write_lock};
 use klamm_schema::protobuf::logical::with_options;
 use klamm_schema::{Schema, SchemaIdentifier};
 use klamm_serdes::{RegistryClient, SchemaSource, SerdesError};
@@ -33,12 +34,7 @@ impl Schemas {
     }
 
     pub fn get(&self, id: SchemaIdentifier) -> Result<Arc<Schema>, FormatError> {
-        if let Some(schema) = self
-            .known
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(&id)
-        {
+        if let Some(schema) = read_lock(&self.known).get(&id) {
             return Ok(schema.clone());
         }
         let mut registry = self.registry.clone();
@@ -60,11 +56,7 @@ impl Schemas {
         subject: &str,
         needed: [SchemaIdentifier; 2],
     ) -> Result<History, FormatError> {
-        let histories = || {
-            self.histories
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-        };
+        let histories = || lock(&self.histories);
         let known = histories().get(subject).cloned().unwrap_or_default();
         if needed
             .iter()
@@ -112,7 +104,7 @@ impl Schemas {
             Schema::Protobuf(schema) => Schema::Protobuf(with_options(schema)),
             other => other,
         };
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = write_lock(&self.known);
         known.entry(id).or_insert(schema.into()).clone()
     }
 

@@ -1,9 +1,10 @@
 //! [`Writers`]: the schemas of a source's records, each resolved against the version that gave the source its columns.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 
 use foldhash::HashMap;
 use klamm_converters::connect_schema;
+use klamm_model::{read_lock, write_lock};
 use klamm_schema::{Schema, SchemaIdentifier};
 use klamm_streams::format::FormatError;
 
@@ -25,12 +26,7 @@ impl Writers {
         source: &Source,
         schemas: &Schemas,
     ) -> Result<Arc<Writer>, FormatError> {
-        if let Some(known) = self
-            .0
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(&id)
-        {
+        if let Some(known) = read_lock(&self.0).get(&id) {
             return Ok(known.clone());
         }
         let schema = source.resolve(id, schemas)?;
@@ -38,7 +34,7 @@ impl Writers {
             Schema::Json(schema) => connect_schema(schema),
             _ => None,
         };
-        let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = write_lock(&self.0);
         Ok(known
             .entry(id)
             .or_insert(Writer { schema, connect }.into())

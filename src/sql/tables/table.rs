@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Debug};
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use anyhow::Result;
 use async_trait::async_trait;
@@ -14,7 +14,7 @@ use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion::physical_plan::ExecutionPlan;
 use indicatif::ProgressBar;
 use klamm_command::ends::{offsets_at, Offsets};
-use klamm_model::Timestamp;
+use klamm_model::{lock, Timestamp};
 
 use super::scan::{to_datafusion, Scan};
 use super::{Bounds, Cluster, Slice, Snapshots};
@@ -143,7 +143,7 @@ impl Scans {
                 ..offsets.end.min(bounds.offsets.end().saturating_add(1));
         }
         slices.retain(|it| !it.offsets.is_empty());
-        let mut planned = self.planned.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut planned = lock(&self.planned);
         for slice @ Slice { partition, offsets } in &slices {
             planned.push(format!(
                 "{topic}-{partition}: offsets {} to {}",

@@ -24,7 +24,7 @@ use self::inode::{Inode, PAGE};
 use self::names::Names;
 use self::state::{Faults, State};
 use super::Random;
-use klamm_model::Timestamp;
+use klamm_model::{lock, Timestamp};
 
 /// The file system. Clones share it.
 #[derive(Clone)]
@@ -81,7 +81,7 @@ impl FaultyFs {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        crate::lock(&self.state)
+        lock(&self.state)
     }
 
     /// Simulates a power loss, and returns the file system that survives it. Files that are open on the old file system
@@ -224,12 +224,12 @@ impl FaultyFs {
 
     /// Calls `call` before each read, sync and eviction of a file. It may block.
     pub fn before_each_io(&self, call: impl Fn(Io) + Send + Sync + 'static) {
-        let mut io_hook = crate::lock(&self.io_hook);
+        let mut io_hook = lock(&self.io_hook);
         *io_hook = Some(Arc::new(call));
     }
 
     fn run_io_hook(&self, io: Io) {
-        let io_hook = crate::lock(&self.io_hook).clone();
+        let io_hook = lock(&self.io_hook).clone();
         if let Some(call) = io_hook {
             call(io);
         }

@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 use rustix::fs::XattrFlags;
 
 use super::real::RealFile;
 use super::{full_disk, File};
-use klamm_model::Timestamp;
+use klamm_model::{lock, Timestamp};
 
 /// The attribute's name. Its value is a decimal number of bytes.
 const ATTRIBUTE: &str = "user.klamm.synced";
@@ -62,17 +62,13 @@ impl MarkedFile {
         let metadata = file.as_fd().metadata()?;
         let shared = Shared::of((metadata.dev(), metadata.ino()));
         let marked = MarkedFile { file, shared };
-        let mut extent = marked.extent();
+        let mut extent = lock(&marked.shared.extent);
         // Opening it may have truncated it.
         let len = marked.file.len()?;
         extent.written = len;
         marked.lower(&mut extent, len)?;
         drop(extent);
         Ok(marked)
-    }
-
-    fn extent(&self) -> MutexGuard<'_, Extent> {
-        crate::lock(&self.shared.extent)
     }
 
     fn record(&self, extent: &mut Extent, synced: u64) -> io::Result<()> {
@@ -113,7 +109,7 @@ impl MarkedFile {
 
 impl Shared {
     fn of(id: FileId) -> Arc<Shared> {
-        let mut files = crate::lock(&FILES);
+        let mut files = lock(&FILES);
         let shared = files.get(&id).and_then(Weak::upgrade).unwrap_or_default();
         files.insert(id, Arc::downgrade(&shared));
         shared
@@ -133,7 +129,7 @@ impl Extent {
 impl File for MarkedFile {
     fn write_vectored_at(&self, parts: &[IoSlice<'_>], position: u64) -> io::Result<()> {
         let bytes: usize = parts.iter().map(|part| part.len()).sum();
-        let mut extent = self.extent();
+        let mut extent = lock(&self.shared.extent);
         let fits = extent.take_room(position, bytes);
         if fits < bytes {
             let all = parts.iter().flat_map(|part| part.iter().copied());
@@ -154,14 +150,14 @@ impl File for MarkedFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        let _syncing = crate::lock(&self.shared.syncing);
+        let _syncing = lock(&self.shared.syncing);
         let written = {
-            let mut extent = self.extent();
+            let mut extent = lock(&self.shared.extent);
             extent.dirty_from = u64::MAX;
             extent.written
         };
         self.file.sync_data()?;
-        let mut extent = self.extent();
+        let mut extent = lock(&self.shared.extent);
         let synced = written.min(extent.dirty_from);
         self.record(&mut extent, synced)
     }
@@ -171,7 +167,7 @@ impl File for MarkedFile {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        let mut extent = self.extent();
+        let mut extent = lock(&self.shared.extent);
         self.file.set_len(len)?;
         extent.written = extent.written.min(len);
         extent.reserved = 0;
@@ -189,7 +185,7 @@ impl File for MarkedFile {
     }
 
     fn preallocate(&self, position: u64, len: u64) -> io::Result<()> {
-        let mut extent = self.extent();
+        let mut extent = lock(&self.shared.extent);
         let end = position + len;
         let new = end.saturating_sub(extent.written.max(extent.reserved));
         if full_disk::take(new) < new {

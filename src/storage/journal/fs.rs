@@ -7,8 +7,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use super::Journal;
 use crate::fs::{sync_failed, File, FileSystem, Lock, RemovedFile, Space};
-use crate::lock;
-use klamm_model::Timestamp;
+use klamm_model::{lock, Timestamp};
 
 /// Makes the journal forget a file before it is truncated, renamed, replaced or removed.
 #[derive(Debug)]

@@ -29,7 +29,7 @@ use self::format::Entry;
 use self::writer::Writer;
 use crate::data_dir::DataDirError;
 use crate::fs::{is_failed_sync, File, FileSystem};
-use crate::lock;
+use klamm_model::lock;
 
 pub use self::fs::JournaledFs;
 pub(crate) use self::incomplete::incomplete_flag;

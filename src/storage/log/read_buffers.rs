@@ -4,6 +4,7 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
+use klamm_model::lock;
 
 /// The smallest and the largest buffer that is kept. Sizes double, and are a little above powers of two: those are the
 /// usual limits of consumers, and a read may begin with batches to skip.
@@ -18,7 +19,7 @@ const FREE_BYTES_MAX: usize = 8 * BUFFER_BYTES_MAX;
 static FREE: Mutex<FreeBuffers> = Mutex::new(FreeBuffers::new());
 
 fn free_buffers() -> MutexGuard<'static, FreeBuffers> {
-    crate::lock(&FREE)
+    lock(&FREE)
 }
 
 /// The unused buffers.

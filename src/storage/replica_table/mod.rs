@@ -24,8 +24,7 @@ use crate::data_dir::{storage, DataDir, DataDirError};
 use crate::fs::{
     is_failed_sync, parent_of, read_if_there, remove_if_there, replace_file, File, FileSystem,
 };
-use crate::lock;
-use klamm_model::{LogSummary, PartitionId};
+use klamm_model::{lock, LogSummary, PartitionId};
 
 /// The file's name in the data directory.
 pub(crate) const TABLE_FILE: &str = "replica-table";

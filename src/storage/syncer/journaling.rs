@@ -12,8 +12,8 @@ use super::demand::Demand;
 use super::{observe_sync, SyncDone, SyncPool, Syncer};
 use crate::fs::is_failed_sync;
 use crate::journal::Journal;
-use crate::lock;
 use crate::log::SyncJob;
+use klamm_model::lock;
 
 /// The least time from the start of one commit to that of the next, so that a fast disk doesn't cost more CPU time.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(1);

@@ -2,8 +2,9 @@
 
 use std::collections::HashMap;
 use std::future::Future;
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, RwLock};
 
+use klamm_model::{read_lock, write_lock};
 use klamm_serdes::{
     AvroJson, Encoder, NewSchema, RecordPart, RegistryClient, Schema, SchemaIdentifier,
     SchemaSource, SchemaType, SerdesError,
@@ -91,17 +92,12 @@ impl Registered {
 
     /// The schema by which records with this id are decoded.
     fn look_up(&self, id: SchemaIdentifier) -> Result<Arc<Schema>, FormatError> {
-        let known = self
-            .schemas
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(&id)
-            .cloned();
+        let known = read_lock(&self.schemas).get(&id).cloned();
         if let Some(schema) = known {
             return Ok(schema);
         }
         let schema = Arc::new(self.resolve(self.fetch(id)?)?);
-        let mut schemas = self.schemas.write().unwrap_or_else(PoisonError::into_inner);
+        let mut schemas = write_lock(&self.schemas);
         Ok(schemas.entry(id).or_insert(schema).clone())
     }
 

@@ -1,8 +1,9 @@
 //! [`Topology`]: where streams and tables begin.
 
 use std::collections::HashSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
+use klamm_model::lock;
 use klamm_record::RecordView;
 
 use super::repartition::Placement;
@@ -123,7 +124,7 @@ impl Topology {
     }
 
     fn draft(&self) -> MutexGuard<'_, Draft> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 
     pub(crate) fn plan(&self) -> Result<Arc<Plan>> {

@@ -1,6 +1,6 @@
 //! Takes the API's requests from the listener's threads to the console's, and finds each caller's client.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use actix::{Arbiter, ArbiterHandle};
@@ -19,7 +19,7 @@ use crate::error::{ApiError, Result};
 use crate::{api, openapi};
 use klamm_client::{Client, ClientConfig};
 use klamm_config::ConsoleMode;
-use klamm_model::Caller;
+use klamm_model::{lock, Caller};
 use klamm_services::{Broker, NodeHandle, Setup};
 use klamm_web::{BodyBudget, Visitor, API};
 
@@ -160,7 +160,7 @@ impl Console {
     }
 
     pub fn client_for(&self, broker: &Broker, caller: &Caller) -> Client {
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clients = lock(&self.clients);
         clients.retain(|(.., used)| used.elapsed() < CLIENT_IDLE_MAX);
         let client = match clients.iter().position(|(known, ..)| known == caller) {
             Some(index) => clients.remove(index).1,

@@ -2,10 +2,11 @@
 
 use std::time::Instant;
 
-use super::{locked, Activity};
+use super::Activity;
 use crate::Session;
+use klamm_model::lock;
 use klamm_protocol::describe_traces::{Request, Response};
 
 pub async fn answer(activity: &Activity, _: Request, _: &Session) -> Response {
-    locked(&activity.traces).describe(Instant::now())
+    lock(&activity.traces).describe(Instant::now())
 }

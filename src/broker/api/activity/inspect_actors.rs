@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use tokio::task::spawn_blocking;
 
-use super::{locked, Activity};
+use super::Activity;
 use crate::{with_error, ApiContext, Session};
 use klamm_actors::status::{ActorStatus, Kind, Registry, State};
-use klamm_model::{ErrorCode, Refusal, Timestamp, Uptime};
+use klamm_model::{lock, ErrorCode, Refusal, Timestamp, Uptime};
 use klamm_protocol::inspect_actors::{ActorKind, InspectedActor, Request, Response};
 
 const LIMIT_MAX: i32 = 1000;
@@ -37,7 +37,7 @@ pub async fn answer(context: &ApiContext, request: Request, _: &Session) -> Resp
 
 fn inspect(registry: &Registry, activity: &Activity, request: &Request) -> Vec<ActorKind> {
     let actors = registry.numbered();
-    let before = locked(&activity.actor_rates).start_of_window(&actors);
+    let before = lock(&activity.actor_rates).start_of_window(&actors);
     std::thread::sleep(FIRST_WINDOW.saturating_sub(before.age(Instant::now())));
     let now = Instant::now();
     let mut by_kind = BTreeMap::<Kind, Vec<(Arc<ActorStatus>, f64)>>::new();

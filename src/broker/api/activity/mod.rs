@@ -12,7 +12,7 @@ pub(crate) mod list_lags;
 mod traces;
 mod traffic;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 pub use events::Events;
 pub use lags::{GroupReading, LagHistory, PartitionReading};
@@ -21,6 +21,7 @@ pub use traffic::{Amounts, TrafficHistory, TrafficReading};
 pub(crate) use traces::RequestTrace;
 
 use actor_rates::ActorRates;
+use klamm_model::lock;
 use traces::Traces;
 
 /// It takes at most about 8 MiB, plus one total for each group.
@@ -36,20 +37,16 @@ pub struct Activity {
 impl Activity {
     /// Locks the traffic of the node and its topics.
     pub fn traffic(&self) -> MutexGuard<'_, TrafficHistory> {
-        locked(&self.traffic)
+        lock(&self.traffic)
     }
 
     /// Locks the lags of the groups that this node coordinates.
     pub fn lags(&self) -> MutexGuard<'_, LagHistory> {
-        locked(&self.lags)
+        lock(&self.lags)
     }
 
     /// Locks the elections and failures.
     pub fn events(&self) -> MutexGuard<'_, Events> {
-        locked(&self.events)
+        lock(&self.events)
     }
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

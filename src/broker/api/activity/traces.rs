@@ -6,8 +6,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::{locked, Activity};
+use super::Activity;
 use klamm_actors::partition::{BatchTrace, Milestones};
+use klamm_model::lock;
 use klamm_protocol::describe_traces::{Response, Span, Trace};
 
 /// A thread waits this long for each batch of a sampled request before it samples another.
@@ -61,7 +62,7 @@ impl RequestTrace {
             spans: spans(self.arrived, &batch.milestones(), now),
             ..describe(*number)
         };
-        locked(&activity.traces).add(trace, now);
+        lock(&activity.traces).add(trace, now);
     }
 }
 

@@ -1,8 +1,9 @@
 //! An amount of memory that responses lease in the order in which they ask.
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
+use klamm_model::lock;
 use tokio::sync::{Notify, Semaphore};
 
 /// Smaller responses would cost consumers round trips, and a single batch may be this large anyway.
@@ -54,16 +55,12 @@ impl Pool {
     pub async fn scarce(&self) {
         loop {
             let notified = self.became_scarce.notified();
-            let is_overdrawn = *self.debt() > 0 && self.leases.load(SeqCst) > 1;
+            let is_overdrawn = *lock(&self.debt) > 0 && self.leases.load(SeqCst) > 1;
             if is_overdrawn || self.waiting.load(SeqCst) > 0 {
                 return;
             }
             notified.await;
         }
-    }
-
-    fn debt(&self) -> MutexGuard<'_, usize> {
-        self.debt.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -110,7 +107,7 @@ impl Lease {
     /// Sets the size to that of memory which is already in use, so it never waits.
     pub fn resize(&mut self, bytes: usize) {
         let (pool, before) = (&self.pool, std::mem::replace(&mut self.bytes, bytes));
-        let mut debt = pool.debt();
+        let mut debt = lock(&pool.debt);
         if bytes > before {
             *debt += bytes - before - pool.free.forget_permits(bytes - before);
             if *debt > 0 {

@@ -8,8 +8,8 @@ use serde_json::json;
 use super::event::Event;
 use super::queue::Class;
 use super::Shared;
-use crate::{lock, Security};
-use klamm_model::{Caller, Operation, Principal, Timestamp, TopicId};
+use crate::Security;
+use klamm_model::{lock, Caller, Operation, Principal, Timestamp, TopicId};
 
 const HOUR_MS: i64 = 60 * 60 * 1000;
 /// The most accesses that a node remembers in an hour. Further ones are lost.

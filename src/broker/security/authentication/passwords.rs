@@ -13,9 +13,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::{oneshot, Semaphore, SemaphorePermit};
 
 use super::identity::Password;
-use crate::lock;
 use klamm_engine::access::Access;
-use klamm_model::{ScramCredential, ScramMechanism};
+use klamm_model::{lock, ScramCredential, ScramMechanism};
 use klamm_protocol::sasl::node::NodeKey;
 use klamm_protocol::sasl::scram::is_password;
 

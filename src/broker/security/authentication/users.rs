@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex, Weak};
 use tokio_util::sync::CancellationToken;
 
 use super::identity::Password;
-use crate::lock;
 use klamm_engine::access::Access;
 use klamm_engine::metadata::MetadataImage;
+use klamm_model::lock;
 
 /// The users that are logged in with a password.
 pub struct Users(Mutex<State>);

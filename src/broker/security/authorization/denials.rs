@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use crate::lock;
-use klamm_model::{Operation, Principal, Resource, ResourceType};
+use klamm_model::{lock, Operation, Principal, Resource, ResourceType};
 
 /// The most rows of the table.
 const ROWS_MAX: usize = 10_000;

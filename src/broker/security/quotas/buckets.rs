@@ -12,9 +12,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::lock;
 use klamm_engine::quota::{Quota, QuotaBucket, Scope};
-use klamm_model::{QuotaKind, Uptime};
+use klamm_model::{lock, QuotaKind, Uptime};
 
 /// The maximum number of buckets. Further clients get one for each connection, which they don't share.
 const BUCKETS_MAX: usize = 100_000;

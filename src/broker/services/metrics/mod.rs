@@ -22,7 +22,7 @@ mod threads;
 mod topics;
 
 use std::net::SocketAddr;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 
 use axum::extract::State;
 use axum::http::{header::CONTENT_TYPE, StatusCode};
@@ -30,7 +30,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::Extension;
 use klamm_api::ApiContext;
-use klamm_model::{Caller, Operation, Resource};
+use klamm_model::{read_lock, write_lock, Caller, Operation, Resource};
 use klamm_transport::ServerTls;
 use klamm_web::HttpError;
 use prometheus::{TextEncoder, TEXT_FORMAT};
@@ -54,12 +54,12 @@ pub struct MetricSources(Arc<RwLock<Vec<MetricSource>>>);
 impl MetricSources {
     /// Each scrape from now on calls the source.
     pub fn add(&self, source: MetricSource) {
-        let mut sources = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut sources = write_lock(&self.0);
         sources.push(source);
     }
 
     fn series(&self) -> Vec<Series> {
-        let sources = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let sources = read_lock(&self.0);
         sources.iter().flat_map(|source| source()).collect()
     }
 }

@@ -1,12 +1,13 @@
 //! How busy the threads for connections and partitions are.
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use actix::ArbiterHandle;
 use tokio::runtime::{Handle, RuntimeMetrics};
 
 use super::series::Series;
+use klamm_model::lock;
 
 /// The idle ratio is an average over at least this time, however many clients scrape.
 const WINDOW_MIN: Duration = Duration::from_secs(10);
@@ -43,7 +44,7 @@ impl ThreadLoad {
     }
 
     pub fn series(&self) -> Series {
-        let mut samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = lock(&self.samples);
         let runtimes = self.runtimes.iter().filter_map(|runtime| runtime.get());
         let now = Sample {
             at: Instant::now(),

@@ -4,10 +4,10 @@
 //! behind that replay. So decisions and replays first take turns at one lock, and only then take the one that look-ups
 //! use.
 
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, RwLock, RwLockReadGuard};
 
 use actix_rt::task::{spawn_blocking, JoinError};
-use klamm_model::Offset;
+use klamm_model::{read_lock, write_lock, Offset};
 use klamm_registry::{Answer, ApiError, Decision, Registry, Request};
 use tokio::sync::watch;
 
@@ -40,7 +40,7 @@ impl Default for SharedState {
 impl SharedState {
     /// For a short look-up. Blocks while records are replayed.
     pub fn read(&self) -> RwLockReadGuard<'_, Registry> {
-        self.registry.read().unwrap_or_else(PoisonError::into_inner)
+        read_lock(&self.registry)
     }
 
     /// For a short look-up. `None` while records are replayed.
@@ -86,12 +86,7 @@ impl SharedState {
         let (state, turn) = (self.clone(), self.turns.clone().write_owned().await);
         let updated = spawn_blocking(move || {
             let _turn = turn;
-            change(
-                &mut state
-                    .registry
-                    .write()
-                    .unwrap_or_else(PoisonError::into_inner),
-            );
+            change(&mut write_lock(&state.registry));
             state.registry.clear_poison();
             state.replayed.send_replace(Some(position));
         });

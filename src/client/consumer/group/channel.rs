@@ -1,7 +1,7 @@
 //! The channel between the application, which uses it during polls, and its member's task.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::membership::{Event, Identity};
 use super::TopicPartition;
 use crate::ClientError;
-use klamm_model::Offset;
+use klamm_model::{lock, Offset};
 
 #[derive(Debug)]
 pub(super) struct MemberChannel {
@@ -92,7 +92,7 @@ impl MemberChannel {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 
     /// Wakes the task only if it isn't a member: then it may wait for this poll to rejoin.

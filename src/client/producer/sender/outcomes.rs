@@ -1,14 +1,13 @@
 //! The outcomes of batches: appended, refused or unknown.
 
 use std::sync::atomic::Ordering;
-use std::sync::PoisonError;
 
 use super::{Sender, SequenceCheck};
 use crate::producer::attempt::SentBatch;
 use crate::producer::buffer::Take;
 use crate::producer::record::{Appended, BatchOutcome};
 use crate::{ProduceError, TransactionError};
-use klamm_model::{plural, ErrorCode};
+use klamm_model::{lock, plural, ErrorCode};
 
 impl Sender {
     /// Fails all batches in flight with a timeout: whether they were appended isn't known.
@@ -87,8 +86,7 @@ impl Sender {
         if let Some(transaction) = &self.transaction {
             return transaction.fail(TransactionError::SendFailed(error.clone()));
         }
-        let first = self.shared.first_error.lock();
-        let mut first = first.unwrap_or_else(PoisonError::into_inner);
+        let mut first = lock(&self.shared.first_error);
         first.get_or_insert_with(|| error.clone());
     }
 

@@ -1,7 +1,7 @@
 //! What one transaction has sent, and whether any of it has failed. Its senders share this with it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use foldhash::HashMap;
 use tokio::sync::Notify;
@@ -14,7 +14,7 @@ use crate::producer::sender::Sender;
 use crate::producer::topic::Topic;
 use crate::producer::Shared;
 use crate::{ClientError, ProduceError};
-use klamm_model::ErrorCode;
+use klamm_model::{lock, ErrorCode};
 
 #[derive(Debug)]
 pub(in crate::producer) struct Progress {
@@ -62,12 +62,6 @@ impl Progress {
         }
     }
 
-    fn partitions(&self) -> MutexGuard<'_, HashMap<usize, Arc<Partition>>> {
-        self.partitions
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The transaction's buffer for the partition of this buffer of the producer. Starts its sender if it is new.
     pub fn partition(
         self: &Arc<Self>,
@@ -75,7 +69,7 @@ impl Progress {
         topic: &Topic,
         of: &Arc<Partition>,
     ) -> Arc<Partition> {
-        let mut partitions = self.partitions();
+        let mut partitions = lock(&self.partitions);
         let partition = partitions.entry(Arc::as_ptr(of).addr()).or_insert_with(|| {
             let partition = of.empty_copy();
             let sender = Sender::new(shared.clone(), partition.clone(), topic.count.clone());
@@ -91,7 +85,7 @@ impl Progress {
 
     /// Makes the senders send what they have, without waiting for more.
     pub(super) fn hurry(&self) {
-        for partition in self.partitions().values() {
+        for partition in lock(&self.partitions).values() {
             partition.flush();
         }
     }
@@ -99,7 +93,7 @@ impl Progress {
     /// Refuses further records, and waits until the outcomes of all are known. Then the senders end.
     pub(super) async fn flush(&self) {
         let newest: Vec<_> = {
-            let partitions = self.partitions();
+            let partitions = lock(&self.partitions);
             let closed = partitions.values().filter_map(|partition| {
                 partition.close(ProduceError::Closed);
                 partition.flush()

@@ -8,7 +8,7 @@
 mod registration;
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
@@ -17,7 +17,7 @@ use super::{Progress, TransactionConfig, TransactionError};
 use crate::coordinator::Coordinator;
 use crate::groups::TransactionStamp;
 use crate::{Client, ClientError};
-use klamm_model::{ErrorCode, Outcome, ProducerIdentity};
+use klamm_model::{lock, ErrorCode, Outcome, ProducerIdentity};
 use registration::Registration;
 
 #[derive(Debug)]
@@ -94,10 +94,7 @@ impl Session {
     }
 
     pub(super) fn group_coordinator(&self, group: &str) -> Arc<Coordinator> {
-        let mut last = self
-            .group_coordinator
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut last = lock(&self.group_coordinator);
         let known = last.take().filter(|last| last.key() == group);
         let new = || Arc::new(Coordinator::new(self.client.clone(), group));
         last.insert(known.unwrap_or_else(new)).clone()

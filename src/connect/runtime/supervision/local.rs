@@ -6,10 +6,9 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
 use crate::limits::{TOPICS_MAX, TRACE_BYTES_MAX};
-use crate::lock;
 use crate::state::{Activity, Report, Reports, State, TaskId, Warning};
 use klamm_actors::status::{values_in_words, Gauges};
-use klamm_model::Timestamp;
+use klamm_model::{lock, Timestamp};
 
 /// The least time between two warnings in a task's status, since each is written to Connect's topic.
 const WARNING_INTERVAL_MS: i64 = 5_000;

@@ -9,11 +9,10 @@ use tokio::time::{sleep, Instant};
 
 use klamm_client::{ClientError, ProduceError, TransactionError};
 use klamm_connect::{Error, ErrorKind, Result};
-use klamm_model::{Backoff, ErrorCode};
+use klamm_model::{lock, Backoff, ErrorCode};
 
 use super::Observer;
 use crate::config::ErrorPolicy;
-use crate::lock;
 
 /// Without `errors.log.enable`, the time between two skipped records that are logged.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);

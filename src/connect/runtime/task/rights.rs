@@ -13,14 +13,15 @@ use serde::{Deserialize, Serialize};
 use klamm_api::Session;
 use klamm_connect::{Error, Result};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{Authentication, Caller, Operation, Principal, Refusal, Resource, ResourceType};
+use klamm_model::{
+    lock, Authentication, Caller, Operation, Principal, Refusal, Resource, ResourceType,
+};
 use klamm_protocol::Encoding;
 use klamm_security::authentication::{Identity, ListenerSettings};
 use klamm_security::Guard;
 use klamm_services::Broker;
 
 use super::Host;
-use crate::lock;
 
 /// Stands for the request in the log and in the audit.
 const ACTION: &str = "Connector";

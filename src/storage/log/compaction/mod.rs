@@ -61,7 +61,7 @@ use super::segment::{
 use super::{Log, LogError};
 use crate::fs::FileSystem;
 use crate::lease::{Lease, WeakLease};
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{lock, Offset, Timestamp};
 
 /// The compaction settings of a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,7 +192,7 @@ pub(super) struct Leftovers(Arc<Mutex<Vec<PathBuf>>>);
 
 impl Leftovers {
     fn lock(&self) -> MutexGuard<'_, Vec<PathBuf>> {
-        crate::lock(&self.0)
+        lock(&self.0)
     }
 
     /// Removes the files, if there are any.

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::lock;
+use klamm_model::lock;
 
 /// A compaction that waits notices this soon that it is cancelled, or that the limit has changed. It is also the idle
 /// time that can be made up for.

@@ -9,8 +9,7 @@ use bytes::Bytes;
 
 use super::super::page_cache::ReaderPositions;
 use super::{Buffer, FirstBatch, OffsetPosition};
-use crate::lock;
-use klamm_model::Offset;
+use klamm_model::{lock, Offset};
 
 /// How many readers' positions are remembered.
 const HINTS_MAX: usize = 8;

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
 use super::super::index::{Entry, IndexFile, OffsetEntry, Soundness, TimeEntry};
 use super::super::indexer::Indexer;
@@ -10,7 +10,7 @@ use super::super::scan::Check;
 use super::super::LogError;
 use super::{relative, segment_path, LargestTimestamp, OffsetPosition, LOG_SUFFIX};
 use crate::fs::FileSystem;
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{lock, read_lock, Offset, Timestamp};
 
 /// The result of checking a sealed segment's indexes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -211,8 +211,7 @@ impl SealedSegment {
         if let Some(known) = self.indexes.get() {
             return *known;
         }
-        let uses = self.uses_since_refused.lock();
-        let mut uses = uses.unwrap_or_else(PoisonError::into_inner);
+        let mut uses = lock(&self.uses_since_refused);
         if let Some(uses) = uses
             .as_mut()
             .filter(|uses| **uses < USES_OF_REFUSED_INDEXES)
@@ -271,7 +270,7 @@ impl SealedSegment {
 
     /// Rebuilds both indexes from the batches' headers.
     fn rebuild(&self, fs: &Arc<dyn FileSystem>, dir: &Path) -> Result<Rebuilt, LogError> {
-        let files = self.files.read().unwrap_or_else(PoisonError::into_inner);
+        let files = read_lock(&self.files);
         if *files == Files::Replaced {
             return Err(LogError::Truncated);
         }

@@ -2,10 +2,11 @@
 
 use std::io::{self, IoSlice, Read, Write};
 use std::net::TcpStream;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::{Buf, BytesMut};
 
+use klamm_model::lock;
 use klamm_transport::rustls::ClientConnection;
 use klamm_transport::ClientTls;
 
@@ -105,8 +106,4 @@ fn decrypt(
             }
         }
     }
-}
-
-fn lock(session: &Mutex<ClientConnection>) -> MutexGuard<'_, ClientConnection> {
-    session.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,11 +1,11 @@
 //! Combines the reads of all partitions that one broker of the source leads into one Fetch at a time.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use klamm_client::ClientError;
-use klamm_model::{BrokerId, ErrorCode, Offset};
+use klamm_model::{lock, BrokerId, ErrorCode, Offset};
 use klamm_protocol::fetch::{self, FetchPartition, FetchTopic, PartitionData};
 use tokio::sync::{mpsc, oneshot, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
@@ -73,7 +73,7 @@ impl Fetchers {
             tokio::spawn(run(log.cluster.clone(), log.leader, asks));
             sender
         };
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = lock(&self.0);
         all.entry(log.leader).or_insert_with(start).clone()
     }
 }

@@ -4,11 +4,11 @@ mod fetcher;
 mod partition;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use klamm_client::{TopicMetadata, TopicPartition};
-use klamm_model::{BrokerId, LeaderEpoch, TopicId};
+use klamm_model::{lock, BrokerId, LeaderEpoch, TopicId};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -133,7 +133,7 @@ impl Copiers {
     /// Adds what the tasks have copied, and what keeps them from it.
     pub fn report(&self, report: &mut Report) {
         for ((topic, partition), task) in &self.tasks {
-            let progress = task.progress.lock().unwrap_or_else(PoisonError::into_inner);
+            let progress = lock(&task.progress);
             let name = format_args!("partition {topic}-{partition}");
             report.copied_bytes += progress.bytes;
             if let Some((error, since)) = &progress.failure {

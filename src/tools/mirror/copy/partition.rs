@@ -1,11 +1,11 @@
 //! The task that copies one partition. After any error it starts again from the target's end.
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use klamm_client::TopicPartition;
-use klamm_model::{Backoff, ErrorCode, Offset, TopicId, SCHEMAS_TOPIC};
+use klamm_model::{lock, Backoff, ErrorCode, Offset, TopicId, SCHEMAS_TOPIC};
 use klamm_protocol::produce::{self, PartitionProduceData, TopicProduceData};
 use klamm_protocol::Records;
 use klamm_record::Batch;
@@ -64,7 +64,7 @@ impl Copier {
     /// Ends only if the logs have diverged.
     pub async fn run(self, mut metadata_since: Instant) {
         let mut pause = RETRY_PAUSE_MIN;
-        while !matches!(self.progress().failure, Some((Error::Diverged(_), _))) {
+        while !matches!(lock(&self.progress).failure, Some((Error::Diverged(_), _))) {
             let began = Instant::now();
             let Err(error) = self.copy(metadata_since).await;
             metadata_since = Instant::now();
@@ -72,7 +72,7 @@ impl Copier {
                 // Another mirror was faster, or the outcome of an earlier append wasn't known.
                 pause = RETRY_PAUSE_MAX;
             } else {
-                let failure = &mut self.progress().failure;
+                let failure = &mut lock(&self.progress).failure;
                 let since = failure.take().map_or(metadata_since, |(_, since)| since);
                 *failure = Some((error, since));
                 pause = match began.elapsed() > RETRY_PAUSE_MAX {
@@ -84,10 +84,6 @@ impl Copier {
         }
     }
 
-    fn progress(&self) -> MutexGuard<'_, Progress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Reads the next chunk while it writes one.
     async fn copy(&self, metadata_since: Instant) -> Result<Infallible, Error> {
         let mut lease: Lease = self.shared.admit().await;
@@ -97,7 +93,7 @@ impl Copier {
         loop {
             let (next, log_start) = (chunk.next, chunk.log_start);
             let suspects_tombstones = {
-                let progress = &mut *self.progress();
+                let progress = &mut *lock(&self.progress);
                 progress.may_lack_tombstones |= has_older_records && chunk.is_compacted;
                 progress.may_lack_tombstones && self.cleanup == Cleanup::Compact
             };
@@ -108,7 +104,7 @@ impl Copier {
                 write.await?;
                 let mut verification = Verification::new(self.cleanup, Depth::All);
                 verification.advance(&source, &target.log, next).await?;
-                self.progress().may_lack_tombstones = false;
+                lock(&self.progress).may_lack_tombstones = false;
                 read.await?
             } else {
                 // An error of the read doesn't interrupt the write.
@@ -145,7 +141,7 @@ impl Copier {
         };
         verify::check_tail(source, &target.log, start.max(target.start)..end).await?;
         if start > end && end > Offset::ZERO {
-            self.progress().missed = Some((end, start));
+            lock(&self.progress).missed = Some((end, start));
         }
         Ok(chunk)
     }
@@ -171,7 +167,7 @@ impl Copier {
             let deleted = admin.delete_records(topic, *partition, start).await;
             target.start = deleted.map_err(|error| cluster.failed(error))?;
         }
-        self.progress().failure = None;
+        lock(&self.progress).failure = None;
         Ok(())
     }
 
@@ -199,7 +195,7 @@ impl Copier {
         let results = topics.into_iter().flat_map(|it| it.partition_responses);
         for (result, batch) in results.zip(batches) {
             log.check(result.error_code, result.error_message)?;
-            self.progress().bytes += batch.bytes().len() as u64;
+            lock(&self.progress).bytes += batch.bytes().len() as u64;
         }
         Ok(())
     }

@@ -4,12 +4,11 @@ use std::sync::{Arc, Mutex};
 
 use klamm_client::{Batches, FetchedBatch, ProducerRecord};
 use klamm_connect::{async_trait, Error, Record, Report, Reporter, Result, TopicPartition};
-use klamm_model::cut_message;
+use klamm_model::{cut_message, lock};
 use klamm_record::{Header, RecordView};
 
 use super::side_topic::SideTopic;
 use crate::config::SinkConfig;
-use crate::lock;
 use crate::task::errors::{Contents, ErrorHandler, Fault, Stage};
 use crate::task::Attempt;
 
