@@ -118,6 +118,8 @@ mod partitioner;
 mod producer;
 #[doc(hidden)]
 pub mod raw;
+#[doc(hidden)]
+pub mod replay;
 mod security;
 mod token_file;
 

@@ -16,7 +16,8 @@ use tokio::time::{sleep, timeout, Instant};
 
 use crate::Broker;
 use klamm_api::{is_topic_created, ApiContext};
-use klamm_client::{Batches, Client, Consumer, ConsumerConfig, StartAt};
+use klamm_client::replay::{Replay, Until};
+use klamm_client::{Batches, Client, ConsumerConfig, StartAt};
 use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::{BrokerId, Isolation, Offset, TopicId};
@@ -232,43 +233,40 @@ impl StateTopic {
         if topic.is_none() {
             return std::future::pending().await;
         }
-        let (loaded, mut consumer) = self.load(replica).await?;
-        let position = |consumer: &Consumer| Position {
+        let (loaded, mut reader) = self.load(replica).await?;
+        let position = |reader: &Replay| Position {
             topic,
-            next: self.next(consumer),
+            next: reader.position(),
         };
-        self.replace(replica, loaded, position(&consumer)).await?;
+        self.replace(replica, loaded, position(&reader)).await?;
         loop {
-            let batches = self.poll(&mut consumer).await?;
+            let batches = self.poll(&mut reader).await?;
             let replay = move |state: &mut R::State| R::replay(state, &batches);
-            let updated = replica.update(position(&consumer), replay).await;
+            let updated = replica.update(position(&reader), replay).await;
             updated.map_err(|panic| self.unreadable(panic))?;
         }
     }
 
-    /// Reads everything that is committed. Also returns the consumer, which continues from there.
-    async fn load<R: Replica>(&self, replica: &R) -> Result<(R::State, Consumer), StateTopicError> {
-        let end = self.end().await?;
-        let mut consumer = self.client.consumer(ConsumerConfig::default());
-        let assigned = consumer.assign(self.name, 0, StartAt::Beginning).await;
-        assigned.map_err(|error| self.unreadable(error))?;
+    /// Reads everything that is committed. Also returns the reader, which continues from there.
+    async fn load<R: Replica>(&self, replica: &R) -> Result<(R::State, Replay), StateTopicError> {
+        let until = Until::Offset(self.end().await?);
+        let mut reader = Replay::new(self.client.consumer(ConsumerConfig::default()), self.name);
+        let started = reader.start(0, StartAt::Beginning, until).await;
+        started.map_err(|error| self.unreadable(error))?;
         let mut loaded = replica.empty();
-        while self.next(&consumer) < end {
-            let batches = self.poll(&mut consumer).await?;
+        while reader.reached_end().is_none() {
+            let batches = self.poll(&mut reader).await?;
             let replayed = spawn_blocking(move || {
                 R::replay(&mut loaded, &batches);
                 loaded
             });
             loaded = replayed.await.map_err(|panic| self.unreadable(panic))?;
         }
-        Ok((loaded, consumer))
+        Ok((loaded, reader))
     }
 
-    async fn poll(&self, consumer: &mut Consumer) -> Result<Batches, StateTopicError> {
-        consumer
-            .poll(POLL)
-            .await
-            .map_err(|error| self.unreadable(error))
+    async fn poll(&self, reader: &mut Replay) -> Result<Batches, StateTopicError> {
+        reader.poll(POLL).await.map_err(|it| self.unreadable(it))
     }
 
     async fn replace<R: Replica>(
@@ -279,10 +277,6 @@ impl StateTopic {
     ) -> Result<(), StateTopicError> {
         let updated = replica.update(position, |state| *state = new).await;
         updated.map_err(|panic| self.unreadable(panic))
-    }
-
-    fn next(&self, consumer: &Consumer) -> Offset {
-        consumer.position(self.name, 0).unwrap_or(Offset(0))
     }
 
     fn unreadable(&self, error: impl Display) -> StateTopicError {

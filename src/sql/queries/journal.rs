@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use anyhow::Result;
+use klamm_client::replay::Until;
 use klamm_client::{ClientError, NewTopic, ProducerRecord};
 use klamm_model::{ErrorCode, Offset, TopicId};
 use serde::de::DeserializeOwned;
@@ -104,16 +105,15 @@ impl<T: Serialize + DeserializeOwned> Journal<T> {
             end: offsets.start,
         };
         let mut reader = Reader::new(&self.cluster.client, &self.topic);
-        reader
-            .start(Slice {
-                partition: 0,
-                offsets,
-            })
-            .await?;
+        let slice = Slice {
+            partition: 0,
+            offsets,
+        };
+        reader.start(slice, Until::CaughtUp).await?;
         let parse = |json: &[u8]| {
             serde_json::from_slice(json).map_err(|it| format!("this release can't read it: {it}"))
         };
-        while let Some(chunk) = reader.next_until_caught_up().await? {
+        while let Some(chunk) = reader.next().await? {
             for record in chunk.records() {
                 let key = String::from_utf8_lossy(record.key.unwrap_or_default());
                 let entry = record.value.map(parse);

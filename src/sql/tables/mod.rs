@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{bail, Result};
+use klamm_client::replay::Until;
 use klamm_client::{Client, TopicMetadata};
 use klamm_model::ErrorCode;
 
@@ -98,7 +99,7 @@ impl Cluster {
             // The first records, however many offsets they span, and then the last offsets.
             for _ in 0..2 {
                 let mut left = size;
-                reader.start(rest.clone()).await?;
+                reader.start(rest.clone(), Until::Offset).await?;
                 while let Some(chunk) = reader.next().await? {
                     for record in chunk.records().take(left as usize) {
                         sample.add(&record);

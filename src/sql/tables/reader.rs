@@ -3,7 +3,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use klamm_client::{Batches, Client, ClientError, Consumer, ConsumerConfig, FetchedBatch, StartAt};
+use klamm_client::replay::{Replay, Until};
+use klamm_client::{Batches, Client, ClientError, ConsumerConfig, FetchedBatch, StartAt};
 use klamm_model::Offset;
 use klamm_record::RecordView;
 
@@ -26,9 +27,9 @@ impl Slice {
 }
 
 pub struct Reader {
-    consumer: Consumer,
-    topic: String,
-    rest: Slice,
+    replay: Replay,
+    /// `None` if the slice is empty.
+    partition: Option<i32>,
 }
 
 /// Consecutive records.
@@ -56,64 +57,38 @@ impl Reader {
             ..ConsumerConfig::default()
         };
         Reader {
-            consumer: client.consumer(config),
-            topic: topic.into(),
-            rest: Slice::default(),
+            replay: Replay::new(client.consumer(config), topic),
+            partition: None,
         }
     }
 
-    pub async fn start(&mut self, slice: Slice) -> Result<(), ClientError> {
-        self.consumer.unassign(&self.topic, self.rest.partition);
-        self.rest = slice;
-        if !self.rest.offsets.is_empty() {
-            let start = StartAt::Offset(Offset(self.rest.offsets.start));
-            self.consumer
-                .assign(&self.topic, self.rest.partition, start)
-                .await?;
+    /// `until` says whether the slice's end is fixed.
+    pub async fn start(
+        &mut self,
+        slice: Slice,
+        until: fn(Offset) -> Until,
+    ) -> Result<(), ClientError> {
+        let Slice { partition, offsets } = slice;
+        self.replay.stop();
+        self.partition = None;
+        if !offsets.is_empty() {
+            let (from, end) = (StartAt::Offset(Offset(offsets.start)), Offset(offsets.end));
+            self.replay.start(partition, from, until(end)).await?;
+            self.partition = Some(partition);
         }
         Ok(())
     }
 
     /// `None` at the end of the slice.
     pub async fn next(&mut self) -> Result<Option<Chunk>, ClientError> {
-        self.poll(false).await
-    }
-
-    /// Like [`Reader::next`], but the slice grows with its partition. Compaction may replace a key's record by a later one.
-    pub async fn next_until_caught_up(&mut self) -> Result<Option<Chunk>, ClientError> {
-        self.poll(true).await
-    }
-
-    async fn poll(&mut self, follows: bool) -> Result<Option<Chunk>, ClientError> {
-        let Slice {
-            partition,
-            ref mut offsets,
-        } = self.rest;
-        if offsets.is_empty() {
+        let replay = &mut self.replay;
+        let (Some(partition), None) = (self.partition, replay.reached_end()) else {
             return Ok(None);
-        }
-        let batches = self.consumer.poll(POLL_TIMEOUT).await?;
-        let position = self
-            .consumer
-            .position(&self.topic, partition)
-            .map_or(offsets.start, |it| it.0);
-        let start = offsets.start;
-        // Only a gap can have held a record that was replaced.
-        if follows && (batches.records_len() as i64) < position - offsets.start {
-            offsets.end = offsets.end.max(
-                self.consumer
-                    .end_offset(&self.topic, partition)
-                    .unwrap_or_default()
-                    .0,
-            );
-        }
-        offsets.start = position.min(offsets.end);
-        Ok(Some(Chunk {
-            batches,
-            slice: Slice {
-                partition,
-                offsets: start..offsets.start,
-            },
-        }))
+        };
+        let start = replay.position();
+        let batches = replay.poll(POLL_TIMEOUT).await?;
+        let offsets = start.0..replay.reached_end().unwrap_or_else(|| replay.position()).0;
+        let slice = Slice { partition, offsets };
+        Ok(Some(Chunk { batches, slice }))
     }
 }

@@ -13,6 +13,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::stream::RecordBatchReceiverStream;
 use datafusion::physical_plan::streaming::PartitionStream;
 use indexmap::IndexMap;
+use klamm_client::replay::Until;
 use klamm_record::RecordView;
 use klamm_streams::format::FormatError;
 use tokio::sync::mpsc::Sender;
@@ -73,7 +74,7 @@ impl Scan {
     async fn read_records(&self, mut reader: Reader, out: &Batches) -> Result<()> {
         let mut capacity = 0;
         for slice in &self.slices {
-            reader.start(slice.clone()).await?;
+            reader.start(slice.clone(), Until::Offset).await?;
             while let Some(chunk) = reader.next().await? {
                 let (mut cells, mut rows) = (Vec::with_capacity(capacity), 0);
                 let outcome = self.decode(&chunk, &mut cells, &mut rows);
@@ -123,8 +124,8 @@ impl Scan {
             .register(context.memory_pool());
         let (mut keys, mut bytes) = (IndexMap::<Vec<u8>, Versions<Version>>::new(), 0);
         for slice in &self.slices {
-            reader.start(slice.clone()).await?;
-            while let Some(chunk) = reader.next_until_caught_up().await? {
+            reader.start(slice.clone(), Until::CaughtUp).await?;
+            while let Some(chunk) = reader.next().await? {
                 for record in chunk.records() {
                     let Some(key) = record.key else {
                         self.skip(&self.locate(

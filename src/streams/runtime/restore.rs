@@ -5,6 +5,7 @@ use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use klamm_client::replay::{Replay, Until};
 use klamm_client::{
     Client, ConsumerConfig, FetchedBatch, OffsetReset, ProducerConfig, ProducerRecord, StartAt,
 };
@@ -130,23 +131,23 @@ impl Job {
     async fn replay(&self, backing: &mut Backing, end: Offset, client: &Client) -> Result {
         let (layout, partition) = (&self.topics.layout, self.task.1);
         let topic = &layout.changelogs[backing.id];
-        let mut consumer = client.consumer(ConsumerConfig {
+        let consumer = client.consumer(ConsumerConfig {
             offset_reset: OffsetReset::Earliest,
             partition_bytes_max: FETCH_BYTES as i32,
             poll_bytes_max: FETCH_BYTES,
             buffer_bytes: 2 * FETCH_BYTES,
             ..ConsumerConfig::default()
         });
-        consumer
-            .assign(topic, partition, StartAt::Offset(backing.checkpoint.offset))
-            .await?;
+        let from = StartAt::Offset(backing.checkpoint.offset);
+        let mut replay = Replay::new(consumer, topic);
+        replay.start(partition, from, Until::Offset(end)).await?;
         let (mut batches, mut bytes) = (Vec::new(), 0);
         while backing.checkpoint.offset < end {
-            for batch in consumer.poll(POLL_TIMEOUT).await? {
+            for batch in replay.poll(POLL_TIMEOUT).await? {
                 bytes += batch.size() + batch.len() * RECORD_OVERHEAD_BYTES;
                 batches.push(batch);
             }
-            let position = consumer.position(topic, partition).unwrap_or_default();
+            let position = replay.position();
             if position >= end || bytes > layout.config.cache_bytes {
                 backing.checkpoint.offset = position;
                 let records = batches.iter().flat_map(FetchedBatch::records);

@@ -14,6 +14,7 @@ mod errors;
 mod fetching;
 mod limits;
 mod offsets;
+mod replay;
 mod transactions;
 
 /// How long a test waits for anything before it fails.

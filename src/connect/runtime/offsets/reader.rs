@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use klamm_client::{Client, Consumer, ConsumerConfig, FetchedBatch, OffsetReset, StartAt};
+use klamm_client::replay::{Replay, Until};
+use klamm_client::{Client, ConsumerConfig, FetchedBatch, OffsetReset, StartAt};
 use klamm_connect::{Error, Result};
 use klamm_model::{Offset, Outcome, CONNECT_OFFSETS_TOPIC as TOPIC};
 
@@ -22,26 +23,25 @@ const COMMIT: [u8; 2] = [0, 1];
 
 pub struct Reader {
     pub ledger: Ledger,
-    consumer: Consumer,
+    replay: Replay,
     deadline: Instant,
 }
 
 impl Reader {
     pub async fn open(client: &Client, connector: &str) -> Result<Reader> {
-        let mut consumer = client.consumer_with_markers(ConsumerConfig {
+        let consumer = client.consumer_with_markers(ConsumerConfig {
             offset_reset: OffsetReset::Earliest,
             max_wait: FETCH_WAIT,
             buffer_bytes: 4 * 1024 * 1024,
             poll_bytes_max: 256 * 1024,
             ..ConsumerConfig::default()
         });
-        consumer
-            .assign(TOPIC, 0, StartAt::Offset(Offset::ZERO))
-            .await
-            .map_err(client_error)?;
+        let mut replay = Replay::new(consumer, TOPIC);
+        let started = replay.start(0, StartAt::Offset(Offset::ZERO), Until::HighWatermark);
+        started.await.map_err(client_error)?;
         Ok(Reader {
             ledger: Ledger::new(connector),
-            consumer,
+            replay,
             deadline: Instant::now() + READ_TIME_MAX,
         })
     }
@@ -49,13 +49,10 @@ impl Reader {
     /// Reads up to the high watermark of the latest fetch. The one at the start isn't enough, since compaction may have
     /// removed a record in favour of one that was written meanwhile.
     pub async fn read_to_end(&mut self) -> Result<()> {
-        loop {
-            let end = self.consumer.high_watermark(TOPIC, 0);
-            if end.is_some() && self.consumer.position(TOPIC, 0) >= end {
-                return Ok(());
-            }
+        while self.replay.reached_end().is_none() {
             self.poll().await?;
         }
+        Ok(())
     }
 
     /// Reads up to the commit of this record, and to the end. Then the ledger has all that was committed before it, even if a
@@ -68,7 +65,7 @@ impl Reader {
     }
 
     async fn poll(&mut self) -> Result<()> {
-        let batches = self.consumer.poll(FETCH_WAIT).await.map_err(client_error)?;
+        let batches = self.replay.poll(FETCH_WAIT).await.map_err(client_error)?;
         batches.iter().for_each(|batch| self.add(batch));
         // A poll that finds records at once doesn't let the thread do anything else.
         tokio::task::yield_now().await;
