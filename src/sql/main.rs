@@ -29,7 +29,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{anyhow, bail, Context, Result};
-use datafusion::prelude::SessionContext;
 use klamm_command::connection::Bootstrap;
 use klamm_command::output::start_logging;
 use klamm_command::profile::read_text;
@@ -119,11 +118,4 @@ async fn run(args: Args) -> Result<()> {
         _ => text_file::read_from(stdin()).map_err(|reason| anyhow!("stdin: {reason}"))?,
     };
     session.run_script(&script).await
-}
-
-/// Takes `512M` and `512 MB` as `512MiB`.
-fn parse_size(text: &str) -> Result<usize> {
-    let short = text.to_uppercase().replace(' ', "");
-    let size = SessionContext::parse_capacity_limit("size", short.trim_end_matches(['I', 'B']));
-    size.map_err(|_| anyhow!("expected a size such as 512MiB or 2GiB"))
 }

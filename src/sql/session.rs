@@ -6,6 +6,7 @@ use anyhow::{bail, ensure, Result};
 use datafusion::arrow::datatypes::Schema;
 use klamm_command::error::CliError;
 use klamm_command::output::{inform, print_document};
+use klamm_inspect::units::memory_size;
 use klamm_model::SQL_PREFIX;
 
 use crate::continuous::Plan;
@@ -14,8 +15,8 @@ use crate::language::{parse, Create, Select, Statement};
 use crate::output::{Format, Printer};
 use crate::queries::Catalog;
 use crate::read::{Metadata, Source};
+use crate::select;
 use crate::tables::Cluster;
-use crate::{parse_size, select};
 
 #[derive(clap::Args)]
 pub struct Settings {
@@ -29,7 +30,7 @@ pub struct Settings {
     )]
     pub output: Format,
     /// Memory for sorts, groups and joins, beyond which they spill to TMPDIR
-    #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = parse_size)]
+    #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = memory_size)]
     pub memory: usize,
     /// How many records at each end of a partition determine the columns
     #[arg(long, value_name = "N|all", default_value = "1000", value_parser = parse_sample)]

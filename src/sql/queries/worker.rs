@@ -11,6 +11,7 @@ use klamm_client::ClientConfig;
 use klamm_command::connection::Bootstrap;
 use klamm_command::signals::stop_signal;
 use klamm_command::workers::id_prefix;
+use klamm_inspect::units::memory_size;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -21,7 +22,6 @@ use super::definition::{Definition, State};
 use super::runner::Runner;
 use super::Catalog;
 use crate::language::parse_duration;
-use crate::parse_size;
 use crate::tables::Cluster;
 
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
@@ -39,7 +39,7 @@ pub struct WorkerArgs {
     #[arg(long, value_name = "N", default_value = "1")]
     pub threads: NonZeroUsize,
     /// How much state each of those threads keeps in memory
-    #[arg(long, value_name = "SIZE", default_value = "32MiB", value_parser = parse_size)]
+    #[arg(long, value_name = "SIZE", default_value = "32MiB", value_parser = memory_size)]
     pub cache: usize,
     /// How long the other workers wait for this one if it doesn't respond
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]

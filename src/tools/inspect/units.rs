@@ -56,9 +56,30 @@ pub fn split_size(text: &str) -> Result<(&str, f64), String> {
         return Ok((text, 1.0));
     }
     let may_be_bits = unit.starts_with(char::is_uppercase) && unit.ends_with('b');
-    match (SIZE_UNITS.into_iter()).find(|(name, _)| name.eq_ignore_ascii_case(unit)) {
-        Some((_, bytes)) if !may_be_bits => Ok((digits, bytes)),
+    match unit_bytes(unit) {
+        Some(bytes) if !may_be_bits => Ok((digits, bytes)),
         _ => Err("the unit must be B, kB, MB, GB, TB, KiB, MiB, GiB or TiB".into()),
+    }
+}
+
+fn unit_bytes(unit: &str) -> Option<f64> {
+    let mut units = SIZE_UNITS.into_iter();
+    units.find_map(|(name, bytes)| name.eq_ignore_ascii_case(unit).then_some(bytes))
+}
+
+/// Parses an amount of memory. It needs a unit, and also takes `512M` and `512Mi` as `512MiB`.
+pub fn memory_size(text: &str) -> Result<usize, String> {
+    let text = text.replace(' ', "");
+    let (digits, unit) = text.split_at(text.trim_end_matches(char::is_alphabetic).len());
+    let endings = ["", "iB", "B"];
+    let factor = endings
+        .iter()
+        .find_map(|it| unit_bytes(&format!("{unit}{it}")));
+    match (digits.parse::<f64>(), factor) {
+        (Ok(number @ 0.0..f64::INFINITY), Some(factor)) if !unit.is_empty() || digits == "0" => {
+            Ok((number * factor) as usize)
+        }
+        _ => Err("expected a size such as 512MiB or 2GiB".into()),
     }
 }
 
@@ -181,6 +202,19 @@ mod tests {
             ("segment.ms", "1 month"),
         ] {
             assert!(setting_value(name, value).is_err(), "{value}");
+        }
+    }
+
+    #[test]
+    fn memory_has_the_units_of_settings_and_their_short_forms() {
+        for text in ["2GiB", "2 g", "2Gi", "2048M", "+2.0G", "2e0G"] {
+            assert_eq!(memory_size(text), Ok(2 << 30), "{text}");
+        }
+        assert_eq!(memory_size("2GB"), Ok(2_000_000_000));
+        assert_eq!(memory_size("1.5 Mb"), Ok(1_500_000));
+        assert_eq!(memory_size("0"), Ok(0));
+        for text in ["", "512", "G", "-1G", "1e999G", "1X"] {
+            assert!(memory_size(text).is_err(), "{text}");
         }
     }
 
