@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, TopicId};
+use klamm_model::{host_port, BrokerId, ErrorCode, LeaderEpoch, TopicId};
 use klamm_protocol::metadata::{MetadataResponseTopic, Response};
 
 /// A broker and its address for clients.
@@ -23,11 +23,7 @@ pub struct BrokerAddress {
 
 impl std::fmt::Display for BrokerAddress {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // An IPv6 address needs brackets before a port.
-        match self.host.contains(':') {
-            true => write!(f, "[{}]:{}", self.host, self.port),
-            false => write!(f, "{}:{}", self.host, self.port),
-        }
+        f.write_str(&host_port(&self.host, self.port))
     }
 }
 

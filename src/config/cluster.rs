@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::checks::{key, require};
 use super::listeners::host_and_port;
 use super::{text_file, Config, ConfigError};
-use klamm_model::BrokerId;
+use klamm_model::{host_port, join, BrokerId};
 
 pub use klamm_model::ReplicaSelector;
 
@@ -76,10 +76,7 @@ pub struct ClusterNode {
 impl ClusterNode {
     /// `host:port`, with an IPv6 address in brackets.
     pub fn address(&self) -> String {
-        match self.host.contains(':') {
-            true => format!("[{}]:{}", self.host, self.port),
-            false => format!("{}:{}", self.host, self.port),
-        }
+        host_port(&self.host, self.port)
     }
 }
 
@@ -115,7 +112,7 @@ impl TryFrom<String> for ClusterNodes {
 
 impl From<ClusterNodes> for String {
     fn from(nodes: ClusterNodes) -> String {
-        joined(&nodes.0)
+        join(&nodes.0, ",")
     }
 }
 
@@ -139,7 +136,7 @@ impl TryFrom<String> for Voters {
 
 impl From<Voters> for String {
     fn from(voters: Voters) -> String {
-        joined(&voters.0)
+        join(&voters.0, ",")
     }
 }
 
@@ -148,11 +145,6 @@ fn parts(list: &str) -> impl Iterator<Item = &str> {
     list.split(',')
         .map(str::trim)
         .filter(move |_| !list.is_empty())
-}
-
-fn joined<T: fmt::Display>(all: &[T]) -> String {
-    let all: Vec<String> = all.iter().map(T::to_string).collect();
-    all.join(",")
 }
 
 /// A shared secret. Neither `Debug` nor serialization reveals it.

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::listeners::host_and_port;
+use klamm_model::join;
 
 /// `name` or `name:port`. An IPv6 address is written in brackets.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +62,6 @@ impl TryFrom<String> for Hosts {
 
 impl From<Hosts> for String {
     fn from(hosts: Hosts) -> String {
-        Vec::from_iter(hosts.0.iter().map(Host::to_string)).join(",")
+        join(&hosts.0, ",")
     }
 }

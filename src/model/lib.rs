@@ -22,6 +22,7 @@ mod role;
 mod schema_rule;
 mod settings;
 mod summary;
+mod text;
 mod time;
 mod transaction;
 
@@ -55,5 +56,6 @@ pub use role::{validate_role_name, RoleChange, ROLE_NAME_BYTES_MAX};
 pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};
 pub use settings::{Authorization, Evict, MigrationPolicy, ReplicaSelector, TimestampType};
 pub use summary::LogSummary;
+pub use text::{host_port, join, truncated};
 pub use time::{Now, SettledClock, Timestamp, Uptime};
 pub use transaction::{Isolation, Marker, Outcome, ProducerIdentity, TransactionVersion};

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::ErrorCode;
+use super::{truncated, ErrorCode};
 
 /// The maximum length of a message in a response. Longer ones are truncated: a message may quote the request, and
 /// Kafka's encoding has no strings of 32 KiB.
@@ -37,11 +37,7 @@ impl Refusal {
 
 /// Truncates a message to [`ERROR_MESSAGE_BYTES_MAX`].
 pub fn cut_message(message: &str) -> &str {
-    let mut end = message.len().min(ERROR_MESSAGE_BYTES_MAX);
-    while !message.is_char_boundary(end) {
-        end -= 1;
-    }
-    &message[..end]
+    truncated(message, ERROR_MESSAGE_BYTES_MAX)
 }
 
 impl From<ErrorCode> for Refusal {

@@ -7,7 +7,7 @@ use super::rebalance::Group;
 use super::settings::{GROUPS_MAX, NAME_BYTES_MAX, PROTOCOLS_MAX};
 use super::shard::GroupShard;
 use super::{GroupState, JoinRequest, MemberId};
-use klamm_model::{ErrorCode, Now};
+use klamm_model::{truncated, ErrorCode, Now};
 
 impl<T> GroupShard<T> {
     pub(super) fn join(&mut self, now: Now, request: JoinRequest, to: T) {
@@ -200,9 +200,5 @@ impl<T> Group<T> {
 /// Generates a member id. The prefix is there for human readers.
 pub(super) fn new_id(request: &JoinRequest) -> MemberId {
     let prefix = request.instance.as_ref().unwrap_or(&request.client_id);
-    let mut end = prefix.len().min(NAME_BYTES_MAX);
-    while !prefix.is_char_boundary(end) {
-        end -= 1;
-    }
-    format!("{}-{}", &prefix[..end], request.nonce).into()
+    format!("{}-{}", truncated(prefix, NAME_BYTES_MAX), request.nonce).into()
 }

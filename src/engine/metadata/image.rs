@@ -16,7 +16,7 @@ use super::{Partition, ProposalId, ReplicaCounts, Topic, TopicDelta, METADATA_VE
 use crate::access::Access;
 use crate::quota::Quotas;
 use klamm_model::{
-    BrokerId, ClusterId, DirectoryId, Incarnation, PartitionId, TopicId, TopicPartition,
+    host_port, BrokerId, ClusterId, DirectoryId, Incarnation, PartitionId, TopicId, TopicPartition,
 };
 
 /// The listener on which nodes are clients of each other. Its endpoint is a node's address for the other nodes. Earlier
@@ -38,10 +38,7 @@ pub struct Endpoint {
 impl Endpoint {
     /// `host:port`, with an IPv6 address in brackets.
     pub fn address(&self) -> String {
-        match self.host.contains(':') {
-            true => format!("[{}]:{}", self.host, self.port),
-            false => format!("{}:{}", self.host, self.port),
-        }
+        host_port(&self.host, self.port)
     }
 }
 

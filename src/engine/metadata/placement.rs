@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{MetadataImage, Refusal, ReplicaCounts, Topic};
-use klamm_model::{BrokerId, ErrorCode};
+use klamm_model::{join, BrokerId, ErrorCode};
 
 /// The replicas on a broker.
 struct Load {
@@ -83,7 +83,7 @@ impl<'a> Placement<'a> {
             Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message))
         };
         if !self.cordoned.is_empty() && (replication_factor > brokers || self.active.is_empty()) {
-            let cordoned = Vec::from_iter(self.cordoned.iter().map(BrokerId::to_string)).join(", ");
+            let cordoned = join(self.cordoned.iter(), ", ");
             return refuse(format!(
                 "too few brokers are available, because broker(s) {cordoned} are cordoned; see `klamm cluster uncordon`."
             ));

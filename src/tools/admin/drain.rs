@@ -5,9 +5,9 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use klamm_client::{Admin, PartitionMetadata, Reassigning, TopicMetadata};
-use klamm_model::BrokerId;
+use klamm_model::{join, BrokerId};
 
-use crate::error::{joined, AdminError};
+use crate::error::AdminError;
 use crate::placement::{changed, evacuate, Brokers, Placement};
 use crate::reassignment::{current, running, Running, POLL_INTERVAL};
 
@@ -48,7 +48,7 @@ impl fmt::Display for Remaining {
         let reason = match &self.reason {
             Reason::Copying => "it is being copied",
             Reason::NoLeader => "it has no leader to copy it from; start the brokers that have its replicas",
-            Reason::TargetsOffline(ids) => &format!("its new replicas are on offline brokers; start {}", joined(ids)),
+            Reason::TargetsOffline(ids) => &format!("its new replicas are on offline brokers; start {}", join(ids, ",")),
             Reason::NotMoving => "it was placed there in the meantime, or its move was cancelled; drain the broker again",
         };
         write!(

@@ -1,7 +1,7 @@
 //! The errors of administrative tasks.
 
 use klamm_client::ClientError;
-use klamm_model::BrokerId;
+use klamm_model::{join, BrokerId};
 
 use crate::drain::Remaining;
 use crate::placement::Placement;
@@ -17,7 +17,7 @@ pub enum AdminError {
     #[error("topic {0} doesn't exist")]
     UnknownTopic(String),
     /// The first broker isn't registered. The others are.
-    #[error("there is no broker {0}, only {known}", known = joined(.1))]
+    #[error("there is no broker {0}, only {known}", known = join(.1, ","))]
     UnknownBroker(BrokerId, Vec<BrokerId>),
     /// This partition has more replicas than there are brokers to take them.
     #[error("partition {0} has a replication factor of {factor}, and there are too few brokers for that: add one, or lower the factor", factor = .0.replicas.len())]
@@ -37,8 +37,4 @@ pub enum AdminError {
     /// The group is in this state, and not `Empty`.
     #[error("group {0} is in state {1}: stop its members first")]
     GroupNotEmpty(String, String),
-}
-
-pub(crate) fn joined(brokers: &[BrokerId]) -> String {
-    Vec::from_iter(brokers.iter().map(BrokerId::to_string)).join(",")
 }

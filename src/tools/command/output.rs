@@ -10,7 +10,7 @@ mod text;
 use std::fmt::Display;
 
 use clap::ValueEnum;
-use klamm_model::plural;
+use klamm_model::{join, plural};
 use serde::Serialize;
 
 use super::error::CliError;
@@ -66,8 +66,7 @@ impl DetailedOutput {
 
 /// The values separated by commas.
 pub fn joined<T: Display>(values: &[T]) -> String {
-    let values: Vec<String> = values.iter().map(T::to_string).collect();
-    values.join(",")
+    join(values, ",")
 }
 
 /// The value, or `-` if there is none.
@@ -83,8 +82,7 @@ pub fn counted(count: u64, noun: &str) -> String {
 /// `broker 1`, `brokers 1, 2`.
 pub fn named(noun: &str, values: &[impl Display]) -> String {
     let ending = if values.len() == 1 { "" } else { "s" };
-    let values = Vec::from_iter(values.iter().map(ToString::to_string));
-    format!("{noun}{ending} {}", values.join(", "))
+    format!("{noun}{ending} {}", join(values, ", "))
 }
 
 /// `1 partition`, `2 partitions`.

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde::Serialize;
 use serde_json::{json, Value};
 
-use klamm_model::{BrokerId, Caller, Principal, Timestamp};
+use klamm_model::{truncated, BrokerId, Caller, Principal, Timestamp};
 
 /// Longer texts are cut. No valid name is longer.
 const TEXT_BYTES_MAX: usize = 1024;
@@ -98,12 +98,10 @@ pub(super) fn cut(text: &str, bytes_max: usize) -> String {
         return text.to_owned();
     }
     let half = bytes_max.saturating_sub(CUT.len()) / 2;
-    let is_boundary = |at: &usize| text.is_char_boundary(*at);
-    let head = (0..=half).rfind(is_boundary).unwrap_or(0);
     let tail = (text.len() - half..)
-        .find(is_boundary)
+        .find(|at| text.is_char_boundary(*at))
         .unwrap_or(text.len());
-    format!("{}{CUT}{}", &text[..head], &text[tail..])
+    format!("{}{CUT}{}", truncated(text, half), &text[tail..])
 }
 
 /// A name from a request, for the details of an event.

@@ -19,7 +19,7 @@ use crate::state::{Connector, Definition, Kind, Pin, State, Target};
 use crate::task::Owner;
 use crate::Worker;
 use klamm_connect::{Config, ConfigError, Direction};
-use klamm_model::BrokerId;
+use klamm_model::{join, BrokerId};
 use klamm_web::HttpError;
 
 /// How long the first connector waits for the other nodes to find the new topic, so that its tasks spread over all.
@@ -229,7 +229,7 @@ fn pin(worker: &Worker, config: &Config, is_local: bool) -> Result<Pin, Vec<Conf
         value => match value.parse().map(BrokerId) {
             Ok(node) if nodes.contains(&node) => Ok(Pin::To(node)),
             _ => {
-                let nodes = Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ");
+                let nodes = join(nodes.iter(), ", ");
                 Err(vec![ConfigError::new(
                     NODE,
                     format!("must be any, or the id of a node: {nodes}"),

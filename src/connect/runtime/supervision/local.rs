@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use crate::limits::{TOPICS_MAX, TRACE_BYTES_MAX};
 use crate::state::{Activity, Report, Reports, State, TaskId, Warning};
 use klamm_actors::status::{values_in_words, Gauges};
-use klamm_model::{lock, Timestamp};
+use klamm_model::{lock, truncated, Timestamp};
 
 /// The least time between two warnings in a task's status, since each is written to Connect's topic.
 const WARNING_INTERVAL_MS: i64 = 5_000;
@@ -144,8 +144,7 @@ impl Gauges for LocalTask {
 
 /// Cuts a trace to its limit. Control characters become spaces, since JSON would need six bytes for each.
 fn shortened(text: &str) -> String {
-    let end = (0..=TRACE_BYTES_MAX).rfind(|end| text.is_char_boundary(*end));
-    let (kept, rest) = text.split_at(end.unwrap_or_default());
+    let (kept, rest) = text.split_at(truncated(text, TRACE_BYTES_MAX).len());
     let kept = kept.replace(|it: char| it.is_control() && it != '\n', " ");
     if rest.is_empty() {
         kept

@@ -46,7 +46,7 @@ pub fn from_json(text: &str) -> Result<Vec<Placement>, AdminError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::joined;
+    use klamm_model::join;
 
     #[test]
     fn plans_of_kafkas_tool_are_read_and_written() {
@@ -54,7 +54,7 @@ mod tests {
             {"topic":"t","partition":0,"replicas":[2,3],"log_dirs":["any","any"]},
             {"topic":"t","partition":1,"replicas":[1]}]}"#;
         let read = from_json(kafkas).unwrap();
-        let replicas: Vec<_> = read.iter().map(|p| joined(&p.replicas)).collect();
+        let replicas: Vec<_> = read.iter().map(|p| join(&p.replicas, ",")).collect();
         assert_eq!(replicas, ["2,3", "1"]);
         assert_eq!(from_json(&to_json(&read)).unwrap(), read);
         assert_eq!(from_json(r#"{"partitions":[]}"#).unwrap(), []);

@@ -180,7 +180,7 @@ fn moves(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::joined;
+    use klamm_model::join;
 
     fn ids(ids: &[i32]) -> Vec<BrokerId> {
         ids.iter().copied().map(BrokerId).collect()
@@ -211,8 +211,8 @@ mod tests {
             format!(
                 "{}: {} to {}",
                 one.topic,
-                joined(&one.from),
-                joined(&one.to)
+                join(&one.from, ","),
+                join(&one.to, ",")
             )
         });
         let copies: Vec<String> = copies.collect();

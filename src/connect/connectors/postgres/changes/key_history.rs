@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
 use klamm_connect::{Error, Result};
+use klamm_model::join;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::{FIRST_USER_OID, KEY_CONDITION, KEY_PREFERENCE};
@@ -112,7 +113,7 @@ impl KeyHistory {
             // Older transactions were committed before any change that the slot has.
             history.horizon = before.parse(2).unwrap_or(horizon);
         }
-        let known = Vec::from_iter(history.tables.keys().map(u32::to_string)).join(",");
+        let known = join(history.tables.keys(), ",");
         let condition = format!("is_needed OR t.oid IN (SELECT unnest('{{{known}}}'::oid[]))");
         let (rows, now) = history.query(server, &condition).await?;
         let mut needed = HashSet::new();

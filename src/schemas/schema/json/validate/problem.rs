@@ -7,6 +7,7 @@ use thiserror::Error;
 use super::rules::{Bound, Type, Unit};
 use super::{Exhausted, BASE_STEPS, DEEPEST, STEPS_PER_BYTE};
 use crate::json::document::{shorten, NodeId, ROOT};
+use klamm_model::join;
 
 pub(super) type Checked<'a, T = ()> = Result<T, Failure<'a>>;
 
@@ -83,7 +84,7 @@ impl From<Exhausted> for Failure<'_> {
 }
 
 fn one_of(types: &[Type]) -> String {
-    Vec::from_iter(types.iter().map(Type::to_string)).join(" or ")
+    join(types.iter(), " or ")
 }
 
 impl Display for Type {

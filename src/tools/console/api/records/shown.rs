@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 
 use crate::api::values::Int64;
 use klamm_inspect::records::Record;
+use klamm_model::truncated;
 
 /// How much of a record is shown.
 pub struct Limits {
@@ -128,8 +129,10 @@ impl Content {
 
     fn new(bytes: &[u8], decoded: Option<&str>, bytes_max: usize) -> Content {
         let beginning = |text: &str| {
-            let end = (0..=bytes_max.min(text.len())).rfind(|it| text.is_char_boundary(*it));
-            (text[..end.unwrap_or(0)].to_owned(), text.len() > bytes_max)
+            (
+                truncated(text, bytes_max).to_owned(),
+                text.len() > bytes_max,
+            )
         };
         let (form, (text, is_cut)) = match (decoded, str::from_utf8(bytes)) {
             (Some(json), _) => (Form::Decoded, beginning(json)),
