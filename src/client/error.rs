@@ -191,6 +191,25 @@ impl ClientError {
         }
     }
 
+    /// Whether the topic or partition doesn't exist.
+    #[doc(hidden)]
+    pub fn is_unknown_topic(&self) -> bool {
+        matches!(
+            self.code(),
+            Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId)
+        )
+    }
+
+    /// Whether a commit was refused because the member may have lost its partitions.
+    #[doc(hidden)]
+    pub fn is_rebalance(&self) -> bool {
+        use ErrorCode::*;
+        matches!(
+            self.code(),
+            Some(UnknownMemberId | IllegalGeneration | RebalanceInProgress | GroupIdNotFound)
+        )
+    }
+
     /// The broker's error code, if there is one.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {

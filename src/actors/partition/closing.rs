@@ -3,10 +3,9 @@
 
 use actix::prelude::*;
 
-use super::log_keeper::{refusal, LogActor, LogKeeper};
+use super::log_keeper::{refusal, run_blocking, LogActor, LogKeeper};
 use super::messages::{Closing, Rested};
 use klamm_model::Refusal;
-use klamm_storage::log::LogError;
 use klamm_storage::syncer::abort_if_fatal;
 
 /// Closes the log, then ends the actor.
@@ -36,7 +35,7 @@ fn close_log<A: LogActor>(
     let job = (closing == Closing::Keep).then(|| actor.keeper().log.begin_close());
     let closed = async move {
         match job.transpose()? {
-            Some(job) => on_another_thread(move || job.run()).await,
+            Some(job) => run_blocking(move || job.run()).await,
             None => Ok(()),
         }
     };
@@ -67,7 +66,7 @@ fn close_idle_log<A: LogActor>(
         return Box::pin(fut::ready(None));
     };
     let job = actor.keeper().log.prepare_close();
-    let closed = on_another_thread(move || job.run_or_keep_open()).into_actor(actor);
+    let closed = run_blocking(move || job.run_or_keep_open()).into_actor(actor);
     Box::pin(closed.map(move |closed, actor, context| {
         if let Err(error) = closed {
             abort_if_fatal(&error);
@@ -84,11 +83,4 @@ fn close_idle_log<A: LogActor>(
         actor.fell_asleep();
         Some(Rested { summary, epoch })
     }))
-}
-
-async fn on_another_thread(
-    job: impl FnOnce() -> Result<(), LogError> + Send + 'static,
-) -> Result<(), LogError> {
-    let done = actix_rt::task::spawn_blocking(job).await;
-    done.unwrap_or_else(|panic| Err(LogError::Failed(panic.to_string())))
 }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::closing::{close, sleep};
 use super::isolation::readable_to;
 use super::log_epochs::LogEpochs;
-use super::log_keeper::{refusal, Cleaning, LogActor, LogKeeper, Synced};
+use super::log_keeper::{refusal, run_blocking, Cleaning, LogActor, LogKeeper, Synced};
 use super::messages::{
     Close, DescribeTail, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep, Update,
 };
@@ -325,13 +325,6 @@ impl PartitionFollower {
             log::debug!("partition {name}: can't reply to the leader: {error}");
         }
     }
-}
-
-async fn run_blocking<T: Send + 'static>(
-    job: impl FnOnce() -> Result<T, LogError> + Send + 'static,
-) -> Result<T, LogError> {
-    let outcome = actix_rt::task::spawn_blocking(job).await;
-    outcome.unwrap_or_else(|panic| Err(LogError::Failed(panic.to_string())))
 }
 
 fn header(batch: &Batch) -> replica::PushedBatch {

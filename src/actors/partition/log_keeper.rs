@@ -536,3 +536,10 @@ impl LogKeeper {
         true
     }
 }
+
+pub(super) async fn run_blocking<T: Send + 'static>(
+    job: impl FnOnce() -> Result<T, LogError> + Send + 'static,
+) -> Result<T, LogError> {
+    let outcome = actix_rt::task::spawn_blocking(job).await;
+    outcome.unwrap_or_else(|panic| Err(LogError::Failed(panic.to_string())))
+}

@@ -5,7 +5,6 @@ use tokio::time::Instant;
 use super::ConsumerConfig;
 use crate::cluster::LATE_AFTER;
 use crate::ClientError;
-use klamm_model::ErrorCode;
 
 /// Retriable errors in a row, of one partition or of a group membership.
 #[derive(Debug)]
@@ -20,19 +19,12 @@ pub(super) struct Failures {
     is_reported: bool,
 }
 
-fn is_unknown_topic(error: &ClientError) -> bool {
-    matches!(
-        error.code(),
-        Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId)
-    )
-}
-
 impl Failures {
     pub(super) fn new(error: ClientError, now: Instant) -> Failures {
         Failures {
             count: 1,
             since: now,
-            unknown_since: is_unknown_topic(&error).then_some(now),
+            unknown_since: error.is_unknown_topic().then_some(now),
             last: error,
             is_reported: false,
         }
@@ -41,7 +33,7 @@ impl Failures {
     /// Adds an error and returns the new count.
     pub(super) fn add(&mut self, error: ClientError, now: Instant) -> u32 {
         self.count = self.count.saturating_add(1);
-        self.unknown_since = match is_unknown_topic(&error) {
+        self.unknown_since = match error.is_unknown_topic() {
             true => self.unknown_since.or(Some(now)),
             false => None,
         };

@@ -65,6 +65,13 @@ pub fn write(out: &mut [u8], value: i64) -> usize {
     len
 }
 
+/// Appends bytes after their length, as in Avro.
+#[inline]
+pub fn append_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    append(out, bytes.len() as i64);
+    out.extend_from_slice(bytes);
+}
+
 /// Appends a signed number.
 #[inline]
 pub fn append(out: &mut Vec<u8>, value: i64) {

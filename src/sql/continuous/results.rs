@@ -172,10 +172,10 @@ fn write(value: &Value<'_>, kind: &Type, out: &mut Vec<u8>) {
         (Value::Float(Float(it)), _) => out.extend(it.to_le_bytes()),
         (Value::Decimal(it), _) => {
             let sign_bits = it.leading_zeros().max(it.leading_ones()) as usize;
-            write_bytes(&it.to_be_bytes()[(sign_bits - 1) / 8..], out);
+            varint::append_bytes(out, &it.to_be_bytes()[(sign_bits - 1) / 8..]);
         }
-        (Value::Text(it), _) => write_bytes(it.as_bytes(), out),
-        (Value::Bytes(it), _) => write_bytes(it, out),
+        (Value::Text(it), _) => varint::append_bytes(out, it.as_bytes()),
+        (Value::Bytes(it), _) => varint::append_bytes(out, it),
         (Value::List(values), Type::Struct(it)) => write_fields(values, &it.fields, out),
         (Value::List(items), _) => {
             varint::append(out, items.len() as i64);
@@ -192,9 +192,4 @@ fn write(value: &Value<'_>, kind: &Type, out: &mut Vec<u8>) {
             out.extend((!items.is_empty()).then_some(0));
         }
     }
-}
-
-fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    varint::append(out, bytes.len() as i64);
-    out.extend(bytes);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::value::{RawValue, Value};
 
 use klamm_client::{Client, ClientError, Consumer, ConsumerConfig, StartAt};
-use klamm_model::{ErrorCode, Offset, Principal, Timestamp, AUDIT_TOPIC};
+use klamm_model::{Offset, Principal, Timestamp, AUDIT_TOPIC};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
 use super::acl::bare_name;
@@ -58,7 +58,7 @@ async fn print_events(args: &Args) -> Result<(), CliError> {
     while consumer.position(AUDIT_TOPIC, 0).is_none_or(|it| it < end) {
         let batches = match consumer.poll(POLL_TIMEOUT).await {
             Ok(batches) => batches,
-            Err(error) if args.follow && error.is_retriable() && !is_missing(&error) => {
+            Err(error) if args.follow && error.is_retriable() && !error.is_unknown_topic() => {
                 warn(&format!("{error}; retrying"));
                 continue;
             }
@@ -90,15 +90,8 @@ async fn open(args: &Args, client: &Client) -> Result<(Consumer, Offset), Client
     Ok((consumer, end))
 }
 
-fn is_missing(error: &ClientError) -> bool {
-    matches!(
-        error.code(),
-        Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId)
-    )
-}
-
 fn explain(error: ClientError) -> CliError {
-    match is_missing(&error) {
+    match error.is_unknown_topic() {
         true => CliError::failed(format!(
             "there is no topic {AUDIT_TOPIC}: brokers create it if their config has audit.enabled = true, and enough brokers are running for its replicas"
         )),

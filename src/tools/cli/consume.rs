@@ -13,7 +13,6 @@ use clap::ValueEnum;
 
 use klamm_client::{Batches, ClientError, Consumer, StartAt};
 use klamm_inspect::records::{position, Condition};
-use klamm_model::ErrorCode;
 use klamm_serdes::PlainFormat;
 
 use super::choices::Isolation;
@@ -162,7 +161,9 @@ impl Args {
         match consumer.poll(POLL_TIMEOUT).await {
             Ok(batches) => Ok(Some(batches)),
             // Without a group, --follow waits for a deleted topic, and says so itself.
-            Err(error) if is_deletion(&error) && self.follow && self.group.is_none() => Ok(None),
+            Err(error) if error.is_unknown_topic() && self.follow && self.group.is_none() => {
+                Ok(None)
+            }
             Err(error) => {
                 warn(&format!("{}; retrying", self.retriable(error)?));
                 Ok(None)
@@ -172,7 +173,7 @@ impl Args {
 
     /// Returns the error if the command should retry after it: with --follow or --group it waits for a broker to come back.
     fn retriable(&self, error: ClientError) -> Result<ClientError, CliError> {
-        if is_deletion(&error) {
+        if error.is_unknown_topic() {
             let topics = self.topics.join(", ");
             let reason = format!("topic {topics} can no longer be read: {error}");
             return Err(CliError::failed(reason));
@@ -184,16 +185,10 @@ impl Args {
     }
 }
 
-fn is_deletion(error: &ClientError) -> bool {
-    matches!(
-        error.code(),
-        Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId)
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use klamm_model::ErrorCode;
 
     #[test]
     fn only_follow_retries_and_only_after_retriable_errors() {

@@ -75,18 +75,7 @@ impl TransactionError {
             TransactionError::NotBegun(error) => error.is_retriable(),
             TransactionError::SendFailed(ProduceError::Fatal { .. }) => true,
             TransactionError::SendFailed(error) => error.is_retriable(),
-            TransactionError::OffsetsFailed(error) => {
-                let is_rebalance = matches!(
-                    error.code(),
-                    Some(
-                        ErrorCode::UnknownMemberId
-                            | ErrorCode::IllegalGeneration
-                            | ErrorCode::RebalanceInProgress
-                            | ErrorCode::GroupIdNotFound
-                    )
-                );
-                is_rebalance || error.is_retriable()
-            }
+            TransactionError::OffsetsFailed(error) => error.is_rebalance() || error.is_retriable(),
             TransactionError::Fenced { .. } => false,
             TransactionError::TimedOut { .. }
             | TransactionError::Aborted { .. }

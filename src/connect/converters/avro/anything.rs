@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::decode::{Input, HERE};
-use super::encode::{write_blocks, write_bytes};
+use super::encode::write_blocks;
 use crate::fault::{Converted, Fault};
 use crate::logical;
 use klamm_connect::{Losses, Value};
@@ -48,14 +48,14 @@ pub fn write(value: &Value, out: &mut Vec<u8>) -> Converted<()> {
         varint::append(out, 1);
         match (slot, value) {
             (Slot::Boolean, &Value::Boolean(value)) => out.push(value.into()),
-            (Slot::Bytes, Value::Bytes(bytes)) => write_bytes(bytes, out),
+            (Slot::Bytes, Value::Bytes(bytes)) => varint::append_bytes(out, bytes),
             (Slot::Double, Value::Float64(number)) => out.extend(number.to_le_bytes()),
             (Slot::Float, Value::Float32(number)) => out.extend(number.to_le_bytes()),
             (Slot::Int, &Value::Int8(number)) => varint::append(out, number.into()),
             (Slot::Int, &Value::Int16(number)) => varint::append(out, number.into()),
             (Slot::Int, &Value::Int32(number)) => varint::append(out, number.into()),
             (Slot::Long, &Value::Int64(number)) => varint::append(out, number),
-            (Slot::String, Value::String(text)) => write_bytes(text.as_bytes(), out),
+            (Slot::String, Value::String(text)) => varint::append_bytes(out, text.as_bytes()),
             (Slot::Array, Value::Array(items)) => write_blocks(items, out, write)?,
             (Slot::Map, Value::Map(entries)) => write_blocks(entries, out, |(key, value), out| {
                 write(key, out).and_then(|()| write(value, out))

@@ -19,7 +19,7 @@ pub fn write(plan: &Plan, value: &Value, out: &mut Vec<u8>) -> Converted<()> {
         varint::append(out, branch as i64);
     }
     match (shape, value) {
-        (Shape::String, Value::String(text)) => write_bytes(text.as_bytes(), out),
+        (Shape::String, Value::String(text)) => varint::append_bytes(out, text.as_bytes()),
         (Shape::Int | Shape::Long, _) => {
             let number = logical::to_integer(schema.kind(), value).ok_or_else(mismatch)?;
             if matches!(shape, Shape::Int) && i32::try_from(number).is_err() {
@@ -31,7 +31,7 @@ pub fn write(plan: &Plan, value: &Value, out: &mut Vec<u8>) -> Converted<()> {
         (Shape::Float, Value::Float32(number)) => out.extend(number.to_le_bytes()),
         (Shape::Double, &Value::Float32(number)) => out.extend(f64::from(number).to_le_bytes()),
         (Shape::Double, Value::Float64(number)) => out.extend(number.to_le_bytes()),
-        (Shape::Bytes, _) => write_bytes(&logical::to_bytes(schema, value)?, out),
+        (Shape::Bytes, _) => varint::append_bytes(out, &logical::to_bytes(schema, value)?),
         (&Shape::Fixed(size), _) => {
             write_fixed(&logical::to_bytes(schema, value)?, size, value, out)?
         }
@@ -105,11 +105,6 @@ fn write_fixed(bytes: &[u8], size: usize, value: &Value, out: &mut Vec<u8>) -> C
     out.extend(repeat_n(sign, size - bytes.len()));
     out.extend_from_slice(bytes);
     Ok(())
-}
-
-pub fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    varint::append(out, bytes.len() as i64);
-    out.extend_from_slice(bytes);
 }
 
 /// Writes the items of an array or a map, as one block.

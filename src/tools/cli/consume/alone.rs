@@ -10,7 +10,7 @@ use klamm_inspect::records::{check_not_timestamp, readable_ranges, Order};
 use klamm_model::{Offset, TopicId};
 
 use super::printer::Printer;
-use super::{ends, is_deletion, Args};
+use super::{ends, Args};
 use crate::error::CliError;
 use crate::output::{warn, Stdout};
 
@@ -182,7 +182,7 @@ impl Reading<'_> {
         for (name, topic) in &mut self.topics {
             let (id, count) = match self.admin.describe_topic(name).await {
                 Ok(described) => (Some(described.id), described.partitions.len() as i32),
-                Err(error) if is_deletion(&error) => (None, 0),
+                Err(error) if error.is_unknown_topic() => (None, 0),
                 // The next poll says what is wrong.
                 Err(_) => continue,
             };

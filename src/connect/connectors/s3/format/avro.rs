@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use flate2::write::DeflateEncoder;
 use klamm_connect::{Result, Schema, Settings, Value};
 use klamm_converters::{AvroEncoder, AvroOptions};
+use klamm_wire::varint;
 
 const MAGIC: &[u8] = b"Obj\x01";
 const MARKER_BYTES: usize = 16;
@@ -126,13 +127,13 @@ impl AvroFile {
         let mut file = MAGIC.to_vec();
         write_count(metadata.len(), &mut file);
         for text in metadata.as_flattened() {
-            write_bytes(text.as_bytes(), &mut file);
+            varint::append_bytes(&mut file, text.as_bytes());
         }
         write_count(0, &mut file);
         file.extend_from_slice(marker);
         for block in self.blocks {
             write_count(block.records, &mut file);
-            write_bytes(&self.codec.compress(block.bytes)?, &mut file);
+            varint::append_bytes(&mut file, &self.codec.compress(block.bytes)?);
             file.extend_from_slice(marker);
         }
         Ok(file)
@@ -140,10 +141,5 @@ impl AvroFile {
 }
 
 fn write_count(count: usize, out: &mut Vec<u8>) {
-    klamm_wire::varint::append(out, count as i64);
-}
-
-fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    write_count(bytes.len(), out);
-    out.extend_from_slice(bytes);
+    varint::append(out, count as i64);
 }

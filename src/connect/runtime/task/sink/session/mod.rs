@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use klamm_client::{ClientError, Consumer, GroupOffsets};
+use klamm_client::{Consumer, GroupOffsets};
 use klamm_connect::{Positions, Record, Result};
-use klamm_model::{ErrorCode, Offset};
+use klamm_model::Offset;
 
 use super::member::{self, Change};
 use super::subscription::Subscription;
@@ -145,7 +145,7 @@ impl<'a> Session<'a> {
         {
             Ok(()) => self.committed.extend(durable),
             // The partitions have other owners, which the next poll reports.
-            Err(error) if has_lost_partitions(&error) => {}
+            Err(error) if error.is_rebalance() => {}
             Err(error) if error.is_retriable() => self
                 .attempt
                 .errors
@@ -154,16 +154,4 @@ impl<'a> Session<'a> {
         }
         Ok(())
     }
-}
-
-fn has_lost_partitions(error: &ClientError) -> bool {
-    matches!(
-        error.code(),
-        Some(
-            ErrorCode::UnknownMemberId
-                | ErrorCode::IllegalGeneration
-                | ErrorCode::RebalanceInProgress
-                | ErrorCode::GroupIdNotFound
-        )
-    )
 }
