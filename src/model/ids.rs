@@ -23,22 +23,14 @@ impl Default for BrokerId {
     }
 }
 
-impl fmt::Display for BrokerId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(BrokerId);
 
 /// The identity of a cluster: generated at its first start, and never changed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct ClusterId(pub String);
 
-impl fmt::Display for ClusterId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(ClusterId);
 
 /// A voter's copy of the metadata. A voter that has lost its disk gets a new one, by which the others notice the
 /// loss (KIP-853).
@@ -58,11 +50,7 @@ impl DirectoryId {
     }
 }
 
-impl fmt::Display for DirectoryId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(DirectoryId);
 
 /// A run of a broker's process: a UUID that is generated at each start (KIP-631's incarnation id).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -76,11 +64,7 @@ impl Incarnation {
     }
 }
 
-impl fmt::Display for Incarnation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(Incarnation);
 
 /// A topic's identity (KIP-516). A topic that is deleted and recreated with the same name has another id.
 #[derive(
@@ -99,11 +83,7 @@ impl TopicId {
     }
 }
 
-impl fmt::Display for TopicId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(TopicId);
 
 /// A valid topic name: 1 to 249 characters of `[a-zA-Z0-9._-]`, and neither `.` nor `..`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -174,11 +154,7 @@ impl std::borrow::Borrow<str> for TopicName {
     }
 }
 
-impl fmt::Display for TopicName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(TopicName);
 
 /// A partition, by its topic's id. It is displayed as `<topic id>-<partition>`, which is also the name of the
 /// partition's directory.
@@ -247,11 +223,7 @@ impl LeaderEpoch {
     }
 }
 
-impl fmt::Display for LeaderEpoch {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(LeaderEpoch);
 
 /// The number of changes of a partition's leader, in-sync replicas or replicas, by which proposals that are based on
 /// an earlier state are fenced (KIP-497).
@@ -268,11 +240,7 @@ impl PartitionEpoch {
     }
 }
 
-impl fmt::Display for PartitionEpoch {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(PartitionEpoch);
 
 #[cfg(test)]
 mod tests {

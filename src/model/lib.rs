@@ -3,6 +3,17 @@
 //! Each is a newtype, so that an offset can't be passed as an epoch. This crate does no I/O, and uses no
 //! other crate of the workspace.
 
+/// Displays a newtype as its content.
+macro_rules! display_inner {
+    ($newtype:ty) => {
+        impl std::fmt::Display for $newtype {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                self.0.fmt(f)
+            }
+        }
+    };
+}
+
 mod acl;
 mod authentication;
 mod backoff;

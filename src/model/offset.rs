@@ -1,6 +1,5 @@
 //! Offsets in a partition's log.
 
-use std::fmt;
 use std::ops::{Add, Sub};
 
 use serde::{Deserialize, Serialize};
@@ -36,8 +35,4 @@ impl Sub for Offset {
     }
 }
 
-impl fmt::Display for Offset {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(Offset);

@@ -6,7 +6,6 @@
 //!
 //! Only actors, clients and tools read the clocks: the pure cores get the time as an argument.
 
-use std::fmt;
 use std::ops::{Add, Sub};
 #[cfg(feature = "chaos")]
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
@@ -61,11 +60,7 @@ impl Sub for Timestamp {
     }
 }
 
-impl fmt::Display for Timestamp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(Timestamp);
 
 /// Milliseconds on the monotonic clock since this process first read it; negative for earlier times. It can't be
 /// serialized, because no other process could interpret it.
@@ -108,11 +103,7 @@ impl Sub for Uptime {
     }
 }
 
-impl fmt::Display for Uptime {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+display_inner!(Uptime);
 
 /// The present on both clocks, for a core that keeps deadlines and also stores times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
