@@ -7,6 +7,7 @@ mod appender;
 mod compatibility;
 mod group_commits;
 mod groups;
+mod replay;
 mod serdes;
 mod transactions;
 

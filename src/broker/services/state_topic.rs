@@ -240,8 +240,13 @@ impl StateTopic {
         };
         self.replace(replica, loaded, position(&reader)).await?;
         loop {
-            let batches = self.poll(&mut reader).await?;
-            let replay = move |state: &mut R::State| R::replay(state, &batches);
+            let mut polls = vec![self.poll(&mut reader).await?];
+            // After a gap, the state may lack a key until the record that replaced it is read.
+            while reader.reached_end().is_none() {
+                polls.push(self.poll(&mut reader).await?);
+            }
+            let replay =
+                move |state: &mut R::State| polls.iter().for_each(|it| R::replay(state, it));
             let updated = replica.update(position(&reader), replay).await;
             updated.map_err(|panic| self.unreadable(panic))?;
         }
@@ -249,7 +254,7 @@ impl StateTopic {
 
     /// Reads everything that is committed. Also returns the reader, which continues from there.
     async fn load<R: Replica>(&self, replica: &R) -> Result<(R::State, Replay), StateTopicError> {
-        let until = Until::Offset(self.end().await?);
+        let until = Until::CaughtUp(self.end().await?);
         let mut reader = Replay::new(self.client.consumer(ConsumerConfig::default()), self.name);
         let started = reader.start(0, StartAt::Beginning, until).await;
         started.map_err(|error| self.unreadable(error))?;

@@ -1,6 +1,7 @@
 //! Lists, pauses and resumes continuous queries, through the topics in which `klamm sql` keeps them.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,18 +10,17 @@ use serde_json::Value;
 use super::values::{Int64, Nothing};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
-use klamm_client::ProducerRecord;
+use klamm_client::replay::{Replay, Until};
+use klamm_client::{ConsumerConfig, ProducerRecord, StartAt};
 use klamm_inspect::commands::Command;
 use klamm_inspect::queries::{self, application, Report, State};
-use klamm_inspect::records::{readable_ranges, Budget, Decoding, Filter, Order, Record, Search};
+use klamm_inspect::records::readable_ranges;
 use klamm_model::{ErrorCode, Offset, Operation, Resource, TopicId, SQL_PREFIX};
 
 /// Whoever may write these topics could fill them with anything.
-const JOURNAL_BUDGET: Budget = Budget {
-    match_bytes: usize::MAX,
-    bytes: 64 << 20,
-    time: std::time::Duration::from_secs(10),
-};
+const JOURNAL_BYTES_MAX: usize = 64 << 20;
+const READ_TIME_MAX: Duration = Duration::from_secs(10);
+const POLL_TIMEOUT: Duration = Duration::from_millis(100);
 
 #[derive(Serialize, JsonSchema)]
 pub struct Query {
@@ -140,42 +140,31 @@ async fn read(call: &Call, topic: &str) -> Result<(BTreeMap<String, Value>, Offs
         return Ok(Default::default());
     }
     let (ranges, mut unavailable) = readable_ranges(&call.admin, [(topic.into(), 0)]).await;
-    let end = ranges.values().next().map(|it| it.end).unwrap_or_default();
-    let search = Search {
-        admin: &call.admin,
-        filter: &Filter::default(),
-        decoding: &mut Decoding::default(),
-        order: Order::OldestFirst,
-        limit: usize::MAX,
-        budget: JOURNAL_BUDGET,
-    };
-    let entry = |record: &Record<'_>| {
-        let key = String::from_utf8_lossy(record.view.key.unwrap_or_default()).into_owned();
-        (
-            key,
-            record
-                .view
-                .value
-                .and_then(|it| serde_json::from_slice::<Value>(it).ok()),
-        )
-    };
-    let found = search.run(ranges, entry).await;
-    unavailable.extend(found.unavailable);
     if let Some((_, error)) = unavailable.pop_first() {
         return Err(error.into());
     }
-    if found.rest.values().any(|it| !it.is_empty()) {
-        return Err(ApiError::unavailable(format!(
-            "{topic} is too large to be read here"
-        )));
+    let offsets = ranges.into_values().next().unwrap_or_default();
+    let (from, until) = (StartAt::Offset(offsets.start), Until::CaughtUp(offsets.end));
+    let mut replay = Replay::new(call.client.consumer(ConsumerConfig::default()), topic);
+    replay.start(0, from, until).await?;
+    let (mut latest, mut bytes, began) = (BTreeMap::new(), 0, Instant::now());
+    while replay.reached_end().is_none() {
+        if bytes > JOURNAL_BYTES_MAX || began.elapsed() > READ_TIME_MAX {
+            let reason = format!("{topic} is too large or too slow to be read here");
+            return Err(ApiError::unavailable(reason));
+        }
+        for batch in replay.poll(POLL_TIMEOUT).await? {
+            bytes += batch.size();
+            for record in batch.records() {
+                let key = String::from_utf8_lossy(record.key.unwrap_or_default()).into_owned();
+                match record.value.and_then(|it| serde_json::from_slice(it).ok()) {
+                    Some(value) => latest.insert(key, value),
+                    None => latest.remove(&key),
+                };
+            }
+        }
     }
-    let latest = BTreeMap::from_iter(found.records).into_iter();
-    Ok((
-        latest
-            .filter_map(|(key, value)| Some((key, value?)))
-            .collect(),
-        end,
-    ))
+    Ok((latest, replay.position()))
 }
 
 #[derive(Deserialize, JsonSchema)]
