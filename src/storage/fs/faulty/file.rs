@@ -110,7 +110,7 @@ impl File for FaultyFile {
         let time = state.time;
         let inode = &mut state.inodes[self.inode];
         inode.dirty_from = inode.dirty_from.min(len as usize).min(inode.written.len());
-        inode.written.resize(len as usize, 0);
+        inode.resize(len as usize);
         inode.bad_pages.retain(|page| *page < len as usize);
         inode.modified = time;
         state.check_power()

@@ -71,10 +71,16 @@ impl Inode {
         }
     }
 
+    /// Unlike `Vec::resize`, this is fast in a build without optimisation.
+    pub fn resize(&mut self, len: usize) {
+        self.written.truncate(len);
+        self.written.extend(vec![0; len - self.written.len()]);
+    }
+
     pub fn write(&mut self, position: usize, bytes: &[u8]) {
         let end = position + bytes.len();
         if self.written.len() < end {
-            self.written.resize(end, 0);
+            self.resize(end);
         }
         self.written[position..end].copy_from_slice(bytes);
         self.bad_pages
