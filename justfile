@@ -7,6 +7,18 @@ default:
 check:
     .ci/run
 
+# Format, links, and the lints and unit tests of the crates that have changed since COMMIT
+quick COMMIT='HEAD':
+    .ci/quick {{quote(COMMIT)}}
+
+# Whether the stable libraries still offer everything that they did in the last release
+semver:
+    .ci/semver
+
+# Known vulnerabilities of the dependencies; needs the network
+advisories:
+    .ci/tool cargo-deny --workspace check advisories
+
 # The tests
 test:
     cargo test
@@ -155,7 +167,7 @@ containers *ARGS:
 console *ARGS:
     tests/console/run.sh {{ARGS}}
 
-# The README's first steps, on free ports and a temporary directory
+# The README's quick start, the tutorials and the packages; build klamm-sql with --release first
 smoke:
     .ci/smoke
 
