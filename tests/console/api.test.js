@@ -284,3 +284,12 @@ test("a problem names users' topics first, and the list of groups says how long 
   });
   assert.ok((await node.api('/history?seconds=60')).partial_nodes.includes(3));
 });
+
+test('an open transaction in the topic of queries hides only its own records', async (t) => {
+  const [node, topic] = [await startNode(t), '_klamm-sql.ANONYMOUS.queries'];
+  const query = JSON.stringify({ topic_id: '00000000-0000-4000-8000-000000000001', kind: 'table', select: 'SELECT 1', sources: {}, state: 'paused' });
+  await node.run(`klamm topic create ${topic}; echo '${query}' | klamm produce ${topic} --key committed`);
+  node.background(t, 'produce', topic, '--key', 'pending', '--transaction').stdin.write(`${query}\n`);
+  await eventually(async () => assert.equal((await node.json(`klamm topic describe ${topic}`)).partitions[0].end_offset, 2));
+  assert.deepEqual((await node.api('/queries')).map((it) => it.name), ['committed']);
+});

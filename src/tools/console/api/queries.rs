@@ -11,7 +11,7 @@ use super::values::{Int64, Nothing};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_client::replay::{Replay, Until};
-use klamm_client::{ConsumerConfig, ProducerRecord, StartAt};
+use klamm_client::{ConsumerConfig, Isolation, OffsetReset, ProducerRecord, StartAt};
 use klamm_inspect::commands::Command;
 use klamm_inspect::queries::{self, application, Report, State};
 use klamm_inspect::records::readable_ranges;
@@ -139,13 +139,18 @@ async fn read(call: &Call, topic: &str) -> Result<(BTreeMap<String, Value>, Offs
     if call.image.topic_by_name(topic).is_none() {
         return Ok(Default::default());
     }
-    let (ranges, mut unavailable) = readable_ranges(&call.admin, [(topic.into(), 0)]).await;
+    let admin = call.client.admin().with_isolation(Isolation::ReadCommitted);
+    let (ranges, mut unavailable) = readable_ranges(&admin, [(topic.into(), 0)]).await;
     if let Some((_, error)) = unavailable.pop_first() {
         return Err(error.into());
     }
     let offsets = ranges.into_values().next().unwrap_or_default();
     let (from, until) = (StartAt::Offset(offsets.start), Until::CaughtUp(offsets.end));
-    let mut replay = Replay::new(call.client.consumer(ConsumerConfig::default()), topic);
+    let config = ConsumerConfig {
+        offset_reset: OffsetReset::Earliest,
+        ..ConsumerConfig::default()
+    };
+    let mut replay = Replay::new(call.client.consumer(config), topic);
     replay.start(0, from, until).await?;
     let (mut latest, mut bytes, began) = (BTreeMap::new(), 0, Instant::now());
     while replay.reached_end().is_none() {
