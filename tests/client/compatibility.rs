@@ -578,3 +578,16 @@ mod former_paths {
     use klamm::protocol::kafka::{decode_nullable_struct, encode_nullable_struct};
     use klamm::protocol::FRAME_BYTES_MAX_UNGREETED;
 }
+
+/// What the stable libraries of commit d3d06f3c re-export from other crates. `.ci/semver` can't see these.
+#[allow(unused_imports)]
+mod reexports {
+    use klamm::client::{
+        ClientTls, Credentials, Isolation, QuotaEntity, QuotaKind, ScramMechanism, TlsError,
+        TlsFile,
+    };
+    use klamm::serdes::{
+        AvroJson, Login, RecordPart, Reference, Schema, SchemaError, SchemaIdentifier, SchemaType,
+    };
+    use klamm_streams::{client, format::RecordView, Client, Timestamp};
+}
