@@ -69,6 +69,8 @@ pub(super) struct Membership {
     config: MemberConfig,
     phase: Phase,
     member_id: String,
+    /// Whether a SyncGroup has succeeded with this id. Until then, the next coordinator may not know it.
+    is_id_stored: bool,
     /// -1 if it isn't a member.
     generation: i32,
     owned: BTreeSet<TopicPartition>,
@@ -93,6 +95,7 @@ impl Membership {
             config,
             phase: Phase::Unjoined(now),
             member_id: String::new(),
+            is_id_stored: false,
             generation: -1,
             owned: BTreeSet::new(),
             added: BTreeSet::new(),

@@ -36,6 +36,7 @@ impl Membership {
 
     fn sync(&mut self, response: join_group::Response) {
         let is_leader = response.leader == response.member_id;
+        self.is_id_stored &= self.member_id == response.member_id;
         self.member_id = response.member_id;
         self.generation = response.generation_id;
         self.phase = Phase::Syncing;
@@ -70,6 +71,7 @@ impl Membership {
             Ok(Err(code)) => return self.on_refusal(now, "SyncGroup", code),
             Err(error) => return self.join_later(now, error),
         };
+        self.is_id_stored = true;
         self.failures = None;
         self.heartbeat_at = now + self.config.heartbeat_interval;
         self.heartbeat_in_flight = false;
@@ -190,6 +192,11 @@ impl Membership {
             self.failures = None;
             self.phase = Phase::Unjoined(now + self.config.client.backoff(1));
         } else if error.is_retriable() {
+            // A new coordinator that has only the instance's previous id would fence this one.
+            if self.config.is_static && !self.is_id_stored {
+                self.member_id.clear();
+                self.generation = -1;
+            }
             let pause = self.failed(now, error);
             self.phase = Phase::Unjoined(now + pause);
         } else {

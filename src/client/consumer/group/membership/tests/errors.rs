@@ -116,6 +116,29 @@ fn a_static_member_does_not_leave_and_fails_when_it_is_fenced() {
 }
 
 #[test]
+fn a_static_member_rejoins_a_new_coordinator_only_with_an_id_that_was_stored() {
+    let static_member = MemberConfig {
+        is_static: true,
+        ..config()
+    };
+    let mut established = Harness::stable_with(static_member.clone(), &[0]);
+    established.rebalance();
+    for (mut harness, id) in [(Harness::with(static_member), ""), (established, "me")] {
+        harness.only_effect();
+        harness.answer_join(2);
+        let moved = Ok(Err(ErrorCode::NotCoordinator));
+        harness
+            .member
+            .on_sync_response(harness.now, harness.request_id(), moved);
+        harness.advance_time(PAUSE_MAX);
+        match harness.only_effect() {
+            Effect::Join { member_id, .. } => assert_eq!(member_id, id),
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+#[test]
 fn permanent_errors_are_reported_at_once_and_retriable_ones_after_a_timeout() {
     let mut harness = Harness::new();
     harness.expect_join(&[]);
