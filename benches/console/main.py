@@ -12,10 +12,9 @@ from functools import partial
 
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
+from node import Node, background, start_node
 from playwright.sync_api import Browser, BrowserContext, Page, sync_playwright
 from tabs import record, replay
-
-from node import Node, background, start_node
 
 ROUNDS = 7
 LISTED = 10_000

@@ -7,9 +7,8 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
 
-from playwright.sync_api import BrowserContext, Request
-
 from node import Node
+from playwright.sync_api import BrowserContext, Request
 
 
 @dataclass
