@@ -14,9 +14,8 @@ cd "$(dirname "$0")/../.."
 programs=(docker-compose=5.5.1 kubernetes-helm=4.2.0 kubernetes-server=1.34.3 etcd=3.4.16)
 programs_dir=$(echo "${programs[*]}" | cached container-tools -)
 install_programs() {
-    micromamba create --yes --root-prefix "$1/root" --prefix "$1/env" --override-channels --channel conda-forge \
-        "${programs[@]}" &&
-        rm -rf "$1/root" "$1"/env/bin/{kubeadm,kubelet,kube-aggregator,kube-proxy,kube-scheduler}
+    install_conda "$1" "${programs[@]}" &&
+        rm -rf "$1"/env/bin/{kubeadm,kubelet,kube-aggregator,kube-proxy,kube-scheduler}
 }
 
 libraries_dir=$({ python3 -VV 2>/dev/null || true; } | cached container-python - tests/containers/requirements.txt)

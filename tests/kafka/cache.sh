@@ -41,6 +41,12 @@ lacks() {
     return 1
 }
 
+# install_conda DIRECTORY PACKAGE…: installs packages from conda-forge, with their programs in DIRECTORY/env/bin.
+install_conda() {
+    micromamba create --yes --root-prefix "$1/root" --prefix "$1/env" --override-channels --channel conda-forge \
+        "${@:2}" && rm -rf "$1/root"
+}
+
 # unpack_debian PACKAGE DIRECTORY: unpacks the package and the dependencies that the machine lacks, except those of
 # web pages. Nothing is installed, so no service starts. The scripts in commands/ run its programs.
 unpack_debian() (

@@ -14,8 +14,7 @@ version=2025.01.20.14.49.07
 server=$cache/minio-$version
 install_server() {
     lacks micromamba && return 1
-    micromamba create --yes --root-prefix "$1/root" --prefix "$1/env" --override-channels --channel conda-forge \
-        "minio-server=$version" && rm -rf "$1/root"
+    install_conda "$1" "minio-server=$version"
 }
 
 libraries=(minio==7.2.20 pyarrow==27.0.0 fastavro==1.14.0 cramjam==2.15.1 backports.zstd\;python_version\<\"3.14\")
