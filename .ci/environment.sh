@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # How .ci/run and .ci/quick compile, so that they share their dependencies. It is sourced from the repository's directory.
 
-# Compiling takes half of the time. So nothing is optimised, and lints and docs use the build of the tests.
+# Compiling takes half of the time. So little is optimised, and lints and docs use the build of the tests.
 export CARGO_PROFILE_DEV_DEBUG=false CFLAGS='-O0 -g0' CXXFLAGS='-O0 -g0'
 export RUSTC_WORKSPACE_WRAPPER=$PWD/.ci/clippy
 # Many tests wait for brokers most of the time.
