@@ -80,8 +80,6 @@ pub struct Replicas {
     pub schemas: Arc<dyn SchemaValidator>,
     /// The limits for all fetch sessions together (KIP-227).
     pub fetch_sessions: Arc<FetchSessions>,
-    /// Ends the waiting of Fetch.
-    pub stopping: CancellationToken,
 }
 
 /// This broker's coordinators.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
 
 use crate::produce::UnconfirmedBatches;
 use crate::transactions::temporary_ids::TemporaryIds;
@@ -38,6 +39,7 @@ pub struct Session {
     pub(crate) temporary_ids: Rc<TemporaryIds>,
     pub(crate) connection: ConnectionId,
     client: Rc<Client>,
+    stopping: Rc<CancellationToken>,
     /// Checks and audits the caller. Its action is the request's API; only Produce is handled without a clone.
     pub(crate) guard: Guard,
     /// Whether the connection is encrypted.
@@ -82,6 +84,7 @@ impl Session {
                 software: RefCell::default(),
                 throttle: Rc::new(Throttle::new(security)),
             }),
+            stopping: Rc::new(context.stopping.child_token()),
             guard: Guard::new(security.clone(), anonymous, address, ApiKey::Produce.name()),
             is_tls,
             version: i16::MAX,
@@ -95,6 +98,11 @@ impl Session {
         (session.guard.action, session.version) = (api.name(), version);
         session.arrived = arrived;
         session
+    }
+
+    /// Cancelled when the broker stops. Each connection has its own, because every poll of a token takes its lock.
+    pub fn stopping(&self) -> &CancellationToken {
+        &self.stopping
     }
 
     /// Who sends the requests.

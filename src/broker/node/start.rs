@@ -486,7 +486,6 @@ impl Member {
                 checkers: Checkers::start(cores())?,
                 schemas: self.schemas.clone(),
                 fetch_sessions: Arc::default(),
-                stopping: stopping.clone(),
             },
             coordinators: Coordinators {
                 cluster: cluster.clone(),

@@ -361,7 +361,7 @@ impl Actor for Connection {
 
     fn started(&mut self, actor: &mut Self::Context) {
         self.limit_login_time(actor);
-        let stopping = self.context.stopping.clone().cancelled_owned();
+        let stopping = self.session.stopping().clone().cancelled_owned();
         actor.spawn(stopping.into_actor(self).map(|(), connection, actor| {
             connection.reading = Reading::Nothing;
             connection.finish_requests(actor);

@@ -71,8 +71,7 @@ impl PartitionLeader {
     /// Proposes another ISR if followers have joined or fallen behind.
     pub(super) fn propose_isr(&mut self, context: &mut Context<Self>) {
         let lag_max_ms = i64::try_from(self.isr.lag_max.as_millis()).unwrap_or(i64::MAX);
-        let image = self.isr.metadata.image();
-        let may_join = |id| image.is_active(id);
+        let may_join = |id| self.isr.metadata.image().is_active(id);
         let now = Uptime::now();
         let Some(proposal) = self.replica.propose_isr(lag_max_ms, now, may_join) else {
             return;

@@ -66,7 +66,7 @@ pub async fn answer(
     let mut turn = None;
     if let Some(quota) = quota.filter(|_| plans(&found).any(|plan| !plan.is_empty())) {
         let (throttle, encoding) = (session.throttle(), session.listener.encoding);
-        turn = Box::pin(throttle.fetch_turn(quota, encoding, &replicas.stopping)).await;
+        turn = Box::pin(throttle.fetch_turn(quota, encoding, session.stopping())).await;
         if turn.is_none() {
             limit = RemainingLimit::new(0, FirstBatch::IfFits);
         }

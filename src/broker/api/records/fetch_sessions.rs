@@ -2,10 +2,8 @@
 //! together is limited.
 
 use std::cell::{Cell, RefCell};
-use std::sync::atomic::{AtomicI32, Ordering::Relaxed};
+use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering::Relaxed};
 use std::sync::Arc;
-
-use tokio::sync::Semaphore;
 
 use crate::Replicas;
 use klamm_engine::fetch_session::{FetchPlan, FetchSession, SessionRequest};
@@ -17,14 +15,14 @@ const PARTITIONS_MAX: usize = 100_000;
 
 /// The state that all sessions share.
 pub struct FetchSessions {
-    free_partitions: Semaphore,
+    free_partitions: AtomicUsize,
     last_id: AtomicI32,
 }
 
 impl Default for FetchSessions {
     fn default() -> FetchSessions {
         FetchSessions {
-            free_partitions: Semaphore::new(PARTITIONS_MAX),
+            free_partitions: AtomicUsize::new(PARTITIONS_MAX),
             last_id: AtomicI32::new(0),
         }
     }
@@ -57,24 +55,21 @@ impl ConnectionFetchSession {
     pub fn begin(&self, request: SessionRequest) -> Result<FetchPlan, ErrorCode> {
         let more = request.added_partitions_max();
         let free = &self.all.free_partitions;
-        let more = match free.try_acquire_many(u32::try_from(more).unwrap_or(u32::MAX)) {
-            Ok(permit) => {
-                permit.forget();
-                more
-            }
-            Err(_) => 0,
-        };
+        let taken = free.fetch_update(Relaxed, Relaxed, |free| free.checked_sub(more));
+        let more = taken.map_or(0, |_| more);
         let partitions_max = self.acquired.get() + more;
         let mut session = self.state.borrow_mut();
         let fetching = session.begin(request, || self.all.next_id(), partitions_max);
         self.acquired.set(session.partition_count());
-        free.add_permits(partitions_max - session.partition_count());
+        free.fetch_add(partitions_max - session.partition_count(), Relaxed);
         fetching
     }
 }
 
 impl Drop for ConnectionFetchSession {
     fn drop(&mut self) {
-        self.all.free_partitions.add_permits(self.acquired.get());
+        self.all
+            .free_partitions
+            .fetch_add(self.acquired.get(), Relaxed);
     }
 }

@@ -54,7 +54,7 @@ pub(super) async fn wait(
             () = round.more.notified() => {}
             () = rights.changed() => {}
             () = sleep_until(deadline) => return found,
-            () = replicas.stopping.cancelled() => return found,
+            () = session.stopping().cancelled() => return found,
         }
         round.is_first = false;
         round.more = Arc::default();
