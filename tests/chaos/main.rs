@@ -222,11 +222,12 @@ async fn start_testbed(files: &Path) -> Testbed {
         ]
         .concat(),
     );
-    // One node takes the other write path. Its cache is small, so that readers fall out of it.
+    // One node takes the other write path, and has several data links. Its cache is small, so that readers fall out of it.
     let direct = cluster.node(NODES[0]);
     direct.configure(&[
         ("KLAMM__LOG__DIRECT_IO", "always"),
         ("KLAMM__LOG__TAIL_CACHE_BYTES", "4194304"),
+        ("KLAMM__ACTORS__ARBITERS", "3"),
     ]);
     direct.stop();
     cluster.restart(&NODES[..1]);

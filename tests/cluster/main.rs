@@ -9,6 +9,7 @@ mod clocks;
 mod comes_back;
 mod command_line;
 mod damaged_metadata;
+mod data_links;
 mod encrypted_links;
 mod full_disk;
 mod groups;

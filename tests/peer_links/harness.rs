@@ -74,6 +74,10 @@ impl TestNode {
     }
 
     pub fn start_at(settings: PeerSettings, address: SocketAddr) -> TestNode {
+        TestNode::with_arbiters(settings, address, 1)
+    }
+
+    pub fn with_arbiters(settings: PeerSettings, address: SocketAddr, arbiters: usize) -> TestNode {
         let socket = Peers::bind(address).unwrap();
         let address = socket.local_address().unwrap();
         let handlers = Handlers::default();
@@ -81,14 +85,14 @@ impl TestNode {
         handlers.receive(Arc::new(Inbox(Mutex::new(receiver))));
         handlers.serve(ECHO, Arc::new(Echo));
         let registry = Registry::default();
-        let threads = vec![Arbiter::new(), Arbiter::new()];
+        let threads = Vec::from_iter((0..=arbiters).map(|_| Arbiter::new()));
         let peers = Peers::start(
             settings,
             socket,
             handlers.clone(),
             &Services::new(&registry),
             threads[0].handle(),
-            &[threads[1].handle()],
+            &Vec::from_iter(threads[1..].iter().map(Arbiter::handle)),
         );
         TestNode {
             address,

@@ -2,6 +2,7 @@
 //! connections that don't belong to the cluster.
 
 mod client_lane;
+mod data_links;
 mod dns;
 mod encryption;
 mod harness;

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use futures_util::future::{join_all, pending, FutureExt};
+use tokio::sync::watch;
 
 use super::directory::Partitions;
 use crate::peer::{LinkState, PeerHandle, PeerReceiver, Peers, Received, Session};
 use crate::replication::{AckMessage, LinkEvent, PushMessage};
-use klamm_protocol::peer::{decode_body, Kind};
+use klamm_protocol::peer::{decode_body, Kind, Lane};
 
 /// Hands pushes to followers, and their replies to leaders.
 pub struct ReplicationReceiver {
@@ -51,20 +52,11 @@ impl PeerReceiver for ReplicationReceiver {
     }
 }
 
-/// Notifies all leaders whenever a data link goes down or up.
+/// Notifies the leaders whenever their data link goes down or up.
 pub async fn follow_links(peers: &Peers, partitions: &Partitions) {
     let follow = async |peer: PeerHandle| {
-        let mut state = peer.data();
-        state.mark_changed();
-        while state.changed().await.is_ok() {
-            let event = match *state.borrow_and_update() {
-                LinkState::Up { .. } => LinkEvent::Up(peer.node()),
-                LinkState::Down { .. } => LinkEvent::Down(peer.node()),
-            };
-            for partition in partitions.current().partitions() {
-                partition.link_changed(event);
-            }
-        }
+        let lanes = peer.data_lanes().into_iter();
+        join_all(lanes.map(|(lane, state)| follow_link(&peer, lane, state, partitions))).await
     };
     let mut changes = peers.changes();
     loop {
@@ -73,6 +65,30 @@ pub async fn follow_links(peers: &Peers, partitions: &Partitions) {
         tokio::select! {
             _ = changes.changed() => {}
             () = all.then(|_| pending()) => {}
+        }
+    }
+}
+
+async fn follow_link(
+    peer: &PeerHandle,
+    lane: Lane,
+    mut state: watch::Receiver<LinkState>,
+    partitions: &Partitions,
+) {
+    // All partitions depend on the first link.
+    let is_affected = |id| lane == Lane::Data || lane == peer.lane_for(id);
+    state.mark_changed();
+    while state.changed().await.is_ok() {
+        let event = match *state.borrow_and_update() {
+            LinkState::Up { .. } => LinkEvent::Up(peer.node()),
+            LinkState::Down { .. } => LinkEvent::Down(peer.node()),
+        };
+        for partition in partitions
+            .current()
+            .partitions()
+            .filter(|it| is_affected(it.id()))
+        {
+            partition.link_changed(event);
         }
     }
 }

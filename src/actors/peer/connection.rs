@@ -99,7 +99,9 @@ async fn admit(
             return Ok(());
         }
     };
-    let Ok(permit) = permits.clone().try_acquire_owned() else {
+    // Additional data links are free, so that the limit admits the same number of nodes of any size.
+    let cost = u32::from(!established.lane.is_additional());
+    let Ok(permit) = permits.clone().try_acquire_many_owned(cost) else {
         let message =
             "this node has reached its limit of peer connections (listeners.peer.connections_max)";
         let refusal = Refusal::new(RefusalCode::TooManyConnections, message);

@@ -53,7 +53,7 @@ impl Timing {
     pub fn silence(&self, lane: Lane) -> Duration {
         match lane {
             Lane::Control => self.silent_after,
-            Lane::Data | Lane::Client => self.data_silent_after,
+            _ => self.data_silent_after,
         }
     }
 }
@@ -190,9 +190,13 @@ struct Reader<'a> {
 impl Reader<'_> {
     async fn read_all(mut self) -> Ended {
         loop {
-            match self.deliver().await {
-                Ok(()) => {}
-                Err(ended) => return ended,
+            let buffered = self.buffer.len();
+            if let Err(ended) = self.deliver().await {
+                return ended;
+            }
+            if buffered - self.buffer.len() >= READ_BYTES_MAX {
+                // Followers then take these records before the next ones are read, which saves memory.
+                tokio::task::yield_now().await;
             }
             self.session.may_read().await;
             if let Err(ended) = self.read().await {
@@ -347,7 +351,7 @@ impl Requests {
     fn permit(&self, kind: Kind, lane: Lane) -> Option<Permit> {
         let count_max = match lane {
             Lane::Control => CONTROL_REQUESTS_MAX,
-            Lane::Data | Lane::Client => CALLS_MAX,
+            _ => CALLS_MAX,
         };
         let mut counts = lock(&self.0);
         let count = counts.entry(kind).or_default();

@@ -15,13 +15,14 @@ use tokio::time::Instant;
 
 use super::connection::accept_all;
 use super::handlers::Handlers;
-use super::hub::{Hub, Links};
+use super::hub::Hub;
+use super::links::Links;
 use super::session::{PushError, Session};
 use super::state::{Down, LinkState};
 use super::{Conflicts, PeerSettings};
 use crate::service::{OnFailure, Services};
-use klamm_model::{BrokerId, ClusterId};
-use klamm_protocol::peer::{CallError, Kind};
+use klamm_model::{BrokerId, ClusterId, PartitionId};
+use klamm_protocol::peer::{CallError, Kind, Lane};
 use klamm_protocol::Segments;
 
 /// How long [`Peers::close`] waits for the peers.
@@ -186,7 +187,7 @@ const JUST_LOST: Duration = Duration::from_secs(3);
 #[derive(Clone)]
 pub struct PeerHandle {
     node: BrokerId,
-    links: Links,
+    links: Arc<Links>,
 }
 
 impl PeerHandle {
@@ -205,26 +206,44 @@ impl PeerHandle {
         call(self.links.control.session(), kind, body, timeout).await
     }
 
-    /// The same over the data link, for requests that are too frequent for the control links' thread.
+    /// The same over the first data link, for requests that are too frequent for the control links' thread.
     pub async fn call_over_data_link(
         &self,
         kind: Kind,
         body: Segments,
         timeout: Duration,
     ) -> Result<Bytes, PeerError> {
-        call(self.links.data.session(), kind, body, timeout).await
+        call(self.links.data[0].session(), kind, body, timeout).await
     }
 
-    /// Queues a one-way message for the data link. Messages arrive in order. When the link goes down, some may be lost.
+    /// Queues a one-way message for the first data link. Messages arrive in order. When the link goes down, some may be lost.
     pub fn push(&self, kind: Kind, body: Segments) -> Result<(), PushError> {
-        self.links.data.push(kind, body)
+        self.links.data[0].push(kind, body)
     }
 
-    /// Returns when the data link takes messages again after [`PushError::Full`], or when it is down.
+    /// Returns when the first data link takes messages again after [`PushError::Full`], or when it is down.
     pub async fn room(&self) {
-        if let Some(session) = self.links.data.session() {
-            session.room().await;
-        }
+        self.links.data[0].room().await;
+    }
+
+    /// Like [`Self::push`], over the link that carries this partition.
+    pub fn push_for(
+        &self,
+        partition: PartitionId,
+        kind: Kind,
+        body: Segments,
+    ) -> Result<(), PushError> {
+        self.links.for_partition(partition).push(kind, body)
+    }
+
+    /// Like [`Self::room`], for the link that carries this partition.
+    pub async fn room_for(&self, partition: PartitionId) {
+        self.links.for_partition(partition).room().await;
+    }
+
+    /// The lane of the link that carries this partition.
+    pub fn lane_for(&self, partition: PartitionId) -> Lane {
+        self.links.for_partition(partition).lane
     }
 
     /// Whether a link to the node went down a moment ago and isn't up again. The node may have ended, and the
@@ -242,16 +261,16 @@ impl PeerHandle {
         states.into_iter().any(is_just_lost)
     }
 
-    /// Returns when both links are up, or when this node ends.
+    /// Returns when the control link and the first data link are up, or when this node ends.
     pub async fn wait_until_back(&self) {
         for mut link in [self.control(), self.data()] {
             let _ = link.wait_for(|it| matches!(it, LinkState::Up { .. })).await;
         }
     }
 
-    /// Bytes that wait to be sent over the data link.
+    /// Bytes that wait to be sent over the first data link.
     pub fn in_flight_bytes(&self) -> usize {
-        let session = self.links.data.session();
+        let session = self.links.data[0].session();
         session.map_or(0, |session| session.in_flight_bytes())
     }
 
@@ -260,9 +279,18 @@ impl PeerHandle {
         self.links.control.state()
     }
 
-    /// The state of the data link. After each `Up`, earlier messages may have been lost.
+    /// The state of the first data link. After each `Up`, earlier messages may have been lost.
     pub fn data(&self) -> watch::Receiver<LinkState> {
-        self.links.data.state()
+        self.links.data[0].state()
+    }
+
+    /// The states of all data links.
+    pub fn data_lanes(&self) -> Vec<(Lane, watch::Receiver<LinkState>)> {
+        self.links
+            .data
+            .iter()
+            .map(|link| (link.lane, link.state()))
+            .collect()
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use actix::ArbiterHandle;
+use arc_swap::ArcSwap;
 use tokio::sync::{watch, Notify};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -11,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::conflicts::{Claim, Conflicts, DUPLICATE};
 use super::handlers::Handlers;
 use super::handshake::{Established, LocalIdentity};
-use super::link::Link;
+use super::links::Links;
 use super::liveness::LivenessCheck;
 use super::roster::{Roster, Side};
 use super::session::Session;
@@ -20,13 +21,6 @@ use crate::service::Services;
 use klamm_model::{lock, BrokerId, ClusterId, Incarnation};
 use klamm_protocol::peer::{Hello, Kind, Lane, Refusal, RefusalCode};
 use klamm_protocol::Segments;
-
-/// This node's links to another one.
-#[derive(Clone)]
-pub struct Links {
-    pub control: Arc<Link>,
-    pub data: Arc<Link>,
-}
 
 /// The settings, peers and sessions of a node.
 pub struct Hub {
@@ -40,7 +34,8 @@ pub struct Hub {
     pub conflicts: Conflicts,
     cluster_id: Mutex<Option<ClusterId>>,
     roster: Mutex<Roster>,
-    links: Mutex<BTreeMap<BrokerId, Links>>,
+    /// Every push reads it. It changes only while `roster` is locked.
+    links: ArcSwap<imbl::OrdMap<BrokerId, Arc<Links>>>,
     /// Notified when a node gets links, or loses them.
     pub links_changed: watch::Sender<()>,
     /// See [`Peers::announced`](super::Peers::announced).
@@ -69,7 +64,7 @@ impl Hub {
             liveness: LivenessCheck::default(),
             conflicts: Conflicts::default(),
             roster: Mutex::default(),
-            links: Mutex::default(),
+            links: ArcSwap::default(),
             announced: watch::Sender::default(),
             links_changed: watch::Sender::new(()),
             closing: CancellationToken::new(),
@@ -102,44 +97,46 @@ impl Hub {
         if node == self.settings.node || self.is_closing() {
             return;
         }
-        lock(&self.roster).introduce(node, address);
-        let mut links = lock(&self.links);
-        if links.contains_key(&node) {
+        let mut roster = lock(&self.roster);
+        roster.introduce(node, address);
+        if self.links(node).is_some() {
             return;
         }
-        let [control, data] = Lane::ALL.map(|lane| {
-            let link = Link::new(node, lane, self);
-            link.start(self);
-            link
-        });
-        links.insert(node, Links { control, data });
+        let links = Arc::new(Links::new(node, self));
+        links.all().for_each(|link| link.start(self));
+        self.links.rcu(|all| all.update(node, links.clone()));
         self.links_changed.send_replace(());
     }
 
     /// The node has left the cluster. Ends the links to it.
     pub async fn forget(&self, node: BrokerId) {
-        let Some(Links { control, data }) = lock(&self.links).remove(&node) else {
+        let Some(links) = self.remove_links(node) else {
             return;
         };
         self.links_changed.send_replace(());
-        control.end(self).await;
-        data.end(self).await;
+        for link in links.all() {
+            link.end(self).await;
+        }
         lock(&self.roster).forget(node);
     }
 
-    pub fn links(&self, node: BrokerId) -> Option<Links> {
-        lock(&self.links).get(&node).cloned()
+    fn remove_links(&self, node: BrokerId) -> Option<Arc<Links>> {
+        let _roster = lock(&self.roster);
+        self.links.rcu(|all| all.without(&node)).get(&node).cloned()
+    }
+
+    pub fn links(&self, node: BrokerId) -> Option<Arc<Links>> {
+        self.links.load().get(&node).cloned()
     }
 
     pub fn nodes(&self) -> Vec<BrokerId> {
-        lock(&self.links).keys().copied().collect()
+        self.links.load().keys().copied().collect()
     }
 
     /// The node has just connected: it can be reached too.
     pub fn dial_now(&self, node: BrokerId) {
         if let Some(links) = self.links(node) {
-            links.control.dial_now();
-            links.data.dial_now();
+            links.all().for_each(|link| link.dial_now());
         }
     }
 
@@ -150,9 +147,9 @@ impl Hub {
     /// The thread for this lane's links with a node.
     pub fn arbiter(&self, node: BrokerId, lane: Lane) -> ArbiterHandle {
         let place = usize::try_from(node.0).unwrap_or(0);
-        match lane {
-            Lane::Data if !self.data_arbiters.is_empty() => {
-                self.data_arbiters[place % self.data_arbiters.len()].clone()
+        match Lane::DATA.iter().position(|it| *it == lane) {
+            Some(index) if !self.data_arbiters.is_empty() => {
+                self.data_arbiters[(place + index) % self.data_arbiters.len()].clone()
             }
             _ => self.control_arbiter.clone(),
         }

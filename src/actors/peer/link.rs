@@ -29,7 +29,7 @@ use crate::socket::send_at_once;
 use crate::status::{ActorStatus, Kind, Registration};
 use klamm_config::TlsMode;
 use klamm_model::BrokerId;
-use klamm_protocol::peer::{Kind as MessageKind, Lane};
+use klamm_protocol::peer::{Kind as MessageKind, Lane, DATA_LANES_VERSION};
 use klamm_protocol::Segments;
 use klamm_transport::{Resolved, Stream};
 
@@ -44,6 +44,8 @@ pub struct Link {
     pub(super) lane: Lane,
     session: ArcSwapOption<Session>,
     state: watch::Sender<LinkState>,
+    /// For an additional data link: the state of the first one, which tells whether the peer supports more.
+    first: Option<watch::Receiver<LinkState>>,
     /// The peer can be reached: don't wait for the backoff.
     dial_now: Notify,
     /// The peer has left the cluster.
@@ -54,7 +56,12 @@ pub struct Link {
 }
 
 impl Link {
-    pub(super) fn new(node: BrokerId, lane: Lane, hub: &Hub) -> Arc<Link> {
+    pub(super) fn new(
+        node: BrokerId,
+        lane: Lane,
+        first: Option<watch::Receiver<LinkState>>,
+        hub: &Hub,
+    ) -> Arc<Link> {
         let state = LinkState::Down {
             lost: Down::New,
             why: Down::New,
@@ -69,6 +76,7 @@ impl Link {
             lane,
             session: ArcSwapOption::empty(),
             state,
+            first,
             dial_now: Notify::new(),
             ended: CancellationToken::new(),
             gauges,
@@ -80,6 +88,18 @@ impl Link {
     /// The present connection, if there is one.
     pub(super) fn session(&self) -> Option<Arc<Session>> {
         self.session.load_full()
+    }
+
+    /// The protocol version of the present connection.
+    pub(super) fn version(&self) -> Option<u16> {
+        self.session.load().as_ref().map(|it| it.peer().version)
+    }
+
+    /// Returns when it takes messages again after [`PushError::Full`], or when it is down.
+    pub(super) async fn room(&self) {
+        if let Some(session) = self.session() {
+            session.room().await;
+        }
     }
 
     /// Queues a one-way message.
@@ -216,6 +236,21 @@ impl Link {
     }
 
     async fn dial_when_allowed(&self, hub: &Hub) -> Result<Established, DialError> {
+        if let Some(mut first) = self.first.clone() {
+            let supports_more = |it: &_| {
+                matches!(
+                    it,
+                    LinkState::Up {
+                        version: DATA_LANES_VERSION..,
+                        ..
+                    }
+                )
+            };
+            first
+                .wait_for(supports_more)
+                .await
+                .map_err(|_| DialError::NoAddress)?;
+        }
         hub.not_isolated().await;
         self.dial(hub).await
     }

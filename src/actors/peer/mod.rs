@@ -1,15 +1,17 @@
 //! The links between the nodes of a cluster.
 //!
-//! Each node opens two links to each other node. The *control* link carries requests and their answers: Raft,
+//! Each node opens two kinds of link to each other node. The *control* link carries requests and their answers: Raft,
 //! heartbeats, and changes for the active controller. It runs on a thread of its own, which a busy data plane can't
 //! delay. The *data* link carries records to followers and their acknowledgements back, and the requests of transactions.
-//! It runs on an arbiter. Only the node that has opened a link sends requests and pushes on it. So two nodes have four
-//! connections, and an acknowledgement never waits behind the records that its sender pushes itself.
+//! It runs on an arbiter, and a node with several arbiters spreads its partitions over up to four data links. Only the
+//! node that has opened a link sends requests and pushes on it. So an acknowledgement never waits behind the records that
+//! its sender pushes itself.
 //!
 //! | File | Contents |
 //! |---|---|
 //! | `handle` | [`Peers`] and [`PeerHandle`]: what the rest of the node uses |
 //! | `hub` | what all links of a node share |
+//! | `links` | the links to one peer, and the partitions of each |
 //! | `link` | `PeerLink`, the actor that keeps a link to a peer open |
 //! | `connection` | `PeerConnection`, the actor of a connection that a peer has opened |
 //! | `client_lane` | further connections, on which a node is a client of another one |
@@ -42,6 +44,7 @@ mod handlers;
 mod handshake;
 mod hub;
 mod link;
+mod links;
 mod liveness;
 mod raft_transport;
 mod roster;

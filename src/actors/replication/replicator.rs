@@ -1,14 +1,13 @@
 //! [`Replicator`]: sends the pushes of all leaders over the links to other nodes.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use actix::prelude::*;
 use async_trait::async_trait;
 
 use super::{CatchUp, LeaderInbox, PushMessage};
 use crate::peer::{Peers, PushError};
-use klamm_model::{lock, BrokerId};
+use klamm_model::{BrokerId, PartitionId};
 use klamm_protocol::peer::{encode_body, Kind};
 use klamm_protocol::Segments;
 
@@ -37,22 +36,22 @@ pub enum SendOutcome {
 /// The links that carry records to other nodes.
 #[async_trait]
 pub trait DataLinks: Send + Sync {
-    fn push(&self, to: BrokerId, kind: Kind, body: Segments) -> Result<(), PushError>;
+    fn push(&self, to: BrokerId, partition: PartitionId, body: Segments) -> Result<(), PushError>;
 
-    /// Returns when the link takes messages again after [`PushError::Full`], or when it is down.
-    async fn room(&self, to: BrokerId);
+    /// Returns when the partition's link takes messages again after [`PushError::Full`], or when it is down.
+    async fn room(&self, to: BrokerId, partition: PartitionId);
 }
 
 #[async_trait]
 impl DataLinks for Peers {
-    fn push(&self, to: BrokerId, kind: Kind, body: Segments) -> Result<(), PushError> {
+    fn push(&self, to: BrokerId, partition: PartitionId, body: Segments) -> Result<(), PushError> {
         let peer = self.peer(to).ok_or(PushError::Down)?;
-        peer.push(kind, body)
+        peer.push_for(partition, Kind::PUSH, body)
     }
 
-    async fn room(&self, to: BrokerId) {
+    async fn room(&self, to: BrokerId, partition: PartitionId) {
         if let Some(peer) = self.peer(to) {
-            peer.room().await;
+            peer.room_for(partition).await;
         }
     }
 }
@@ -62,8 +61,6 @@ impl DataLinks for Peers {
 pub struct Replicator {
     /// `None` on a single node.
     links: Option<Arc<dyn DataLinks>>,
-    /// The leaders that wait for room on a link.
-    waiting: Arc<Mutex<HashMap<BrokerId, Vec<LeaderInbox<LinkEvent>>>>>,
     /// The limits for followers that catch up.
     pub catch_up: CatchUp,
 }
@@ -89,54 +86,38 @@ impl Replicator {
         &self,
         to: BrokerId,
         message: &PushMessage,
-        leader: LeaderInbox<LinkEvent>,
+        leader: impl FnOnce() -> LeaderInbox<LinkEvent>,
     ) -> SendOutcome {
         let Some(links) = &self.links else {
             return SendOutcome::NotSent;
         };
+        let partition = message.partition;
         let body = match encode_body(message) {
             Ok(body) => body,
             Err(error) => {
-                let partition = message.partition;
                 log::error!("partition {partition}: can't encode records: {error}");
                 return SendOutcome::NotSent;
             }
         };
-        match links.push(to, Kind::PUSH, body) {
+        match links.push(to, partition, body) {
             Ok(()) => SendOutcome::Sent,
             // All leaders get an event when it is up again.
             Err(PushError::Down) => SendOutcome::NotSent,
             Err(PushError::Full) => {
-                self.wait_for_room(to, leader);
+                let (links, leader) = (links.clone(), leader());
+                actix_rt::spawn(async move {
+                    links.room(to, partition).await;
+                    leader.send(LinkEvent::HasRoom(to));
+                });
                 SendOutcome::Full
             }
             Err(error @ PushError::TooLarge) => {
-                let (partition, bytes) = (message.partition, message.records.0.len());
+                let bytes = message.records.0.len();
                 log::error!(
                     "partition {partition}: can't replicate a batch of {bytes} bytes to broker {to}: {error}"
                 );
                 SendOutcome::Full
             }
         }
-    }
-
-    /// One task waits for all leaders that need room on the same link.
-    fn wait_for_room(&self, to: BrokerId, leader: LeaderInbox<LinkEvent>) {
-        let mut waiting = lock(&self.waiting);
-        let leaders = waiting.entry(to).or_default();
-        leaders.push(leader);
-        if leaders.len() > 1 {
-            return;
-        }
-        let replicator = self.clone();
-        actix_rt::spawn(async move {
-            if let Some(links) = &replicator.links {
-                links.room(to).await;
-            }
-            let leaders = lock(&replicator.waiting).remove(&to).unwrap_or_default();
-            for leader in leaders {
-                leader.send(LinkEvent::HasRoom(to));
-            }
-        });
     }
 }

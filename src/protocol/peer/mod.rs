@@ -1,7 +1,7 @@
 //! The protocol between the nodes of a cluster.
 //!
 //! Frames have the same form as those of clients: a big-endian `u32` length and a MessagePack value.
-//! Each node opens two connections to each other node, its *lanes*. The dialer sends requests and
+//! Each node opens several connections to each other node, its *lanes*. The dialer sends requests and
 //! records, the acceptor responses and acknowledgements, so a response never waits behind a request.
 //!
 //! | File | Contents |
@@ -57,15 +57,17 @@ pub use refusal::{Refusal, RefusalCode};
 ///
 /// The format of the metadata log depends on the metadata version instead, on which all nodes agree.
 ///
-/// Version 2 added the largest frame size to the welcome, version 3 [`Lane::Client`], version 4 its checksums, and
-/// version 5 the high watermark in a follower's acknowledgement.
-pub const VERSIONS: RangeInclusive<u16> = 1..=5;
+/// Version 2 added the largest frame size to the welcome, version 3 [`Lane::Client`], version 4 its checksums,
+/// version 5 the high watermark in a follower's acknowledgement, and version 6 all [data lanes](Lane::DATA) but the first.
+pub const VERSIONS: RangeInclusive<u16> = 1..=6;
 /// The first version with [`Lane::Client`].
 pub const CLIENT_LANE_VERSION: u16 = 3;
 /// The first version in which that lane, unless it uses TLS, carries its bytes in frames of [`Kind::CLIENT_BYTES`].
 pub const CLIENT_CHECKSUMS_VERSION: u16 = 4;
 /// The first version in which a follower reports its high watermark.
 pub const ACKED_HIGH_WATERMARK_VERSION: u16 = 5;
+/// The first version with several [data lanes](Lane::DATA).
+pub const DATA_LANES_VERSION: u16 = 6;
 
 /// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -77,14 +79,27 @@ pub enum Lane {
     Data = 1,
     /// No link: after the handshake the dialer is a client of the acceptor, in the native protocol.
     Client = 2,
+    /// The records and acknowledgements of a share of the partitions, on another thread.
+    Data2 = 3,
+    /// Like [`Lane::Data2`].
+    Data3 = 4,
+    /// Like [`Lane::Data2`].
+    Data4 = 5,
 }
 
 impl Lane {
-    /// The lanes of links.
+    /// The lanes of the links that every node opens.
     pub const ALL: [Lane; 2] = [Lane::Control, Lane::Data];
+    /// The lanes for records. A node opens as many as it has threads for.
+    pub const DATA: [Lane; 4] = [Lane::Data, Lane::Data2, Lane::Data3, Lane::Data4];
+
+    /// Whether it is a data lane other than the first.
+    pub fn is_additional(self) -> bool {
+        Lane::DATA[1..].contains(&self)
+    }
 
     fn from_code(code: u8) -> Option<Lane> {
-        let mut lanes = Lane::ALL.into_iter().chain([Lane::Client]);
+        let mut lanes = [Lane::Control, Lane::Client].into_iter().chain(Lane::DATA);
         lanes.find(|lane| *lane as u8 == code)
     }
 }
@@ -95,6 +110,9 @@ impl fmt::Display for Lane {
             Lane::Control => "control",
             Lane::Data => "data",
             Lane::Client => "client",
+            Lane::Data2 => "data2",
+            Lane::Data3 => "data3",
+            Lane::Data4 => "data4",
         })
     }
 }

@@ -155,7 +155,8 @@ impl PartitionLeader {
             };
             match self.send(to, plan, records, context) {
                 SendOutcome::Sent => {}
-                SendOutcome::NotSent | SendOutcome::Full => return,
+                // Partitions on other links to that node may need the turns.
+                SendOutcome::NotSent | SendOutcome::Full => return self.give_back_turns(to),
             }
         }
     }
@@ -256,7 +257,7 @@ impl PartitionLeader {
             push,
             records: Records(records),
         };
-        let me = LeaderInbox::new(&context.address().recipient(), &self.status);
+        let me = || LeaderInbox::new(&context.address().recipient(), &self.status);
         let outcome = self.pushing.replicator.push(to, &message, me);
         match outcome {
             SendOutcome::Sent => {

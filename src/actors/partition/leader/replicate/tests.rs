@@ -16,7 +16,6 @@ use crate::peer::PushError;
 use crate::replication::DataLinks;
 use klamm_engine::replica::{Ack, FollowerReplica, PushOutcome, PushedBatch};
 use klamm_model::Timestamp;
-use klamm_protocol::peer::Kind;
 use klamm_protocol::Segments;
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp};
 use klamm_storage::fs::{create_dir_durably, FaultyFs, Io};
@@ -178,12 +177,12 @@ struct FullLinks {
 
 #[async_trait]
 impl DataLinks for FullLinks {
-    fn push(&self, to: BrokerId, _: Kind, _: Segments) -> Result<(), PushError> {
+    fn push(&self, to: BrokerId, _: PartitionId, _: Segments) -> Result<(), PushError> {
         let _ = self.attempts.send(to);
         Err(PushError::Full)
     }
 
-    async fn room(&self, _: BrokerId) {
+    async fn room(&self, _: BrokerId, _: PartitionId) {
         self.room.notified().await;
     }
 }
