@@ -27,12 +27,14 @@
 //! crc32c 1b2d9c4e
 //! ```
 
+mod batch;
 mod job;
 
 use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
 
+pub(crate) use self::batch::write_together;
 pub use self::job::{CheckpointJob, CheckpointOrder};
 use super::fs::{is_unreadable, read_if_there, FileSystem};
 use super::log::LargestTimestamp;

@@ -34,6 +34,11 @@ impl LogMarker {
         LogMarker { file: None }
     }
 
+    /// The file's path, whether or not it exists.
+    pub(crate) fn path(&self) -> Option<&Path> {
+        self.file.as_deref()
+    }
+
     /// The file's path, if the file exists.
     pub fn find(&self, fs: &dyn FileSystem) -> io::Result<Option<&Path>> {
         let Some(file) = &self.file else {

@@ -10,6 +10,7 @@
 //! there. A job that can't start, for lack of space or file descriptors, returns the error to its
 //! owner, which submits another one later.
 
+mod checkpoints;
 mod demand;
 mod journaling;
 
@@ -24,6 +25,7 @@ use std::time::Instant;
 
 use prometheus::{register_histogram, Histogram};
 
+use super::checkpoint::CheckpointJob;
 use super::fs::is_failed_sync;
 use super::log::{SyncJob, SyncPoint};
 use klamm_model::lock;
@@ -75,10 +77,19 @@ pub fn abort_if_fatal(error: &impl DiskError) {
 /// couldn't start.
 pub type SyncDone = Box<dyn FnOnce(io::Result<SyncPoint>) + Send>;
 
+/// Called on a thread of the syncer, which it must not block.
+pub type Continuation = Box<dyn FnOnce() + Send>;
+
 /// Runs sync jobs on other threads.
 pub trait Syncer: Send + Sync {
     /// Queues a job. `done` is called when it has ended, unless the sync failed.
     fn submit(&self, job: SyncJob, done: SyncDone);
+
+    /// Writes a checkpoint together with those of other logs, if many are due. Either way the job has to be run after `then`
+    /// was called: it does nothing if its checkpoint is on disk.
+    fn offer_checkpoint(&self, _job: CheckpointJob, then: Continuation) {
+        then();
+    }
 }
 
 /// When to sync the whole file system (`syncfs`) before the single logs.

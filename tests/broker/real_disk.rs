@@ -1,10 +1,11 @@
 //! Both write paths on an ext4 of their own, which loses its power or fills up.
 
 use klamm::model::ErrorCode;
+use klamm::protocol::produce::{self, PartitionProduceData};
 use klamm_harness::batches::batch;
 use klamm_harness::history::{check, Copies};
 use klamm_harness::http::{get, http_address};
-use klamm_harness::requests::ACKS_ALL;
+use klamm_harness::requests::{produce_request, ACKS_ALL};
 use klamm_harness::rng::{noise, Rng};
 use klamm_harness::small_disks::Ext4Disk;
 use klamm_harness::{env_number, eventually, Broker, Setup};
@@ -123,4 +124,35 @@ fn a_busy_log_writes_directly_until_the_disk_is_full_and_loses_nothing() {
     let read = wire.read_all("orders", 0);
     assert_eq!(read.len() as i64, acknowledged);
     assert!(read.iter().all(|(_, read)| *read == value));
+}
+
+#[test]
+#[ignore = "mounts a file system, which needs root"]
+fn the_first_records_of_many_partitions_survive_a_power_loss() {
+    const PARTITIONS: i32 = 1_000;
+    let mut disk = Ext4Disk::mount(256);
+    let setup = setup(&disk, "auto");
+    let broker = setup.start();
+    let mut wire = broker.connect();
+    wire.create_topic("orders", PARTITIONS, &[]);
+    let mut request = produce_request("orders", 0, ACKS_ALL, batch(&["first"]));
+    let partitions = &mut request.topic_data[0].partition_data;
+    for index in 1..PARTITIONS {
+        partitions.push(PartitionProduceData {
+            index,
+            ..partitions[0].clone()
+        });
+    }
+    let response = wire.call::<produce::Api>(&request);
+    assert!(response.responses[0]
+        .partition_responses
+        .iter()
+        .all(|it| it.error_code.is_ok()));
+
+    let broker = restart_after_power_loss(broker, &mut disk, &setup);
+    let mut wire = broker.connect();
+    for partition in 0..PARTITIONS {
+        assert_eq!(wire.read_all("orders", partition), [(0, b"first".to_vec())]);
+    }
+    assert!(!broker.log().contains("rebuilding"), "{}", broker.log());
 }

@@ -65,8 +65,17 @@ fn close_idle_log<A: LogActor>(
     else {
         return Box::pin(fut::ready(None));
     };
-    let job = actor.keeper().log.prepare_close();
-    let closed = run_blocking(move || job.run_or_keep_open()).into_actor(actor);
+    let keeper = actor.keeper();
+    let job = keeper.log.prepare_close();
+    let offered = keeper.offer_checkpoint(
+        job.ready_checkpoint()
+            .filter(|_| keeper.is_checkpoint_due()),
+    );
+    let closed = async move {
+        offered.await;
+        run_blocking(move || job.run_or_keep_open()).await
+    };
+    let closed = closed.into_actor(actor);
     Box::pin(closed.map(move |closed, actor, context| {
         if let Err(error) = closed {
             abort_if_fatal(&error);

@@ -10,16 +10,20 @@
 //! A log that is dirty enough goes to the [`Cleaner`]. Its thread works on copies of the segments, and asks the log's
 //! actor to replace each segment that it has cleaned ([`Cleaning`]).
 
+use std::future::Future;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::prelude::*;
+use futures_util::FutureExt;
+use tokio::sync::oneshot;
 
 use crate::log_limiter::LogLimiter;
 use crate::status::ActorStatus;
 use klamm_engine::replica::{CommitRule, FlushLimits};
-use klamm_model::{ErrorCode, LeaderEpoch, LogSummary, Now, Offset, Refusal, SettledClock};
+use klamm_model::{ErrorCode, LeaderEpoch, LogSummary, Now, Offset, Refusal, SettledClock, Uptime};
+use klamm_storage::checkpoint::CheckpointJob;
 use klamm_storage::cleaner::{Cleaner, LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, Log, LogError, RemovalJob, Replacement, SyncPoint};
 use klamm_storage::syncer::{abort_if_failed_sync, abort_if_fatal, Syncer};
@@ -33,6 +37,9 @@ const BACKOFF_STEP: Duration = Duration::from_secs(15);
 /// Journaled logs checkpoint less often, since the journal can restore their latest records. They wait for this many
 /// intervals, and up to as many again at random, so that they don't all write at once.
 const JOURNALED_CHECKPOINT_INTERVALS: u32 = 4;
+
+/// The checkpoints of other logs fall due at this many points of time per interval, so that they can be written together.
+const CHECKPOINT_SLOTS: u32 = 10;
 
 /// The same for all logs of a node.
 #[derive(Clone, Copy, Debug)]
@@ -457,6 +464,8 @@ impl LogKeeper {
         let mut delay = self.settings.checkpoint_interval;
         if self.is_journaled && self.settings.commit_rule == CommitRule::Synced {
             delay = (delay * JOURNALED_CHECKPOINT_INTERVALS).mul_f64(1.0 + fastrand::f64());
+        } else {
+            delay += until_next_slot(delay / CHECKPOINT_SLOTS);
         }
         context.run_later(delay, |actor, context| {
             actor.keeper().checkpoint(context);
@@ -479,12 +488,36 @@ impl LogKeeper {
         self.checkpoint = Checkpoint::UpToDate;
         let job = self.log.checkpoint();
         let name = self.status.name().to_owned();
-        actix_rt::task::spawn_blocking(move || {
-            if let Err(error) = job.run() {
-                abort_if_failed_sync(&job.path(), &error);
-                log::error!("partition {name}: can't write the checkpoint: {error}");
+        // A batch syncs the whole file system, and with it the files whose syncs the journal is saving.
+        let offered = self.offer_checkpoint((!self.is_journaled).then(|| job.clone()));
+        actix_rt::spawn(async move {
+            offered.await;
+            if job.is_done() {
+                return;
             }
+            actix_rt::task::spawn_blocking(move || {
+                if let Err(error) = job.run() {
+                    abort_if_failed_sync(&job.path(), &error);
+                    log::error!("partition {name}: can't write the checkpoint: {error}");
+                }
+            });
         });
+    }
+
+    /// Whether the log has changed since its last checkpoint.
+    pub fn is_checkpoint_due(&self) -> bool {
+        self.checkpoint != Checkpoint::UpToDate
+    }
+
+    /// Gives a checkpoint the chance to be written together with others. Its job has to be run afterwards.
+    pub fn offer_checkpoint(&self, job: Option<CheckpointJob>) -> impl Future<Output = ()> {
+        let (waiting, ended) = oneshot::channel::<()>();
+        if let Some(job) = job {
+            self.workers
+                .syncer
+                .offer_checkpoint(job, Box::new(|| drop(waiting)));
+        }
+        ended.map(drop)
     }
 
     /// Deletes the records below `offset`, as the leader has. `offset` must not be above the high watermark.
@@ -549,6 +582,14 @@ impl Drop for LogKeeper {
             std::process::abort();
         }
     }
+}
+
+fn until_next_slot(length: Duration) -> Duration {
+    let (now_ms, length_ms) = (
+        Uptime::now().0.unsigned_abs(),
+        length.as_millis().max(1) as u64,
+    );
+    Duration::from_millis(now_ms.next_multiple_of(length_ms) - now_ms)
 }
 
 pub(super) async fn run_blocking<T: Send + 'static>(

@@ -14,12 +14,18 @@ use super::close::End;
 use super::replica::{LocalReplica, Phase};
 use super::{Effect, ExistingReplica, LastUser, Role, Supervision};
 use crate::metadata::{Partition, TopicConfig};
-use klamm_model::{BrokerId, LeaderEpoch, LogSummary, PartitionId, Timestamp, Uptime};
+use klamm_model::{BrokerId, LeaderEpoch, LogSummary, PartitionId, Timestamp, TopicId, Uptime};
 
-/// The most replicas that wake up at the same time, and the most that fall asleep.
+/// The most replicas that wake up at the same time.
 const TURNS_MAX: usize = 32;
+/// The most that fall asleep at the same time: enough for their checkpoints to be written together.
+const FALLING_ASLEEP_MAX: usize = 128;
 /// New partitions are likely to be written soon. So they start awake, until a node has this many that are.
 const AWAKE_FOR_NEW_MAX: usize = 500;
+/// A client that writes to this many new partitions of a topic between two ticks is likely to continue with the others.
+/// So some of those wake up ahead of it, and share the syncs that create their logs.
+const WAKE_AHEAD_AFTER: usize = 16;
+const WAKE_AHEAD_MAX: usize = 1_000;
 /// The most replicas that are awake only for maintenance. They may have to copy their whole logs.
 const MAINTAINED_MAX: usize = 1_000;
 
@@ -66,7 +72,7 @@ pub enum SleepOutcome {
 pub(super) enum Reason {
     /// A message waits for it.
     Request,
-    /// It has no summary.
+    /// It has no summary, or is expected to get its first records.
     Start,
     /// Retention, compaction or replication has work to do.
     Maintenance,
@@ -101,6 +107,11 @@ impl Sleeper {
             wakes_for: None,
         }
     }
+
+    /// Whether it was never written, and isn't about to wake up.
+    fn is_unused(&self) -> bool {
+        self.summary == Some(LogSummary::EMPTY) && self.wakes_for.is_none()
+    }
 }
 
 /// How much a running replica is needed, in ascending order.
@@ -125,6 +136,8 @@ pub(super) struct Schedule {
     falling_asleep: Vec<PartitionId>,
     /// How many more replicas may wake up before the next tick although there is no room.
     overdraft: usize,
+    /// How many empty replicas of each topic were requested since the last tick.
+    first_requests: BTreeMap<TopicId, usize>,
 }
 
 impl Schedule {
@@ -137,6 +150,7 @@ impl Schedule {
             to_sleep: VecDeque::new(),
             falling_asleep: Vec::new(),
             overdraft: 0,
+            first_requests: BTreeMap::new(),
         }
     }
 
@@ -186,6 +200,7 @@ impl Supervision {
         let schedule = &mut self.schedule;
         let idle_ms = schedule.settings.idle_ms;
         schedule.overdraft = TURNS_MAX;
+        schedule.first_requests.clear();
         let mut running = Vec::new();
         for (id, replica) in self.replicas.iter_mut().filter(|(_, it)| may_sleep(it)) {
             let activity = if was_used(*id) {
@@ -229,8 +244,37 @@ impl Supervision {
 
     /// A message waits for the replica. Nothing happens unless it sleeps.
     pub fn wake(&mut self, id: PartitionId) -> Vec<Effect> {
+        if self.sleepers.get(&id).is_some_and(Sleeper::is_unused) {
+            self.wake_ahead_of(id);
+        }
         self.wake_for(id, Reason::Request);
         self.and_next(Vec::new())
+    }
+
+    fn wake_ahead_of(&mut self, id: PartitionId) {
+        let schedule = &mut self.schedule;
+        let requests = schedule.first_requests.entry(id.topic_id).or_default();
+        *requests += 1;
+        if *requests != WAKE_AHEAD_AFTER {
+            return;
+        }
+        // Only as many as there is room for without disturbing the replicas in use.
+        let room = schedule
+            .settings
+            .awake_max
+            .saturating_sub(self.replicas.len());
+        let count = room
+            .min(WAKE_AHEAD_MAX)
+            .saturating_sub(schedule.waiting(Reason::Start));
+        let at = |partition| PartitionId { partition, ..id };
+        let siblings = self
+            .sleepers
+            .range(id..=at(i32::MAX))
+            .chain(self.sleepers.range(at(0)..id));
+        let unused = siblings.filter_map(|(id, it)| it.is_unused().then_some(*id));
+        for id in Vec::from_iter(unused.take(count)) {
+            self.wake_for(id, Reason::Start);
+        }
     }
 
     /// The replica with this `restarts` has answered [`Effect::Sleep`].
@@ -381,7 +425,7 @@ impl Supervision {
 
     fn next_sleep(&mut self) -> Option<Effect> {
         let schedule = &mut self.schedule;
-        while schedule.falling_asleep.len() < TURNS_MAX {
+        while schedule.falling_asleep.len() < FALLING_ASLEEP_MAX {
             let staying = self.replicas.len() - schedule.falling_asleep.len();
             let (activity, id) = *schedule.to_sleep.front()?;
             if !schedule.should_sleep(activity, staying) {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::{LogCheckpoint, Segments, CHECKPOINT_FILE};
-use crate::fs::{parent_of, remove_if_there, replace_file, FileSystem, RemovedFile};
+use crate::fs::{parent_of, read_all, remove_if_there, replace_file, FileSystem, RemovedFile};
 use crate::lease::Lease;
 use crate::log::record_start;
 use crate::log_marker::LogMarker;
@@ -16,11 +16,19 @@ use klamm_model::{lock, Offset};
 /// one, and files are removed only after a checkpoint that doesn't need them is on disk.
 #[derive(Debug, Default)]
 pub struct CheckpointOrder {
-    /// The number of the newest checkpoint on disk. Locked while one is written.
-    written: Mutex<u64>,
+    /// Locked while a checkpoint is written.
+    written: Mutex<Written>,
     /// Never locked during I/O.
     removals: Mutex<Vec<Removal>>,
     clean_to: AtomicI64,
+}
+
+/// The newest checkpoint that a log has written since it was opened.
+#[derive(Debug, Default)]
+pub(super) struct Written {
+    pub number: u64,
+    /// The last job that began to replace the file. If that is another one, what the file has may not be on disk.
+    pub begun: u64,
 }
 
 impl CheckpointOrder {
@@ -70,6 +78,26 @@ impl CheckpointJob {
         self.write(&mut self.written())
     }
 
+    /// Whether this checkpoint or a newer one is known to be on disk. It doesn't wait.
+    pub fn is_done(&self) -> bool {
+        self.order
+            .written
+            .try_lock()
+            .is_ok_and(|it| it.number >= self.number)
+    }
+
+    /// Counts the job as done if the same checkpoint is on disk already. It then doesn't sync the directory either.
+    pub(crate) fn skip_if_unchanged(&self) {
+        let mut written = self.written();
+        let is_same = |bytes: Vec<u8>| bytes == self.checkpoint.encode().as_bytes();
+        let may_skip = written.begun == written.number
+            && (1..self.number).contains(&written.number)
+            && self.first.is_none();
+        if may_skip && read_all(&*self.fs, &self.path()).is_ok_and(is_same) {
+            written.number = self.number;
+        }
+    }
+
     /// Schedules the removal of files that lie below the log's new start, after this checkpoint is
     /// on disk. `indexes` are those of `files` that can be rebuilt from the others.
     pub fn remove_after_write(&self, files: Vec<PathBuf>, indexes: Vec<PathBuf>) {
@@ -94,7 +122,7 @@ impl CheckpointJob {
         drop(self.remove(&indexes)?);
         self.write(&mut written)
             .map_err(|error| (self.path(), error))?;
-        let is_due = |removal: &Removal| removal.number <= *written;
+        let is_due = |removal: &Removal| removal.number <= written.number;
         let due: Vec<_> = self
             .removals()
             .iter()
@@ -115,7 +143,7 @@ impl CheckpointJob {
         Ok(removed)
     }
 
-    fn written(&self) -> MutexGuard<'_, u64> {
+    pub(super) fn written(&self) -> MutexGuard<'_, Written> {
         lock(&self.order.written)
     }
 
@@ -123,23 +151,29 @@ impl CheckpointJob {
         lock(&self.order.removals)
     }
 
-    fn write(&self, newest: &mut u64) -> io::Result<()> {
-        if *newest >= self.number {
+    fn write(&self, written: &mut Written) -> io::Result<()> {
+        if written.number >= self.number {
             return Ok(());
         }
+        written.begun = self.number;
         if self.first.is_some() {
             self.fs.sync_dir(parent_of(&self.dir))?;
         }
         let text = self.checkpoint.encode();
         replace_file(&*self.fs, &self.path(), text.as_bytes())?;
-        (self.order.clean_to).store(self.checkpoint.clean_to.0, Ordering::Release);
         if let Some(marker) = &self.first {
             marker.write(&*self.fs)?;
         }
+        self.finish(written)
+    }
+
+    /// The last step, after the checkpoint and the marker are on disk.
+    pub(super) fn finish(&self, written: &mut Written) -> io::Result<()> {
+        (self.order.clean_to).store(self.checkpoint.clean_to.0, Ordering::Release);
         if self.checkpoint.segments == Segments::Current {
             record_start(&*self.fs, &self.dir, self.checkpoint.start_offset)?;
         }
-        *newest = self.number;
+        written.number = self.number;
         if self.checkpoint.segments == Segments::Stale {
             // A reset removes all files, and new ones may get the same names.
             self.removals().clear();

@@ -22,6 +22,7 @@ pub(crate) mod reserve;
 mod send;
 #[cfg(feature = "chaos")]
 mod synced_mark;
+mod volume;
 
 use std::fmt;
 use std::io::{self, IoSlice};
@@ -146,6 +147,16 @@ impl Space {
 /// Holds a lock until it is dropped or the process ends.
 pub trait Lock: fmt::Debug + Send + Sync {}
 
+/// A mounted file system that can be synced as a whole.
+pub trait Volume {
+    /// Whether this directory is on it.
+    fn contains(&self, dir: &Path) -> bool;
+
+    /// Syncs all its files and directories. It fails if any write has failed since the volume was opened, even one of
+    /// another process. So an error needn't be a [failed sync](is_failed_sync), but what was written must be written again.
+    fn sync(&self) -> io::Result<()>;
+}
+
 /// A file system. Relative paths start at the working directory.
 pub trait FileSystem: fmt::Debug + Send + Sync {
     /// Opens an existing file for reading and writing.
@@ -200,6 +211,11 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// This makes the following syncs cheap, but doesn't replace them: before Linux 5.8 it doesn't
     /// report errors of files, and later only those that weren't reported yet.
     fn write_back(&self, path: &Path) -> io::Result<()>;
+
+    /// Opens the volume of a directory. `None` unless its sync can be relied on.
+    fn volume(&self, _dir: &Path) -> Option<Box<dyn Volume>> {
+        None
+    }
 
     /// The size of the file system that holds `path`.
     fn space(&self, path: &Path) -> io::Result<Space>;

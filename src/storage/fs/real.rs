@@ -12,7 +12,8 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use rustix::fs::{flock, FlockOperation};
 use rustix::io::Errno;
 
-use super::{sync_failed, File, FileSystem, Lock, Space};
+use super::volume::{write_back, RealVolume};
+use super::{sync_failed, File, FileSystem, Lock, Space, Volume};
 use klamm_model::Timestamp;
 use klamm_platform::platform;
 
@@ -319,7 +320,11 @@ impl FileSystem for RealFs {
     }
 
     fn write_back(&self, path: &Path) -> io::Result<()> {
-        platform().write_back(path)
+        write_back(&fs::File::open(path)?)
+    }
+
+    fn volume(&self, dir: &Path) -> Option<Box<dyn Volume>> {
+        Some(Box::new(RealVolume::open(dir)?))
     }
 
     fn space(&self, path: &Path) -> io::Result<Space> {

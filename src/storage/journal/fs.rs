@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Weak};
 
 use super::Journal;
-use crate::fs::{sync_failed, File, FileSystem, Lock, RemovedFile, Space};
+use crate::fs::{sync_failed, File, FileSystem, Lock, RemovedFile, Space, Volume};
 use klamm_model::{lock, Timestamp};
 
 /// Makes the journal forget a file before it is truncated, renamed, replaced or removed.
@@ -103,6 +103,10 @@ impl FileSystem for JournaledFs {
 
     fn write_back(&self, path: &Path) -> io::Result<()> {
         self.0.fs.write_back(path)
+    }
+
+    fn volume(&self, dir: &Path) -> Option<Box<dyn Volume>> {
+        self.0.fs.volume(dir)
     }
 
     fn space(&self, path: &Path) -> io::Result<Space> {

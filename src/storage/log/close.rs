@@ -41,6 +41,11 @@ impl CloseJob {
         self.release_space()
     }
 
+    /// The last checkpoint, if it may be written before the job runs.
+    pub fn ready_checkpoint(&self) -> Option<CheckpointJob> {
+        self.sync.is_none().then(|| self.checkpoint.clone())
+    }
+
     fn persist(&self) -> Result<(), LogError> {
         if let Some(sync) = &self.sync {
             sync.run().map_err(LogError::storage("sync", &self.dir))?;
@@ -56,6 +61,7 @@ impl CloseJob {
             }
         }
         let path = self.checkpoint.path();
+        self.checkpoint.skip_if_unchanged();
         self.checkpoint
             .run()
             .map_err(LogError::storage("write", &path))

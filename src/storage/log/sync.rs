@@ -164,13 +164,17 @@ impl SyncJob {
         for file in &self.files {
             file.sync_data()?;
         }
-        if let Some(checkpoint) = &self.first_checkpoint {
-            checkpoint.run()?;
+        match (&self.first_checkpoint, self.names) {
+            // It syncs the directory too.
+            (Some(checkpoint), _) => checkpoint.run(),
+            (None, Names::Changed) => self.fs.sync_dir(&self.dir),
+            (None, Names::Unchanged) => Ok(()),
         }
-        match self.names {
-            Names::Unchanged => Ok(()),
-            Names::Changed => self.fs.sync_dir(&self.dir),
-        }
+    }
+
+    /// The checkpoint of a new log, which may be written before the job runs.
+    pub(crate) fn first_checkpoint(&self) -> Option<CheckpointJob> {
+        self.first_checkpoint.clone()
     }
 
     /// If all that the job covers is a few bytes at the end of the active segment, the journal can commit these instead.

@@ -131,7 +131,10 @@ impl ReplicaTable {
     /// Must succeed before a log is created, opened or removed. Returns the summary that it had.
     pub fn revoke(&self, id: PartitionId) -> Result<Option<LogSummary>, DataDirError> {
         let mut state = lock(&self.state);
-        let summary = state.logs.insert(id, None).flatten();
+        let Some(summary) = state.logs.insert(id, None) else {
+            // The file has nothing of a new log.
+            return Ok(None);
+        };
         if summary.is_some() {
             format::encode(&mut state.pending, id, None);
         }

@@ -8,8 +8,10 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use super::checkpoints::CheckpointBatcher;
 use super::demand::Demand;
-use super::{observe_sync, SyncDone, SyncPool, Syncer};
+use super::{observe_sync, Continuation, SyncDone, SyncPool, Syncer};
+use crate::checkpoint::CheckpointJob;
 use crate::fs::is_failed_sync;
 use crate::journal::Journal;
 use crate::log::SyncJob;
@@ -21,10 +23,15 @@ const COMMIT_INTERVAL: Duration = Duration::from_millis(1);
 const TRIM_INTERVAL: Duration = Duration::from_secs(30);
 const TRIM_BYTES: usize = 32 << 20;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// With this many jobs ahead of it, a new log waits for others to share its syncs.
+const BACKLOG_JOBS: usize = 16;
 
 /// Chooses between the journal and a [`SyncPool`] for each job. Its threads end after it is dropped.
 pub struct JournalingSyncer {
     shared: Arc<Shared>,
+    checkpoints: CheckpointBatcher,
+    /// Producers wait for these, so they don't queue behind the others.
+    first_checkpoints: CheckpointBatcher,
     wake_committer: SyncSender<()>,
     _keep_trimmer: SyncSender<()>,
 }
@@ -33,7 +40,7 @@ struct Shared {
     journal: Arc<Journal>,
     pool: SyncPool,
     demand: Mutex<Demand>,
-    /// The jobs that wait for the journal.
+    /// The jobs that wait for the journal, or for a batch of checkpoints.
     waiting: AtomicUsize,
 }
 
@@ -59,6 +66,8 @@ impl JournalingSyncer {
                 .map(|_| sender)
         };
         Ok(JournalingSyncer {
+            checkpoints: CheckpointBatcher::start(shared.pool.shared.on_failure.clone())?,
+            first_checkpoints: CheckpointBatcher::start(shared.pool.shared.on_failure.clone())?,
             wake_committer: spawn("journal", Shared::keep_committing)?,
             _keep_trimmer: spawn("journal-trim", Shared::keep_trimming)?,
             shared,
@@ -73,6 +82,18 @@ impl JournalingSyncer {
 
 impl Syncer for JournalingSyncer {
     fn submit(&self, mut job: SyncJob, done: SyncDone) {
+        if let Some(checkpoint) = job
+            .first_checkpoint()
+            .filter(|_| self.pending() >= BACKLOG_JOBS)
+        {
+            let shared = self.shared.clone();
+            shared.waiting.fetch_add(1, Ordering::AcqRel);
+            let then = move || {
+                shared.pool.submit(job, done);
+                shared.waiting.fetch_sub(1, Ordering::AcqRel);
+            };
+            return self.first_checkpoints.offer(checkpoint, Box::new(then));
+        }
         let began = Instant::now();
         let appended = job.take_small_append();
         let is_busy = || lock(&self.shared.demand).record(job.dir(), began);
@@ -92,6 +113,10 @@ impl Syncer for JournalingSyncer {
         self.shared.journal.add(appended, Box::new(waiter));
         // It fails if the thread is about to wake up anyway.
         let _ = self.wake_committer.try_send(());
+    }
+
+    fn offer_checkpoint(&self, job: CheckpointJob, then: Continuation) {
+        self.checkpoints.offer(job, then);
     }
 }
 

@@ -96,8 +96,13 @@ pub trait Platform: Sync {
     /// Renames a file over another one. Where names can be exchanged, the replaced file is called `from` afterwards.
     fn replace(&self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Writes all changes of the file system of `path` to disk, if that makes the following syncs cheaper.
-    fn write_back(&self, path: &Path) -> io::Result<()>;
+    /// Writes all changes of the file system of `file` to disk, if that makes the following syncs cheaper.
+    fn write_back(&self, file: &File) -> io::Result<()>;
+
+    /// Whether [`Self::write_back`] writes everything there, and reports all errors since `file` was opened.
+    fn is_write_back_reliable(&self, _file: &File) -> bool {
+        false
+    }
 
     /// How many requests a block device has completed. `None` if there are no statistics of it.
     fn completed_requests(&self, device: u64) -> Option<u64>;

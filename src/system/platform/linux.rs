@@ -29,8 +29,9 @@ use super::{Platform, DIRECT_ALIGNMENT};
 
 /// The page cache keeps a file in pieces of up to this size, and drops only whole ones.
 const CACHED_PIECE_BYTES_MAX: u64 = 2 << 20;
-/// ext4 and XFS. Those that copy on write, such as Btrfs and ZFS, may run out of space although it was reserved.
-const DIRECT_FILE_SYSTEMS: [FsWord; 2] = [0xef53, 0x5846_5342];
+/// Earlier kernels ignore some errors in `syncfs`.
+const SYNCFS_ERRORS_SINCE: (u32, u32) = (5, 17);
+const EXT4_AND_XFS: [FsWord; 2] = [0xef53, 0x5846_5342];
 /// The fields of [a block device's statistics][1] that count completed reads, writes, discards and flushes.
 ///
 /// [1]: https://docs.kernel.org/block/stat.html
@@ -182,8 +183,13 @@ impl Platform for Linux {
         }
     }
 
-    fn write_back(&self, path: &Path) -> io::Result<()> {
-        Ok(syncfs(File::open(path)?)?)
+    fn write_back(&self, file: &File) -> io::Result<()> {
+        Ok(syncfs(file)?)
+    }
+
+    fn is_write_back_reliable(&self, file: &File) -> bool {
+        kernel_version().is_some_and(|it| it >= SYNCFS_ERRORS_SINCE)
+            && fstatfs(file).is_ok_and(|it| EXT4_AND_XFS.contains(&it.f_type))
     }
 
     fn completed_requests(&self, device: u64) -> Option<u64> {
@@ -253,9 +259,15 @@ impl Platform for Linux {
     }
 }
 
+fn kernel_version() -> Option<(u32, u32)> {
+    let release = fs::read_to_string("/proc/sys/kernel/osrelease").ok()?;
+    let mut numbers = release.split(['.', '-']).map_while(|it| it.parse().ok());
+    numbers.next().zip(numbers.next())
+}
+
+/// File systems that copy on write, such as Btrfs and ZFS, may run out of space although it was reserved.
 fn supports_direct_writes(file_system: &StatFs) -> bool {
-    DIRECT_FILE_SYSTEMS.contains(&file_system.f_type)
-        && file_system.f_bsize as usize <= DIRECT_ALIGNMENT
+    EXT4_AND_XFS.contains(&file_system.f_type) && file_system.f_bsize as usize <= DIRECT_ALIGNMENT
 }
 
 fn is_sendable(file: &File) -> bool {

@@ -57,7 +57,7 @@ impl Platform for Portable {
         fs::rename(from, to)
     }
 
-    fn write_back(&self, _: &Path) -> io::Result<()> {
+    fn write_back(&self, _: &File) -> io::Result<()> {
         Ok(())
     }
 

@@ -153,3 +153,34 @@ fn a_change_of_one_partition_has_one_effect_among_a_hundred_thousand_replicas() 
     );
     assert_eq!(effects[1..], [Effect::Publish(Vec::new())]);
 }
+
+#[test]
+fn new_partitions_wake_up_ahead_of_a_client_that_writes_to_many_of_them_quickly() {
+    for (room, writes_per_tick, expected) in [(5_000, 15, 20), (5_000, 20, 1_015), (100, 20, 100)] {
+        let mut script = Script::new();
+        script.run_of_sleep(&format!("room for {room}"));
+        script.image.replay(&MetadataCommand::CreateTopic {
+            name: "many".parse().unwrap(),
+            id: topic_id("many"),
+            partitions: vec![vec![NODE]; 2_000],
+            configs: BTreeMap::new(),
+        });
+        script
+            .supervisor
+            .reconcile(&script.image, |_, _| ExistingReplica::New);
+        let mut opened = 0;
+        for write in 0..20 {
+            if write % writes_per_tick == 0 {
+                script.run_of_sleep("tick 0");
+            }
+            let mut effects = script.run_of_sleep(&format!("wake many-{}", 1_500 + write));
+            while let Some(effect) = effects.pop() {
+                if let Effect::Open { id, .. } = effect {
+                    opened += 1;
+                    effects.extend(script.supervisor.opened(id, 0, Ok(())));
+                }
+            }
+        }
+        assert_eq!(opened, expected);
+    }
+}

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::super::{File, FileSystem, Lock, RemovedFile, Space};
+use super::super::{File, FileSystem, Lock, RemovedFile, Space, Volume};
 use super::file::FaultyFile;
 use super::inode::Inode;
 use super::lock::FaultyLock;
@@ -137,6 +137,10 @@ impl FileSystem for FaultyFs {
         Ok(())
     }
 
+    fn volume(&self, _dir: &Path) -> Option<Box<dyn Volume>> {
+        Some(Box::new(self.clone()))
+    }
+
     fn space(&self, _path: &Path) -> io::Result<Space> {
         let state = self.state();
         let total_bytes = state.faults.capacity_bytes.unwrap_or(u64::MAX);
@@ -173,5 +177,20 @@ impl FileSystem for FaultyFs {
             fs: self.clone(),
             path: path.to_owned(),
         })))
+    }
+}
+
+impl Volume for FaultyFs {
+    fn contains(&self, _dir: &Path) -> bool {
+        true
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        self.run_io_hook(super::Io::Sync);
+        self.write_back(Path::new("/"))?;
+        match self.state().faults.syncs_fail {
+            true => Err(io::Error::other("a write has failed")),
+            false => Ok(()),
+        }
     }
 }

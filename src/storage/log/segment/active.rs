@@ -14,7 +14,7 @@ use super::sealed::{IndexFiles, SealedSegment};
 use super::unsynced_tail::UnsyncedTail;
 use super::{segment_path, LargestTimestamp, OffsetPosition, LOG_SUFFIX};
 use crate::fs::reserve::check_room;
-use crate::fs::{File, FileSystem};
+use crate::fs::{File, FileSystem, BLOCK_BYTES};
 use crate::journal::Appended;
 use klamm_model::{Offset, Timestamp};
 use klamm_record::BatchHeader;
@@ -111,6 +111,10 @@ impl ActiveSegment {
 
     /// Decides how to extend the file for an append. Close to the disk's reserve, nothing is allocated in advance.
     fn grow(&mut self, fs: &dyn FileSystem, bytes: u64, segment_bytes: u64) -> io::Result<Growth> {
+        // Many logs never grow beyond this, and releasing reserved space is expensive.
+        if self.size == 0 && bytes <= BLOCK_BYTES as u64 {
+            return check_room(fs, &self.path, bytes).map(|()| Growth::None);
+        }
         let before = self.preallocation.clone();
         let growth = self.preallocation.grow(self.size, bytes, segment_bytes);
         let wanted = match growth {

@@ -9,6 +9,7 @@ use crate::fs::{create_dir_durably, FaultyFs, RealFs};
 use crate::log_marker::LogLocation;
 use klamm_record::{Batch, BatchBuilder, BatchHeader, Codec, ProducerStamp};
 
+mod checkpoint_batches;
 mod corruption;
 mod direct;
 mod directory;
