@@ -158,6 +158,10 @@ impl Schedule {
         self.to_wake[reason as usize].len()
     }
 
+    fn all_waiting(&self) -> usize {
+        self.to_wake.iter().map(VecDeque::len).sum()
+    }
+
     /// Above this many awake replicas, some sleep before they are idle. That keeps room for wake-ups.
     fn crowded_above(&self) -> usize {
         self.settings.awake_max - self.settings.awake_max.div_ceil(10)
@@ -165,7 +169,7 @@ impl Schedule {
 
     /// Whether a replica should sleep, if `staying` are awake and not about to sleep.
     fn should_sleep(&self, activity: Activity, staying: usize) -> bool {
-        let waiting = self.to_wake.iter().map(VecDeque::len).sum::<usize>();
+        let waiting = self.all_waiting();
         match activity {
             Activity::Idle => true,
             Activity::Quiet => staying > self.crowded_above(),
@@ -258,14 +262,14 @@ impl Supervision {
         if *requests != WAKE_AHEAD_AFTER {
             return;
         }
-        // Only as many as there is room for without disturbing the replicas in use.
+        // Quiet replicas may fall asleep to make room for them, but not those in use.
         let room = schedule
             .settings
             .awake_max
             .saturating_sub(self.replicas.len());
         let count = room
             .min(WAKE_AHEAD_MAX)
-            .saturating_sub(schedule.waiting(Reason::Start));
+            .saturating_sub(schedule.all_waiting());
         let at = |partition| PartitionId { partition, ..id };
         let siblings = self
             .sleepers

@@ -25,8 +25,17 @@ pub(crate) fn write_together(jobs: &[CheckpointJob]) -> io::Result<()> {
     if due.is_empty() {
         return Ok(());
     }
+    let due = Vec::from_iter(due.into_values());
+    write_in_steps(&due, &*volume).inspect_err(|_| {
+        for job in &due {
+            // The disk may be full. What remains is removed when the log is opened again.
+            let _ = remove_if_there(&*job.fs, &job.batch_path());
+        }
+    })
+}
 
-    for job in due.values() {
+fn write_in_steps(jobs: &[&CheckpointJob], volume: &dyn Volume) -> io::Result<()> {
+    for job in jobs {
         replace_unsynced(
             &*job.fs,
             &job.batch_path(),
@@ -35,12 +44,12 @@ pub(crate) fn write_together(jobs: &[CheckpointJob]) -> io::Result<()> {
     }
     volume.sync()?;
 
-    due.values()
+    jobs.iter()
         .try_for_each(|job| job.rename_unless_outdated())?;
     volume.sync()?;
 
     let markers = Vec::from_iter(
-        due.values()
+        jobs.iter()
             .filter_map(|job| Some((&job.fs, job.marker_path()?))),
     );
     if !markers.is_empty() {
@@ -49,8 +58,7 @@ pub(crate) fn write_together(jobs: &[CheckpointJob]) -> io::Result<()> {
             .try_for_each(|(fs, path)| fs.create(path).map(drop))?;
         volume.sync()?;
     }
-    due.values()
-        .try_for_each(|job| job.finish_unless_replaced())
+    jobs.iter().try_for_each(|job| job.finish_unless_replaced())
 }
 
 impl CheckpointJob {

@@ -2,39 +2,34 @@
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::{fs, io};
 
 use super::{sync_failed, Volume};
 use klamm_platform::platform;
 
-/// How often [`write_back`] has failed. The kernel reports some errors of metadata to only one caller.
-static FAILURES: AtomicU64 = AtomicU64::new(0);
+/// Whether [`write_back`] has ever failed. The kernel reports some errors of metadata to only one caller, so no later one
+/// can rely on it.
+static HAS_FAILED: AtomicBool = AtomicBool::new(false);
 
 /// Writes all changes of a directory's file system to disk.
 pub(super) fn write_back(dir: &fs::File) -> io::Result<()> {
-    platform().write_back(dir).inspect_err(|_| {
-        FAILURES.fetch_add(1, SeqCst);
-    })
+    platform()
+        .write_back(dir)
+        .inspect_err(|_| HAS_FAILED.store(true, SeqCst))
 }
 
 pub(super) struct RealVolume {
     dir: fs::File,
     device: u64,
-    earlier_failures: u64,
 }
 
 impl RealVolume {
     pub fn open(dir: &Path) -> Option<RealVolume> {
         let dir = fs::File::open(dir).ok()?;
         let device = dir.metadata().ok()?.dev();
-        platform()
-            .is_write_back_reliable(&dir)
-            .then_some(RealVolume {
-                dir,
-                device,
-                earlier_failures: FAILURES.load(SeqCst),
-            })
+        let is_reliable = platform().is_write_back_reliable(&dir) && !HAS_FAILED.load(SeqCst);
+        is_reliable.then_some(RealVolume { dir, device })
     }
 }
 
@@ -47,9 +42,9 @@ impl Volume for RealVolume {
         write_back(&self.dir)?;
         // Without a journal, ext4 writes the last metadata after it has flushed the disk's cache. This flushes it again.
         self.dir.sync_all().map_err(sync_failed)?;
-        match FAILURES.load(SeqCst) == self.earlier_failures {
-            true => Ok(()),
-            false => Err(io::Error::other(
+        match HAS_FAILED.load(SeqCst) {
+            false => Ok(()),
+            true => Err(io::Error::other(
                 "another sync of the file system has failed",
             )),
         }

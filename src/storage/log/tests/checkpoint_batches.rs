@@ -90,12 +90,16 @@ fn a_power_loss_or_an_error_at_any_step_loses_no_acknowledged_log() {
 }
 
 #[test]
-fn after_a_write_error_no_checkpoint_counts_as_written() {
+fn after_a_write_error_no_checkpoint_counts_as_written_and_no_file_remains() {
     let fs = FaultyFs::new(1);
     let (_, checkpoints) = first_syncs(&fs);
     fs.fail_syncs();
     write_together(&checkpoints).unwrap_err();
     assert!(!checkpoints.iter().any(CheckpointJob::is_done));
+    assert_eq!(
+        fs.list(&location_of(0).dir).unwrap(),
+        ["00000000000000000000.log"]
+    );
 }
 
 fn two_checkpoints(fs: &FaultyFs) -> [CheckpointJob; 2] {
