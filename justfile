@@ -39,7 +39,8 @@ bench *ARGS:
 
 # Apache Kafka and this broker under the same load, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-kafka:
-    benches/write-section.sh docs/reference/performance.md one-node benches/compare-kafka.sh
+    benches/write-section.sh docs/reference/performance.md one-node \
+        benches/write-section.sh docs/reference/performance.md latency benches/compare-kafka.sh
     [ "${KLAMM_UPDATE_DOCS:-0}" != 1 ] || benches/chart.py
 
 # The same with three nodes each
@@ -76,7 +77,7 @@ compare-mirror:
 
 # What TLS costs the broker, beside Kafka, as a table
 compare-tls:
-    benches/compare-tls.sh
+    benches/write-section.sh docs/reference/performance.md tls benches/compare-tls.sh
 
 # What connections that never log in cost the broker, as a table
 bench-strangers:

@@ -14,6 +14,7 @@
 # shellcheck disable=SC2034,SC2154
 set -euo pipefail
 cd "$(dirname "$0")/.."
+kafka_pom=benches/pom.xml
 # shellcheck source=/dev/null
 . benches/side-by-side.sh
 

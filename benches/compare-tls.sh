@@ -7,6 +7,7 @@
 # It needs Java 17, Maven and openssl, and takes the variables of compare-transactions.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+kafka_pom=benches/pom.xml
 . benches/side-by-side.sh
 
 nodes=1
@@ -15,6 +16,7 @@ systems=${KLAMM_COMPARE_SYSTEMS:-klamm kafka}
 # What a row writes, and reads back.
 row_bytes=$(scaled 1024000000)
 partitions=6
+warm_up_passes=4
 handshake_seconds=5
 row_seconds_max=300
 
@@ -94,13 +96,17 @@ handshakes() {
 }
 
 run_system() {
-    local flush=synced tls_address= mode modes=(plaintext TLS)
+    local flush=synced tls_address= pass size mode modes=(plaintext TLS)
     local -A costs addresses
     start_brokers
     addresses=([plaintext]=$address [TLS]=${tls_address:-$address})
     [ $((round % 2)) = 1 ] || modes=(TLS plaintext)
     # For a JVM to compile its code.
-    mode=TLS write_and_read warm-up 16384 $((row_bytes / 16384 / 2))
+    for pass in $(seq $warm_up_passes); do
+        size=$((pass % 2 ? 16384 : 1024))
+        mode=TLS write_and_read "warm-up-$pass" $size $((row_bytes / size))
+        [ "$system" != klamm ] || break
+    done
     records 16384 '16 KiB' "$row_bytes"
     records 100 '100 B' $((row_bytes / 2))
     handshakes

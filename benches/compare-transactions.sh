@@ -14,6 +14,7 @@
 #   KLAMM_COMPARE_DIR      where data goes, by default under the target directory; not a memory file system
 set -euo pipefail
 cd "$(dirname "$0")/.."
+kafka_pom=benches/pom.xml
 . benches/side-by-side.sh
 
 nodes=3

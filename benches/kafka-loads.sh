@@ -1,7 +1,7 @@
 # The loads of compare-kafka.sh, which sources this file. Each is a function that has the systems take turns, and writes rows.
 # shellcheck shell=bash disable=SC2034,SC2154 # The two files share variables.
 
-all_loads='bulk_100 bulk_1k bulk_16k small_batches used_memory java_1k single tailing keyed mixed'
+all_loads='bulk_100 bulk_1k bulk_16k small_batches used_memory java_1k single tailing latency_curve keyed mixed'
 
 partitions=6
 bulk_bytes=4096000000
@@ -14,6 +14,8 @@ keyed_half_rate_seconds=50
 single_warm_up_seconds=60
 load_seconds_max=300
 replay_mb_s=50
+# In thousands of records per second.
+curve_rates='10 25 50 100 150'
 # A consumer whose queue is full asks for nothing for a while, by default for a second: that would be
 # measured instead of the broker.
 consumer_setting=fetch.queue.backoff.ms=2
@@ -64,6 +66,24 @@ tailing() {
     at_full_and_half_rate 'three groups tail 1 KiB' --topic "$topic" --size 1024 --groups 3
     in_turns at_half_rate 'the same without the groups' --topic "$topic" --size 1024
     in_turns librdkafka delete --topic "$topic"
+}
+
+# A producer at rising rates, and a group that reads along.
+latency_curve() {
+    local rate
+    [[ -z ${is_warm_up:-} || $loads != *tailing* ]] || return 0
+    new_topic_name
+    in_turns librdkafka create --topic "$topic" --partitions $partitions
+    for rate in $curve_rates; do
+        in_turns point_of_curve "$rate"
+    done
+    in_turns librdkafka delete --topic "$topic"
+}
+
+point_of_curve() {
+    local label="$1,000 offered"
+    throughput "$label" traffic --topic "$topic" --size 1024 --groups 1 --rate "${1}000"
+    latencies "$label: read" read_ p99
 }
 
 keyed() {
