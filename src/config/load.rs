@@ -257,13 +257,13 @@ fn check(path: &str, given: &Value, known: &Value) -> Result<(), ConfigError> {
         }
         (_, ValueKind::Table(_)) => Err(ConfigError::value(path, "is a section, not a value")),
         (ValueKind::Table(_), _) => Err(ConfigError::value(path, "is a value, not a section")),
-        (given, known) => check_kind(given, known)
+        (given, known) => check_kind(path, given, known)
             .map_err(|expected| ConfigError::value(path, format!("must be {expected}"))),
     }
 }
 
 /// Values in the environment are always strings. The error says what is expected.
-fn check_kind(given: &ValueKind, known: &ValueKind) -> Result<(), String> {
+fn check_kind(key: &str, given: &ValueKind, known: &ValueKind) -> Result<(), String> {
     let is_right = match (given, known) {
         (ValueKind::I64(_), ValueKind::I64(_)) => true,
         (ValueKind::I64(number), ValueKind::U64(_)) => *number >= 0,
@@ -279,11 +279,16 @@ fn check_kind(given: &ValueKind, known: &ValueKind) -> Result<(), String> {
     if is_right {
         return Ok(());
     }
+    let has_underscores = matches!(given, ValueKind::String(text) if text.contains('_'));
+    let choices = choices(key).map(|values| values.join(" or "));
     let expected = match known {
+        ValueKind::I64(_) | ValueKind::U64(_) if has_underscores => {
+            "a whole number without underscores"
+        }
         ValueKind::I64(_) => "a whole number",
         ValueKind::U64(_) => "a whole number that isn't negative",
         ValueKind::Boolean(_) => "true or false",
-        _ => "a string",
+        _ => choices.as_deref().unwrap_or("a string"),
     };
     Err(format!("{expected}, but is {given}"))
 }

@@ -64,6 +64,8 @@ fn invalid_values_of_the_node_and_its_actors_are_refused() {
         ("[node]\nid = -1", "node.id", "negative"),
         ("[node]\nid = 1.5", "node.id", "whole number"),
         ("[node]\nid = true", "node.id", "whole number"),
+        ("[node]\nid = '1_000'", "node.id", "without underscores"),
+        ("[log]\ndirect_io = false", "log.direct_io", "never"),
         ("[node]\nid = 3000000000", "node.id", "32 bit"),
         ("[node]\ndata_dir = \"\"", "node.data_dir", "empty"),
         ("[node]\nrack = 1", "node.rack", "string"),

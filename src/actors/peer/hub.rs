@@ -313,5 +313,5 @@ impl Hub {
 
 /// The reason that peers get when this node stops.
 pub fn stopping() -> Refusal {
-    Refusal::new(RefusalCode::Stopping, "this node is stopping")
+    Refusal::new(RefusalCode::Stopping, "it is shutting down")
 }
