@@ -12,7 +12,7 @@ use rustix::process::Signal;
 
 use crate::network::Network;
 use crate::node::{free_address, Node};
-use crate::{binary, log_files};
+use crate::{binary, eventually, log_files};
 
 /// The setting with which consumers read from the replica in their [`rack`].
 pub const RACK_AWARE: (&str, &str) = ("KLAMM__CLUSTER__REPLICA_SELECTOR", "rack-aware");
@@ -123,10 +123,14 @@ impl Cluster {
         }
     }
 
-    /// Starts a further node of this build that knows only the first one, and returns when it listens.
+    /// Starts a further node of this build that knows only the first one, and returns when it is a broker of the cluster.
     pub fn join(&mut self) -> BrokerId {
         let id = self.begin_join();
-        self.node(id).await_listening();
+        let node = self.node(id);
+        node.await_listening();
+        // It binds its ports before it registers.
+        let registration = node.data_dir().join("registration");
+        eventually("the new node has registered", || registration.exists());
         id
     }
 
