@@ -263,10 +263,10 @@ impl Supervision {
             return;
         }
         // Quiet replicas may fall asleep to make room for them, but not those in use.
-        let room = schedule
-            .settings
-            .awake_max
-            .saturating_sub(self.replicas.len());
+        let quiet = (schedule.to_sleep).partition_point(|(it, _)| *it < Activity::InUse);
+        let may_leave = quiet + schedule.falling_asleep.len();
+        let staying = self.replicas.len().saturating_sub(may_leave);
+        let room = schedule.settings.awake_max.saturating_sub(staying);
         let count = room
             .min(WAKE_AHEAD_MAX)
             .saturating_sub(schedule.all_waiting());

@@ -1,5 +1,7 @@
 //! The script's events and effects that concern sleeping replicas.
 
+use std::ops::Range;
+
 use super::*;
 use klamm_model::{ErrorCode, LogSummary, Offset, Timestamp, Uptime};
 
@@ -154,33 +156,54 @@ fn a_change_of_one_partition_has_one_effect_among_a_hundred_thousand_replicas() 
     assert_eq!(effects[1..], [Effect::Publish(Vec::new())]);
 }
 
+fn with_many_new_partitions(room: usize) -> Script {
+    let mut script = Script::new();
+    script.run_of_sleep(&format!("room for {room}"));
+    script.image.replay(&MetadataCommand::CreateTopic {
+        name: "many".parse().unwrap(),
+        id: topic_id("many"),
+        partitions: vec![vec![NODE]; 2_000],
+        configs: BTreeMap::new(),
+    });
+    script
+        .supervisor
+        .reconcile(&script.image, |_, _| ExistingReplica::New);
+    script
+}
+
+/// After a tick, requests these partitions. Returns how many logs are opened.
+fn write_within_a_tick(script: &mut Script, partitions: Range<i32>) -> usize {
+    let mut effects = script.run_of_sleep("tick 0");
+    let mut opened = 0;
+    for partition in partitions {
+        effects.extend(script.run_of_sleep(&format!("wake many-{partition}")));
+        while let Some(effect) = effects.pop() {
+            effects.extend(match effect {
+                Effect::Open { id, .. } => {
+                    opened += 1;
+                    script.supervisor.opened(id, 0, Ok(()))
+                }
+                Effect::Sleep { id, .. } => {
+                    script.run_of_sleep(&format!("asleep many-{} end 1 epoch 0", id.partition))
+                }
+                _ => Vec::new(),
+            });
+        }
+    }
+    opened
+}
+
 #[test]
 fn new_partitions_wake_up_ahead_of_a_client_that_writes_to_many_of_them_quickly() {
-    for (room, writes_per_tick, expected) in [(5_000, 15, 20), (5_000, 20, 1_015), (100, 20, 100)] {
-        let mut script = Script::new();
-        script.run_of_sleep(&format!("room for {room}"));
-        script.image.replay(&MetadataCommand::CreateTopic {
-            name: "many".parse().unwrap(),
-            id: topic_id("many"),
-            partitions: vec![vec![NODE]; 2_000],
-            configs: BTreeMap::new(),
-        });
-        script
-            .supervisor
-            .reconcile(&script.image, |_, _| ExistingReplica::New);
-        let mut opened = 0;
-        for write in 0..20 {
-            if write % writes_per_tick == 0 {
-                script.run_of_sleep("tick 0");
-            }
-            let mut effects = script.run_of_sleep(&format!("wake many-{}", 1_500 + write));
-            while let Some(effect) = effects.pop() {
-                if let Effect::Open { id, .. } = effect {
-                    opened += 1;
-                    effects.extend(script.supervisor.opened(id, 0, Ok(())));
-                }
-            }
-        }
-        assert_eq!(opened, expected);
-    }
+    let script = &mut with_many_new_partitions(5_000);
+    assert_eq!(write_within_a_tick(script, 1_470..1_485), 15);
+    assert_eq!(write_within_a_tick(script, 1_485..1_500), 15);
+    assert_eq!(write_within_a_tick(script, 1_500..1_520), 1_015);
+}
+
+#[test]
+fn quiet_replicas_make_room_for_those_that_wake_up_ahead() {
+    let script = &mut with_many_new_partitions(100);
+    assert_eq!(write_within_a_tick(script, 0..20), 100);
+    assert_eq!(write_within_a_tick(script, 100..120), 100);
 }
