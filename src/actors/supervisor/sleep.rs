@@ -65,9 +65,11 @@ async fn fall_asleep(handle: &PartitionHandle, resources: Arc<NodeResources>) ->
         Err(_) => return SleepOutcome::Failed(handle.status().age()),
     };
     let (id, lease) = (handle.id(), handle.lease_log().await);
+    // Before it waits for a thread, so that all waiting replicas share one sync.
+    resources.logs.stage_summary(id, summary);
     let stored = actix_rt::task::spawn_blocking(move || {
         let _lease = lease;
-        resources.logs.summarize(id, summary)
+        resources.logs.commit()
     });
     if let Ok(Err(error)) = stored.await {
         abort_if_fatal(&error);

@@ -121,11 +121,15 @@ impl ReplicaTable {
 
     /// Stores the summary of a log that was closed.
     pub fn summarize(&self, id: PartitionId, summary: LogSummary) -> Result<(), DataDirError> {
+        self.stage_summary(id, summary);
+        self.commit()
+    }
+
+    /// The part of [`Self::summarize`] that doesn't wait for the disk. [`Self::commit`] must follow.
+    pub fn stage_summary(&self, id: PartitionId, summary: LogSummary) {
         let mut state = lock(&self.state);
         state.logs.insert(id, Some(summary));
         format::encode(&mut state.pending, id, Some(&summary));
-        drop(state);
-        self.commit()
     }
 
     /// Must succeed before a log is created, opened or removed. Returns the summary that it had.
@@ -155,7 +159,7 @@ impl ReplicaTable {
     }
 
     /// Makes the changes so far durable. Those of concurrent callers share a sync.
-    fn commit(&self) -> Result<(), DataDirError> {
+    pub fn commit(&self) -> Result<(), DataDirError> {
         let mut file = lock(&self.file);
         let records = std::mem::take(&mut lock(&self.state).pending);
         let written = match std::mem::replace(&mut *file, TableFile::Outdated) {
