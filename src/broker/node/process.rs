@@ -1,5 +1,6 @@
 //! The broker's process: its limits, its runtime, and signals.
 
+use std::hint::black_box;
 use std::io;
 
 use tokio::signal::unix::{signal, Signal, SignalKind};
@@ -13,10 +14,13 @@ use klamm_platform::platform;
 
 /// The maximum number of threads for disk I/O of each runtime.
 const BLOCKING_THREADS_MAX: usize = 8;
+/// The allocator may keep twice this much unused memory at the end of each of its heaps.
+const KEPT_BUFFER_BYTES: usize = 8 << 20;
 
 /// Runs a broker until SIGTERM or SIGINT. Another SIGINT ends the process at once. SIGHUP never ends it.
 pub fn run(config: Config, versions: Versions) -> Result<(), NodeError> {
     raise_descriptor_limit();
+    keep_freed_buffers();
     remember_panics();
     let system = actix::System::with_tokio_rt(runtime);
     system.block_on(async {
@@ -61,6 +65,12 @@ fn log_hangups(services: &Services, has_tls: bool) -> io::Result<()> {
         }
     });
     Ok(())
+}
+
+/// Keeps glibc from returning the buffers of large frames to the kernel, only to fault them in again for the next frame.
+/// Its thresholds for that follow the largest block that was ever freed, unless the operator has set them: see mallopt(3).
+fn keep_freed_buffers() {
+    drop(black_box(Vec::<u8>::with_capacity(KEPT_BUFFER_BYTES)));
 }
 
 /// Raises the limit of open files as far as allowed, since each log needs a file and each connection a socket.
