@@ -284,7 +284,7 @@ impl Connection {
             let throttle: &Throttle = session.throttle();
             if must_wait {
                 let may_start = throttle.may_start();
-                context.stopping.run_until_cancelled(may_start).await;
+                session.stopping().run_until_cancelled(may_start).await;
             }
             let charged = (is_throttled && throttle.is_timed()).then_some(throttle);
             let answer = pin!(api::answer(&context, request, &session, &budget.responses));
