@@ -56,8 +56,8 @@ impl FreeBuffers {
 /// A buffer that is reused after it is dropped.
 pub(super) struct Buffer(Vec<u8>);
 
-/// The index of the smallest size that holds `bytes`. `None` if such buffers aren't kept. For the smallest
-/// reads the allocator is as fast, and takes no lock that all threads share.
+/// The index of the smallest size that holds `bytes`. `None` if such buffers aren't kept. The smallest
+/// come from the allocator, which takes no lock that all threads share.
 fn class_of(bytes: usize) -> Option<usize> {
     let class = bytes.div_ceil(BUFFER_BYTES_MIN).next_power_of_two().ilog2() as usize;
     (bytes > BUFFER_BYTES_MIN / 2 && class < CLASSES).then_some(class)
