@@ -247,8 +247,12 @@ async fn serve(parts: Parts, guard: SessionGuard, hub: Arc<Hub>) {
             return log::error!("can't use the {lane} connection from node {node}: {error}")
         }
     };
+    let sender = match node.0 {
+        ..0 => "a joining process".to_owned(),
+        _ => format!("node {node}"),
+    };
     log::info!(
-        "node {node} has opened its {lane} link: incarnation {}, version {}{}",
+        "{sender} has opened its {lane} link: incarnation {}, version {}{}",
         peer.incarnation,
         peer.version,
         if parts.tls.is_some() { ", TLS" } else { "" }
@@ -261,7 +265,7 @@ async fn serve(parts: Parts, guard: SessionGuard, hub: Arc<Hub>) {
         reader: parts.reader,
     };
     let ended = drive(connection, session, &hub.handlers, hub.settings.timing).await;
-    log::info!("the {lane} link from node {node} closed: {ended}");
+    log::info!("the {lane} link from {sender} closed: {ended}");
 }
 
 /// The handshakes under way, oldest first. Some may have ended.
