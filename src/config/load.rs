@@ -126,6 +126,12 @@ impl Config {
             .into_iter()
             .find(|variable| variable.replace('_', "") == name.replace('_', ""))
     }
+
+    /// Whether the config file has a key of this name, such as `log.flush`.
+    pub fn has_key(name: &str) -> bool {
+        let value = config::Config::try_from(&Config::default()).and_then(|it| it.get(name));
+        value.is_ok_and(|it: Value| !matches!(it.kind, ValueKind::Table(_)))
+    }
 }
 
 /// The defaults, with a listener for each section of `[listeners]` that has a name of the user's choice.

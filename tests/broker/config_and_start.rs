@@ -68,3 +68,14 @@ fn metadata_that_is_lost_never_means_that_the_data_is_to_be_deleted() {
     assert!(log.contains("metadata is empty"), "{log}");
     assert_eq!(logs(), 1);
 }
+
+#[test]
+fn disk_settings_that_are_probably_mistakes_get_a_warning() {
+    let setup = Setup::new()
+        .with("log.flush", r#""os""#)
+        .with("log.direct_io", r#""always""#)
+        .with("log.tail_cache_bytes", 1_u64 << 50);
+    let log = setup.start().log();
+    assert!(log.contains("has no effect with log.flush"), "{log}");
+    assert!(log.contains("more than half of the"), "{log}");
+}

@@ -8,13 +8,20 @@ use crate::RECORDS_BETWEEN;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_the_calls_of_linux_records_are_replicated_recovered_and_read() {
-    let settings = [("KLAMM_PORTABLE", "1"), ("KLAMM__LOG__DIRECT_IO", "always")];
+    let settings = [
+        ("KLAMM_PORTABLE", "1"),
+        ("KLAMM__LOG__DIRECT_IO", "always"),
+        ("RUST_LOG", "warn,klamm_storage=info"),
+    ];
     let mut cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), &settings);
     let client = cluster.client().await;
     cluster.create(&client, "orders").await;
     let writers = Writers::start(&cluster, "orders", 2).await;
     writers.await_more(RECORDS_BETWEEN).await;
     let leader = cluster.leader(&client, "orders").await;
+    cluster
+        .node(leader)
+        .wait_for_log("so it uses the page cache");
     cluster.node(leader).kill();
     writers.await_more(RECORDS_BETWEEN).await;
     cluster.node(leader).restart();

@@ -241,6 +241,7 @@ fn the_commands_show_where_brokers_differ_and_name_mistakes() {
             "log.segmnet.bytes",
             "did you mean log.segment.bytes?",
         ),
+        ("set", "log.direct_io=never", "a key of the config file"),
         ("set", "log.retention.ms=30", "add --force"),
         ("set", "log.retention.bytes=1GB", "add --force"),
         (

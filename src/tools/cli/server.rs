@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
-use klamm_config::Config;
+use klamm_config::{Config, DirectIo, FlushPolicy};
 use klamm_node::{self as node, NodeError, StoppedNode, Versions};
+use klamm_platform::platform;
 
 use super::error::CliError;
 use super::output::start_logging;
@@ -33,6 +34,7 @@ impl ConfigFile {
             "node.data_dir looks like a list, but it is used as a single directory: \"{data_dir}\""
         );
         }
+        warn_of_disk_settings(&config);
         Ok(config)
     }
 
@@ -94,4 +96,17 @@ pub fn run_with(file: PathBuf) -> Result<(), CliError> {
     let mut args = Args::default();
     args.file.config = Some(file);
     run(args)
+}
+
+fn warn_of_disk_settings(Config { log, .. }: &Config) {
+    if log.direct_io == DirectIo::Always && log.flush == FlushPolicy::Os {
+        log::warn!(r#"log.direct_io = "always" has no effect with log.flush = "os""#);
+    }
+    let cache_bytes = log.tail_cache_bytes as u64;
+    if let Some(memory) = platform().memory_bytes().filter(|it| cache_bytes > it / 2) {
+        log::warn!(
+            "log.tail_cache_bytes is more than half of the {} MiB of memory",
+            memory >> 20
+        );
+    }
 }

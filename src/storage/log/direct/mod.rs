@@ -17,6 +17,8 @@ mod tail;
 mod write_rate;
 
 use std::io::{self, IoSlice};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -89,10 +91,7 @@ impl Log {
         let stopped = match is_wanted.then(|| self.prepare_direct_writes()) {
             Some(Ok(())) => return,
             Some(Err(error)) => {
-                log::debug!(
-                    "can't write {} directly: {error}",
-                    self.active.path.display()
-                );
+                report_fallback(&self.active.path, &error);
                 self.pause_direct_writes()
             }
             None => self.stop_direct_writes(),
@@ -161,4 +160,18 @@ impl Log {
         }
         self.pause_direct_writes().map(|()| false)
     }
+}
+
+/// Only the first report is shown by default, since each busy log keeps trying.
+fn report_fallback(path: &Path, error: &io::Error) {
+    static IS_FIRST: AtomicBool = AtomicBool::new(true);
+    let level = match IS_FIRST.swap(false, Relaxed) {
+        true => log::Level::Info,
+        false => log::Level::Debug,
+    };
+    log::log!(
+        level,
+        "can't write {} directly, so it uses the page cache: {error}",
+        path.display()
+    );
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use klamm_client::{Admin, ConfigScope};
+use klamm_config::Config;
 use klamm_inspect::brokers;
 use klamm_inspect::names::closest;
 use klamm_model::BrokerId;
@@ -135,6 +136,9 @@ pub fn find<'a>(settings: &'a [Setting], name: &str) -> Result<&'a Setting, CliE
                 format!("{name} is a setting of groups; add --group")
             }
             Some(meant) => format!("there is no setting {name}; did you mean {meant}?"),
+            None if Config::has_key(name) => {
+                format!("{name} is a key of the config file, which a node reads when it starts")
+            }
             None => format!("there is no setting {name}; `klamm config show` lists them"),
         })
     })
