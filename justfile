@@ -77,7 +77,7 @@ compare-mirror:
 
 # What TLS costs the broker, beside Kafka, as a table
 compare-tls:
-    benches/compare-tls.sh
+    benches/write-section.sh docs/reference/performance.md tls benches/compare-tls.sh
 
 # What connections that never log in cost the broker, as a table
 bench-strangers:
