@@ -11,7 +11,7 @@ cd "$(dirname "$0")/../.."
 . tests/kafka/cache.sh
 
 install_packages() {
-    cp tests/console/package.json "$1" && (cd "$1" && npm install --no-audit --no-fund)
+    cp tests/console/package{,-lock}.json "$1" && (cd "$1" && npm ci --no-audit --no-fund)
 }
 
 install_chromium() {
@@ -23,7 +23,7 @@ install_chromium() {
     flock "$cache/apt.lock" sh -c 'apt-get -qq update && apt-get -qq install --yes --no-install-recommends chromium' >/dev/null
 }
 
-packages=$(cached console tests/console/package.json)
+packages=$(cached console tests/console/package{,-lock}.json)
 fill_once "$packages" install_packages
 # Node.js looks for packages above a file, so the files are copied below them.
 work=$(mktemp -d -p "$packages")

@@ -73,7 +73,7 @@ debian_lacks() {
 # The sources of the small programs that use the libraries.
 libraries=tests/kafka/libraries
 
-node_dir=$(cached node $libraries/package.json)
+node_dir=$(cached node $libraries/package{,-lock}.json)
 export NODE_PATH=$node_dir/node_modules
 node_lacks() {
     lacks node npm

@@ -12,7 +12,7 @@ cd "$(dirname "$0")/../.."
 # These functions get the directory to fill. They run in a condition, where `set -e` has no effect.
 
 install_node() {
-    cp $libraries/package.json "$1" && (cd "$1" && npm install --no-audit --no-fund)
+    cp $libraries/package{,-lock}.json "$1" && (cd "$1" && npm ci --no-audit --no-fund)
 }
 
 # Without optimisation and debug information, since compiling takes far longer than the checks.
