@@ -16,7 +16,7 @@ systems=${KLAMM_COMPARE_SYSTEMS:-klamm kafka}
 # What a row writes, and reads back.
 row_bytes=$(scaled 1024000000)
 partitions=6
-warm_up_passes=4
+warm_up_passes=12
 handshake_seconds=5
 row_seconds_max=300
 
