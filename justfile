@@ -80,8 +80,11 @@ compare-tls:
     benches/write-section.sh docs/reference/performance.md tls benches/compare-tls.sh
 
 # What connections that never log in cost the broker, as a table
-bench-strangers:
+bench-unauthenticated:
     benches/strangers.py
+
+[private]
+alias bench-strangers := bench-unauthenticated
 
 # A broker with one arbiter beside one with two, as a table
 bench-arbiters:
