@@ -42,7 +42,7 @@ def panel(x: int, title: str, values: list[float]) -> Iterator[str]:
     for row, value in enumerate(values):
         y, length = TOP + row * ROW, round(value * UNIT)
         yield f'<rect x="{x}" y="{y}" width="{length}" height="20" fill="#9cc7f0"/>'
-        yield text(x + 5, y + 15, f"{value:.1f}")
+        yield text(x + 5, y + 15, f"{value:.2f}")
     bottom = TOP + len(values) * ROW
     yield f'<path d="M{x + UNIT} {TOP - 4}V{bottom}" stroke="#222"/>'
     yield text(x + UNIT, bottom + 16, "Kafka = 1", "middle")
