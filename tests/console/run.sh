@@ -10,10 +10,6 @@ cd "$(dirname "$0")/../.."
 # shellcheck source=tests/kafka/cache.sh
 . tests/kafka/cache.sh
 
-install_packages() {
-    cp tests/console/package{,-lock}.json "$1" && (cd "$1" && npm ci --no-audit --no-fund)
-}
-
 install_chromium() {
     command -v chromium >/dev/null && return
     if [ "$EUID" != 0 ]; then
@@ -24,7 +20,7 @@ install_chromium() {
 }
 
 packages=$(cached console tests/console/package{,-lock}.json)
-fill_once "$packages" install_packages
+fill_once "$packages" install_npm tests/console
 # Node.js looks for packages above a file, so the files are copied below them.
 work=$(mktemp -d -p "$packages")
 trap 'rm -rf "$work"' EXIT

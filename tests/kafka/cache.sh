@@ -47,6 +47,11 @@ install_conda() {
         "${@:2}" && rm -rf "$1/root"
 }
 
+# install_npm PROJECT DIRECTORY: installs the packages in the project's lock file.
+install_npm() {
+    cp "$1"/package{,-lock}.json "$2" && (cd "$2" && npm ci --no-audit --no-fund)
+}
+
 # unpack_debian PACKAGE DIRECTORY: unpacks the package and the dependencies that the machine lacks, except those of
 # web pages. Nothing is installed, so no service starts. The scripts in commands/ run its programs.
 unpack_debian() (

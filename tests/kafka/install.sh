@@ -11,10 +11,6 @@ cd "$(dirname "$0")/../.."
 
 # These functions get the directory to fill. They run in a condition, where `set -e` has no effect.
 
-install_node() {
-    cp $libraries/package{,-lock}.json "$1" && (cd "$1" && npm ci --no-audit --no-fund)
-}
-
 # Without optimisation and debug information, since compiling takes far longer than the checks.
 build_go() {
     CGO_ENABLED=1 CGO_CFLAGS=-O0 \
@@ -41,7 +37,7 @@ unless() {
 }
 
 unless java_lacks "Kafka's own tools" bring_kafka
-unless node_lacks 'libraries of Node.js' fill_once "$node_dir" install_node
+unless node_lacks 'libraries of Node.js' fill_once "$node_dir" install_npm $libraries
 unless python_lacks 'libraries of Python' fill_once "$python_dir" install_python
 unless go_lacks 'libraries of Go' fill_once "$go_dir" build_go
 unless rust_lacks 'libraries of Rust' fill_once "$rust_dir" build_rust
