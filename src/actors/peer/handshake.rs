@@ -218,7 +218,7 @@ pub async fn accept(
         Err(error) => return Err(wire.refuse(malformed(&error)).await),
     };
     on_hello(&hello);
-    if hello.node.0 < 0 && me.tls != TlsMode::Off && !wire.socket.is_tls() {
+    if is_visitor(&hello) && me.tls != TlsMode::Off && !wire.socket.is_tls() {
         wire.refuse(tls_mismatch(me.node, hello.node)).await;
         return Ok(Opened::Nothing);
     }
@@ -262,9 +262,14 @@ pub async fn accept(
     })))
 }
 
+/// Whether the dialer is a program, and not a node.
+fn is_visitor(hello: &Hello) -> bool {
+    hello.node.0 < 0
+}
+
 fn check_hello(hello: &Hello, me: &LocalIdentity) -> Result<PeerIdentity, Refusal> {
     let version = hello.version(&me.versions)?;
-    let is_visitor = hello.node.0 < 0;
+    let is_visitor = is_visitor(hello);
     if is_visitor && hello.to != BrokerId::NONE {
         return Err(Refusal::new(
             RefusalCode::UnknownNode,
