@@ -118,6 +118,7 @@ impl PlannedRead {
         delivery: Delivery,
     ) -> Result<Batches, Refusal> {
         self.plan = self.plan.limited(bytes_max, first);
+        self.plan.drop_behind();
         if delivery == Delivery::FromMemoryOrFile {
             if let Some(batches) = self.verify().await {
                 self.counted.inspect(|gauges| gauges.sent(batches.bytes));

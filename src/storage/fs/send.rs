@@ -44,6 +44,8 @@ pub struct VerifiedRange {
     pub(crate) generation: Generation,
     /// When the verification began.
     pub(crate) verified_at: Instant,
+    /// Keeps the log from evicting the pages.
+    pub(crate) _pin: Arc<()>,
 }
 
 impl VerifiedRange {

@@ -5,6 +5,7 @@
 //! are checked before it is served. A read returns the valid batches before a damaged one. A read
 //! that starts at the damage fails, with the file and the position.
 
+mod drop_behind;
 mod extent;
 mod hints;
 mod tail_cache;
@@ -24,7 +25,7 @@ use super::scan::{check_header, ends_too_early, Check};
 use super::segment::{segment_path, OffsetPosition, SealedSegment, LOG_SUFFIX};
 use super::{Log, LogError};
 use crate::fs::{File, Generation};
-use klamm_model::{plural, Offset};
+use klamm_model::{plural, DirectIo, Offset};
 use klamm_record::BatchHeader;
 
 pub use extent::{Extent, ReadableBytes};
@@ -75,6 +76,7 @@ pub struct ReadPlan {
     hints: Arc<ReadHints>,
     /// `None` if the batches may not be sent from the file.
     generation: Option<Generation>,
+    may_drop_behind: bool,
 }
 
 /// Reads from the page cache or from the disk. `None` if the bytes aren't cached.
@@ -401,6 +403,7 @@ impl Log {
             epochs: self.epochs.clone(),
             hints: self.hints.clone(),
             generation: None,
+            may_drop_behind: false,
         };
         if from < upper {
             plan.file = Some(self.segment_file(segment)?);
@@ -410,6 +413,10 @@ impl Log {
             // Compaction leaves empty batches, which clients don't get.
             plan.generation = (self.config.sendfile && from >= self.clean_to && plan.is_large())
                 .then(Generation::current);
+            // The cleaner reads the whole log again.
+            plan.may_drop_behind = plan.is_large()
+                && self.config.direct_io != DirectIo::Never
+                && self.config.cleanup.compaction().is_none();
         }
         Ok(plan)
     }

@@ -36,6 +36,11 @@ pub trait Platform: Sync {
         position: u64,
     ) -> io::Result<Option<usize>>;
 
+    /// The size of the cached pages that overlap a range. `None` if the system doesn't tell.
+    fn cached_bytes(&self, _file: &File, _range: Range<u64>) -> Option<u64> {
+        None
+    }
+
     /// Reads from the disk, and leaves the page cache as it is. `None` if that isn't possible here. `position` is a
     /// multiple of 4 KiB, and no other thread uses this descriptor.
     fn read_direct(

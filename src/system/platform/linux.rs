@@ -60,6 +60,10 @@ impl Platform for Linux {
         }
     }
 
+    fn cached_bytes(&self, file: &File, range: Range<u64>) -> Option<u64> {
+        Some(raw::cached_pages(file, &range)? * raw::page_bytes() as u64)
+    }
+
     fn read_direct(
         &self,
         file: &File,

@@ -6,6 +6,7 @@ use std::sync::{Mutex, Weak};
 
 use bytes::Bytes;
 
+use super::drop_behind::DropBehind;
 use super::{Buffer, FirstBatch, OffsetPosition};
 use klamm_model::{lock, Offset};
 
@@ -20,6 +21,7 @@ pub(in super::super) struct ReadHints {
     /// Each with the base offset of its segment. The newest is last.
     ends: Mutex<Vec<(Offset, OffsetPosition)>>,
     last_read: Mutex<Option<FinishedRead>>,
+    pub(super) drop_behind: Mutex<DropBehind>,
 }
 
 /// Reads with equal bounds may have the same result.

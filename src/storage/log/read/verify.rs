@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use super::{Buffer, OffsetPosition, ReadPlan};
 use crate::fs::{File, VerifiedRange};
-use klamm_model::Offset;
+use klamm_model::{lock, Offset};
 use klamm_record::checksum::crc32c_append;
 use klamm_record::BatchHeader;
 
@@ -40,6 +40,7 @@ pub struct Verification {
     plan: ReadPlan,
     file: Arc<dyn File>,
     began: Instant,
+    pin: Arc<()>,
     /// The first batch to serve, and the one after those that are verified.
     first: OffsetPosition,
     next: OffsetPosition,
@@ -73,6 +74,7 @@ impl ReadPlan {
             plan: self.clone(),
             file: file.clone(),
             began: Instant::now(),
+            pin: lock(&self.hints.drop_behind).pin(),
             first: self.start,
             next: self.start,
             current: None,
@@ -105,6 +107,7 @@ impl Verification {
                 positions: self.first.position..self.next.position,
                 generation: self.plan.generation?,
                 verified_at: self.began,
+                _pin: self.pin,
             },
             bytes: self.bytes,
             offsets: self.first.offset..self.next.offset,

@@ -8,7 +8,8 @@ use std::sync::{Mutex, MutexGuard};
 use tempfile::TempDir;
 
 use super::*;
-use klamm_model::lock;
+use klamm_model::{lock, DirectIo};
+use klamm_platform::platform;
 use klamm_record::checksum::crc32c;
 
 /// A truncation in one test would stop the sends of the others.
@@ -132,4 +133,53 @@ fn pages_that_were_evicted_after_their_verification_are_not_sent() {
     let mut verified = verify(&plan(&log, 0, 1 << 20)).unwrap();
     log.active.file.evict(0..log.active.size);
     assert_eq!(received(send_some(&mut verified)).len(), 0);
+}
+
+/// A log of 50 MB that may drop behind its readers. None of it is cached.
+fn cold_log() -> (Log, TempDir, MutexGuard<'static, ()>) {
+    let (mut log, dir, turn) = real_log();
+    append(&mut log, &vec![batch(1, 500_000); 90]);
+    sync(&mut log);
+    log.set_config(LogConfig {
+        direct_io: DirectIo::Auto,
+        ..LogConfig::default()
+    });
+    log.active.file.evict(0..log.active.size);
+    (log, dir, turn)
+}
+
+/// Reads a log as a consumer does, and returns whether its first 4 MiB are mostly cached afterwards.
+fn stays_cached_after_a_read(log: &Log) -> bool {
+    let mut from = Offset(0);
+    while from < log.end_offset() {
+        let plan = plan(log, from.0, 1 << 20);
+        plan.drop_behind();
+        from = verify(&plan).unwrap().offsets.end;
+    }
+    let file = log.active.file.sendable_below(0).unwrap();
+    platform().cached_bytes(file, 0..4 << 20).unwrap() > 2 << 20
+}
+
+#[test]
+#[ignore = "needs Linux 6.5 with ext4 or XFS"]
+fn records_from_the_disk_stay_cached_once_a_second_consumer_wants_them() {
+    let (log, _dir, _turn) = cold_log();
+    assert!(!stays_cached_after_a_read(&log));
+    assert!(stays_cached_after_a_read(&log));
+}
+
+#[test]
+#[ignore = "needs Linux 6.5 with ext4 or XFS"]
+fn a_consumer_of_cached_records_drops_none() {
+    let (log, _dir, _turn) = cold_log();
+    plan(&log, 0, 64 << 20).read().unwrap();
+    assert!(stays_cached_after_a_read(&log));
+}
+
+#[test]
+#[ignore = "needs Linux 6.5 with ext4 or XFS"]
+fn verified_pages_are_not_dropped_before_they_are_sent() {
+    let (log, _dir, _turn) = cold_log();
+    let _unsent = verify(&plan(&log, 0, 1 << 20)).unwrap();
+    assert!(stays_cached_after_a_read(&log));
 }
