@@ -118,7 +118,9 @@ impl PlannedRead {
         delivery: Delivery,
     ) -> Result<Batches, Refusal> {
         self.plan = self.plan.limited(bytes_max, first);
-        self.plan.drop_behind();
+        if let Some(eviction) = self.plan.drop_behind() {
+            spawn_blocking(eviction);
+        }
         if delivery == Delivery::FromMemoryOrFile {
             if let Some(batches) = self.verify().await {
                 self.counted.inspect(|gauges| gauges.sent(batches.bytes));

@@ -13,62 +13,70 @@ use klamm_platform::{platform, HUGE_PAGE_BYTES};
 
 /// The page cache drops only whole pages, and has none larger than this.
 const STEP_BYTES: u64 = HUGE_PAGE_BYTES as u64;
+/// A socket may still hold the latest pages. Dropping those would fail, and interrupt all cores.
+const DISTANCE_BYTES: u64 = 2 * STEP_BYTES;
 /// More than a fetch or the kernel's usual read-ahead covers.
 const WINDOW_BYTES: u64 = 32 << 20;
-/// How long nothing is dropped after a read behind the furthest one. It covers consumers that run every hour.
-const PAUSE: Duration = Duration::from_secs(2 * 3600);
+/// How long a consumer is remembered. It covers those that run every hour.
+const MEMORY: Duration = Duration::from_secs(2 * 3600);
 
 /// What a log remembers of its consumers' large reads.
 #[derive(Debug, Default)]
 pub(super) struct DropBehind {
     /// The segment and the step in which the furthest read began.
     furthest: Option<(Offset, u64)>,
-    paused_until: Option<Instant>,
+    advanced_at: Option<Instant>,
+    /// When a read last began before that.
+    followed_at: Option<Instant>,
+    /// These count the unsent verifications and the unfinished evictions, which must not overlap. Otherwise another reader
+    /// could replace verified pages before they are sent.
     pins: Arc<()>,
+    evictions: Arc<()>,
 }
 
 impl DropBehind {
-    /// Nothing is dropped while the result exists. Otherwise another reader could replace verified pages before they are sent.
-    pub fn pin(&self) -> Arc<()> {
-        self.pins.clone()
+    /// No eviction begins while the result exists. `None` if one may be dropping this position.
+    pub fn pin(&self, segment: Offset, position: u64) -> Option<Arc<()>> {
+        let is_safe =
+            Arc::strong_count(&self.evictions) == 1 || Some((segment, position)) >= self.furthest;
+        is_safe.then(|| self.pins.clone())
     }
 
-    /// Records where a read begins. Returns the range before it, if nobody else seems to need that.
+    /// Records where a read begins. Returns a range before it, if nobody else seems to need that.
     fn advance(&mut self, segment: Offset, position: u64, now: Instant) -> Option<Range<u64>> {
+        let is_recent = |time: Option<Instant>| time.is_some_and(|it| now < it + MEMORY);
         let step = position - position % STEP_BYTES;
-        if Some((segment, step)) < self.furthest {
-            self.paused_until = Some(now + PAUSE);
+        if Some((segment, step)) < self.furthest && is_recent(self.advanced_at) {
+            self.followed_at = Some(now);
             return None;
         }
+        self.advanced_at = Some(now);
         let (last_segment, last_step) = self.furthest.replace((segment, step))?;
-        let is_sequential =
-            segment == last_segment && (1..=WINDOW_BYTES).contains(&(step - last_step));
-        let is_shared =
-            self.paused_until.is_some_and(|it| now < it) || Arc::strong_count(&self.pins) > 1;
-        (is_sequential && !is_shared).then_some(last_step..step)
+        let is_sequential = segment == last_segment && step <= last_step + WINDOW_BYTES;
+        let is_shared = is_recent(self.followed_at) || Arc::strong_count(&self.pins) > 1;
+        let behind = last_step.saturating_sub(DISTANCE_BYTES)..step.saturating_sub(DISTANCE_BYTES);
+        (is_sequential && !is_shared && !behind.is_empty()).then_some(behind)
     }
 }
 
 impl ReadPlan {
-    /// Evicts what a consumer has read before this, if it is alone and reads from the disk. Call it before the read.
-    pub fn drop_behind(&self) {
-        let position = self.start.position;
-        let file = self.file.as_ref().filter(|_| self.may_drop_behind);
-        let Some(file) = file.and_then(|it| it.sendable_below(position + 1)) else {
-            return;
-        };
+    /// Call it before a consumer's read. If that is alone and reads from the disk, it returns a job that evicts its earlier
+    /// records, for a thread that may block.
+    pub fn drop_behind(&self) -> Option<impl FnOnce() + Send + 'static> {
+        let (position, file) = (
+            self.start.position,
+            self.file.as_ref().filter(|_| self.may_drop_behind)?.clone(),
+        );
+        let sendable = file.sendable_below(position + 1)?;
         let mut state = lock(&self.hints.drop_behind);
-        let Some(behind) = state.advance(self.segment, position, Instant::now()) else {
-            return;
-        };
-        let ahead = position..self.end_position.min(position + WINDOW_BYTES);
-        let half = (ahead.end - ahead.start) / 2;
-        if platform()
-            .cached_bytes(file, ahead)
-            .is_some_and(|it| it < half)
-        {
-            platform().evict(file, behind);
-        }
+        let behind = state.advance(self.segment, position, Instant::now())?;
+        let ahead = WINDOW_BYTES.min(self.end_position - position);
+        let is_cold = platform().cached_bytes(sendable, position..position + ahead)? < ahead / 2;
+        let unfinished = is_cold.then(|| state.evictions.clone())?;
+        Some(move || {
+            file.evict(behind);
+            drop(unfinished);
+        })
     }
 }
 
@@ -89,11 +97,11 @@ mod tests {
         let (mut state, now) = (DropBehind::default(), Instant::now());
         assert_eq!(
             dropped(&mut state, &[4, 5, 6, 6, 11, 500, 502], now),
-            [(4, 6), (6, 10), (500, 502)]
+            [(0, 2), (2, 6), (496, 498)]
         );
         assert_eq!(state.advance(Offset(9), 0, now), None);
         assert_eq!(
-            state.advance(Offset(9), STEP_BYTES, now),
+            state.advance(Offset(9), 3 * STEP_BYTES, now),
             Some(0..STEP_BYTES)
         );
     }
@@ -101,7 +109,17 @@ mod tests {
     #[test]
     fn a_second_reader_pauses_it() {
         let (mut state, now) = (DropBehind::default(), Instant::now());
-        assert_eq!(dropped(&mut state, &[0, 2, 0, 4, 6], now), [(0, 2)]);
-        assert_eq!(dropped(&mut state, &[8], now + PAUSE), [(6, 8)]);
+        assert_eq!(dropped(&mut state, &[4, 6, 0, 8, 10], now), [(0, 2)]);
+        assert_eq!(dropped(&mut state, &[4, 6], now + MEMORY), [(0, 2)]);
+    }
+
+    #[test]
+    fn nothing_behind_the_reader_is_verified_during_an_eviction() {
+        let mut state = DropBehind::default();
+        dropped(&mut state, &[4, 6], Instant::now());
+        let unfinished = state.evictions.clone();
+        assert!(state.pin(Offset(0), 0).is_none() && state.pin(Offset(0), 6 << 20).is_some());
+        drop(unfinished);
+        assert!(state.pin(Offset(0), 0).is_some());
     }
 }

@@ -74,7 +74,7 @@ impl ReadPlan {
             plan: self.clone(),
             file: file.clone(),
             began: Instant::now(),
-            pin: lock(&self.hints.drop_behind).pin(),
+            pin: lock(&self.hints.drop_behind).pin(self.segment, self.start.position)?,
             first: self.start,
             next: self.start,
             current: None,

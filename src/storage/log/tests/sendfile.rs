@@ -153,7 +153,9 @@ fn stays_cached_after_a_read(log: &Log) -> bool {
     let mut from = Offset(0);
     while from < log.end_offset() {
         let plan = plan(log, from.0, 1 << 20);
-        plan.drop_behind();
+        if let Some(evict) = plan.drop_behind() {
+            evict();
+        }
         from = verify(&plan).unwrap().offsets.end;
     }
     let file = log.active.file.sendable_below(0).unwrap();
