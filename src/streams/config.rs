@@ -1,7 +1,10 @@
 //! The settings of an instance.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
+
+use crate::Upstream;
 
 /// The settings of an instance. Can be made from an application's name, with defaults for the rest.
 #[derive(Clone, Debug)]
@@ -12,6 +15,8 @@ pub struct Config {
     pub(crate) cache_bytes: usize,
     pub(crate) commit_interval: Duration,
     pub(crate) idle_timeout_ms: i64,
+    pub(crate) live_delay_ms: Option<i64>,
+    pub(crate) upstreams: BTreeMap<String, Upstream>,
     pub(crate) future_tolerance_ms: i64,
     pub(crate) session_timeout: Duration,
     pub(crate) instance_id: Option<String>,
@@ -27,6 +32,8 @@ impl Config {
             cache_bytes: 32 << 20,
             commit_interval: Duration::from_millis(10),
             idle_timeout_ms: 10_000,
+            live_delay_ms: None,
+            upstreams: BTreeMap::new(),
             future_tolerance_ms: 60_000,
             session_timeout: Duration::from_secs(10),
             instance_id: None,
@@ -61,6 +68,19 @@ impl Config {
     /// How long a partition without new records holds windows open: 10 s by default. `Duration::MAX` waits forever.
     pub fn idle_timeout(mut self, timeout: Duration) -> Config {
         self.idle_timeout_ms = millis(timeout).max(1);
+        self
+    }
+
+    /// Lets the idle timeout apply only once event time has come within `delay` of the wall clock. Older records can then be
+    /// loaded with any pauses, but their last windows stay open.
+    pub fn idle_only_when_live(mut self, delay: Duration) -> Config {
+        self.live_delay_ms = Some(millis(delay));
+        self
+    }
+
+    /// Makes the event time of an input wait for the application that writes it.
+    pub fn upstream(mut self, topic: impl Into<String>, upstream: Upstream) -> Config {
+        self.upstreams.insert(topic.into(), upstream);
         self
     }
 

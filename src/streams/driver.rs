@@ -41,6 +41,7 @@ pub struct TestDriver {
     unread: HashMap<String, Vec<BatchRecords>>,
     next_offsets: Vec<Offset>,
     now: i64,
+    is_gathering: bool,
 }
 
 impl TestDriver {
@@ -62,6 +63,7 @@ impl TestDriver {
             unread: HashMap::new(),
             next_offsets: vec![Offset::ZERO; layout.topics.len()],
             now: Timestamp::now().0,
+            is_gathering: false,
             layout,
         })
     }
@@ -99,6 +101,14 @@ impl TestDriver {
         self.unprocessed
             .push_back((source, batch_of(record.timestamp(Timestamp(timestamp)))));
         self.settle()
+    }
+
+    /// Processes the records that the function sends in one commit. Otherwise each has its own.
+    pub fn in_one_commit(&mut self, send: impl FnOnce(&mut Self) -> Result) -> Result {
+        let was_gathering = std::mem::replace(&mut self.is_gathering, true);
+        let sent = send(self);
+        self.is_gathering = was_gathering;
+        sent.and_then(|()| self.settle())
     }
 
     /// Advances the wall clock without any input. Timers fire, and windows close after the [idle timeout](Config::idle_timeout).
@@ -196,17 +206,21 @@ impl TestDriver {
     }
 
     fn settle(&mut self) -> Result {
-        loop {
+        while !self.is_gathering {
             self.outbox.clear();
             if let Some(task) = self.tasks.values_mut().find(|task| task.state.needs_tick) {
                 task.tick(self.now, &mut self.outbox)?;
             } else if let Some((source, batch)) = self.unprocessed.pop_front() {
                 self.process(source, &batch)?;
+            } else if let Some(task) = self.tasks.values_mut().find(|task| task.state.has_buffered)
+            {
+                task.flush(self.now, &mut self.outbox)?;
             } else {
-                return Ok(());
+                break;
             }
             self.deliver();
         }
+        Ok(())
     }
 
     fn process(&mut self, source: SourceId, batch: &BatchRecords) -> Result {
@@ -217,13 +231,18 @@ impl TestDriver {
         batch.iter().flatten().try_for_each(|mut raw| {
             raw.offset = self.next_offsets[source];
             self.next_offsets[source].0 += 1;
-            task.process(
-                source,
-                &raw,
-                task.decode(source, &raw)?,
-                self.now,
-                &mut self.outbox,
-            )
+            let following = self
+                .unprocessed
+                .iter()
+                .filter(|it| it.0 == source)
+                .flat_map(|it| &it.1)
+                .flatten();
+            let following = following.zip(1..).map(|(next, distance)| RecordView {
+                offset: raw.offset + distance,
+                ..next
+            });
+            let input = task.decode(source, &raw, following)?;
+            task.process(source, &raw, input, self.now, &mut self.outbox)
         })
     }
 

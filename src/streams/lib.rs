@@ -45,6 +45,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod topic;
+mod upstream;
 
 pub use config::Config;
 pub use driver::TestDriver;
@@ -59,6 +60,7 @@ pub use operators::{
 pub use runtime::{Instance, Local, Status};
 pub use task::Counters;
 pub use topic::Topic;
+pub use upstream::Upstream;
 
 use error::Result;
 

@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use klamm_model::Timestamp;
 use serde::de::DeserializeOwned;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{Data, Outlet, Record, Stream};
 use crate::config::{millis, TIMESTAMP_MAX};
 use crate::state::codec::KEY_BYTES_MAX;
-use crate::state::Key;
-use crate::task::{Context, StoreId};
+use crate::state::{codec, Direction, Key, Section};
+use crate::task::{Context, Headers, StoreId};
 use crate::{Error, Result};
+
+/// So many waiting records are processed before the task sends their results.
+const RESUMED_RECORDS_MAX: usize = 256;
 
 /// Like a [`Processor`](crate::Processor), for keys with too much state to read and write all of it for each record. Each key has
 /// a map, whose entries are sorted by their names. An error stops the instance.
@@ -45,6 +48,20 @@ pub struct MapScope<'a, 'task, P: MapProcessor> {
     key: P::Key,
     key_bytes: &'a [u8],
     timestamp: i64,
+    /// For a record that has waited: its entry, and its position if it was paused.
+    resumed: Option<(Key, Option<Position>)>,
+}
+
+type Position = bytes::Bytes;
+
+/// A paused record, or one behind it. They are stored as timers of the wall clock, with a sequence number for the time.
+#[derive(Serialize, Deserialize)]
+struct Waiting<K, V> {
+    key: K,
+    value: V,
+    timestamp: i64,
+    headers: Headers,
+    position: Option<Position>,
 }
 
 impl<P: MapProcessor> MapScope<'_, '_, P> {
@@ -71,12 +88,30 @@ impl<P: MapProcessor> MapScope<'_, '_, P> {
         from: &[u8],
         to: &[u8],
     ) -> Result<impl Iterator<Item = Result<(Vec<u8>, T)>> + '_> {
+        self.scan(from, to, Direction::Ascending)
+    }
+
+    /// The same entries, beginning with the last.
+    pub fn reverse_range<T: DeserializeOwned>(
+        &mut self,
+        from: &[u8],
+        to: &[u8],
+    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, T)>> + '_> {
+        self.scan(from, to, Direction::Descending)
+    }
+
+    fn scan<T: DeserializeOwned>(
+        &mut self,
+        from: &[u8],
+        to: &[u8],
+        direction: Direction,
+    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, T)>> + '_> {
         let (from, to, key_length) = (self.entry(from)?, self.entry(to)?, self.key_bytes.len());
         let entries = self
             .context
             .store(self.operator.store)
             .cache
-            .range(&from, &to);
+            .scan(&from, &to, direction);
         Ok(entries.map(move |entry| {
             let (key, value) = entry?;
             let value = rmp_serde::from_slice(&value).map_err(|error| {
@@ -110,6 +145,40 @@ impl<P: MapProcessor> MapScope<'_, '_, P> {
         self.operator.out.emit(result, self.context)
     }
 
+    /// Leaves the rest of a large job for another call of [`MapProcessor::process`], which gets this value and
+    /// [position](Self::paused_at). The task can commit meanwhile. Other records and timers wait.
+    pub fn pause(&mut self, value: P::Input, position: &impl Serialize) -> Result {
+        let mut bytes = Vec::new();
+        codec::encode(position, &mut bytes)?;
+        self.wait(value, Some(bytes.into()))
+    }
+
+    /// The position at which this record was [paused](Self::pause), if it was.
+    pub fn paused_at<T: DeserializeOwned>(&mut self) -> Result<Option<T>> {
+        let position = self.resumed.as_ref().and_then(|(_, it)| it.as_ref());
+        position
+            .map(|it| self.context.store(self.operator.store).decode(it))
+            .transpose()
+    }
+
+    fn wait(&mut self, value: P::Input, position: Option<Position>) -> Result {
+        (self.context.state.needs_tick, self.context.state.is_paused) = (true, true);
+        let waiting = Waiting {
+            key: &self.key,
+            value,
+            timestamp: self.timestamp,
+            headers: self.context.headers(),
+            position,
+        };
+        let store = self.context.store(self.operator.store);
+        store.header.sequence += 1;
+        let last = Key::new(Section::ByWallTime).number(store.header.sequence);
+        store.put(
+            &self.resumed.take().map_or(last, |(entry, _)| entry),
+            &waiting,
+        )
+    }
+
     fn entry(&self, name: &[u8]) -> Result<Key> {
         match self.key_bytes.len() + name.len() {
             ..=KEY_BYTES_MAX => Ok(Key::of(self.key_bytes).bytes(name)),
@@ -138,7 +207,10 @@ impl<K: Data, V: Data> Stream<K, V> {
             out,
         });
         let expiring = operator.clone();
-        input.on_expiry(store, move |context| expiring.fire_timers(context));
+        input.on_expiry(store, move |context| {
+            expiring.resume(context)?;
+            expiring.fire_timers(context)
+        });
         input.attach(move |record, context| operator.process(record, context));
         results
     }
@@ -156,19 +228,71 @@ impl<P: MapProcessor> Operator<P> {
         let Some(key_bytes) = context.key(&record.key)? else {
             return Ok(());
         };
-        context.observe(self.store, record.timestamp.0, self.delay)?;
+        if self.first_waiting(context)?.is_none() {
+            context.observe(self.store, record.timestamp.0, self.delay)?;
+        }
         let mut scope = MapScope {
             operator: self,
             context,
             key: record.key,
             key_bytes: &key_bytes,
             timestamp: record.timestamp.0,
+            resumed: None,
         };
-        self.processor.process(record.value, &mut scope)
+        match self.first_waiting(scope.context)? {
+            Some(_) => scope.wait(record.value, None),
+            None => self.processor.process(record.value, &mut scope),
+        }
+    }
+
+    fn first_waiting(&self, context: &mut Context<'_>) -> Result<Option<Key>> {
+        context
+            .store(self.store)
+            .first_due(Section::ByWallTime, i64::MAX)
+    }
+
+    fn resume(&self, context: &mut Context<'_>) -> Result {
+        for _ in 0..RESUMED_RECORDS_MAX {
+            let Some(entry) = self.first_waiting(context)? else {
+                return Ok(());
+            };
+            let store = context.store(self.store);
+            let bytes = store.remove(&entry)?.unwrap_or_default();
+            let Waiting {
+                key,
+                value,
+                timestamp,
+                headers,
+                position,
+            } = store.decode(&bytes)?;
+            let key_bytes = &context.encode_key(&key)?.unwrap_or_default();
+            context.with_headers(headers, |context| {
+                let resumed = Some((entry, position));
+                self.processor.process(
+                    value,
+                    &mut MapScope {
+                        operator: self,
+                        context,
+                        key,
+                        key_bytes,
+                        timestamp,
+                        resumed,
+                    },
+                )
+            })?;
+            if context.state.is_paused {
+                break;
+            }
+        }
+        (context.state.needs_tick, context.state.is_paused) = (true, true);
+        Ok(())
     }
 
     fn fire_timers(&self, context: &mut Context<'_>) -> Result {
-        while let Some((timer, key_length)) = context.take_expired(self.store, self.delay)? {
+        while self.first_waiting(context)?.is_none() {
+            let Some((timer, key_length)) = context.take_expired(self.store, self.delay)? else {
+                break;
+            };
             let (store, (timestamp, rest)) = (context.store(self.store), timer.split_time());
             let (key_bytes, name) = rest.split_at(store.decode(&key_length)?);
             let mut scope = MapScope {
@@ -177,6 +301,7 @@ impl<P: MapProcessor> Operator<P> {
                 context,
                 key_bytes,
                 timestamp,
+                resumed: None,
             };
             self.processor.on_timer(name, &mut scope)?;
         }

@@ -4,6 +4,7 @@
 //! all tasks share it.
 
 mod aggregate;
+mod buffers;
 mod change;
 mod join_streams;
 mod join_tables;

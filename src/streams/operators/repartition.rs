@@ -16,6 +16,8 @@ pub(super) enum Placement<K> {
     Unknown,
     /// By the hash of its bytes in stores.
     Internal,
+    /// All keys are in the first partition.
+    OneTask,
     /// By the hash of its bytes in this input topic.
     AsIn(SourceId, Arc<dyn Format<K>>),
 }
@@ -23,7 +25,8 @@ pub(super) enum Placement<K> {
 impl<K: Clone + 'static> Placement<K> {
     pub fn is(&self, other: &Placement<K>) -> bool {
         match (self, other) {
-            (Placement::Internal, Placement::Internal) => true,
+            (Placement::Internal, Placement::Internal)
+            | (Placement::OneTask, Placement::OneTask) => true,
             (Placement::AsIn(one, _), Placement::AsIn(other, _)) => one == other,
             _ => false,
         }
@@ -45,6 +48,7 @@ impl<K: Clone + 'static> Placement<K> {
         context: &mut Context<'_>,
     ) -> Result<i32> {
         match self {
+            Placement::OneTask => Ok(0),
             _ if is_null::<K>(stored) => Ok(context.state.partition % partitions),
             Placement::AsIn(_, format) => {
                 let bytes = context.outbox.add_formatted(&**format, Some(key))?;
@@ -87,6 +91,12 @@ impl<K: Data, V: Data> Stream<K, V> {
     /// topic has a key in several partitions, or to join topics that are partitioned differently.
     pub fn repartition(&self, name: &str) -> Self {
         self.moved(name, Placement::Internal)
+    }
+
+    /// Brings all records to one task. Later operators need no repartition, even for other keys, so all effects of a record are
+    /// committed together. But instances can't share their work.
+    pub fn in_one_task(&self, name: &str) -> Self {
+        self.moved(name, Placement::OneTask)
     }
 
     pub(super) fn by_key(&self, name: &str) -> Self {

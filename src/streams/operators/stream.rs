@@ -177,11 +177,17 @@ impl<K: Clone + 'static, V: Clone + 'static> Stream<K, V> {
 
     /// Writes the records to a topic, which is created if it is missing. They have the headers of the input records.
     pub fn to(&self, topic: &Topic<K, V>) {
+        self.to_same_partitions(topic, 0);
+    }
+
+    /// The same, but a record keeps the number of its partition if that is below `partitions`, and so keeps its order.
+    pub fn to_same_partitions(&self, topic: &Topic<K, V>, partitions: i32) {
         self.write(
             topic,
             Output {
                 topic: topic.name.clone(),
                 is_table: false,
+                kept_partitions: partitions,
             },
             |value| Some(value),
         );
@@ -193,6 +199,7 @@ impl<K: Clone + 'static, V: Clone + 'static> Stream<K, V> {
         output: Output,
         value_of: fn(&V) -> Option<&W>,
     ) {
+        let kept_partitions = output.kept_partitions;
         let to = self.topology.edit(|plan| {
             plan.outputs.push(output);
             Destination::Output(plan.outputs.len() - 1)
@@ -212,7 +219,13 @@ impl<K: Clone + 'static, V: Clone + 'static> Stream<K, V> {
                 .map_err(explain)?;
             // A topic may refuse a timestamp in the future, which would stop the application for good.
             let timestamp = Some(record.timestamp.0).filter(|it| !context.is_in_future(*it));
-            context.send(to, None, [key, value], timestamp.unwrap_or(context.now));
+            let partition = Some(context.state.partition).filter(|it| *it < kept_partitions);
+            context.send(
+                to,
+                partition,
+                [key, value],
+                timestamp.unwrap_or(context.now),
+            );
             Ok(())
         });
     }
@@ -247,7 +260,10 @@ impl<K: Clone + 'static, V: Clone + 'static> Stream<K, V> {
             topology: self.topology.clone(),
             outlet: outlet.clone(),
             lineage: self.lineage.clone(),
-            placement: Placement::Unknown,
+            placement: match self.placement {
+                Placement::OneTask => Placement::OneTask,
+                _ => Placement::Unknown,
+            },
         };
         (results, outlet)
     }
@@ -277,6 +293,7 @@ impl<K: Clone + 'static, V: Clone + 'static> Stream<K, V> {
         // With another placement, most keys would be looked for in the wrong partition.
         let placement = match self.placement {
             Placement::AsIn(..) => "in the partitions of an input topic",
+            Placement::OneTask => "in one task",
             _ => "after a repartition",
         };
         self.topology.edit(|plan| {
@@ -305,6 +322,6 @@ impl<K: Clone + 'static, V: Clone + 'static> Stream<K, V> {
     pub(super) fn waits_in(&mut self, store: StoreId, age_max: i64) {
         self.topology
             .edit(|plan| plan.stores[store].emits_on_expiry = true);
-        self.lineage.buffers.push((store, age_max));
+        self.lineage.waits_in.push((store, age_max));
     }
 }

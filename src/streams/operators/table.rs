@@ -101,6 +101,7 @@ impl<K: Clone + 'static, V: Clone + 'static> Table<K, V> {
     pub fn to(&self, topic: &Topic<K, V>) {
         // A compacted topic refuses the null that an ignored key becomes.
         let output = Output {
+            kept_partitions: 0,
             topic: topic.name.clone(),
             is_table: size_of::<K>() > 0,
         };

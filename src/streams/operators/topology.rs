@@ -9,7 +9,7 @@ use klamm_record::RecordView;
 use super::repartition::Placement;
 use super::{Data, Outlet, Record, Stream, Table};
 use crate::format::FormatError;
-use crate::task::{Decoded, Lineage, Plan, Source};
+use crate::task::{Context, Decode, Decoded, Lineage, Plan, Source};
 use crate::{Error, Result, Topic};
 
 /// The description of a computation. The methods of its [streams](Stream) and [tables](Table) add to it.
@@ -57,6 +57,33 @@ impl Topology {
         self.source(topic, None, decode)
     }
 
+    /// The same for a function that is faster with many records at once. It returns an outcome for each of them, or for as
+    /// many of the first as it likes, but at least for one.
+    pub fn stream_with_batches<K: Clone + Send + 'static, V: Clone + Send + 'static>(
+        &self,
+        topic: &str,
+        decode: impl Fn(&[RecordView<'_>], i32) -> Vec<Result<Option<Record<K, V>>, FormatError>>
+            + Send
+            + Sync
+            + 'static,
+    ) -> Stream<K, V> {
+        let outlet = Outlet::new();
+        let readers = outlet.clone();
+        let prepare = move |record: Record<K, V>| {
+            let readers = readers.clone();
+            Decoded {
+                timestamp: record.timestamp.0,
+                deliver: Box::new(move |context: &mut Context<'_>| readers.emit(record, context))
+                    as _,
+            }
+        };
+        let decode = Decode::InBatches(Box::new(move |batch, partition| {
+            let outcomes = decode(batch, partition).into_iter();
+            outcomes.map(|it| Ok(it?.map(&prepare))).collect()
+        }));
+        self.add_source(topic, None, decode, outlet)
+    }
+
     /// Reads a topic as the latest value of each key. A null value deletes its key.
     pub fn table<K: Data, V: Clone + 'static>(&self, topic: &Topic<K, V>) -> Table<K, V> {
         let formats = topic.clone();
@@ -82,9 +109,20 @@ impl Topology {
             let readers = readers.clone();
             Ok(decode(raw, partition)?.map(|record| Decoded {
                 timestamp: record.timestamp.0,
-                deliver: Box::new(move |context| readers.emit(record, context)),
+                deliver: Box::new(move |context: &mut Context<'_>| readers.emit(record, context))
+                    as _,
             }))
         });
+        self.add_source(name, upstream, Decode::Each(decode), outlet)
+    }
+
+    fn add_source<K, V>(
+        &self,
+        name: &str,
+        upstream: Option<Lineage>,
+        decode: Decode,
+        outlet: Outlet<K, V>,
+    ) -> Stream<K, V> {
         let id = self.edit(|plan| {
             let id = plan.sources.len();
             plan.sources.push(Source {
@@ -102,7 +140,7 @@ impl Topology {
             outlet,
             lineage: Lineage {
                 sources: vec![id],
-                buffers: Vec::new(),
+                waits_in: Vec::new(),
             },
             placement: Placement::Unknown,
         }

@@ -67,9 +67,7 @@ impl Assigned {
             running.ticked_at = Instant::now();
             let now = Timestamp::now().0;
             for queue in &mut self.queues {
-                if let Some(quiet_ms) = queue.take_quiet_ms() {
-                    task.stayed_quiet(queue.source, quiet_ms, now);
-                }
+                queue.report_progress(task, now);
             }
             task.tick(now, outbox)?;
             running.is_dirty |= running.backings.iter().any(|it| it.needs_commit(now));
@@ -82,6 +80,7 @@ impl Assigned {
             .iter_mut()
             .for_each(|queue| queue.pause_while_full(consumer));
         let has_results = !outbox.records.is_empty()
+            || task.state.has_buffered
             || task
                 .state
                 .stores

@@ -32,6 +32,12 @@ impl Cursor {
         self.borrow_dependent().record.as_ref()
     }
 
+    /// The current record, and those after it.
+    pub fn remaining(&self) -> impl Iterator<Item = RecordView<'_>> {
+        let place = self.borrow_dependent();
+        place.record.into_iter().chain(place.rest.clone())
+    }
+
     pub fn advance(&mut self) {
         self.with_dependent_mut(|_, place| place.record = place.rest.next());
     }

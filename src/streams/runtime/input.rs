@@ -52,6 +52,9 @@ pub struct InputQueue {
     caught_up_at: Option<Instant>,
     /// Up to when the task has been told that the partition is quiet.
     quiet_until: Option<Instant>,
+    /// With an upstream application: the confirmation that the task has yet to reach, and the time of the one before.
+    awaited: Option<(Timestamp, Offset)>,
+    confirmed: Option<i64>,
 }
 
 /// Why a task's turn has ended.
@@ -83,6 +86,8 @@ impl InputQueue {
             is_paused: false,
             caught_up_at: None,
             quiet_until: None,
+            awaited: None,
+            confirmed: None,
         }
     }
 
@@ -139,8 +144,21 @@ impl InputQueue {
         self.next = self.first().map_or(self.fetched, |it| it.offset);
     }
 
+    /// Tells the task what is known about the records that haven't arrived.
+    pub fn report_progress(&mut self, task: &mut Task, now: i64) {
+        if let Some(upstream) = task.layout.upstream(self.source) {
+            self.awaited = self.awaited.or_else(|| upstream.confirmed(self.partition));
+            if let Some((time, _)) = self.awaited.take_if(|(_, end)| *end <= self.next) {
+                self.confirmed = Some(time.0);
+            }
+            task.follow_upstream(self.source, upstream.is_ordered(), self.confirmed);
+        } else if let Some(quiet_ms) = self.take_quiet_ms() {
+            task.stayed_quiet(self.source, quiet_ms, now);
+        }
+    }
+
     /// How much longer the broker has confirmed that nothing arrives.
-    pub fn take_quiet_ms(&mut self) -> Option<i64> {
+    fn take_quiet_ms(&mut self) -> Option<i64> {
         let confirmed = self.caught_up_at.filter(|_| self.batches.is_empty());
         let before = std::mem::replace(&mut self.quiet_until, confirmed);
         Some(millis(confirmed? - before?).min(QUIET_STEP_MAX_MS)).filter(|it| *it > 0)
@@ -171,7 +189,10 @@ pub fn feed(task: &mut Task, queues: &mut [InputQueue], outbox: &mut Outbox) -> 
     loop {
         for (queue, head) in queues.iter().zip(&mut heads) {
             match queue.first() {
-                Some(raw) if head.is_none() => *head = Some(task.decode(queue.source, raw)?),
+                Some(raw) if head.is_none() => {
+                    let following = queue.batches.iter().flat_map(Cursor::remaining).skip(1);
+                    *head = Some(task.decode(queue.source, raw, following)?);
+                }
                 None if !queue.has_all => return Ok(Pause::Starved),
                 _ => {}
             }

@@ -15,7 +15,29 @@ use crate::Result;
 const ENTRY_BYTES: usize = 160;
 
 /// In the order of their keys.
-pub type Entries = Box<dyn Iterator<Item = Result<(Key, Bytes)>>>;
+pub type Entries = Box<dyn DoubleEndedIterator<Item = Result<(Key, Bytes)>>>;
+
+#[derive(Clone, Copy)]
+pub enum Direction {
+    Ascending,
+    Descending,
+}
+
+impl Direction {
+    fn apply<T>(self, mut items: impl DoubleEndedIterator<Item = T>) -> impl Iterator<Item = T> {
+        std::iter::from_fn(move || match self {
+            Direction::Ascending => items.next(),
+            Direction::Descending => items.next_back(),
+        })
+    }
+
+    fn are_in_order(self, first: &Key, second: &Key) -> bool {
+        match self {
+            Direction::Ascending => first <= second,
+            Direction::Descending => first >= second,
+        }
+    }
+}
 
 /// The entries on disk.
 pub trait Saved: Send {
@@ -116,14 +138,26 @@ impl Cache {
         from: &Key,
         to: &Key,
     ) -> impl Iterator<Item = Result<(Key, Bytes)>> + 'a {
+        self.scan(from, to, Direction::Ascending)
+    }
+
+    /// The same in either direction.
+    pub fn scan<'a>(
+        &'a mut self,
+        from: &Key,
+        to: &Key,
+        direction: Direction,
+    ) -> impl Iterator<Item = Result<(Key, Bytes)>> + 'a {
         self.sort();
         let (to, entries) = (to.max(from), &self.entries);
-        let mut changed = self.sorted.range(from..to).peekable();
+        let mut changed = direction.apply(self.sorted.range(from..to)).peekable();
         let saved = self.saved.as_ref().map(|saved| saved.range(from, to));
-        let mut saved = saved.into_iter().flatten().peekable();
+        let mut saved = direction.apply(saved.into_iter().flatten()).peekable();
         std::iter::from_fn(move || loop {
             let is_next = |(key, _): &(&Key, _)| match saved.peek() {
-                Some(next) => next.as_ref().is_ok_and(|(other, _)| *key <= other),
+                Some(next) => next
+                    .as_ref()
+                    .is_ok_and(|(other, _)| direction.are_in_order(key, other)),
                 None => true,
             };
             let Some((key, slot)) = changed.next_if(is_next) else {

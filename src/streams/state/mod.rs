@@ -10,7 +10,7 @@ pub mod codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-pub use cache::{Cache, Entries, Saved};
+pub use cache::{Cache, Direction, Entries, Saved};
 pub use codec::{Bytes, Key, Section};
 
 use crate::task::NO_TIME;
@@ -41,6 +41,9 @@ pub struct Header {
     pub expired: i64,
     /// Tells apart records with the same key and timestamp.
     pub sequence: i64,
+    /// Whether event time has [reached the wall clock](crate::Config::idle_only_when_live), if that matters.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_live: bool,
 }
 
 impl Header {
@@ -64,6 +67,7 @@ impl Store {
                 time: NO_TIME,
                 expired: NO_TIME,
                 sequence: 0,
+                is_live: false,
             },
             logged_header: None,
             by_event_time: Agenda::new(Section::ByEventTime),

@@ -6,7 +6,7 @@ use klamm_record::{Header, RecordView};
 use serde::Serialize;
 
 use super::outbox::{Outgoing, Span};
-use super::{Destination, Layout, Outbox, SourceId, State, StoreId, NO_TIME};
+use super::{BufferId, Destination, Layout, Outbox, SourceId, State, StoreId, NO_TIME};
 use crate::state::codec::{KEY_BYTES_MAX, NIL};
 use crate::state::{Bytes, Key, Section, Store};
 use crate::{Error, Result};
@@ -20,14 +20,19 @@ const REASON_CHARS_MAX: usize = 500;
 /// A window may close for millions of keys. After this many a task pauses, so that their results can be sent.
 const EXPIRIES_PER_STEP: usize = 256;
 
+/// Those of a record that an operator holds back.
+pub type Headers = Vec<(String, Option<Vec<u8>>)>;
+
 pub struct Context<'a> {
     pub layout: &'a Layout,
     pub state: &'a mut State,
     pub outbox: &'a mut Outbox,
     /// The wall clock.
     pub now: i64,
-    /// The record that is being processed. `None` while entries expire.
+    /// The record that is being processed. `None` for what an operator has held back.
     pub origin: Option<(SourceId, &'a RecordView<'a>)>,
+    /// What results inherit if there is no origin.
+    headers: Headers,
     expiries_left: usize,
     is_dead_letter: bool,
 }
@@ -49,6 +54,7 @@ impl<'a> Context<'a> {
             outbox,
             now,
             origin: None,
+            headers: Headers::new(),
             expiries_left: EXPIRIES_PER_STEP,
             is_dead_letter: false,
         }
@@ -56,6 +62,41 @@ impl<'a> Context<'a> {
 
     pub fn store(&mut self, id: StoreId) -> &mut Store {
         &mut self.state.stores[id]
+    }
+
+    pub fn buffer<T: Default + Send + 'static>(&mut self, id: BufferId) -> &mut T {
+        self.state.has_buffered = true;
+        let buffer = self.state.buffers[id].get_or_insert_with(|| Box::new(T::default()));
+        buffer.downcast_mut().expect("a buffer has one type")
+    }
+
+    /// The headers for a result that is sent later.
+    pub fn headers(&self) -> Headers {
+        let Some((_, raw)) = self.origin else {
+            return self.headers.clone();
+        };
+        let inherited = raw
+            .headers
+            .iter()
+            .filter(|it| !SCHEMA_HEADERS.contains(&it.key));
+        inherited
+            .map(|it| (it.key.into(), it.value.map(Vec::from)))
+            .collect()
+    }
+
+    /// Does work that doesn't belong to the record that is being processed.
+    pub fn with_headers(
+        &mut self,
+        headers: Headers,
+        work: impl FnOnce(&mut Self) -> Result,
+    ) -> Result {
+        let outer = (
+            self.origin.take(),
+            std::mem::replace(&mut self.headers, headers),
+        );
+        let outcome = work(self);
+        (self.origin, self.headers) = outer;
+        outcome
     }
 
     /// A record's key as stores have it. `None` if the record has been rejected for it.
@@ -112,9 +153,7 @@ impl<'a> Context<'a> {
         let header = &mut self.store(id).header;
         header.time = header.time.max(header.observed.min(ceiling));
         if let Some(expire) = &layout.plan.stores[id].expire {
-            let origin = self.origin.take();
-            expire(self)?;
-            self.origin = origin;
+            self.with_headers(Headers::new(), expire)?;
         }
         Ok(())
     }
@@ -163,7 +202,12 @@ impl<'a> Context<'a> {
         timestamp: i64,
     ) {
         let origin = self.origin.filter(|(_, raw)| !raw.headers.is_empty());
-        let headers = origin.map_or(0..0, |(_, raw)| {
+        let held = self.headers.iter().map(|(key, value)| Header {
+            key,
+            value: value.as_deref(),
+        });
+        let held = self.outbox.add_headers(held);
+        let headers = origin.map_or(held, |(_, raw)| {
             let is_changed = [(&key, raw.key), (&value, raw.value)]
                 .map(|(sent, read)| self.outbox.slice(sent) != read);
             let is_outdated = |name| {
@@ -196,7 +240,7 @@ impl<'a> Context<'a> {
             .collect();
         let Some((source, raw)) = self.origin else {
             return Err(Error::Data(format!(
-                "can't process the result of a window or timer: {reason}"
+                "can't process the result of a window, timer or batch: {reason}"
             )));
         };
         let (topic, partition, offset) = (

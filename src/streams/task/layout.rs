@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Destination, Plan, Source, SourceId, Stage, StorePlan};
-use crate::Config;
+use crate::{Config, Upstream};
 
 pub struct Layout {
     pub plan: Arc<Plan>,
@@ -35,6 +35,10 @@ impl Layout {
 
     pub fn source(&self, topic: &str) -> Option<SourceId> {
         self.topics.iter().position(|it| it == topic)
+    }
+
+    pub fn upstream(&self, source: SourceId) -> Option<&Upstream> {
+        self.config.upstreams.get(&self.topics[source])
     }
 
     pub fn tasks_of(&self, stage: Stage) -> i32 {

@@ -2,29 +2,32 @@
 
 mod context;
 mod counters;
+mod input;
 mod layout;
 mod outbox;
 mod plan;
 mod time;
 
+use std::any::Any;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use klamm_client::partition_of_key;
+use klamm_model::Offset;
 use klamm_record::RecordView;
 
-pub use context::{is_null, Context};
+pub use context::{is_null, Context, Headers};
 pub use counters::Counters;
+pub use input::Input;
 pub use layout::Layout;
 pub use outbox::Outbox;
 pub use plan::{
-    Decoded, Destination, Lineage, Output, Plan, Source, SourceId, Stage, StoreId, StorePlan,
+    BufferId, BufferPlan, Decode, Decoded, DecodedAhead, Destination, Lineage, Output, Plan,
+    Source, SourceId, Stage, StoreId, StorePlan,
 };
 pub use time::{NO_TIME, QUIET_STEP_MAX_MS};
 
-use crate::config::TIMESTAMP_MAX;
-use crate::format::FormatError;
 use crate::state::{Cache, Section, Store};
-use crate::{Error, Result};
+use crate::Result;
 use context::Anomaly;
 use time::{Announcement, Bounds, InputTime, Progress};
 
@@ -32,11 +35,13 @@ use time::{Announcement, Bounds, InputTime, Progress};
 const ANNOUNCEMENT_INTERVAL_MS: i64 = 1000;
 
 pub struct Task {
-    layout: Arc<Layout>,
+    pub layout: Arc<Layout>,
     stage: Stage,
     delivery: Delivery,
     /// Whether its joins meet records whose partitions were chosen by another task.
     checks_placement: bool,
+    /// For each source.
+    decoded_ahead: Vec<VecDeque<(Offset, DecodedAhead)>>,
     pub state: State,
 }
 
@@ -55,28 +60,18 @@ pub struct State {
     pub counters: Counters,
     /// Whether [`Task::tick`] has to be called before the next record.
     pub needs_tick: bool,
+    /// Whether that is because a processor has unfinished work.
+    pub is_paused: bool,
+    /// Whether a buffer is full.
+    pub needs_flush: bool,
+    /// Whether the buffers may have records.
+    pub has_buffered: bool,
+    buffers: Vec<Option<Box<dyn Any + Send>>>,
     bounds: Vec<Bounds>,
     inputs: Vec<InputTime>,
     /// The last announcement in each repartition topic, and its time.
     announced: Vec<Option<(Progress, i64)>>,
     warned_at: [Option<i64>; 4],
-}
-
-/// A record of a source.
-pub enum Input {
-    Record(Decoded),
-    Announcement(Announcement),
-    Malformed(String),
-    Skipped,
-}
-
-impl Input {
-    fn timestamp(&self) -> i64 {
-        match self {
-            Input::Record(record) => record.timestamp,
-            Input::Announcement(_) | Input::Malformed(_) | Input::Skipped => NO_TIME,
-        }
-    }
 }
 
 impl Task {
@@ -103,6 +98,11 @@ impl Task {
                 .collect::<Result<_>>()?,
             counters: Counters::default(),
             needs_tick: true,
+            is_paused: false,
+            needs_flush: false,
+            // For `Stream::start_with`.
+            has_buffered: !plan.buffers.is_empty(),
+            buffers: plan.buffers.iter().map(|_| None).collect(),
             bounds: vec![Bounds::default(); plan.stores.len()],
             inputs: plan
                 .sources
@@ -115,60 +115,13 @@ impl Task {
         };
         let checks_placement = plan.sources_of(stage).any(|id| plan.is_repartition(id));
         Ok(Task {
+            decoded_ahead: plan.sources.iter().map(|_| VecDeque::new()).collect(),
             layout,
             stage,
             delivery,
             checks_placement,
             state,
         })
-    }
-
-    pub fn decode(&self, id: SourceId, raw: &RecordView<'_>) -> Result<Input> {
-        let source = &self.layout.plan.sources[id];
-        if source.is_joined && self.checks_placement {
-            self.check_placement(id, raw)?;
-        }
-        let is_internal = source.upstream.is_some();
-        let decoded = match raw.key {
-            None if is_internal => rmp_serde::from_slice(raw.value.unwrap_or_default())
-                .map(Input::Announcement)
-                .map_err(FormatError::malformed),
-            _ => (source.decode)(raw, self.state.partition)
-                .map(|it| it.map_or(Input::Skipped, Input::Record)),
-        };
-        match decoded {
-            Ok(Input::Record(Decoded { timestamp, .. }))
-                if !(0..=TIMESTAMP_MAX).contains(&timestamp) =>
-            {
-                Ok(Input::Malformed(format!(
-                    "its timestamp {timestamp} is out of range"
-                )))
-            }
-            Ok(input) => Ok(input),
-            Err(FormatError::Malformed(reason)) if !is_internal => Ok(Input::Malformed(reason)),
-            Err(error) => {
-                let (topic, partition) = (&self.layout.topics[id], self.state.partition);
-                Err(error
-                    .within(format_args!(
-                        "can't read offset {} of {topic}-{partition}",
-                        raw.offset
-                    ))
-                    .into())
-            }
-        }
-    }
-
-    /// Without this, a join would silently miss the records of a producer with another partitioner.
-    fn check_placement(&self, id: SourceId, raw: &RecordView<'_>) -> Result {
-        let partition = self.state.partition;
-        match raw.key.map(|key| partition_of_key(key, self.layout.partitions[id])) {
-            Some(expected) if expected != partition => Err(Error::Invalid(format!(
-                "a join expects the key at offset {} of {}-{partition} in partition {expected}: call repartition before the \
-                 join, or produce with Kafka's default partitioner (partitioner=murmur2_random in librdkafka)",
-                raw.offset, self.layout.topics[id]
-            ))),
-            _ => Ok(()),
-        }
     }
 
     /// The timestamp if it can be trusted, and otherwise [`NO_TIME`]. The earliest of a task's inputs goes first.
@@ -195,8 +148,10 @@ impl Task {
         let is_input = !self.layout.plan.is_repartition(source);
         if is_input {
             if time == NO_TIME {
-                self.state.inputs[source].record_without_time(now, timeout);
-            } else if self.state.inputs[source].record(time) >= timeout {
+                if self.layout.upstream(source).is_none() {
+                    self.state.inputs[source].record_without_time(now, timeout);
+                }
+            } else if self.state.inputs[source].record(time, now) >= timeout {
                 // Later stages must learn that this task is no longer idle before they get its records.
                 self.tick(now, outbox)?;
             }
@@ -214,15 +169,49 @@ impl Task {
             );
         }
         match input {
-            Input::Record(record) => (record.deliver)(&mut context),
-            Input::Malformed(reason) => context.reject(reason),
-            Input::Skipped => Ok(()),
+            Input::Record(record) => (record.deliver)(&mut context)?,
+            Input::Malformed(reason) => context.reject(reason)?,
+            Input::Skipped => {}
             Input::Announcement(announcement) => {
                 let has_woken = self.state.inputs[source].announced(announcement);
                 self.state.needs_tick |= has_woken || self.delivery == Delivery::Immediate;
-                Ok(())
             }
         }
+        self.flush_if_full(now, outbox)
+    }
+
+    /// Passes on the records of all buffers.
+    pub fn flush(&mut self, now: i64, outbox: &mut Outbox) -> Result {
+        self.flush_before(StoreId::MAX, now, outbox)?;
+        (self.state.has_buffered, self.state.needs_flush) = (false, false);
+        Ok(())
+    }
+
+    fn flush_if_full(&mut self, now: i64, outbox: &mut Outbox) -> Result {
+        match self.state.needs_flush {
+            true => self.flush(now, outbox),
+            false => Ok(()),
+        }
+    }
+
+    fn flush_before(&mut self, store: StoreId, now: i64, outbox: &mut Outbox) -> Result {
+        let plan = &self.layout.plan;
+        for buffer in plan.buffers.iter().filter(|it| it.next_store <= store) {
+            if self.state.has_buffered && plan.stage_of(&buffer.lineage) == self.stage {
+                (buffer.flush)(&mut Context::new(
+                    &self.layout,
+                    &mut self.state,
+                    outbox,
+                    now,
+                ))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `confirmed` is the time of the last confirmation whose offset the task has reached.
+    pub fn follow_upstream(&mut self, source: SourceId, is_ordered: bool, confirmed: Option<i64>) {
+        self.state.inputs[source].follow_upstream(is_ordered, confirmed, &self.layout.config);
     }
 
     /// The broker has confirmed that the source got no records in the last `elapsed_ms`.
@@ -239,8 +228,9 @@ impl Task {
     /// Updates the bounds of event time, expires what is due, and announces the progress.
     pub fn tick(&mut self, now: i64, outbox: &mut Outbox) -> Result {
         let layout = self.layout.clone();
-        self.state.needs_tick = false;
+        (self.state.needs_tick, self.state.is_paused) = (false, false);
         for id in layout.plan.stores_of(self.stage) {
+            self.flush_before(id, now, outbox)?;
             self.update_bounds(id, &layout.plan.stores[id], now)?;
             Context::new(&layout, &mut self.state, outbox, now).expire(id)?;
         }
@@ -253,11 +243,11 @@ impl Task {
                 self.announce(id, lineage, now, outbox)?;
             }
         }
-        Ok(())
+        self.flush_if_full(now, outbox)
     }
 
     fn update_bounds(&mut self, id: StoreId, store: &StorePlan, now: i64) -> Result {
-        let (progress, timeout) = (
+        let (mut progress, timeout) = (
             self.progress(&store.lineage)?,
             self.layout.config.idle_timeout_ms,
         );
@@ -268,12 +258,21 @@ impl Task {
             ..
         } = &mut self.state;
         let has_ceiling = |source: &&SourceId| {
-            self.delivery == Delivery::ThroughTopics && self.layout.plan.is_repartition(**source)
+            self.delivery == Delivery::ThroughTopics
+                && (self.layout.plan.is_repartition(**source)
+                    || self.layout.upstream(**source).is_some())
         };
         let upstream = store.lineage.sources.iter().filter(has_ceiling);
+        let mut upstream = Progress::of_all(upstream.map(|source| inputs[*source].progress()));
+        if let Some(delay) = self.layout.config.live_delay_ms {
+            stores[id].header.is_live |= progress.latest >= now - delay;
+            if !stores[id].header.is_live {
+                progress.watermark = progress.strict_watermark;
+                upstream.watermark = upstream.strict_watermark;
+            }
+        }
         let bounds = &mut bounds[id];
-        bounds.ceiling =
-            Progress::of_all(upstream.map(|source| inputs[*source].progress())).watermark;
+        bounds.ceiling = upstream.watermark;
         bounds.floor = match store.emits_on_expiry && now - bounds.last_record_at >= timeout {
             true => progress.floor(stores[id].header.observed, timeout),
             false => NO_TIME,
@@ -288,11 +287,12 @@ impl Task {
                 .iter()
                 .map(|id| self.state.inputs[*id].progress()),
         );
-        for (store, age_max) in &lineage.buffers {
+        for (store, age_max) in &lineage.waits_in {
             if let Some(waiting) =
                 self.state.stores[*store].first_due(Section::ByEventTime, i64::MAX)?
             {
                 progress.watermark = progress.watermark.min(waiting.split_time().0 - age_max);
+                progress.strict_watermark = progress.strict_watermark.min(progress.watermark);
             }
         }
         Ok(progress)
@@ -315,6 +315,12 @@ impl Task {
             has_waited || is_urgent
         });
         if is_due {
+            // The records that the progress covers go first. Those of a paused processor have to be waited for.
+            self.flush(now, outbox)?;
+            if self.state.is_paused {
+                return Ok(());
+            }
+            let progress = self.progress(lineage)?;
             self.state.announced[to] = Some((progress, now));
             let (task, tasks) = (self.state.partition, self.layout.tasks_of(self.stage));
             let value = outbox.add_encoded(&Announcement {
@@ -335,8 +341,9 @@ impl Task {
         Ok(())
     }
 
-    /// Adds the changelogs' records for all changes since the last call.
+    /// Flushes the buffers, and adds the changelogs' records for all changes since the last call.
     pub fn log_changes(&mut self, now: i64, outbox: &mut Outbox) -> Result {
+        self.flush(now, outbox)?;
         let partition = Some(self.state.partition);
         for id in self.layout.plan.stores_of(self.stage) {
             self.state.stores[id].log_changes(|key, value| {

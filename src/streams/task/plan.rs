@@ -9,20 +9,30 @@ use crate::Result;
 /// Indexes into the lists of a [`Plan`].
 pub type SourceId = usize;
 pub type StoreId = usize;
+pub type BufferId = usize;
 
 /// Operators that are connected without a topic between them, named by their first source. A task runs a stage for one
 /// partition number.
 pub type Stage = SourceId;
 
-/// Takes a record and its partition. `None` skips it.
-pub type Decode =
-    Box<dyn Fn(&RecordView<'_>, i32) -> Result<Option<Decoded>, FormatError> + Send + Sync>;
-pub type Expire = Box<dyn Fn(&mut Context<'_>) -> Result + Send + Sync>;
+/// Takes records and their partition.
+pub enum Decode {
+    Each(DecodeRecord),
+    /// It may leave out all but the first record.
+    InBatches(DecodeBatch),
+}
+
+type DecodeRecord = Box<dyn Fn(&RecordView<'_>, i32) -> Outcome<Deliver> + Send + Sync>;
+type DecodeBatch = Box<dyn Fn(&[RecordView<'_>], i32) -> Vec<DecodedAhead> + Send + Sync>;
+/// `None` skips the record.
+pub type Outcome<D = Deliver> = Result<Option<Decoded<D>>, FormatError>;
+pub type DecodedAhead = Outcome<Box<dyn FnOnce(&mut Context<'_>) -> Result + Send>>;
+pub type Callback = Box<dyn Fn(&mut Context<'_>) -> Result + Send + Sync>;
 
 /// An input record that waits for its turn.
-pub struct Decoded {
+pub struct Decoded<D = Deliver> {
     pub timestamp: i64,
-    pub deliver: Deliver,
+    pub deliver: D,
 }
 
 type Deliver = Box<dyn FnOnce(&mut Context<'_>) -> Result>;
@@ -33,6 +43,15 @@ pub struct Plan {
     pub outputs: Vec<Output>,
     /// Each comes after those upstream of it.
     pub stores: Vec<StorePlan>,
+    pub buffers: Vec<BufferPlan>,
+}
+
+/// An operator's records in memory.
+pub struct BufferPlan {
+    pub lineage: Lineage,
+    /// The first store that can be downstream of it.
+    pub next_store: StoreId,
+    pub flush: Callback,
 }
 
 pub struct Source {
@@ -51,6 +70,8 @@ pub struct Source {
 pub struct Output {
     pub topic: String,
     pub is_table: bool,
+    /// Tasks below this number write to the partition with their own.
+    pub kept_partitions: i32,
 }
 
 pub struct StorePlan {
@@ -59,7 +80,7 @@ pub struct StorePlan {
     pub kind: String,
     pub lineage: Lineage,
     /// Removes the entries that are due.
-    pub expire: Option<Expire>,
+    pub expire: Option<Callback>,
     /// Whether results wait for that, so that it can't wait for the next record.
     pub emits_on_expiry: bool,
 }
@@ -69,7 +90,7 @@ pub struct StorePlan {
 pub struct Lineage {
     pub sources: Vec<SourceId>,
     /// The stores in which they may wait, each with how much older than its entry's expiry a record can be.
-    pub buffers: Vec<(StoreId, i64)>,
+    pub waits_in: Vec<(StoreId, i64)>,
 }
 
 /// A topic that a task writes.
@@ -114,7 +135,7 @@ impl Plan {
         }
         Lineage {
             sources: union(&one.sources, &other.sources),
-            buffers: union(&one.buffers, &other.buffers),
+            waits_in: union(&one.waits_in, &other.waits_in),
         }
     }
 }

@@ -9,6 +9,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::Config;
+
 /// Before all timestamps.
 pub const NO_TIME: i64 = -1;
 /// A longer time without news of a partition means an outage, in which producers may have been waiting too.
@@ -19,6 +21,9 @@ pub const QUIET_STEP_MAX_MS: i64 = 1000;
 pub struct Progress {
     /// The time of the slowest. An idle one is expected to continue with current timestamps, so it counts as up to date.
     pub watermark: i64,
+    /// The same without that guess.
+    #[serde(default)]
+    pub strict_watermark: i64,
     /// The latest timestamp in any of them.
     pub latest: i64,
     /// For how long all have been without records.
@@ -28,11 +33,13 @@ pub struct Progress {
 impl Progress {
     const UNKNOWN: Progress = Progress {
         watermark: NO_TIME,
+        strict_watermark: NO_TIME,
         latest: NO_TIME,
         quiet_ms: 0,
     };
     const OF_NOTHING: Progress = Progress {
         watermark: i64::MAX,
+        strict_watermark: i64::MAX,
         latest: NO_TIME,
         quiet_ms: i64::MAX,
     };
@@ -40,6 +47,7 @@ impl Progress {
     pub fn of_all(parts: impl Iterator<Item = Progress>) -> Progress {
         parts.fold(Progress::OF_NOTHING, |all, part| Progress {
             watermark: all.watermark.min(part.watermark),
+            strict_watermark: all.strict_watermark.min(part.strict_watermark),
             latest: all.latest.max(part.latest),
             quiet_ms: all.quiet_ms.min(part.quiet_ms),
         })
@@ -68,6 +76,10 @@ pub struct InputTime {
     writers: Vec<Progress>,
     /// When the last record came, if it had no usable time.
     timeless_at: Option<i64>,
+    /// When the last record with a time came.
+    last_record_at: Option<i64>,
+    /// The limit for the watermark, if the partition is in no useful order.
+    unordered_limit: Option<i64>,
 }
 
 impl InputTime {
@@ -75,11 +87,33 @@ impl InputTime {
         InputTime {
             writers: (0..writers).map(|_| Progress::UNKNOWN).collect(),
             timeless_at: None,
+            last_record_at: None,
+            unordered_limit: None,
         }
     }
 
     pub fn progress(&self) -> Progress {
-        Progress::of_all(self.writers.iter().copied())
+        let progress = Progress::of_all(self.writers.iter().copied());
+        self.unordered_limit.map_or(progress, |limit| Progress {
+            watermark: progress.watermark.min(limit),
+            strict_watermark: NO_TIME,
+            ..progress
+        })
+    }
+
+    /// For a partition with an [`Upstream`](crate::Upstream), in place of [`Self::stayed_quiet`]. The task has the results of
+    /// all that the other application got up to the time `confirmed`.
+    pub fn follow_upstream(&mut self, is_ordered: bool, confirmed: Option<i64>, config: &Config) {
+        self.unordered_limit = (!is_ordered).then_some(NO_TIME);
+        let Some(now) = confirmed else { return };
+        let timeout = config.idle_timeout_ms;
+        self.writers[0].quiet_ms = 0;
+        let quiet_ms = (now - *self.last_record_at.get_or_insert(now)).max(0);
+        self.stayed_quiet(quiet_ms, now, timeout);
+        let is_current = self.writers[0].latest >= now - config.live_delay_ms.unwrap_or(timeout);
+        if !is_ordered && (is_current || quiet_ms >= timeout) {
+            self.unordered_limit = Some(now - timeout);
+        }
     }
 
     /// Returns whether the writer's watermark has gone back, since it is no longer idle.
@@ -99,13 +133,15 @@ impl InputTime {
     }
 
     /// Returns for how long the partition had been quiet before this record.
-    pub fn record(&mut self, timestamp: i64) -> i64 {
-        self.timeless_at = None;
+    pub fn record(&mut self, timestamp: i64, now: i64) -> i64 {
+        (self.timeless_at, self.last_record_at) = (None, Some(now));
+        self.unordered_limit = self.unordered_limit.and(Some(NO_TIME));
         let latest = self.writers[0].latest.max(timestamp);
         std::mem::replace(
             &mut self.writers[0],
             Progress {
                 watermark: latest,
+                strict_watermark: latest,
                 latest,
                 quiet_ms: 0,
             },

@@ -1,5 +1,6 @@
 //! Topologies in the test driver.
 
+mod buffers;
 mod formats;
 mod java;
 mod processors;

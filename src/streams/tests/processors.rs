@@ -52,3 +52,14 @@ fn timers_of_the_wall_clock_ignore_event_time_and_the_state_can_be_queried() {
     assert_eq!(pipe.wait(SECOND / 2), [3]);
     assert_eq!(pipe.driver.entries(&sums).unwrap(), []);
 }
+
+#[test]
+fn the_idle_timeout_can_wait_for_current_records() {
+    let config = Config::new("test").idle_only_when_live(2 * MINUTE);
+    let mut pipe = Pipe::with(config, |it| {
+        it.process("sums", Debounce(|scope| scope.after(SECOND)))
+    });
+    assert!(pipe.send("a", 1, 0).is_empty() && pipe.wait(MINUTE).is_empty());
+    assert_eq!(pipe.send("a", 2, pipe.driver.wall_clock().0), [1]);
+    assert_eq!(pipe.wait(MINUTE), [2]);
+}

@@ -1,0 +1,126 @@
+//! Turns a source's records into a task's [`Input`].
+
+use klamm_client::partition_of_key;
+use klamm_record::RecordView;
+
+use super::plan::Outcome;
+use super::time::Announcement;
+use super::{Decode, Decoded, SourceId, Task, NO_TIME};
+use crate::config::TIMESTAMP_MAX;
+use crate::format::FormatError;
+use crate::{Error, Result};
+
+/// How many records a source may decode together.
+const BATCH_RECORDS_MAX: usize = 1024;
+
+/// A record of a source.
+pub enum Input {
+    Record(Decoded),
+    Announcement(Announcement),
+    Malformed(String),
+    Skipped,
+}
+
+impl Input {
+    pub(super) fn timestamp(&self) -> i64 {
+        match self {
+            Input::Record(record) => record.timestamp,
+            Input::Announcement(_) | Input::Malformed(_) | Input::Skipped => NO_TIME,
+        }
+    }
+}
+
+impl Task {
+    /// The source may decode the `following` records ahead. They must then be the next to be asked for.
+    pub fn decode<'a>(
+        &mut self,
+        id: SourceId,
+        raw: &RecordView<'a>,
+        following: impl Iterator<Item = RecordView<'a>>,
+    ) -> Result<Input> {
+        let source = &self.layout.plan.sources[id];
+        if source.is_joined && self.checks_placement {
+            self.check_placement(id, raw)?;
+        }
+        let is_internal = source.upstream.is_some();
+        let decoded = match raw.key {
+            None if is_internal => rmp_serde::from_slice(raw.value.unwrap_or_default())
+                .map(Input::Announcement)
+                .map_err(FormatError::malformed),
+            _ => self
+                .decode_record(id, raw, following)
+                .map(|it| it.map_or(Input::Skipped, Input::Record)),
+        };
+        match decoded {
+            Ok(Input::Record(Decoded { timestamp, .. }))
+                if !(0..=TIMESTAMP_MAX).contains(&timestamp) =>
+            {
+                Ok(Input::Malformed(format!(
+                    "its timestamp {timestamp} is out of range"
+                )))
+            }
+            Ok(input) => Ok(input),
+            Err(FormatError::Malformed(reason)) if !is_internal => Ok(Input::Malformed(reason)),
+            Err(error) => {
+                let (topic, partition) = (&self.layout.topics[id], self.state.partition);
+                Err(error
+                    .within(format_args!(
+                        "can't read offset {} of {topic}-{partition}",
+                        raw.offset
+                    ))
+                    .into())
+            }
+        }
+    }
+
+    /// Without this, a join would silently miss the records of a producer with another partitioner.
+    fn check_placement(&self, id: SourceId, raw: &RecordView<'_>) -> Result {
+        let partition = self.state.partition;
+        match raw.key.map(|key| partition_of_key(key, self.layout.partitions[id])) {
+            Some(expected) if expected != partition => Err(Error::Invalid(format!(
+                "a join expects the key at offset {} of {}-{partition} in partition {expected}: call repartition before the \
+                 join, or produce with Kafka's default partitioner (partitioner=murmur2_random in librdkafka)",
+                raw.offset, self.layout.topics[id]
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    fn decode_record<'a>(
+        &mut self,
+        id: SourceId,
+        raw: &RecordView<'a>,
+        following: impl Iterator<Item = RecordView<'a>>,
+    ) -> Outcome {
+        let (partition, ahead) = (self.state.partition, &mut self.decoded_ahead[id]);
+        let decode = match &self.layout.plan.sources[id].decode {
+            Decode::Each(decode) => return decode(raw, partition),
+            Decode::InBatches(decode) => decode,
+        };
+        if ahead
+            .front()
+            .is_none_or(|(offset, _)| *offset != raw.offset)
+        {
+            // A record is decoded again if a turn has ended before it. Those after it are still here.
+            let count = if ahead.is_empty() {
+                BATCH_RECORDS_MAX
+            } else {
+                1
+            };
+            let batch = Vec::from_iter([*raw].into_iter().chain(following).take(count));
+            let decoded = batch
+                .iter()
+                .map(|it| it.offset)
+                .zip(decode(&batch, partition));
+            decoded.rev().for_each(|it| ahead.push_front(it));
+        }
+        let (_, first) = ahead
+            .pop_front()
+            .filter(|(offset, _)| *offset == raw.offset)
+            .expect("a batch's first record is decoded");
+        Ok(first?.map(|it| Decoded {
+            timestamp: it.timestamp,
+            deliver: it.deliver as _,
+        }))
+    }
+}
