@@ -25,7 +25,11 @@ const PAUSE_PER_WRITE: u32 = 4;
 const QUERIES: &str = "
     CREATE STREAM pairs AS SELECT a.n, b.n AS half FROM t AS a (n BIGINT) JOIN t AS b (n BIGINT) ON a.n / 2 = b.n;
     CREATE TABLE blocks AS SELECT a.n / 25 AS block, count(*) AS c, sum(a.n) AS s
-    FROM t AS a (n BIGINT) JOIN t AS b (n BIGINT) ON a.n / 2 = b.n GROUP BY block";
+    FROM t AS a (n BIGINT) JOIN t AS b (n BIGINT) ON a.n / 2 = b.n GROUP BY block;
+    CREATE TABLE totals AS SELECT a.n, sum(b.n) OVER (ORDER BY a.n) AS s
+    FROM t AS a (n BIGINT) ASOF JOIN (SELECT n FROM t WHERE n % 7 = 0) b MATCH_CONDITION (a.n >= b.n);
+    CREATE STREAM slim AS SELECT n FROM t AS t (n BIGINT) WHERE n % 25 < 20;
+    CREATE STREAM bursts WITH (grace = '0s') AS SELECT min(n) AS n, count(*) AS c FROM slim GROUP BY session(n, '2 milliseconds')";
 const BLOCK: i64 = 25;
 
 #[derive(Clone, Copy, Debug)]
@@ -159,6 +163,15 @@ impl Run {
         self.await_result(
             &format!("SELECT c, s FROM records(blocks) WHERE block < {blocks} AND c >= {BLOCK} ORDER BY block"),
             (0..blocks).map(|it| format!("{BLOCK},{}", sum(it))).collect(),
+        );
+        self.await_result(
+            &format!("SELECT n, c FROM bursts WHERE n < {end} ORDER BY n"),
+            (0..blocks).map(|it| format!("{},20", it * BLOCK)).collect(),
+        );
+        // Until its row's predecessors have arrived, a total is too small.
+        self.await_result(
+            &format!("SELECT n FROM (SELECT *, sum(n - n % 7) OVER (ORDER BY n) AS expected FROM totals) WHERE n < {end} AND s = expected ORDER BY n"),
+            (0..end).map(|n| n.to_string()).collect(),
         );
     }
 

@@ -2,6 +2,7 @@
 //!
 //! `KLAMM_SQL` names another build of `klamm-sql`.
 
+mod chains;
 mod chaos;
 mod continuous;
 mod evolution;
@@ -24,3 +25,4 @@ mod scripts;
 mod server;
 mod shell;
 mod user;
+mod widening;

@@ -1,15 +1,22 @@
 //! [`Input`]: a topic's scans, with the steps that follow them. A record passes all of them, or is malformed.
 
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use datafusion::common::Result;
 use klamm_record::RecordView;
 use klamm_streams::format::FormatError;
 use klamm_streams::Record;
 
+use super::expression::Failures;
 use super::operators::Latest;
 use super::plan::Scan;
-use super::step::{self, Step};
-use super::Change;
-use crate::data::{Row, Value};
-use crate::read::{Decoder, Schemas};
+use super::step::Steps;
+use super::{check_key_size, Change};
+use crate::data::{batch_of, value_at, with_plain_type, Row, Value};
+use crate::read::{Decoder, Drift, Schemas};
+
+/// About how large the results of one batch may be. With `unnest` or `hop`, a record has many.
+const BATCH_BYTES: usize = 1 << 20;
 
 /// What a stream's result can inherit.
 #[derive(Clone)]
@@ -18,88 +25,180 @@ pub struct InputRecord {
     pub is_tombstone: bool,
 }
 
-/// A record, and its changes with the index of their scan.
-pub type Read = Record<InputRecord, Vec<(usize, Change)>>;
+/// A record, and its changes with the index of their scan. `None` if it has neither a change nor a time.
+type Read = Result<Option<Record<InputRecord, Vec<(usize, Change)>>>, FormatError>;
 
+pub struct Input {
+    scans: Vec<(Scan, Decoder, Steps)>,
+    schemas: Schemas,
+    drift: Option<Drift>,
+    /// How many records the next batch may have.
+    batch_records: AtomicUsize,
+}
+
+/// What the scans have made of a record.
 #[derive(Default)]
-pub struct Input(Vec<(Scan, Decoder, Vec<Step>)>);
+struct Scanned {
+    changes: Vec<(usize, Change)>,
+    earliest_micros: Option<i64>,
+    error: Option<FormatError>,
+}
 
-impl Input {
-    pub fn add(&mut self, scan: &Scan, steps: &[Step], schemas: &Schemas) {
-        let decoder = Decoder::new(&scan.source, scan.columns.as_deref(), schemas.clone());
-        self.0.push((scan.clone(), decoder, steps.into()));
-    }
-
-    /// `None` if the record has neither a change nor a time.
-    pub fn read(
-        &self,
-        record: &RecordView<'_>,
-        partition: i32,
-    ) -> Result<Option<Read>, FormatError> {
-        let (mut changes, mut outcomes, mut earliest) = (Vec::new(), Vec::new(), None);
-        for (index, (scan, decoder, steps)) in self.0.iter().enumerate() {
-            if !scan.bounds.admit(record, partition) {
-                continue;
-            }
-            let row = row_of(record, partition, decoder)?;
-            let micros = scan
-                .clock
-                .as_ref()
-                .and_then(|it| it.evaluate(&row).ok()?.as_integer());
-            earliest = micros.into_iter().chain(earliest).min();
-            let id = vec![
-                Value::Integer(partition.into()),
-                Value::Integer(record.offset.0),
-            ];
-            step::run(
-                steps,
+impl Scanned {
+    fn add(&mut self, scan: usize, id: Row, row: Result<Row, FormatError>) {
+        match row {
+            Ok(row) => self.changes.push((
+                scan,
                 Change {
                     id,
                     old: None,
                     new: Some(row),
                 },
-                &mut outcomes,
-            );
-            for outcome in outcomes.drain(..) {
-                changes.push((
-                    index,
-                    outcome.map_err(|it| FormatError::Malformed(it.reason))?,
-                ));
-            }
+            )),
+            Err(error) => self.fail(error),
         }
-        let timestamp = match earliest {
-            // A partition isn't idle while it skips old records.
-            None if self
-                .0
-                .iter()
-                .any(|(scan, ..)| scan.bounds.are_ahead_of(record)) =>
-            {
-                0
-            }
-            None | Some(..0) if changes.is_empty() => return Ok(None),
-            Some(micros) => micros.div_euclid(1000),
-            None if self.0.iter().any(|(scan, ..)| scan.clock.is_some()) => 0,
-            None => record.timestamp.0.max(0),
-        };
-        Ok(Some(Record::new(
-            InputRecord {
-                key: record.key.map(Vec::from),
-                is_tombstone: record.value.is_none(),
-            },
-            changes,
-            timestamp,
-        )))
+    }
+
+    fn fail(&mut self, error: FormatError) {
+        self.error.get_or_insert(error);
     }
 }
 
-fn row_of(record: &RecordView<'_>, partition: i32, decoder: &Decoder) -> Result<Row, FormatError> {
-    if !decoder.source.is_latest {
-        return decoder.row(record, partition);
+impl Input {
+    pub fn new(schemas: Schemas, drift: Option<Drift>) -> Input {
+        Input {
+            scans: Vec::new(),
+            schemas,
+            drift,
+            batch_records: AtomicUsize::new(1),
+        }
     }
+
+    pub fn add(&mut self, scan: &Scan, steps: &Steps) {
+        let decoder = Decoder::new(&scan.source, scan.columns.as_deref(), self.schemas.clone());
+        self.scans.push((scan.clone(), decoder, steps.clone()));
+    }
+
+    /// Reads some of the first records.
+    pub fn read(&self, records: &[RecordView<'_>], partition: i32) -> Vec<Read> {
+        let limit = self.batch_records.load(Relaxed);
+        let records = &records[..limit.min(records.len())];
+        let mut scanned = Vec::from_iter(records.iter().map(|_| Scanned::default()));
+        for index in 0..self.scans.len() {
+            if let Err(error) = self.scan(index, records, partition, &mut scanned) {
+                return vec![Err(FormatError::Unavailable(error.to_string()))];
+            }
+        }
+        let bytes: usize = scanned
+            .iter()
+            .flat_map(|it| &it.changes)
+            .map(|(_, it)| it.size())
+            .sum();
+        let fitting = BATCH_BYTES * records.len() / bytes.max(1);
+        self.batch_records
+            .store(fitting.clamp(1, 2 * limit), Relaxed);
+        records
+            .iter()
+            .zip(scanned)
+            .map(|(record, it)| self.finish(record, it))
+            .collect()
+    }
+
+    fn scan(
+        &self,
+        index: usize,
+        records: &[RecordView<'_>],
+        partition: i32,
+        scanned: &mut [Scanned],
+    ) -> Result<()> {
+        let (scan, decoder, steps) = &self.scans[index];
+        let id_of = |at: usize| [partition.into(), records[at].offset.0].map(Value::Integer);
+        let (mut cells, mut decoded) = (Vec::new(), Vec::new());
+        for (at, record) in records
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| scan.bounds.admit(it, partition))
+        {
+            let outcome = match scan.source.is_latest {
+                true => latest_input(record, partition, decoder)
+                    .map(|row| scanned[at].add(index, id_of(at).into(), Ok(row))),
+                false => decoder
+                    .append(record, partition, &mut cells)
+                    .map(|()| decoded.push(at)),
+            };
+            if let Err(error) = outcome {
+                let drifted = self
+                    .drift
+                    .as_ref()
+                    .and_then(|it| it.examine(&scan.source, record, &self.schemas));
+                match drifted.unwrap_or(error) {
+                    error @ FormatError::Malformed(_) => scanned[at].fail(error),
+                    // The task stops at this record.
+                    error => {
+                        scanned[at].error = Some(error);
+                        break;
+                    }
+                }
+            }
+        }
+        let batch = batch_of(&steps.input, &cells, decoded.len())?;
+        if let Some(clock) = &scan.clock {
+            let times = with_plain_type(&clock.evaluate(&batch, &mut Failures::new())?);
+            for (row, at) in decoded.iter().enumerate() {
+                let earliest = &mut scanned[*at].earliest_micros;
+                *earliest = value_at(&times, row)?
+                    .as_integer()
+                    .into_iter()
+                    .chain(*earliest)
+                    .min();
+            }
+        }
+        for produced in steps.run(batch)? {
+            let at = decoded[produced.input];
+            let id = id_of(at).into_iter().chain(produced.id_suffix).collect();
+            scanned[at].add(index, id, produced.row.map_err(FormatError::Malformed));
+        }
+        Ok(())
+    }
+
+    fn finish(
+        &self,
+        record: &RecordView<'_>,
+        Scanned {
+            changes,
+            earliest_micros,
+            error,
+        }: Scanned,
+    ) -> Read {
+        error.map_or(Ok(()), Err)?;
+        let scans = || self.scans.iter().map(|(scan, ..)| scan);
+        let timestamp = match earliest_micros {
+            // A partition isn't idle while it skips old records.
+            None if scans().any(|it| it.bounds.are_ahead_of(record)) => 0,
+            None | Some(..0) if changes.is_empty() => return Ok(None),
+            Some(micros) => micros.div_euclid(1000),
+            None if scans().any(|it| it.clock.is_some()) => 0,
+            None => record.timestamp.0.max(0),
+        };
+        let input = InputRecord {
+            key: record.key.map(Vec::from),
+            is_tombstone: record.value.is_none(),
+        };
+        Ok(Some(Record::new(input, changes, timestamp)))
+    }
+}
+
+fn latest_input(
+    record: &RecordView<'_>,
+    partition: i32,
+    decoder: &Decoder,
+) -> Result<Row, FormatError> {
     let key = record.key.ok_or_else(Decoder::missing_key)?;
     let row = record
         .value
         .map(|_| decoder.row(record, partition))
         .transpose()?;
-    Ok(Latest::input(key, partition, record.timestamp.0, row))
+    let input = Latest::input(key, partition, record.timestamp.0, row);
+    check_key_size(&input[..1]).map_err(FormatError::Malformed)?;
+    Ok(input)
 }

@@ -13,8 +13,8 @@ mod topology;
 
 use serde::{Deserialize, Serialize};
 
-pub use plan::Plan;
-pub use results::TABLE_NAMESPACE;
+pub use plan::{Layout, Plan};
+pub use results::{ORIGINAL_NAME, STREAM_NAMESPACE, TABLE_NAMESPACE};
 pub use topology::Destination;
 
 use crate::data::{Row, Value};
@@ -23,6 +23,9 @@ use crate::data::{Row, Value};
 const KEY_BYTES_MAX: usize = 16_000;
 /// An error may quote a whole value.
 const REASON_CHARS_MAX: usize = 500;
+
+/// How the message of a [`Failure`] begins.
+pub const FAILED_ROW: &str = "can't compute the row";
 
 /// A row is added, updated or removed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -38,25 +41,43 @@ impl Change {
     fn of(id: Row, old: Option<Row>, new: Option<Row>) -> Option<Change> {
         (old != new).then_some(Change { id, old, new })
     }
+
+    fn size(&self) -> usize {
+        [&self.id]
+            .into_iter()
+            .chain(&self.old)
+            .chain(&self.new)
+            .map(|it| Value::size_of_all(it))
+            .sum()
+    }
 }
 
 type Outcome = Result<Change, Failure>;
 
 /// Why a row can't be computed.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("can't compute the row {id}: {reason}")]
+#[error("{FAILED_ROW} {id}: {reason}")]
 pub struct Failure {
     id: serde_json::Value,
     reason: String,
 }
 
 impl Failure {
+    fn overflow(id: &Row) -> Failure {
+        Failure::new(id, "an aggregate overflows")
+    }
+
     fn new(id: &Row, reason: &str) -> Failure {
         Failure {
             id: id.iter().map(Value::to_json).collect(),
             reason: reason.chars().take(REASON_CHARS_MAX).collect(),
         }
     }
+}
+
+/// For an error of a whole batch, which is no row's fault. Another worker may have widened a column before this one knows.
+fn retry_later(error: datafusion::error::DataFusionError) -> klamm_streams::Error {
+    klamm_streams::Error::Unavailable(error.to_string())
 }
 
 fn sortable(values: &[Value<'_>]) -> Vec<u8> {

@@ -12,12 +12,14 @@ use serde_json::{json, Value as Json};
 use super::input::InputRecord;
 use super::Change;
 use crate::data::{Field, Float, Type, Value};
-use crate::language::Kind;
+use crate::language::{Kind, Select};
 use crate::read::Metadata;
 
 /// Tells queries that the topic is read as its latest values.
 pub const TABLE_NAMESPACE: &str = "klamm.sql.table.";
-const STREAM_NAMESPACE: &str = "klamm.sql.stream.";
+pub const STREAM_NAMESPACE: &str = "klamm.sql.stream.";
+/// The property with a column's name, if Avro doesn't allow that.
+pub const ORIGINAL_NAME: &str = "klamm.sql.name";
 
 #[derive(Clone)]
 pub struct Results {
@@ -33,6 +35,7 @@ impl Results {
     pub(super) fn new(
         kind: Kind,
         selected: &DFSchema,
+        select: &Select,
         local_times: &BTreeSet<String>,
     ) -> Result<(Results, Vec<Expr>)> {
         let (mut fields, mut columns, mut key) = (Vec::<Field>::new(), Vec::new(), None);
@@ -43,8 +46,16 @@ impl Results {
                 key = Some(column.cast_to(&kind.unwrap_or(Type::Text).to_arrow(), selected)?);
                 continue;
             }
-            let is_free =
-                Metadata::named(name).is_none() && fields.iter().all(|it| it.name != *name);
+            if Metadata::named(name).is_some() && select.is_implicit(name) {
+                continue;
+            }
+            let is_reserved =
+                Metadata::named(name).is_some_and(|it| it != Metadata::Key || kind == Kind::Stream);
+            let is_free = !is_reserved && fields.iter().all(|it| it.name != *name);
+            ensure!(
+                select.uses.has_wildcard || is_avro_name(name) || !select.is_implicit(name),
+                "{name} needs a name: use AS"
+            );
             ensure!(
                 is_free,
                 "the result would have two columns {name}: give this one another name with AS"
@@ -63,7 +74,7 @@ impl Results {
             Kind::Stream => STREAM_NAMESPACE,
             Kind::Table => TABLE_NAMESPACE,
         };
-        let schema = record_schema(&fields, &format!("{namespace}Row"), local_times)?.to_string();
+        let schema = record_schema(&fields, &format!("{namespace}Row"), local_times).to_string();
         let results = Results {
             kind,
             schema,
@@ -103,32 +114,41 @@ impl Results {
     }
 }
 
-fn record_schema(fields: &[Field], record: &str, local_times: &BTreeSet<String>) -> Result<Json> {
-    let field = |(index, Field { name, kind, .. }): (_, &Field)| {
-        let is_valid = name.starts_with(|it: char| !it.is_ascii_digit())
-            && name
-                .chars()
-                .all(|it| it.is_ascii_alphanumeric() || it == '_');
-        ensure!(
-            is_valid,
-            "Avro doesn't allow the name \"{name}\": use AS, with letters, digits and underscores"
-        );
-        Ok(
-            json!({"name": name, "type": nullable_schema(name, kind, &format!("{record}_{index}"), local_times)?, "default": null}),
-        )
+fn is_avro_name(name: &str) -> bool {
+    avro_name(name) == name
+}
+
+fn avro_name(name: &str) -> String {
+    let prefix = if name.starts_with(|it: char| !it.is_ascii_digit()) {
+        ""
+    } else {
+        "_"
     };
-    Ok(
-        json!({"type": "record", "name": record, "fields": fields.iter().enumerate().map(field).collect::<Result<Vec<_>>>()?}),
+    format!(
+        "{prefix}{}",
+        name.replace(|it: char| !it.is_ascii_alphanumeric(), "_")
     )
 }
 
+fn record_schema(fields: &[Field], record: &str, local_times: &BTreeSet<String>) -> Json {
+    let mut taken = BTreeSet::from_iter(fields.iter().map(|it| it.name.clone()));
+    let field = |(index, Field { name, kind, .. }): (_, &Field)| {
+        let kind = nullable_schema(name, kind, &format!("{record}_{index}"), local_times);
+        if is_avro_name(name) {
+            return json!({"name": name, "type": kind, "default": null});
+        }
+        let numbered = (2..).map(|number| format!("{}_{number}", avro_name(name)));
+        let allowed = [avro_name(name)]
+            .into_iter()
+            .chain(numbered)
+            .find(|it| taken.insert(it.clone()));
+        json!({"name": allowed, "type": kind, "default": null, ORIGINAL_NAME: name})
+    };
+    json!({"type": "record", "name": record, "fields": Vec::from_iter(fields.iter().enumerate().map(field))})
+}
+
 /// `record` is its name, if it needs one.
-fn nullable_schema(
-    field: &str,
-    kind: &Type,
-    record: &str,
-    local_times: &BTreeSet<String>,
-) -> Result<Json> {
+fn nullable_schema(field: &str, kind: &Type, record: &str, local_times: &BTreeSet<String>) -> Json {
     let inner = |kind| nullable_schema(field, kind, record, local_times);
     let schema = match kind {
         Type::Boolean => json!("boolean"),
@@ -145,11 +165,11 @@ fn nullable_schema(
             json!({"type": "long", "logicalType": "local-timestamp-micros"})
         }
         Type::Timestamp => json!({"type": "long", "logicalType": "timestamp-micros"}),
-        Type::List(item) => json!({"type": "array", "items": inner(item)?}),
-        Type::Map(value) => json!({"type": "map", "values": inner(value)?}),
-        Type::Struct(it) => record_schema(&it.fields, record, local_times)?,
+        Type::List(item) => json!({"type": "array", "items": inner(item)}),
+        Type::Map(value) => json!({"type": "map", "values": inner(value)}),
+        Type::Struct(it) => record_schema(&it.fields, record, local_times),
     };
-    Ok(json!(["null", schema]))
+    json!(["null", schema])
 }
 
 fn write_fields(values: &[Value<'_>], fields: &[Field], out: &mut Vec<u8>) {

@@ -1,8 +1,27 @@
-//! [`Step`]: an operator without state.
+//! [`Steps`]: operators without state, which work on Arrow's batches.
 
-use super::expression::Expression;
+use std::ops::Range;
+
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions, UInt32Array,
+};
+use datafusion::arrow::compute::take;
+use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
+use datafusion::common::Result;
+
+use super::expression::{Expression, Failures};
 use super::{check_key_size, Change, Failure, Outcome};
-use crate::data::{Row, Value};
+use crate::data::{batch_of, value_at, with_plain_type, Row, Value};
+
+/// What happens to rows between a scan or an operator, and the next operator or the result.
+#[derive(Clone)]
+pub struct Steps {
+    pub input: SchemaRef,
+    pub steps: Vec<Step>,
+    pub checks: Vec<Check>,
+    /// An aggregate's row for no input. If that fails, as in `100 / count(*)`, it is only left out.
+    pub empty_row: Option<Row>,
+}
 
 #[derive(Clone)]
 pub enum Step {
@@ -15,77 +34,213 @@ pub enum Step {
     },
     /// Tells apart the rows of a union's inputs.
     Tag(i64),
-    /// Refuses a row if these columns together are too large for a store's key.
-    CheckKey(std::ops::Range<usize>),
-    /// Refuses a row without a time in this column.
-    CheckTime(usize),
 }
 
-/// Passes a change through the steps. A row that fails is absent from then on, so only its arrival is reported.
-pub fn run(steps: &[Step], Change { mut id, old, new }: Change, out: &mut Vec<Outcome>) {
-    let Some((step, rest)) = steps.split_first() else {
-        return out.extend(Change::of(id, old, new).map(Ok));
-    };
-    if let Step::Unnest { column, keeps_null } = *step {
-        let [mut old, mut new] = [old, new].map(|row| {
-            row.into_iter()
-                .flat_map(move |it| unnest(it, column, keeps_null))
-        });
-        let pairs =
-            std::iter::from_fn(|| Some((old.next(), new.next())).filter(|it| *it != (None, None)));
-        for (index, (old, new)) in (0..).zip(pairs) {
-            run(
-                rest,
-                Change {
-                    id: [&id[..], &[Value::Integer(index)]].concat(),
-                    old,
-                    new,
-                },
-                out,
-            );
+/// What the next operator requires of a row.
+#[derive(Clone)]
+pub enum Check {
+    /// These columns together fit into a store's key.
+    Key(Range<usize>),
+    /// This column has a time.
+    Time(usize),
+}
+
+/// One result of the row with the index `input`.
+pub struct Produced {
+    pub input: usize,
+    /// What its id has after that of the input.
+    pub id_suffix: Row,
+    pub row: Result<Row, String>,
+}
+
+impl Steps {
+    pub fn new(input: SchemaRef, steps: Vec<Step>) -> Steps {
+        Steps {
+            input,
+            steps,
+            checks: Vec::new(),
+            empty_row: None,
         }
-        return;
     }
-    if let Step::Tag(tag) = step {
-        id.push(Value::Integer(*tag));
+
+    /// Failures may be out of order.
+    pub fn run(&self, batch: RecordBatch) -> Result<Vec<Produced>> {
+        let mut rows = Rows {
+            inputs: (0..batch.num_rows()).collect(),
+            batch,
+            id_suffixes: Vec::new(),
+            failed: Vec::new(),
+        };
+        for step in &self.steps {
+            rows.apply(step)?;
+        }
+        let columns = Vec::from_iter(rows.batch.columns().iter().map(with_plain_type));
+        let row_at = |index| {
+            let mut row = Row::with_capacity(columns.len());
+            for column in &columns {
+                row.push(value_at(column, index).map_err(|it| it.message().into_owned())?);
+            }
+            self.checks
+                .iter()
+                .try_for_each(|it| it.apply(&row))
+                .map(|()| row)
+        };
+        let mut produced = std::mem::take(&mut rows.failed);
+        produced.extend((0..rows.inputs.len()).map(|index| rows.produced(index, row_at(index))));
+        Ok(produced)
     }
-    let old = old.and_then(|row| step.apply(row).ok()?);
-    let new = new.and_then(|row| {
-        step.apply(row)
-            .map_err(|reason| out.push(Err(Failure::new(&id, &reason))))
-            .ok()?
-    });
-    if old.is_some() || new.is_some() {
-        run(rest, Change { id, old, new }, out);
+
+    /// Returns each outcome with the index of its change. A row that fails is absent from then on, so only its arrival is reported.
+    pub fn run_changes(&self, changes: Vec<Change>) -> Result<Vec<(usize, Outcome)>> {
+        let (mut ids, mut inputs, mut cells) = (Vec::new(), Vec::new(), Vec::new());
+        for (index, Change { id, old, new }) in changes.into_iter().enumerate() {
+            ids.push((id, new != self.empty_row));
+            for (row, is_new) in [(old, false), (new, true)] {
+                inputs.extend(row.is_some().then_some((index, is_new)));
+                cells.extend(row.into_iter().flatten());
+            }
+        }
+        let mut produced = self.run(batch_of(&self.input, &cells, inputs.len())?)?;
+        let compare = |a: &Produced, b: &Produced| {
+            (inputs[a.input].0, &a.id_suffix).cmp(&(inputs[b.input].0, &b.id_suffix))
+        };
+        produced.sort_by(compare);
+        let mut outcomes = Vec::new();
+        for versions in produced.chunk_by_mut(|a, b| compare(a, b).is_eq()) {
+            let (index, _) = inputs[versions[0].input];
+            let (id, reports_failure) = &ids[index];
+            let (id, mut old, mut new) = ([&id[..], &versions[0].id_suffix].concat(), None, None);
+            for version in versions {
+                match (&mut version.row, inputs[version.input].1) {
+                    (Ok(row), false) => old = Some(std::mem::take(row)),
+                    (Ok(row), true) => new = Some(std::mem::take(row)),
+                    (Err(reason), true) if *reports_failure => {
+                        outcomes.push((index, Err(Failure::new(&id, reason))))
+                    }
+                    (Err(_), _) => {}
+                }
+            }
+            outcomes.extend(Change::of(id, old, new).map(|it| (index, Ok(it))));
+        }
+        Ok(outcomes)
     }
 }
 
-impl Step {
-    fn apply(&self, row: Row) -> Result<Option<Row>, String> {
+impl Check {
+    fn apply(&self, row: &Row) -> Result<(), String> {
         match self {
-            Step::Filter(condition) => Ok(condition.holds(&row)?.then_some(row)),
-            Step::Project(columns) => columns
-                .iter()
-                .map(|it| it.evaluate(&row))
-                .collect::<Result<_, _>>()
-                .map(Some),
-            Step::CheckKey(columns) => check_key_size(&row[columns.clone()]).map(|()| Some(row)),
-            Step::CheckTime(column) if row[*column].is_null() => {
+            Check::Key(columns) => check_key_size(&row[columns.clone()]),
+            Check::Time(column) if row[*column].is_null() => {
                 Err("the time is null, so a grace can't apply".into())
             }
-            Step::CheckTime(_) | Step::Unnest { .. } | Step::Tag(_) => Ok(Some(row)),
+            Check::Time(_) => Ok(()),
         }
     }
 }
 
-fn unnest(mut row: Row, column: usize, keeps_null: bool) -> impl Iterator<Item = Row> {
-    let items = match std::mem::take(&mut row[column]) {
-        Value::List(items) => items,
-        null => Vec::from_iter(keeps_null.then_some(null)),
-    };
-    items.into_iter().map(move |item| {
-        let mut row = row.clone();
-        row[column] = item;
-        row
-    })
+/// A batch on its way through the steps, with the origin of each row.
+struct Rows {
+    batch: RecordBatch,
+    inputs: Vec<usize>,
+    /// A column for each step that extends the ids.
+    id_suffixes: Vec<Vec<i64>>,
+    failed: Vec<Produced>,
+}
+
+impl Rows {
+    fn apply(&mut self, step: &Step) -> Result<()> {
+        let (mut failures, all) = (Failures::new(), 0..self.inputs.len());
+        let kept = match step {
+            Step::Filter(condition) => {
+                let holds = condition.evaluate(&self.batch, &mut failures)?;
+                let holds = holds.as_boolean_opt();
+                Vec::from_iter(
+                    all.filter(|row| holds.is_some_and(|it| it.is_valid(*row) && it.value(*row))),
+                )
+            }
+            Step::Project(columns) => {
+                let columns = columns
+                    .iter()
+                    .map(|it| it.evaluate(&self.batch, &mut failures));
+                self.set_columns(columns.collect::<Result<_>>()?)?;
+                all.filter(|it| !failures.contains_key(it)).collect()
+            }
+            Step::Unnest { column, keeps_null } => return self.unnest(*column, *keeps_null),
+            Step::Tag(tag) => {
+                self.id_suffixes.push(vec![*tag; all.len()]);
+                return Ok(());
+            }
+        };
+        for (index, reason) in failures {
+            self.failed.push(self.produced(index, Err(reason)));
+        }
+        match kept.len() < self.inputs.len() {
+            true => self.select(&kept, None),
+            false => Ok(()),
+        }
+    }
+
+    fn unnest(&mut self, column: usize, keeps_null: bool) -> Result<()> {
+        let lists = self.batch.column(column).as_list::<i32>();
+        let (mut rows, mut items, mut positions) = (Vec::new(), Vec::new(), Vec::new());
+        for (row, ends) in lists.value_offsets().windows(2).enumerate() {
+            let count = if lists.is_valid(row) {
+                ends[1] - ends[0]
+            } else {
+                keeps_null.into()
+            };
+            for position in 0..count {
+                rows.push(row);
+                items.push(lists.is_valid(row).then_some((ends[0] + position) as u32));
+                positions.push(position.into());
+            }
+        }
+        let items = take(lists.values(), &UInt32Array::from(items), None)?;
+        self.select(&rows, Some((column, items)))?;
+        self.id_suffixes.push(positions);
+        Ok(())
+    }
+
+    /// Continues with these rows, and perhaps with other values in one column.
+    fn select(&mut self, rows: &[usize], replaced: Option<(usize, ArrayRef)>) -> Result<()> {
+        self.inputs = rows.iter().map(|it| self.inputs[*it]).collect();
+        for suffix in &mut self.id_suffixes {
+            *suffix = rows.iter().map(|it| suffix[*it]).collect();
+        }
+        let rows = UInt32Array::from_iter_values(rows.iter().map(|it| *it as u32));
+        let columns =
+            self.batch
+                .columns()
+                .iter()
+                .enumerate()
+                .map(|(index, column)| match &replaced {
+                    Some((replaced, values)) if *replaced == index => Ok(values.clone()),
+                    _ => take(column, &rows, None),
+                });
+        self.set_columns(columns.collect::<Result<_, _>>()?)
+    }
+
+    fn set_columns(&mut self, columns: Vec<ArrayRef>) -> Result<()> {
+        let fields = Vec::from_iter(
+            columns
+                .iter()
+                .map(|it| Field::new("", it.data_type().clone(), true)),
+        );
+        let options = RecordBatchOptions::new().with_row_count(Some(self.inputs.len()));
+        self.batch =
+            RecordBatch::try_new_with_options(Schema::new(fields).into(), columns, &options)?;
+        Ok(())
+    }
+
+    fn produced(&self, index: usize, row: Result<Row, String>) -> Produced {
+        Produced {
+            input: self.inputs[index],
+            id_suffix: self
+                .id_suffixes
+                .iter()
+                .map(|it| Value::Integer(it[index]))
+                .collect(),
+            row,
+        }
+    }
 }

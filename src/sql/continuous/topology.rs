@@ -6,78 +6,75 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::Arc;
 
 use klamm_streams::format::{Ignored, Nullable, Raw, Text};
-use klamm_streams::{Stream, Topic, Topology};
+use klamm_streams::{Data, MapProcessor, Stream, Topic, Topology};
 
 use super::input::{Input, InputRecord};
-use super::operators::Latest;
-use super::plan::{Branch, Flow, Origin};
-use super::{step, Change, Outcome, Plan};
+use super::operators::{Aggregate, Latest, Partial, RowByRow};
+use super::plan::{Branch, Flow, Operator, Origin, Stateful};
+use super::{retry_later, Change, Outcome, Plan};
 use crate::data::{Row, Value};
-use crate::read::Schemas;
+use crate::read::{Drift, Schemas};
 
 /// Where a query writes.
 pub struct Destination<'a> {
     pub topic: &'a str,
     pub schema_id: u32,
+    /// The records of so many input partitions keep their partition.
+    pub kept_partitions: i32,
     pub dead_letters: Option<&'a str>,
     /// Counts the rows that go there after an operator with state. The library counts the malformed records.
     pub failed_rows: Arc<AtomicU64>,
+    /// Learns of records that need other columns.
+    pub drift: Option<Drift>,
 }
 
 /// `None` after an operator with state.
 type Key = Option<InputRecord>;
 type Changes = Stream<Key, Change>;
-type Records = Stream<InputRecord, Vec<(usize, Change)>>;
+type Records = Stream<Key, Vec<(usize, Change)>>;
 
 impl Plan {
     pub fn topology(&self, schemas: &Schemas, destination: &Destination<'_>) -> Topology {
         let (topology, mut inputs) = (Topology::new(), BTreeMap::new());
-        collect_inputs(&self.flow, schemas, &mut inputs);
-        let read = |(topic, input): (_, Input)| {
-            (
-                topic,
-                (
-                    topology.stream_with(topic, move |record, partition| {
-                        input.read(record, partition)
-                    }),
-                    0..,
-                ),
-            )
-        };
+        for (scan, steps) in self.flow.scans() {
+            let new = || Input::new(schemas.clone(), destination.drift.clone());
+            inputs
+                .entry(&*scan.source.topic)
+                .or_insert_with(new)
+                .add(scan, steps);
+        }
         let mut wiring = Wiring {
-            topics: inputs.into_iter().map(read).collect(),
+            plan: self,
+            topics: BTreeMap::new(),
             operators: 0,
             destination,
         };
+        for (topic, input) in inputs {
+            let records = topology.stream_with_batches(topic, move |records, partition| {
+                input.read(records, partition)
+            });
+            let records = match self.is_in_one_task {
+                true => records
+                    .key_by(|_, _| ())
+                    .in_one_task(&wiring.name("input"))
+                    .key_by(|_, _| None),
+                false => records.map(|input, changes| (Some(input), changes)),
+            };
+            wiring.topics.insert(topic, (records, 0..));
+        }
         let (results, schema_id) = (self.results.clone(), destination.schema_id);
         let records = wiring
             .flow(&self.flow, false)
             .map(move |input, change| results.record(schema_id, input, change));
-        records.to(&Topic::new(destination.topic, Nullable(Raw), Nullable(Raw)));
+        let topic = Topic::new(destination.topic, Nullable(Raw), Nullable(Raw));
+        records.to_same_partitions(&topic, destination.kept_partitions);
         topology
     }
 }
 
-/// A topology reads each topic once. [`Wiring`] visits the scans in the same order.
-fn collect_inputs<'a>(flow: &'a Flow, schemas: &Schemas, inputs: &mut BTreeMap<&'a str, Input>) {
-    for Branch { origin, steps } in &flow.branches {
-        match origin {
-            Origin::Scan(scan) => inputs
-                .entry(&scan.source.topic)
-                .or_default()
-                .add(scan, steps, schemas),
-            Origin::Latest(input) | Origin::Aggregate(.., input) => {
-                collect_inputs(input, schemas, inputs)
-            }
-            Origin::Join(.., sides) => sides
-                .iter()
-                .for_each(|it| collect_inputs(it, schemas, inputs)),
-        }
-    }
-}
-
 struct Wiring<'a> {
-    /// Each with the indexes of its remaining scans.
+    plan: &'a Plan,
+    /// A topology reads each topic once. Each has the indexes of its remaining scans, in the order of [`Flow::scans`].
     topics: BTreeMap<&'a str, (Records, RangeFrom<usize>)>,
     operators: usize,
     destination: &'a Destination<'a>,
@@ -86,71 +83,95 @@ struct Wiring<'a> {
 impl Wiring<'_> {
     /// `meets_state` says whether it will be merged with the results of an operator.
     fn flow(&mut self, flow: &Flow, meets_state: bool) -> Changes {
-        let branches = flow
-            .branches
-            .iter()
-            .map(|it| match (self.branch(it), &it.origin) {
-                // Merged streams share their tasks. If those had state, the topic could never get more partitions.
-                (records, Origin::Scan(_)) if meets_state || flow.has_state() => records
-                    .key_by(|_, it| it.id.clone())
-                    .repartition(&self.name("scan"))
-                    .key_by(|_, _| None),
-                (changes, _) => changes,
-            });
+        // Merged streams share their tasks. If those had state, the topic could never get more partitions.
+        let moves_scans = (meets_state || flow.has_state()) && !self.plan.is_in_one_task;
+        let branches = flow.branches.iter().map(|branch| match &branch.origin {
+            Origin::Scan(scan) if moves_scans => self
+                .scan(&scan.source.topic)
+                .key_by(|_, it| it.id.clone())
+                .repartition(&self.name("scan"))
+                .key_by(|_, _| None),
+            Origin::Scan(scan) => self.scan(&scan.source.topic),
+            Origin::State(stateful) => self.after_state(stateful, branch),
+        });
         branches
             .reduce(|all, next| all.merge(&next))
             .expect("a flow has a branch")
     }
 
-    fn branch(&mut self, branch: &Branch) -> Changes {
-        let outcomes = match branch.origin {
-            Origin::Scan(ref scan) => return self.scan(&scan.source.topic),
-            Origin::Latest(ref input) => (by_key(self.flow(input, false), 1)
-                .flat_map_values(|it| it.new))
-            .process_with_maps(&self.name("latest"), Latest),
-            Origin::Aggregate(ref aggregate, keys, ref input) => {
-                (by_key(self.flow(input, false), keys).map_values(|it| (it.old, it.new)))
-                    .process_with_maps(&self.name("aggregate"), aggregate.clone())
-            }
-            Origin::Join(ref join, keys, ref inputs) => {
-                let [left, right] = [0, 1].map(|side| {
-                    by_key(self.flow(&inputs[side], inputs[1 - side].has_state()), keys)
-                        .map_values(move |it| (side, it))
-                });
-                left.merge(&right)
-                    .process_with_maps(&self.name("join"), (**join).clone())
-            }
-        };
-        let steps = branch.steps.clone();
-        self.without_failures(outcomes.flat_map(move |_, outcome| {
-            let mut outcomes = Vec::new();
-            match outcome {
-                Ok(change) => step::run(&steps, change, &mut outcomes),
-                failure => outcomes.push(failure),
-            }
-            outcomes.into_iter().map(|it| (None, it))
-        }))
-    }
-
     fn scan(&mut self, topic: &str) -> Changes {
         let (records, scans) = self.topics.get_mut(topic).expect("its input was collected");
         let scan = scans.next();
-        records.flat_map(move |key, changes| {
+        records.flat_map_values(move |changes| {
             let own = changes
                 .into_iter()
                 .filter(move |(index, _)| Some(*index) == scan);
-            own.map(move |(_, change)| (Some(key.clone()), change))
+            own.map(|(_, change)| change)
         })
+    }
+
+    fn after_state(&mut self, stateful: &Stateful, branch: &Branch) -> Changes {
+        let outcomes = self.operator(stateful).key_by(|_, _| None);
+        let mut changes = self.without_failures(outcomes);
+        if stateful.rows_change && !self.plan.dialect.is_first() {
+            changes = consolidated(changes);
+        }
+        let steps = branch.steps.clone();
+        self.without_failures(
+            changes.flat_map_batches(move |batch| steps.run_changes(batch).map_err(retry_later)),
+        )
+    }
+
+    fn operator(
+        &mut self,
+        Stateful {
+            operator,
+            keys,
+            inputs,
+            ..
+        }: &Stateful,
+    ) -> Stream<Row, Outcome> {
+        let meets_state = inputs.iter().any(Flow::has_state);
+        let inputs = Vec::from_iter(
+            inputs
+                .iter()
+                .map(|it| by_key(self.flow(it, meets_state), *keys)),
+        );
+        let sides = || {
+            let [left, right] = [0, 1].map(|side| inputs[side].map_values(move |it| (side, it)));
+            left.merge(&right)
+        };
+        let (name, input) = (&self.name(operator.name()), &inputs[0]);
+        match operator.clone() {
+            Operator::Latest => input
+                .flat_map_values(|it| it.new)
+                .process_with_maps(name, Latest),
+            Operator::Aggregate(it) if self.plan.dialect.is_first() => input
+                .map_values(|it| (it.old, it.new))
+                .process_with_maps(name, RowByRow(it)),
+            Operator::Aggregate(it) => {
+                partials(input, it.clone(), *keys).process_with_maps(name, it)
+            }
+            Operator::Sessions(it) => input.process_with_maps(name, it),
+            // With a grace, rows wait for their time anyway.
+            Operator::Over(it) if it.grace.is_some() => {
+                input.map_values(|it| vec![it]).process_with_maps(name, it)
+            }
+            Operator::Over(it) => process_together(input, Change::size, name, it),
+            Operator::Join(it) => sides().process_with_maps(name, it),
+            Operator::AsOfJoin(it) if it.grace.is_some() => sides()
+                .map_values(|it| vec![it])
+                .process_with_maps(name, it),
+            Operator::AsOfJoin(it) => process_together(&sides(), |(_, it)| it.size(), name, it),
+        }
     }
 
     fn without_failures(&self, outcomes: Stream<Key, Outcome>) -> Changes {
         let Some(topic) = self.destination.dead_letters else {
             return outcomes.try_map_values(|it| it);
         };
-        let ((changes, failures), count) = (
-            outcomes.branch(|_, it| it.is_ok()),
-            self.destination.failed_rows.clone(),
-        );
+        let (changes, failures) = outcomes.branch(|_, it| it.is_ok());
+        let count = self.destination.failed_rows.clone();
         failures
             .inspect(move |_, _| _ = count.fetch_add(1, Relaxed))
             .flat_map(|_, outcome| outcome.err().map(|it| ((), it.to_string())))
@@ -158,6 +179,7 @@ impl Wiring<'_> {
         changes.flat_map_values(Result::ok)
     }
 
+    /// An operator's number is higher than those of its inputs.
     fn name(&mut self, operator: &str) -> String {
         self.operators += 1;
         format!("{operator}{}", self.operators)
@@ -166,31 +188,65 @@ impl Wiring<'_> {
 
 /// Makes the first columns the key. If an update changes that, it becomes a removal and an addition.
 fn by_key(changes: Changes, columns: usize) -> Stream<Row, Change> {
-    changes.flat_map(
-        move |_,
-              Change {
-                  id,
-                  mut old,
-                  mut new,
-              }| {
-            let [from, to] = [&mut old, &mut new].map(|row| {
-                Some(Row::from_iter(
-                    row.as_mut()?.drain(..columns).map(Value::normalized),
-                ))
-            });
-            let removal = from.filter(|it| Some(it) != to.as_ref()).map(|key| {
-                (
-                    key,
-                    Change {
-                        id: id.clone(),
-                        old: old.take(),
-                        new: None,
-                    },
-                )
-            });
-            removal
-                .into_iter()
-                .chain(to.map(|key| (key, Change { id, old, new })))
-        },
-    )
+    changes.flat_map(move |_, mut change| {
+        let key_of = |row: &mut Row| Row::from_iter(row.drain(..columns).map(Value::normalized));
+        let (from, to) = (
+            change.old.as_mut().map(key_of),
+            change.new.as_mut().map(key_of),
+        );
+        let removal = from
+            .filter(|it| Some(it) != to.as_ref())
+            .and_then(|key| Some((key, Change::of(change.id.clone(), change.old.take(), None)?)));
+        removal.into_iter().chain(to.map(|key| (key, change)))
+    })
+}
+
+/// Leaves one change of each row for each commit.
+fn consolidated(changes: Changes) -> Changes {
+    let add = |total: &mut Option<Change>, next: Change| {
+        let old = total.take().map_or(next.old, |it| it.old);
+        total
+            .insert(Change {
+                id: next.id,
+                old,
+                new: next.new,
+            })
+            .size()
+    };
+    changes
+        .map(|_, mut change| (std::mem::take(&mut change.id), change))
+        .combine(add)
+        .flat_map(|id, total| total.and_then(|it| Some((None, Change::of(id, it.old, it.new)?))))
+}
+
+/// Aggregates each commit's rows before they are repartitioned.
+fn partials(
+    input: &Stream<Row, Change>,
+    aggregate: Aggregate,
+    keys: usize,
+) -> Stream<Row, Partial> {
+    let partials = input
+        .combine(move |partial: &mut Partial, it| partial.add(&aggregate.calls, it.old, it.new));
+    match keys {
+        0 => partials.start_with(Row::new(), Partial::default()),
+        _ => partials,
+    }
+}
+
+/// For an operator that visits a key's neighbouring rows once for all changes of a commit.
+fn process_together<T: Data, P: MapProcessor<Key = Row, Input = Vec<T>>>(
+    input: &Stream<Row, T>,
+    size: fn(&T) -> usize,
+    name: &str,
+    operator: P,
+) -> Stream<Row, P::Output> {
+    let add = move |(all, bytes): &mut (Vec<T>, usize), next| {
+        *bytes += size(&next);
+        all.push(next);
+        *bytes
+    };
+    input
+        .combine(add)
+        .map_values(|(all, _)| all)
+        .process_with_maps(name, operator)
 }

@@ -11,7 +11,7 @@ use datafusion::arrow::compute::{cast_with_options, CastOptions};
 use datafusion::arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int64Type, SchemaRef};
 use datafusion::common::{plan_err, Result};
 
-use super::{Float, Value, DECIMAL_DIGITS_MAX};
+use super::{Value, DECIMAL_DIGITS_MAX};
 
 /// `cells` has one row after the other.
 pub fn batch_of(schema: &SchemaRef, cells: &[Value<'_>], rows: usize) -> Result<RecordBatch> {
@@ -48,8 +48,15 @@ pub fn array_of(kind: &DataType, values: &[&Value<'_>]) -> Result<ArrayRef> {
     Ok(match kind {
         DataType::Null => Arc::new(NullArray::new(values.len())),
         DataType::Boolean => Arc::new(collect!(BooleanArray, Value::Boolean(it) => *it)),
+        DataType::Int64 | DataType::Decimal128(..)
+            if values.iter().any(|it| matches!(it, Value::Float(_))) =>
+        {
+            return plan_err!("a column of integers has been widened");
+        }
         DataType::Int64 => Arc::new(collect!(Int64Array, Value::Integer(it) => *it)),
-        DataType::Float64 => Arc::new(collect!(Float64Array, Value::Float(Float(it)) => *it)),
+        DataType::Float64 => Arc::new(Float64Array::from_iter(
+            values.iter().map(|it| it.as_float()),
+        )),
         DataType::Decimal128(..) => Arc::new(
             collect!(Decimal128Array, Value::Decimal(it) => *it).with_data_type(kind.clone()),
         ),
@@ -86,6 +93,12 @@ pub fn array_of(kind: &DataType, values: &[&Value<'_>]) -> Result<ArrayRef> {
         }
         _ => cast(&array_of(&underlying(kind)?, values)?, kind)?,
     })
+}
+
+/// The same values in a type that [`value_at`] reads faster, if there is one.
+pub fn with_plain_type(array: &ArrayRef) -> ArrayRef {
+    let plain = underlying(array.data_type()).and_then(|it| cast(array, &it));
+    plain.unwrap_or_else(|_| array.clone())
 }
 
 pub fn value_at(array: &dyn Array, index: usize) -> Result<Value<'static>> {
@@ -135,7 +148,7 @@ fn underlying(kind: &DataType) -> Result<DataType> {
 }
 
 /// Fails where a value doesn't fit, instead of making it null.
-fn cast(array: &dyn Array, kind: &DataType) -> Result<ArrayRef> {
+pub fn cast(array: &dyn Array, kind: &DataType) -> Result<ArrayRef> {
     let options = CastOptions {
         safe: false,
         ..CastOptions::default()

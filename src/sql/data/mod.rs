@@ -1,9 +1,10 @@
 //! Values, their types, and their form in Arrow.
 
 mod arrays;
+mod numbers;
 mod types;
 mod value;
 
-pub use arrays::{array_of, batch_of, value_at};
+pub use arrays::{array_of, batch_of, cast, value_at, with_plain_type};
 pub use types::{Field, Struct, TimeKind, Type, DECIMAL_DIGITS_MAX};
 pub use value::{Float, Row, Value};

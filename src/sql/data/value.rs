@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::hash::{Hash, Hasher};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub type Row = Vec<Value<'static>>;
 
 /// The column's type says what it means. Its MessagePack is stored, so the names are short.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Value<'a> {
     #[default]
     #[serde(rename = "n")]
@@ -57,6 +58,12 @@ impl PartialEq for Float {
 
 impl Eq for Float {}
 
+impl Hash for Float {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.0.to_bits().hash(state);
+    }
+}
+
 impl<'a> Value<'a> {
     pub fn float(number: f64) -> Self {
         Value::Float(Float(number))
@@ -93,6 +100,13 @@ impl<'a> Value<'a> {
     pub fn as_integer(&self) -> Option<i64> {
         match self {
             Value::Integer(number) => Some(*number),
+            _ => None,
+        }
+    }
+
+    pub fn as_text(&self) -> Option<&str> {
+        match self {
+            Value::Text(text) => Some(text),
             _ => None,
         }
     }

@@ -3,11 +3,14 @@
 mod decimals;
 mod declared;
 mod exact;
+mod lateral;
 mod select;
+mod sessions;
 mod spelling;
 mod statement;
 mod table_function;
 mod time;
+mod wildcards;
 mod windows;
 
 use std::collections::BTreeSet;
@@ -26,9 +29,10 @@ use serde::{Deserialize, Serialize};
 
 pub use exact::checked_operator;
 pub use select::{Select, Sources};
+pub use sessions::{expand_sessions, session_of, MISPLACED_SESSION};
 pub use spelling::resolve;
 pub use statement::{is_complete, parse, parse_duration, Create, Kind, Options, Statement};
-pub use windows::{interval_micros, time_of, window_of};
+pub use windows::{interval_micros, time_of, window_of, MICROS_PER_DAY};
 
 use crate::data::Type;
 use crate::read::Source;
@@ -63,10 +67,12 @@ pub fn context(mut config: SessionConfig, runtime: Arc<RuntimeEnv>) -> SessionCo
         .with_runtime_env(runtime)
         .with_default_features()
         .with_type_planner(Arc::new(Microseconds))
+        .with_relation_planners(vec![Arc::new(lateral::LateralUnnest)])
         .with_analyzer_rule(Arc::new(exact::ExactNumbers));
     let context = SessionContext::new_with_state(state.build());
     windows::functions()
         .into_iter()
+        .chain([sessions::function()])
         .for_each(|it| context.register_udf(it));
     context
 }
@@ -84,6 +90,16 @@ impl Select {
 
     /// The plan before any analysis, with a table for each source.
     pub async fn plan(
+        &self,
+        context: &SessionContext,
+        sources: &Sources,
+        table: impl Fn(&Source) -> Arc<dyn TableProvider>,
+    ) -> Result<LogicalPlan> {
+        expand_sessions(self.plan_as_written(context, sources, table).await?)
+    }
+
+    /// The same, but it can't run if it has sessions.
+    pub async fn plan_as_written(
         &self,
         context: &SessionContext,
         sources: &Sources,

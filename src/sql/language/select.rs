@@ -16,7 +16,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::declared::{declare, have_same_name};
 use super::exact::check_set_operations;
 use super::statement::tokenize;
-use super::{table_function, time, Dialect};
+use super::{lateral, table_function, time, wildcards, Dialect};
 use crate::data::{Field, Struct, Type};
 use crate::read::connect::{PAYLOAD, SCHEMA};
 use crate::read::{Envelopes, Formats, Metadata, Source};
@@ -36,7 +36,7 @@ pub struct Uses {
     pub tables: BTreeMap<String, Table>,
     /// For each query around the one that is being visited, the names after its `WITH`, and how many of them are defined so far.
     scopes: Vec<(Vec<Ident>, usize)>,
-    pub(super) has_wildcard: bool,
+    pub has_wildcard: bool,
     /// All words in lower case, those that occur without one of their fields, and those that occur with one.
     words: BTreeSet<String>,
     whole_words: BTreeSet<String>,
@@ -51,10 +51,24 @@ pub struct Table {
     declared: Vec<Field>,
 }
 
+impl Table {
+    /// Whether the source has the types that are declared.
+    pub fn allows(&self, source: &Source) -> Result<bool> {
+        let mut fields = source.value.fields.clone();
+        self.declared
+            .iter()
+            .try_for_each(|it| declare(&mut fields, it.clone()))?;
+        Ok(fields == source.value.fields)
+    }
+}
+
 impl Select {
     pub fn parse(text: &str) -> Result<Select> {
         let mut parser = parser(text)?;
-        let mut statement = parser.parse_statement()?;
+        let mut statement = parser.parse_statement().map_err(|error| match text.to_uppercase().contains("SYSTEM_TIME") {
+            true => anyhow!("instead of FOR SYSTEM_TIME, write a ASOF JOIN b MATCH_CONDITION (a.time >= b.time) ON a.id = b.id"),
+            false => error.into(),
+        })?;
         ensure!(
             parser.peek_token() != Token::Minus,
             "a name with a hyphen needs double quotes, as in FROM \"page-views\""
@@ -281,6 +295,8 @@ impl VisitorMut for Uses {
         if select.prewhere.is_some() {
             return ControlFlow::Break(anyhow!("use WHERE instead of PREWHERE"));
         }
+        lateral::group_joins(&mut select.from);
+        wildcards::exclude_selected_metadata(&mut select.projection);
         let is_wildcard = |it| {
             matches!(
                 it,

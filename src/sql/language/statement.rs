@@ -60,6 +60,8 @@ impl Kind {
 /// What `WITH (…)` sets.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Options {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consistent: Option<bool>,
     pub dead_letters: Option<String>,
     pub grace: Option<Duration>,
     pub idle_timeout: Option<Duration>,
@@ -70,6 +72,7 @@ impl Display for Options {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let duration = |name, it: Duration| format!("{name} = '{} seconds'", it.as_secs_f64());
         let options = [
+            self.consistent.map(|it| format!("consistent = {it}")),
             self.dead_letters
                 .as_ref()
                 .map(|it| format!("dead_letters = '{it}'")),
@@ -214,11 +217,12 @@ impl Input<'_> {
                 other => bail!("expected a value for {name}, found {other}"),
             };
             match &*name {
+                "consistent" => options.consistent = Some(value.to_lowercase().parse().map_err(|_| anyhow!("consistent must be true or false"))?),
                 "dead_letters" => options.dead_letters = Some(value.parse::<TopicName>().map_err(Error::msg)?.to_string()),
                 "grace" => options.grace = Some(parse_duration(&value)?),
                 "idle_timeout" => options.idle_timeout = Some(parse_duration(&value)?),
                 "partitions" => options.partitions = Some(value.parse().map_err(|_| anyhow!("partitions must be a number"))?),
-                _ => bail!("there is no option {name}, only dead_letters, grace, idle_timeout and partitions"),
+                _ => bail!("there is no option {name}, only consistent, dead_letters, grace, idle_timeout and partitions"),
             }
             _ = self.parser.consume_token(&Token::Comma);
         }

@@ -15,7 +15,7 @@ use datafusion::logical_expr::{
 
 use crate::data::Type;
 
-const MICROS_PER_DAY: i64 = 86_400_000_000;
+pub const MICROS_PER_DAY: i64 = 86_400_000_000;
 pub const MILLISECONDS: DataType = DataType::Timestamp(TimeUnit::Millisecond, None);
 /// The start of the year 10000.
 const MICROS_MAX: i64 = 253_402_300_800_000_000;

@@ -24,7 +24,7 @@ impl Catalog {
     pub async fn create(
         &mut self,
         create: &Create,
-        sources: Sources,
+        mut sources: Sources,
         input_partitions: i32,
     ) -> Result<()> {
         let Create {
@@ -34,6 +34,9 @@ impl Catalog {
             select,
             ..
         } = create;
+        for source in sources.values_mut() {
+            source.written_by = self.describe_writer(source).await?;
+        }
         let plan = Plan::new(*kind, select, &sources, options).await?;
         self.check_dead_letters(options, name, &sources).await?;
         for source in sources.values() {
@@ -68,11 +71,8 @@ impl Catalog {
                 "delete"
             },
         );
-        let topic = new_topic(
-            name,
-            options.partitions.unwrap_or(input_partitions),
-            &[policy, TIME_OF_WRITING],
-        );
+        let partitions = options.partitions.unwrap_or(input_partitions);
+        let topic = new_topic(name, partitions, &[policy, TIME_OF_WRITING]);
         let admin = self.cluster.client.admin();
         admin.create_topic(&topic).await?;
         let created = admin
@@ -88,6 +88,9 @@ impl Catalog {
             select: select.text.clone(),
             dialect: select.dialect,
             sources,
+            layout: plan.layout,
+            kept_partitions: (plan.key_topics.len() == 1 && partitions == input_partitions)
+                .then_some(partitions),
             options: options.clone(),
             state: State::Active,
         };
@@ -105,6 +108,10 @@ impl Catalog {
         ensure!(
             changed.partitions.is_none(),
             "the number of partitions can't change, since keys would move"
+        );
+        ensure!(
+            changed.consistent.is_none(),
+            "the option consistent can't change: create another query"
         );
         let change = |query: &mut Definition| {
             let options = &mut query.options;

@@ -1,11 +1,13 @@
 //! A user's continuous queries in the cluster: their definitions, the statements that change them, and the workers.
 
 mod catalog;
+mod chain;
 mod definition;
 mod journal;
 mod manage;
 mod runner;
 mod status;
+mod widening;
 mod worker;
 
 pub use catalog::Catalog;

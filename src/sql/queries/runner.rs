@@ -11,15 +11,18 @@ use futures_util::FutureExt;
 use klamm_client::{ClientError, Producer, ProducerConfig, ProducerRecord, TransactionError};
 use klamm_model::{Offset, Timestamp};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
-use klamm_streams::{Config, Counters, Error, Instance};
+use klamm_streams::{Config, Counters, Error, Instance, Upstream};
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout, Instant};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+use super::chain::Chain;
 use super::definition::{Definition, State};
 use super::status::{Report, ERROR_INTERVAL_MS};
 use super::{Catalog, WorkerArgs};
-use crate::continuous::Destination;
+use crate::continuous::{Destination, FAILED_ROW};
+use crate::read::Drift;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
@@ -36,6 +39,7 @@ pub struct Runner {
     /// The total of the instances that have stopped.
     counters: Counters,
     failed_rows: Arc<AtomicU64>,
+    drift: Drift,
     producer: Producer,
     report_key: String,
     reported: Report,
@@ -54,11 +58,12 @@ impl Runner {
             instances: Vec::new(),
             counters: Counters::default(),
             failed_rows: Arc::default(),
+            drift: Drift::default(),
             reported: Report::default(),
         }
     }
 
-    /// Returns when it is stopped, or has recorded that the query has failed.
+    /// Returns when it is stopped, or has recorded that the query has failed or has other columns.
     pub async fn run(mut self, stop: CancellationToken) {
         let name = self.query.name.clone();
         log::info!("starting {name}");
@@ -79,7 +84,7 @@ impl Runner {
         log::info!("stopped {name}");
     }
 
-    async fn attempt(&mut self) -> Result<Infallible> {
+    async fn attempt(&mut self) -> Result<()> {
         self.check_topics().await??;
         self.check_offsets().await?;
         let destination = Destination {
@@ -87,13 +92,16 @@ impl Runner {
             schema_id: self.query.schema_id,
             dead_letters: self.query.options.dead_letters.as_deref(),
             failed_rows: self.failed_rows.clone(),
+            kept_partitions: self.query.kept_partitions.unwrap_or(0),
+            drift: Some(self.drift.clone()).filter(|_| !self.query.dialect.is_first()),
         };
         let mut plan = self.query.plan().await?;
         let topology = plan.topology(&self.catalog.cluster.schemas, &destination);
+        let (config, _chains) = self.follow_chains(self.config());
         for _ in 0..self.args.threads.get() {
             self.instances.push(
                 topology
-                    .start(&self.catalog.cluster.client, self.config())
+                    .start(&self.catalog.cluster.client, config.clone())
                     .await?,
             );
         }
@@ -104,8 +112,15 @@ impl Runner {
                 key_check = Instant::now() + KEY_SUBJECT_INTERVAL;
             }
             let failures = select_all(self.instances.iter().map(|it| it.failed().boxed()));
-            if let Ok((error, ..)) = timeout(REPORT_INTERVAL, failures).await {
-                return Err(error.into());
+            let proposal = tokio::select! {
+                (error, ..) = failures => return Err(error.into()),
+                proposal = timeout(REPORT_INTERVAL, self.drift.next_proposal()) => proposal,
+            };
+            if let Ok(proposal) = proposal {
+                if self.catalog.widen(&self.query, &proposal).await? {
+                    return Ok(());
+                }
+                self.drift.refuse(proposal);
             }
             self.report(
                 self.instances
@@ -130,19 +145,32 @@ impl Runner {
     }
 
     fn config(&self) -> Config {
-        let (args, options) = (&self.args, &self.query.options);
+        let args = &self.args;
         let config = Config::new(&self.application)
             .state_dir(&args.state_dir)
             .cache_bytes(args.cache)
             .session_timeout(args.session_timeout);
-        let config = options
-            .dead_letters
-            .iter()
-            .fold(config, Config::dead_letters);
-        options
-            .idle_timeout
-            .into_iter()
-            .fold(config, Config::idle_timeout)
+        self.query.configure(config)
+    }
+
+    /// Makes event time wait for the queries that write the inputs, for as long as the returned tasks run.
+    fn follow_chains(&self, mut config: Config) -> (Config, JoinSet<Infallible>) {
+        let mut tasks = JoinSet::new();
+        let sources = self
+            .query
+            .sources
+            .values()
+            .filter(|it| it.written_by.is_some() && self.query.options.grace.is_some());
+        for source in sources {
+            let chain = Chain {
+                catalog: Catalog::new(&self.catalog.cluster, &self.catalog.prefix),
+                source: source.clone(),
+                upstream: Upstream::default(),
+            };
+            config = config.upstream(&source.topic, chain.upstream.clone());
+            tasks.spawn(chain.follow());
+        }
+        (config, tasks)
     }
 
     /// The library would create a deleted result again, without its earlier rows. The outer error is that of a request.
@@ -207,6 +235,9 @@ impl Runner {
                 reason,
             } => {
                 format!("can't process offset {offset} of {topic}-{partition}: {reason} ({remedy})")
+            }
+            Error::Data(reason) if reason.contains(FAILED_ROW) => {
+                format!("{} ({remedy})", &reason[reason.find(FAILED_ROW)?..])
             }
             Error::Invalid(_)
             | Error::Data(_)

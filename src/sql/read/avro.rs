@@ -9,6 +9,7 @@ use klamm_schema::avro::{AvroJson, AvroSchema};
 use klamm_value::Scalar;
 
 use super::{json, logical, Nesting};
+use crate::continuous::ORIGINAL_NAME;
 use crate::data::{Field, Struct, Type, Value};
 
 /// For the reader's errors, whose places aren't used: a [`Fault`] collects its own.
@@ -54,11 +55,20 @@ fn translate(name: &str, types: &Types, id: TypeId, nesting: &mut Nesting<TypeId
         }
         Kind::Record(record) => nesting.enter(id, |nesting| {
             Type::of_fields(record.fields.iter().flat_map(|(name, it)| {
-                translate(name, types, it.field_type, nesting).with_former_name(former_name(it))
+                translate(column_name(name, it), types, it.field_type, nesting)
+                    .with_former_name(former_name(it))
             }))
         }),
     };
     logical::field(name, stored, types.get(id).meaning())
+}
+
+fn column_name<'a>(name: &'a str, field: &'a model::Field) -> &'a str {
+    field
+        .properties
+        .get(ORIGINAL_NAME)
+        .and_then(|it| it.as_text())
+        .unwrap_or(name)
 }
 
 fn former_name(field: &model::Field) -> Option<&str> {
@@ -109,7 +119,7 @@ impl<'a> Input<'a, '_> {
             if has_former_names || former_name(field).is_some() {
                 self.fill_former_columns(name, field, of, row)?;
             }
-            match of.find(name, next) {
+            match of.find(column_name(name, field), next) {
                 Some(index) => {
                     (row[index], next) = (self.field(field, &of.fields[index])?, index + 1)
                 }

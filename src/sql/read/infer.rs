@@ -14,8 +14,8 @@ use super::connect::{self, PAYLOAD};
 use super::decoder::unframe;
 use super::shape::{add_members, Members, Shape};
 use super::{avro, json_schema, protobuf, Envelopes, Formats, Schemas, Source, FIELDS_MAX};
-use crate::continuous::TABLE_NAMESPACE;
-use crate::data::{Struct, Type};
+use crate::continuous::{STREAM_NAMESPACE, TABLE_NAMESPACE};
+use crate::data::{Field, Struct, Type};
 
 /// Binary data can seem to name any number of schemas.
 const SCHEMAS_MAX: usize = 100;
@@ -71,6 +71,14 @@ impl Sample {
         }
     }
 
+    /// The fields of its JSON. `None` if that has envelopes with a schema.
+    pub fn into_plain_fields(self) -> Option<Vec<Field>> {
+        self.payload
+            .fields
+            .is_empty()
+            .then(|| Shape::Object(self.json).into_type().into_fields())
+    }
+
     /// Asks the registry only if the records may have schemas.
     pub async fn into_source(mut self, topic: &str, schemas: &Schemas) -> Result<Source> {
         let mut source = Source {
@@ -107,6 +115,8 @@ impl Sample {
         if let Some((id, schema)) = latest {
             let name = schema.record_name(&[0]).unwrap_or_default();
             (source.is_latest, source.has_value_schema) = (name.starts_with(TABLE_NAMESPACE), true);
+            source.written_by =
+                (source.is_latest || name.starts_with(STREAM_NAMESPACE)).then(Default::default);
             let mut paths: IndexSet<_> = self.schemas.values().flatten().cloned().collect();
             paths.extend(paths.is_empty().then(|| vec![0]));
             source.add_schema(&schema, &paths);

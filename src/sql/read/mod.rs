@@ -3,6 +3,7 @@
 mod avro;
 pub mod connect;
 mod decoder;
+mod drift;
 mod infer;
 pub mod json;
 mod json_schema;
@@ -15,10 +16,11 @@ mod source;
 mod writers;
 
 pub use decoder::Decoder;
+pub use drift::{Drift, Proposal};
 pub use infer::Sample;
 pub use plain::{Format, Formats};
 pub use schemas::Schemas;
-pub use source::{Envelopes, Metadata, Source};
+pub use source::{Envelopes, Metadata, Source, WrittenBy};
 
 use crate::data::Type;
 

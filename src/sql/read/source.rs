@@ -1,6 +1,7 @@
 //! [`Source`]: how a topic is read as a table.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use klamm_model::TopicId;
@@ -29,6 +30,17 @@ pub struct Source {
     pub value: Struct,
     /// The columns after the value's fields.
     pub metadata: Vec<Metadata>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub written_by: Option<WrittenBy>,
+}
+
+/// What is known about the continuous query whose result a topic is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct WrittenBy {
+    /// Whether each partition has the order of one partition of the chain's first input.
+    pub is_ordered: bool,
+    /// For how long the chain's windows and joins hold rows back.
+    pub delay: Duration,
 }
 
 /// Whether the values are in JsonConverter's envelope, and how the query sees them.

@@ -17,19 +17,34 @@ async fn what_cannot_run_continuously_is_refused_with_the_reason() {
             "now()",
         ),
         ("TABLE out AS SELECT random() AS r FROM t", "random()"),
-        ("TABLE out AS SELECT median(n) AS m FROM t", "median"),
+        (
+            "TABLE out AS SELECT approx_median(n) AS m FROM t",
+            "not approx_median",
+        ),
         ("TABLE out AS SELECT n FROM t GROUP BY ROLLUP (n)", "ROLLUP"),
         (
-            "TABLE out AS SELECT n FROM t WHERE n IN (SELECT n FROM t)",
-            "subquery",
+            "TABLE out AS SELECT n FROM t WHERE n = 1 OR n NOT IN (SELECT n FROM t)",
+            "NOT EXISTS",
         ),
         (
             "TABLE out AS SELECT a.n FROM t a JOIN t b ON a.n < b.n",
             "equality",
         ),
         (
-            "TABLE out AS SELECT n FROM t EXCEPT SELECT n FROM t",
-            "EXCEPT",
+            "TABLE out AS SELECT last_value(n) AS n FROM t",
+            "needs an order",
+        ),
+        (
+            "TABLE out AS SELECT session(n, '1s') AS s FROM t",
+            "GROUP BY",
+        ),
+        (
+            "STREAM out AS SELECT lag(n) OVER (ORDER BY _timestamp) AS n FROM t",
+            "grace",
+        ),
+        (
+            "TABLE out AS SELECT a.n FROM t a JOIN t FOR SYSTEM_TIME AS OF a.n b ON a.n = b.n",
+            "ASOF JOIN",
         ),
         ("TABLE out AS SELECT 1 AS one", "must read a topic"),
         ("TABLE out AS SELECT count(*) FROM t", "use AS"),
@@ -148,6 +163,11 @@ async fn results_have_the_keys_of_the_manual() {
     let rig = Rig::of(&[r#"a {"n": 1, "s": "x"}"#]);
     for (rest, key) in [
         ("STREAM out AS SELECT n FROM t", "a"),
+("STREAM out AS SELECT _key, * FROM t WHERE _offset < 9", "a"),
+("TABLE out AS SELECT _key, * FROM latest(t)", r#"["a"]"#),
+("TABLE out AS SELECT n FROM t QUALIFY row_number() OVER (PARTITION BY s ORDER BY n) <= 3", r#"["x",1]"#),
+("TABLE out AS SELECT n FROM t QUALIFY row_number() OVER (PARTITION BY s ORDER BY n) = 1", r#"["x"]"#),
+("TABLE out AS SELECT s FROM t ORDER BY n LIMIT 3", "[1]"),
         ("STREAM out AS SELECT n AS _key, s FROM t", "1"),
         (
             "TABLE out AS SELECT count(*) AS c FROM t GROUP BY s, n",
@@ -199,4 +219,82 @@ async fn fields_that_the_sample_lacked_are_read_correctly_or_not_at_all() {
         Rig::of(&[r#"a {"userId": 0}"#]).drive(&plan, &sources, None),
         "by zero",
     );
+}
+
+#[tokio::test]
+async fn an_aggregate_without_groups_has_a_row_before_its_first_input() {
+    for (column, rows) in [("count(*)", &[r#"{"c":0}"#][..]), ("100 / count(*)", &[])] {
+        let create = format!("CREATE TABLE out AS SELECT {column} AS c FROM t AS t (n BIGINT)");
+        assert_eq!(Rig::of(&[]).continuously(&create).await.unwrap().rows, rows);
+    }
+}
+
+#[tokio::test]
+async fn a_table_publishes_no_balance_that_never_held() {
+    let rig = Rig::of(&[
+        r#"a {"payer": 1, "payee": 2, "n": 5}"#,
+        r#"a {"payer": 2, "payee": 3, "n": 7}"#,
+    ]);
+    let rows = "SELECT n FROM t UNION ALL SELECT -n FROM t";
+    let accounts = "SELECT coalesce(c.n, 0) - coalesce(d.n, 0) AS n FROM (SELECT payee, sum(n) AS n FROM t GROUP BY 1) c \
+                    FULL JOIN (SELECT payer, sum(n) AS n FROM t GROUP BY 1) d ON payee = payer";
+    for (consistent, balances) in [(false, rows), (true, accounts)] {
+        let create = format!("CREATE TABLE out WITH (consistent = {consistent}) AS SELECT coalesce(sum(n), 0) AS n FROM ({balances})");
+        let written = rig.continuously(&create).await.unwrap();
+        assert_eq!(
+            (written.keys.len(), &written.rows[0][..]),
+            (1, r#"{"n":0}"#)
+        );
+    }
+}
+
+#[tokio::test]
+async fn names_that_avro_forbids_reach_the_next_query() {
+    let rig = Rig::of(&[
+        r#"a {"user-agent": 1, "user_agent": 2, "@t": {"größe": 3, "2nd": 4, "名前": 5, "住所": 6}}"#,
+    ]);
+    for select in [
+        "SELECT * FROM t",
+        "SELECT * FROM t UNION ALL SELECT * FROM t",
+    ] {
+        let written = rig
+            .continuously(&format!("CREATE STREAM out AS {select}"))
+            .await;
+        assert_eq!(written.unwrap().rows, rig.once(select).await.unwrap());
+    }
+}
+
+#[tokio::test]
+async fn a_list_is_joined_with_its_row() {
+    let rig = Rig::of(&[
+        r#"a {"id": 1, "items": [{"sku": "x"}, {"sku": "y"}]}"#,
+        r#"b {"id": 2, "items": []}"#,
+        r#"c {"id": 3}"#,
+    ]);
+    for from in [
+        "t CROSS JOIN UNNEST(items) AS item",
+        "t o, UNNEST(o.items) AS u (item)",
+    ] {
+        let (select, rows) = (
+            format!("SELECT id, item.sku AS sku FROM {from}"),
+            [r#"{"id":1,"sku":"x"}"#, r#"{"id":1,"sku":"y"}"#],
+        );
+        assert_eq!(rig.once(&select).await.unwrap(), rows);
+        let written = rig
+            .continuously(&format!("CREATE STREAM out AS {select}"))
+            .await;
+        assert_eq!(written.unwrap().rows, rows);
+    }
+}
+
+#[tokio::test]
+async fn the_variance_of_large_and_close_values_is_exact() {
+    let rig = Rig::of(&[
+        r#"a {"x": 1e15}"#,
+        r#"b {"x": 1000000000000002}"#,
+        r#"c {"x": 1e100}"#,
+        "c",
+    ]);
+    let written = rig.continuously("CREATE TABLE out AS SELECT var_pop(x) AS v FROM latest(t)");
+    assert_eq!(written.await.unwrap().rows, [r#"{"v":1.0}"#]);
 }

@@ -31,7 +31,10 @@ pub struct Input {
     pub timestamp: i64,
 }
 
-pub struct Rig(pub Vec<Input>);
+pub struct Rig {
+    pub inputs: Vec<Input>,
+    pub records_per_commit: usize,
+}
 
 /// What a continuous query has written.
 pub struct Written {
@@ -56,7 +59,10 @@ impl Rig {
                 timestamp,
             }
         };
-        Rig((0..).zip(lines).map(input).collect())
+        Rig {
+            inputs: (0..).zip(lines).map(input).collect(),
+            records_per_commit: 1,
+        }
     }
 
     /// The rows as sorted JSON.
@@ -132,22 +138,29 @@ impl Rig {
             schema_id: SCHEMA_ID,
             dead_letters,
             failed_rows: Arc::default(),
+            kept_partitions: 0,
+            drift: None,
         };
         let config = dead_letters
             .into_iter()
             .fold(Config::new("test"), Config::dead_letters);
         let mut driver = TestDriver::new(&plan.topology(&schemas(), &destination), config)?;
-        for input in self
-            .0
-            .iter()
-            .filter(|input| sources.values().any(|it| it.topic == input.topic))
-        {
-            driver.send_change(
-                &Topic::new(input.topic, Text, Text),
-                &input.key,
-                input.value.clone(),
-                input.timestamp,
-            )?;
+        let inputs = Vec::from_iter(
+            self.inputs
+                .iter()
+                .filter(|input| sources.values().any(|it| it.topic == input.topic)),
+        );
+        for commit in inputs.chunks(self.records_per_commit) {
+            driver.in_one_commit(|driver| {
+                commit.iter().try_for_each(|it| {
+                    driver.send_change(
+                        &Topic::new(it.topic, Text, Text),
+                        &it.key,
+                        it.value.clone(),
+                        it.timestamp,
+                    )
+                })
+            })?;
         }
         Ok(driver)
     }
@@ -173,7 +186,7 @@ impl Rig {
     }
 
     fn records(&self, topic: &str, is_latest: bool) -> Vec<BatchRecords> {
-        let mut inputs = Vec::from_iter(self.0.iter().filter(|it| it.topic == topic));
+        let mut inputs = Vec::from_iter(self.inputs.iter().filter(|it| it.topic == topic));
         if is_latest {
             let latest = BTreeMap::from_iter(inputs.iter().map(|it| (&it.key, *it)));
             inputs = latest

@@ -1,14 +1,17 @@
 //! [`Accumulator`]: the state of one aggregate function for one group. Values can be taken out again.
+//!
+//! DataFusion's accumulators can take out only their oldest values, and their state may change with its version.
+
+use std::cmp::{max_by, min_by};
 
 use datafusion::arrow::datatypes::i256;
 use serde::{Deserialize, Serialize};
 
+use super::float_sum::FloatSum;
+use super::Order;
 use crate::data::{Float, Value, DECIMAL_DIGITS_MAX};
 
-/// Floats from here on are added apart from the others, and divided by it, so that no partial sum overflows.
-const LARGE: f64 = f64::from_bits((1023 + 512) << 52);
-
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, PartialEq)]
 pub enum Function {
     Count,
     Sum,
@@ -16,62 +19,117 @@ pub enum Function {
     Average(u32),
     Min,
     Max,
+    /// With `is_root` it is the standard deviation.
+    Variance {
+        is_sample: bool,
+        is_root: bool,
+    },
+    Percentile(f64),
+    /// All values: as a list, or as text with a separator.
+    Collect {
+        is_distinct: bool,
+        separator: Option<String>,
+    },
+}
+
+impl Function {
+    pub fn is_extreme(&self) -> bool {
+        matches!(self, Function::Min | Function::Max)
+    }
 }
 
 #[derive(Clone)]
 pub struct Call {
     pub function: Function,
-    /// Whether the group counts each of its values: for `DISTINCT`, or to replace a minimum that is removed.
+    /// Whether the group counts each of its values: for `DISTINCT`, to replace a minimum that is removed, or for the result itself.
     pub keeps_values: bool,
+    /// If set, the function gets pairs of a sort key and a value. So `first_value` is a minimum.
+    pub order: Option<Order>,
 }
 
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Accumulator(i64, Total);
+impl Call {
+    /// Takes its columns: the value, and with an order also whether the row counts, and what it is sorted by. Null doesn't count.
+    pub fn argument(&self, columns: &mut impl Iterator<Item = Value<'static>>) -> Value<'static> {
+        let value = columns.next().unwrap_or_default();
+        let Some(order) = &self.order else {
+            return value;
+        };
+        match &Vec::from_iter(columns.take(1 + order.0.len()))[..] {
+            [Value::Boolean(true), sorted_by @ ..] => {
+                Value::List(vec![Value::bytes(&order.key(sorted_by)), value])
+            }
+            _ => Value::Null,
+        }
+    }
 
-#[derive(Clone, Default, Serialize, Deserialize)]
-enum Total {
+    pub fn without_sort_key(&self, argument: &Value<'static>) -> Value<'static> {
+        self.order
+            .as_ref()
+            .map_or(argument, |_| &argument.items()[1])
+            .clone()
+    }
+}
+
+/// The number of its values, and their total.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Accumulator(pub i64, pub Total);
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub enum Total {
     #[default]
     None,
     /// The low and the high half.
     Exact(u128, i128),
     Float(FloatSum),
     Extreme(Value<'static>),
+    /// The sums of the values and of their squares.
+    Moments(Box<[FloatSum; 2]>),
+    /// Where a percentile was last found, and how many values are smaller.
+    Rank(Value<'static>, i64),
 }
 
 impl Accumulator {
-    /// A sign of -1 takes the value out. The caller then [replaces](Accumulator::set_extreme) a minimum or maximum.
-    pub fn add(&mut self, function: Function, value: &Value<'static>, sign: i64) {
-        let Accumulator(count, total) = self;
-        *count += sign;
-        let plus = |sum: i256, number| {
-            sum.wrapping_add(i256::from_i128(number) * i256::from(sign))
-                .to_parts()
-        };
-        *total = match (function, std::mem::take(total), value) {
+    /// A sign of -1 takes the value out. The caller then replaces a minimum or maximum.
+    pub fn add(&mut self, function: &Function, value: Value<'static>, sign: i64) {
+        self.0 += sign;
+        self.1 = match (function, std::mem::take(&mut self.1), value) {
             (Function::Count, ..) => Total::None,
-            (Function::Min, Total::Extreme(known), _) => Total::Extreme(known.min(value.clone())),
-            (Function::Max, Total::Extreme(known), _) => Total::Extreme(known.max(value.clone())),
-            (Function::Min | Function::Max, ..) => Total::Extreme(value.clone()),
-            (_, Total::Float(sum), Value::Float(Float(number))) => {
-                Total::Float(sum.plus(*number, sign))
+            (Function::Min | Function::Max, total, value) => {
+                total.merge(function, Total::Extreme(value))
             }
-            (_, _, Value::Float(Float(number))) => {
-                Total::Float(FloatSum::default().plus(*number, sign))
+            (Function::Variance { .. }, total, Value::Float(Float(number))) => {
+                let [sum, squares] = total.into_moments();
+                Total::Moments(
+                    [
+                        sum.plus(number, sign),
+                        squares.plus_product(number, number, sign),
+                    ]
+                    .into(),
+                )
             }
-            (_, total, Value::Decimal(number)) => {
-                let (low, high) = plus(total.exact(), *number);
-                Total::Exact(low, high)
+            (_, total, Value::Float(Float(number))) => {
+                Total::Float(total.into_float().plus(number, sign))
             }
+            (_, total, Value::Decimal(number)) => total.merge(
+                function,
+                Total::of(i256::from_i128(number * i128::from(sign))),
+            ),
             _ => unreachable!("the plan has cast it to a decimal or a double"),
         };
     }
 
-    pub fn has_extreme(&self, value: &Value<'static>) -> bool {
-        matches!(&self.1, Total::Extreme(it) if it == value)
+    pub fn merge(&mut self, function: &Function, Accumulator(count, total): Accumulator) {
+        self.0 += count;
+        self.1 = std::mem::take(&mut self.1).merge(function, total);
     }
 
-    pub fn set_extreme(&mut self, value: Option<Value<'static>>) {
-        self.1 = value.map_or(Total::None, Total::Extreme);
+    pub fn size(&self) -> usize {
+        size_of::<Self>()
+            + if let Total::Extreme(value) = &self.1 {
+                value.size()
+            } else {
+                0
+            }
     }
 
     /// `None` after an overflow.
@@ -79,14 +137,25 @@ impl Accumulator {
         let Accumulator(count, total) = self;
         let fits = |number: &i128| number.unsigned_abs() < 10_u128.pow(DECIMAL_DIGITS_MAX.into());
         let decimal = |number: i256| number.to_i128().filter(fits).map(Value::Decimal);
-        Some(match (call.function, total) {
+        Some(match (&call.function, total) {
             (Function::Count, _) => Value::Integer(*count),
             _ if *count == 0 => Value::Null,
-            (_, Total::Extreme(value)) => value.clone(),
+            (_, Total::Extreme(value)) => call.without_sort_key(value),
+            (
+                Function::Variance {
+                    is_sample: true, ..
+                },
+                _,
+            ) if *count == 1 => Value::Null,
+            (&Function::Variance { is_sample, is_root }, Total::Moments(sums)) => {
+                let variance = sums[0].squared_deviations(&sums[1], *count as f64)
+                    / (count - i64::from(is_sample)) as f64;
+                Value::float(if is_root { variance.sqrt() } else { variance })
+            }
             (Function::Average(_), Total::Float(sum)) => Value::float(sum.value() / *count as f64),
             (_, Total::Float(sum)) => Value::float(sum.value()),
             (Function::Average(digits), _) => {
-                decimal(total.exact() * i256::from(10_i64.pow(digits)) / i256::from(*count))?
+                decimal(total.exact() * i256::from(10_i64.pow(*digits)) / i256::from(*count))?
             }
             _ => decimal(total.exact())?,
         })
@@ -94,57 +163,48 @@ impl Accumulator {
 }
 
 impl Total {
+    fn of(sum: i256) -> Total {
+        let (low, high) = sum.to_parts();
+        Total::Exact(low, high)
+    }
+
+    fn merge(self, function: &Function, other: Total) -> Total {
+        match (self, other) {
+            (Total::None, total) | (total, Total::None) => total,
+            (Total::Extreme(one), Total::Extreme(other)) => Total::Extreme(match function {
+                Function::Min => min_by(one, other, Value::compare),
+                _ => max_by(one, other, Value::compare),
+            }),
+            (one @ Total::Exact(..), other @ Total::Exact(..)) => {
+                Total::of(one.exact().wrapping_add(other.exact()))
+            }
+            (Total::Moments(one), Total::Moments(other)) => {
+                let ([sum, squares], [more, more_squares]) = (*one, *other);
+                Total::Moments([sum.merge(more), squares.merge(more_squares)].into())
+            }
+            (one, other) => Total::Float(one.into_float().merge(other.into_float())),
+        }
+    }
+
     fn exact(&self) -> i256 {
         match *self {
             Total::Exact(low, high) => i256::from_parts(low, high),
             _ => i256::ZERO,
         }
     }
-}
 
-/// An exact sum, so that a large value leaves no trace when it is taken out. It has the partial sums of the small and of the large
-/// values, and how often each of [`FloatSum::SPECIAL`] was added.
-#[derive(Clone, Default, Serialize, Deserialize)]
-struct FloatSum(Vec<f64>, Vec<f64>, [i64; 3]);
-
-impl FloatSum {
-    const SPECIAL: [f64; 3] = [f64::INFINITY, f64::NEG_INFINITY, f64::NAN];
-
-    fn plus(mut self, number: f64, sign: i64) -> FloatSum {
-        let FloatSum(small, large, special) = &mut self;
-        match FloatSum::SPECIAL
-            .iter()
-            .position(|it| *it == number || (it.is_nan() && number.is_nan()))
-        {
-            Some(index) => special[index] += sign,
-            None if number.abs() < LARGE => add_exactly(small, number * sign as f64),
-            None => add_exactly(large, number / LARGE * sign as f64),
+    /// A sum of integers continues as one of floats when its column is widened.
+    fn into_float(self) -> FloatSum {
+        match self {
+            Total::Float(sum) => sum,
+            other => FloatSum::of_integer(other.exact().as_i128()),
         }
-        self
     }
 
-    fn value(&self) -> f64 {
-        let FloatSum(small, large, special) = self;
-        let special = FloatSum::SPECIAL
-            .iter()
-            .zip(special)
-            .filter(|(_, count)| **count > 0);
-        let finite = small.iter().sum::<f64>() + large.iter().sum::<f64>() * LARGE + 0.0;
-        special.fold(finite, |sum, (number, _)| sum + number)
+    fn into_moments(self) -> [FloatSum; 2] {
+        match self {
+            Total::Moments(sums) => *sums,
+            _ => Default::default(),
+        }
     }
-}
-
-/// Shewchuk's algorithm: each addition's rounding error is kept as a partial sum.
-fn add_exactly(partials: &mut Vec<f64>, mut sum: f64) {
-    partials.retain_mut(|partial| {
-        let (larger, smaller) = if sum.abs() < partial.abs() {
-            (*partial, sum)
-        } else {
-            (sum, *partial)
-        };
-        sum = larger + smaller;
-        *partial = smaller - (sum - larger);
-        *partial != 0.0
-    });
-    partials.push(sum);
 }

@@ -1,26 +1,28 @@
 //! [`Aggregate`]: `GROUP BY`.
 //!
-//! A group's map has its [`Group`] under the empty name. Where a call keeps its values, each has an entry with how often it occurs,
-//! sorted so that the minimum or maximum comes first.
+//! A group's map has its [`Group`] under the empty name, and the [`KeptValues`] of its calls.
 
 use std::time::Duration;
 
 use klamm_streams::{MapProcessor, MapScope, Timestamp};
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::accumulator::Accumulator;
-use super::{after, emit, Call, Function, Result};
+use super::kept_values::KeptValues;
+use super::partial::Delta;
+use super::{after, emit, remove_range, Call, Operator, Partial, Result};
 use crate::continuous::{Failure, Outcome};
-use crate::data::{Row, Value};
-
-type Scope<'a, 'task> = MapScope<'a, 'task, Aggregate>;
+use crate::data::Row;
+use crate::language::Dialect;
 
 #[derive(Clone)]
 pub struct Aggregate {
     pub calls: Vec<Call>,
-    /// `None` if groups never close.
+    /// `None` if groups never close, or are sessions.
     pub window: Option<Window>,
+    /// Whether a group has only one result, when it closes.
+    pub is_final: bool,
+    pub dialect: Dialect,
 }
 
 #[derive(Clone, Copy)]
@@ -29,8 +31,6 @@ pub struct Window {
     pub column: usize,
     pub size_micros: i64,
     pub grace: Duration,
-    /// Whether a group has only one result, when it closes.
-    pub is_final: bool,
 }
 
 /// The number of its rows, and the state of each call.
@@ -39,133 +39,161 @@ struct Group(i64, Vec<Accumulator>);
 
 impl MapProcessor for Aggregate {
     type Key = Row;
-    /// The arguments of the calls, in the row that leaves the group and in the one that joins it.
-    type Input = (Option<Row>, Option<Row>);
+    type Input = Partial;
     type Output = Outcome;
 
     fn grace(&self) -> Duration {
         self.window.map_or(Duration::ZERO, |it| it.grace)
     }
 
-    fn process(&self, (old, new): Self::Input, scope: &mut Scope<'_, '_>) -> Result {
-        let end = self.end_of(scope.key());
-        if end.is_some_and(|it| scope.is_late_for(it)) {
-            return Ok(());
-        }
-        let known: Option<Group> = scope.get(&[])?;
-        if let (None, Some(end)) = (&known, end) {
-            scope.set_timer(end, &[])?;
-        }
-        let before = known
-            .as_ref()
-            .filter(|_| !self.is_final())
-            .and_then(|it| self.row(scope.key(), it));
-        let mut group =
-            known.unwrap_or_else(|| Group(0, vec![Accumulator::default(); self.calls.len()]));
-        for (arguments, sign) in [(new, 1), (old, -1)] {
-            if let Some(arguments) = arguments {
-                self.add(&mut group, arguments, sign, scope)?;
-            }
-        }
-        // Without `GROUP BY`, there is a result even for no rows.
-        let group = Some(group).filter(|it| it.0 > 0 || scope.key().is_empty());
-        scope.set(&[], group.as_ref())?;
-        match self.is_final() {
-            true => Ok(()),
-            false => self.emit(before, group, scope),
-        }
+    fn process(&self, partial: Partial, scope: &mut MapScope<'_, '_, Self>) -> Result {
+        self.update(scope.key().clone(), partial, scope)
     }
 
-    fn on_timer(&self, _: &[u8], scope: &mut Scope<'_, '_>) -> Result {
-        if self.is_final() {
-            self.emit(None, scope.get(&[])?, scope)?;
-        }
-        if self.calls.iter().any(|it| it.keeps_values) {
-            let values: Vec<(_, IgnoredAny)> =
-                scope.range(&[0], &[u8::MAX])?.collect::<Result<_>>()?;
-            values
-                .iter()
-                .try_for_each(|(name, _)| scope.set::<()>(name, None))?;
-        }
-        scope.set::<()>(&[], None)
+    fn on_timer(&self, _: &[u8], scope: &mut MapScope<'_, '_, Self>) -> Result {
+        self.close(scope.key().clone(), scope)
+    }
+}
+
+/// For the queries of release 0.3.0, whose repartition topics have a record for each row.
+pub struct RowByRow(pub Aggregate);
+
+impl MapProcessor for RowByRow {
+    type Key = Row;
+    type Input = (Option<Row>, Option<Row>);
+    type Output = Outcome;
+
+    fn grace(&self) -> Duration {
+        self.0.grace()
+    }
+
+    fn process(&self, (old, new): Self::Input, scope: &mut MapScope<'_, '_, Self>) -> Result {
+        let mut partial = Partial::default();
+        partial.add(&self.0.calls, old, new);
+        self.0.update(scope.key().clone(), partial, scope)
+    }
+
+    fn on_timer(&self, _: &[u8], scope: &mut MapScope<'_, '_, Self>) -> Result {
+        self.0.close(scope.key().clone(), scope)
     }
 }
 
 impl Aggregate {
-    fn is_final(&self) -> bool {
-        self.window.is_some_and(|it| it.is_final)
+    /// Its result without `GROUP BY` and without input.
+    pub fn empty_row(&self) -> Option<Row> {
+        self.calls
+            .iter()
+            .map(|it| Accumulator::default().result(it))
+            .collect()
+    }
+
+    pub(super) fn update(
+        &self,
+        key: Row,
+        partial: Partial,
+        scope: &mut MapScope<'_, '_, impl Operator>,
+    ) -> Result {
+        let end = self.end_of(&key);
+        // This counts each of the rows.
+        if end.is_some_and(|end| (0..partial.rows).all(|_| scope.is_late_for(end))) {
+            return Ok(());
+        }
+        let (mut group, before) = match scope.get::<Group>(&[])? {
+            Some(group) if self.is_final => (group, None),
+            Some(mut group) => {
+                let before = self.row(&key, &mut group, scope)?;
+                (group, before)
+            }
+            None => {
+                end.map_or(Ok(()), |end| scope.set_timer(end, &[]))?;
+                (
+                    Group(0, vec![Accumulator::default(); self.calls.len()]),
+                    None,
+                )
+            }
+        };
+        self.add(&mut group, partial, scope)?;
+        // Without `GROUP BY`, there is a result even for no rows.
+        let mut group = Some(group).filter(|it| it.0 > 0 || key.is_empty());
+        if !self.is_final {
+            self.emit(key, before, group.as_mut(), scope)?;
+        }
+        scope.set(&[], group.as_ref())
+    }
+
+    pub(super) fn close(&self, key: Row, scope: &mut MapScope<'_, '_, impl Operator>) -> Result {
+        if self.is_final {
+            self.emit(key, None, scope.get(&[])?.as_mut(), scope)?;
+        }
+        if self.calls.iter().any(|it| it.keeps_values) {
+            remove_range(&[0], &[u8::MAX], scope)?;
+        }
+        scope.set::<()>(&[], None)
     }
 
     fn end_of(&self, key: &Row) -> Option<Timestamp> {
-        let Window {
-            column,
-            size_micros,
-            ..
-        } = self.window?;
-        Some(after(
-            key[column].as_integer()?.saturating_add(size_micros - 1),
-        ))
+        let window = self.window?;
+        let start = key[window.column].as_integer()?;
+        Some(after(start.saturating_add(window.size_micros - 1)))
+    }
+
+    fn values(&self) -> impl Iterator<Item = KeptValues<'_>> {
+        let dialect = self.dialect;
+        (0..).zip(&self.calls).map(move |(index, call)| KeptValues {
+            index,
+            call,
+            dialect,
+        })
     }
 
     fn add(
         &self,
         Group(rows, states): &mut Group,
-        arguments: Row,
-        sign: i64,
-        scope: &mut Scope<'_, '_>,
+        partial: Partial,
+        scope: &mut MapScope<'_, '_, impl Operator>,
     ) -> Result {
-        *rows += sign;
-        let calls = (0_u32..)
-            .zip(&self.calls)
-            .zip(states.iter_mut().zip(arguments));
-        for ((index, call), (state, value)) in calls.filter(|(_, (_, value))| !value.is_null()) {
-            if !call.keeps_values {
-                state.add(call.function, &value, sign);
-                continue;
-            }
-            let name = name_of(index, call.function, &value);
-            let before = scope.get::<(i64, IgnoredAny)>(&name)?.map_or(0, |it| it.0);
-            let count = before + sign;
-            scope.set(&name, (count > 0).then_some(&(count, &value)))?;
-            if before == 0 || count == 0 {
-                state.add(call.function, &value, sign);
-            }
-            if count == 0 && state.has_extreme(&value) {
-                let next = scope
-                    .range::<(i64, Value)>(&name, &(index + 1).to_be_bytes())?
-                    .next()
-                    .transpose()?;
-                state.set_extreme(next.map(|(_, (_, value))| value));
+        *rows += partial.rows;
+        for ((values, state), delta) in self.values().zip(states).zip(partial.deltas) {
+            match delta {
+                Delta::Total(total) => state.merge(&values.call.function, total),
+                Delta::Values(counts) => {
+                    for (value, times) in counts.into_iter().filter(|(_, times)| *times != 0) {
+                        values.add(state, value, times, scope)?;
+                    }
+                }
             }
         }
         Ok(())
     }
 
     /// `None` after an overflow.
-    fn row(&self, key: &Row, Group(_, states): &Group) -> Option<Row> {
-        let results = states
-            .iter()
-            .zip(&self.calls)
-            .map(|(state, call)| state.result(call));
-        key.iter().cloned().map(Some).chain(results).collect()
+    fn row(
+        &self,
+        key: &Row,
+        Group(_, states): &mut Group,
+        scope: &mut MapScope<'_, '_, impl Operator>,
+    ) -> Result<Option<Row>> {
+        let results = self
+            .values()
+            .zip(states)
+            .map(|(values, state)| values.result(state, scope));
+        key.iter()
+            .map(|it| Ok(Some(it.clone())))
+            .chain(results)
+            .collect()
     }
 
-    fn emit(&self, before: Option<Row>, group: Option<Group>, scope: &mut Scope<'_, '_>) -> Result {
-        let row = group.map(|it| self.row(scope.key(), &it));
+    fn emit(
+        &self,
+        key: Row,
+        before: Option<Row>,
+        group: Option<&mut Group>,
+        scope: &mut MapScope<'_, '_, impl Operator>,
+    ) -> Result {
+        let row = group.map(|it| self.row(&key, it, scope)).transpose()?;
         if row == Some(None) {
-            scope.emit(Err(Failure::new(scope.key(), "an aggregate overflows")))?;
+            scope.emit(Err(Failure::overflow(&key)))?;
         }
-        emit(scope, scope.key().clone(), before, row.flatten())
+        emit(scope, key, before, row.flatten())
     }
-}
-
-fn name_of(call: u32, function: Function, value: &Value<'_>) -> Vec<u8> {
-    let mut name = Vec::from(call.to_be_bytes());
-    value.write_sortable(&mut name);
-    if function == Function::Max {
-        name[size_of_val(&call)..]
-            .iter_mut()
-            .for_each(|byte| *byte = !*byte);
-    }
-    name
 }

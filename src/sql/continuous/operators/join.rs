@@ -1,23 +1,23 @@
-//! [`Join`]: inner and outer joins.
+//! [`Join`]: inner and outer joins, and those for `EXISTS` and `IN`.
 //!
 //! A key's map has the rows of both sides, sorted by side, time and id.
 
 use std::time::Duration;
 
-use klamm_streams::{Error, MapProcessor, MapScope};
+use bytes::Bytes;
+use klamm_streams::{MapProcessor, MapScope};
 use serde::{Deserialize, Serialize};
 
-use super::{after, emit, Result};
-use crate::continuous::expression::Expression;
-use crate::continuous::{sortable, Change, Failure, Outcome};
-use crate::data::{Row, Value};
-
-/// All results of one record are in memory together.
-const RESULTS_MIB_MAX: usize = 256;
+use super::{after, emit, successor, Result, RESULT_BYTES_MAX};
+use crate::continuous::step::Steps;
+use crate::continuous::{retry_later, sortable, Change, Failure, Outcome};
+use crate::data::{batch_of, Row, Value};
 
 type Scope<'a, 'task> = MapScope<'a, 'task, Join>;
 /// 0 is the left one.
 type Side = usize;
+/// Two joined rows if they match, or why the condition has failed.
+type Pair = std::result::Result<Option<Row>, String>;
 
 #[derive(Clone)]
 pub struct Join {
@@ -25,9 +25,11 @@ pub struct Join {
     pub widths: [usize; 2],
     /// Whether a side's rows have a result without a partner too.
     pub is_outer: [bool; 2],
+    /// Whether the results are the left rows, each with whether it has a partner.
+    pub marks: bool,
     pub nulls_are_equal: bool,
-    /// What has to hold besides equal keys.
-    pub condition: Option<Expression>,
+    /// Computes what has to hold besides equal keys.
+    pub condition: Option<Steps>,
     /// `None` if rows never expire.
     pub interval: Option<Interval>,
 }
@@ -45,6 +47,10 @@ pub struct Interval {
 #[derive(Serialize, Deserialize)]
 struct Entry(Row, Row, i64);
 
+/// How far a change has come: the next partner's name, its partners so far before and after it, and whether it is late.
+#[derive(Serialize, Deserialize)]
+struct Progress(Bytes, [i64; 2], bool);
+
 impl MapProcessor for Join {
     type Key = Row;
     type Input = (Side, Change);
@@ -57,38 +63,49 @@ impl MapProcessor for Join {
     fn process(&self, (side, change): Self::Input, scope: &mut Scope<'_, '_>) -> Result {
         let Change { id, old, new } = &change;
         if !self.nulls_are_equal && scope.key().iter().any(Value::is_null) {
-            return self.emit_alone(side, id, [old.as_ref(), new.as_ref()], scope);
+            return self.emit_alone(
+                side,
+                id,
+                [old, new].map(|it| it.as_ref().zip(Some(0))),
+                scope,
+            );
         }
         let time = new
             .as_ref()
             .and_then(|row| row.get(self.widths[side])?.as_integer())
             .unwrap_or(0);
         let name = [name_from(side, time), sortable(id)].concat();
-        let mut counts = [0, 0];
-        if let Some(interval) = self.interval {
-            // Its earliest partners expire at its own time. If one may be gone, it must not be reported as having none.
-            if scope.is_late_for(after(time)) {
-                counts[1] = 1;
-            }
-            scope.set_timer(after(time.saturating_add(interval.reach[side])), &name)?;
+        let (other, reach) = (1 - side, self.interval.map_or([0, 0], |it| it.reach));
+        let mut progress = match scope.paused_at()? {
+            Some(progress) => progress,
+            // Its earliest partners expire at its own time.
+            None => Progress(
+                name_from(other, time.saturating_sub(reach[other])).into(),
+                [0, 0],
+                self.interval.is_some() && scope.is_late_for(after(time)),
+            ),
+        };
+        let last_partner = time.saturating_add(reach[side]);
+        if self.interval.is_some() {
+            scope.set_timer(after(last_partner), &name)?;
         }
-        let own_bytes = old.iter().chain(new).map(|it| Value::size_of_all(it)).sum();
-        for (name, partner) in self.partners(side, time, own_bytes, scope)? {
-            let pairs = self.meet(side, &change, &name, partner, scope)?;
-            counts = [counts[0] + pairs[0], counts[1] + pairs[1]];
+        let end = name_from(other, last_partner.saturating_add(1));
+        if !self.meet_partners(side, &change, &end, &mut progress, scope)? {
+            return scope.pause((side, change), &progress);
         }
-        scope.set(
-            &name,
-            new.clone()
-                .map(|row| Entry(id.clone(), row, counts[1]))
-                .as_ref(),
-        )?;
+        // If a partner may be gone, the row must not be reported as having none.
+        let Progress(_, mut counts, is_late) = progress;
+        if is_late && self.marks && side == 0 && counts[1] == 0 {
+            return Ok(());
+        }
+        counts[1] += i64::from(is_late);
+        scope.set(&name, new.as_ref().map(|row| (id, row, counts[1])).as_ref())?;
         self.update_alone(side, id, [old.as_ref(), new.as_ref()], counts, scope)
     }
 
     fn on_timer(&self, name: &[u8], scope: &mut Scope<'_, '_>) -> Result {
         if let Some(Entry(id, row, 0)) = scope.get(name)?.filter(|_| self.is_final()) {
-            self.emit_alone(name[0].into(), &id, [None, Some(&row)], scope)?;
+            self.emit_alone(name[0].into(), &id, [None, Some((&row, 0))], scope)?;
         }
         scope.set::<()>(name, None)
     }
@@ -99,74 +116,80 @@ impl Join {
         self.interval.is_some_and(|it| it.is_final)
     }
 
-    fn partners(
+    /// Updates the results of the next partners. Returns whether those were the last.
+    fn meet_partners(
         &self,
         side: Side,
-        time: i64,
-        own_bytes: usize,
+        change: &Change,
+        end: &[u8],
+        Progress(from, counts, _): &mut Progress,
         scope: &mut Scope<'_, '_>,
-    ) -> Result<Vec<(Vec<u8>, Entry)>> {
-        let (other, reach) = (1 - side, self.interval.map_or([0, 0], |it| it.reach));
-        let (from, to) = (
-            time.saturating_sub(reach[other]),
-            time.saturating_add(reach[side]).saturating_add(1),
-        );
-        let (key, mut bytes) = (scope.key().clone(), 0);
-        let entries = scope.range(&name_from(other, from), &name_from(other, to))?;
-        let within_limit = |entry: Result<(_, Entry)>| {
-            bytes += own_bytes
-                + entry.as_ref().map_or(0, |(_, Entry(id, row, _))| {
-                    Value::size_of_all(id) + Value::size_of_all(row)
-                });
-            match bytes > RESULTS_MIB_MAX << 20 {
-                true => Err(Error::Data(format!(
-                    "one row with the key {} has more than {RESULTS_MIB_MAX} MiB of results in a join: aggregate first, or limit the times",
-                    Value::List(key.clone()).to_json()
-                ))),
-                false => entry,
+    ) -> Result<bool> {
+        let (mut partners, mut pairs, mut bytes) = (Vec::new(), Vec::new(), 0);
+        for entry in scope.range::<Entry>(from, end)? {
+            let (name, partner) = entry?;
+            bytes += change.size() + 2 * Value::size_of_all(&partner.1);
+            pairs.extend(
+                [&change.old, &change.new]
+                    .map(|row| Ok(row.as_ref().map(|it| self.pair(side, it, &partner.1)))),
+            );
+            partners.push((name, partner));
+            if bytes > RESULT_BYTES_MAX {
+                break;
             }
+        }
+        if let Some((last, _)) = partners.last() {
+            *from = successor(last).into();
+            self.apply_condition(&mut pairs).map_err(retry_later)?;
+        }
+        let mut pairs = pairs.into_iter();
+        for (name, partner) in partners {
+            let versions = std::array::from_fn(|_| pairs.next().expect("each partner has two"));
+            let paired = self.meet(side, &change.id, &name, partner, versions, scope)?;
+            *counts = [counts[0] + paired[0], counts[1] + paired[1]];
+        }
+        Ok(bytes <= RESULT_BYTES_MAX)
+    }
+
+    fn apply_condition(&self, pairs: &mut [Pair]) -> datafusion::common::Result<()> {
+        let Some(condition) = &self.condition else {
+            return Ok(());
         };
-        entries.map(within_limit).collect()
+        let cells = Vec::from_iter(pairs.iter().flatten().flatten().flatten().cloned());
+        let mut present = Vec::from_iter(pairs.iter_mut().filter(|it| **it != Ok(None)));
+        for produced in condition.run(batch_of(&condition.input, &cells, present.len())?)? {
+            if produced.row.as_deref() != Ok(&[Value::Boolean(true)]) {
+                *present[produced.input] = produced.row.map(|_| None);
+            }
+        }
+        Ok(())
     }
 
     /// Updates the results of one partner. Returns with how many rows it was paired before the change, and after it: 0 or 1.
     fn meet(
         &self,
         side: Side,
-        change: &Change,
+        id: &Row,
         name: &[u8],
-        partner: Entry,
+        Entry(partner_id, partner, count): Entry,
+        pairs: [Pair; 2],
         scope: &mut Scope<'_, '_>,
     ) -> Result<[i64; 2]> {
-        let Entry(partner_id, partner, count) = partner;
-        let id = id_of(
-            scope.key(),
-            side,
-            &change.id,
-            Value::List(partner_id.clone()),
-        );
-        let pair = |row: &Option<Row>| match (
-            row.as_ref().map(|it| self.pair(side, it, &partner)),
-            &self.condition,
-        ) {
-            (Some(pair), Some(condition)) => {
-                condition.holds(&pair).map(|holds| holds.then_some(pair))
-            }
-            (pair, _) => Ok(pair),
-        };
-        let (old, new) = (pair(&change.old).unwrap_or(None), pair(&change.new));
-        if let Err(reason) = &new {
+        let id = id_of(scope.key(), side, id, Value::List(partner_id.clone()));
+        if let [_, Err(reason)] = &pairs {
             scope.emit(Err(Failure::new(&id, reason)))?;
         }
-        let new = new.unwrap_or(None);
-        let pairs = [&old, &new].map(|it| it.iter().count() as i64);
-        emit(scope, id, old, new)?;
-        if self.is_outer[1 - side] && pairs[0] != pairs[1] {
-            let counts = [count, count - pairs[0] + pairs[1]];
+        let [old, new] = pairs.map(|it| it.unwrap_or(None));
+        let paired = [&old, &new].map(|it| it.is_some().into());
+        if !self.marks {
+            emit(scope, id, old, new)?;
+        }
+        if self.is_outer[1 - side] && paired[0] != paired[1] {
+            let counts = [count, count - paired[0] + paired[1]];
             self.update_alone(1 - side, &partner_id, [Some(&partner); 2], counts, scope)?;
             scope.set(name, Some(&Entry(partner_id, partner, counts[1])))?;
         }
-        Ok(pairs)
+        Ok(paired)
     }
 
     /// Takes a row and the number of its partners, before and after a change.
@@ -178,10 +201,11 @@ impl Join {
         counts: [i64; 2],
         scope: &mut Scope<'_, '_>,
     ) -> Result {
+        let is_known = |count: &i64| *count > 0 || !self.is_final();
         self.emit_alone(
             side,
             id,
-            [0, 1].map(|it| rows[it].filter(|_| counts[it] == 0 && !self.is_final())),
+            [0, 1].map(|it| rows[it].zip(Some(counts[it]).filter(is_known))),
             scope,
         )
     }
@@ -190,14 +214,18 @@ impl Join {
         &self,
         side: Side,
         id: &Row,
-        rows: [Option<&Row>; 2],
+        versions: [Option<(&Row, i64)>; 2],
         scope: &mut Scope<'_, '_>,
     ) -> Result {
         if !self.is_outer[side] {
             return Ok(());
         }
-        let nulls = vec![Value::Null; self.widths[1 - side]];
-        let [old, new] = rows.map(|row| row.map(|it| self.pair(side, it, &nulls)));
+        let result = |(row, partners): (&Row, i64)| match self.marks {
+            true => Some([&row[..self.widths[side]], &[Value::Boolean(partners > 0)]].concat()),
+            false => (partners == 0)
+                .then(|| self.pair(side, row, &vec![Value::Null; self.widths[1 - side]])),
+        };
+        let [old, new] = versions.map(|it| it.and_then(result));
         emit(scope, id_of(scope.key(), side, id, Value::Null), old, new)
     }
 

@@ -1,49 +1,124 @@
 //! Plans `GROUP BY`.
 
 use anyhow::{bail, ensure, Result};
-use datafusion::arrow::datatypes::DataType;
-use datafusion::common::DFSchema;
-use datafusion::logical_expr::expr::AggregateFunction;
-use datafusion::logical_expr::{self as logical, when, Expr, ExprSchemable};
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::{self as logical, Expr};
 
-use super::{clock, Flow, Origin, Planner};
-use crate::continuous::operators::{Aggregate, Call, Function, Window};
-use crate::continuous::step::Step;
-use crate::language::{window_of, Kind};
+use super::calls::plan_call;
+use super::{clock, Flow, Operator, Planner};
+use crate::continuous::operators::{Aggregate, Sessions, Window};
+use crate::continuous::step::Check;
+use crate::language::{interval_micros, session_of, time_of, window_of, Kind};
+
+const CHANGES: &str = "an aggregate's do, unless it has a window and WITH (grace = '…')";
 
 impl Planner<'_> {
     pub(super) fn aggregate(&mut self, node: &logical::Aggregate) -> Result<Flow> {
-        let mut columns = Vec::from_iter(node.group_expr.iter().map(|it| it.clone().unalias()));
-        let (keys, window) = (columns.len(), self.find_window(&columns, node)?);
-        let input = self.flow(&node.input, window.map(|it| &columns[it.column]))?;
-        let (mut calls, mut checks) = (Vec::new(), vec![Step::CheckKey(0..keys)]);
-        checks.extend(window.map(|it| Step::CheckTime(it.column)));
-        for expr in &node.aggr_expr {
-            let (call, argument) = plan_call(expr, node.input.schema(), input.changes.is_some())?;
-            checks.extend(
-                call.keeps_values
-                    .then_some(Step::CheckKey(columns.len()..columns.len() + 1)),
-            );
-            calls.push(call);
-            columns.push(argument);
+        let keys = Vec::from_iter(node.group_expr.iter().map(|it| it.clone().unalias()));
+        if let Some(column) = keys
+            .iter()
+            .position(|it| session_of(it).is_some())
+            .filter(|_| self.grace.is_some())
+        {
+            return self.sessions(node, keys, column);
         }
-        let changes = match window {
-            Some(Window { is_final: true, .. }) => None,
-            _ if calls.is_empty() => input.changes,
-            _ => Some("an aggregate's do, unless it has a window and WITH (grace = '…')"),
+        let window = self.find_window(&keys, node)?;
+        let rows = self.flow(&node.input, window.map(|it| &keys[it.column]))?;
+        let (aggregate, input) = self.group(node, rows, &keys, window, None)?;
+        let changes = match aggregate {
+            Aggregate { is_final: true, .. } => None,
+            _ if aggregate.calls.is_empty() => input.changes,
+            _ => Some(CHANGES),
         };
-        self.uses_grace |= window.is_some();
-        let input = checks.into_iter().fold(
-            input.then(self.projection(&columns, node.input.schema())?),
-            Flow::then,
+        let empty_row = aggregate.empty_row().filter(|_| keys.is_empty());
+        let mut flow = self.stateful(
+            Operator::Aggregate(aggregate),
+            keys.len(),
+            vec![input],
+            &node.schema,
+            changes,
         );
-        Ok(Flow::new(
-            Origin::Aggregate(Aggregate { calls, window }, keys, input),
+        flow.branches[0].steps.empty_row = empty_row;
+        Ok(flow)
+    }
+
+    fn sessions(
+        &mut self,
+        node: &logical::Aggregate,
+        mut keys: Vec<Expr>,
+        column: usize,
+    ) -> Result<Flow> {
+        let session = keys.remove(column);
+        let Some((time, Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(gap)), _))) =
+            session_of(&session)
+        else {
+            bail!("a session needs a constant gap");
+        };
+        let Some(gap_micros @ 0..) = interval_micros(*gap) else {
+            bail!("a session needs a positive gap without months");
+        };
+        let time = time_of(time, node.input.schema())?;
+        ensure!(
+            self.has_grace_for(&time, &node.input),
+            "with a grace, a session must get its time directly from records"
+        );
+        let rows = self.flow(&node.input, Some(&time))?;
+        let (aggregate, input) = self.group(node, rows, &keys, None, Some(time))?;
+        let changes = (!aggregate.is_final).then_some(CHANGES);
+        let sessions = Sessions {
+            aggregate,
+            column,
+            gap_micros,
+            grace: self.use_grace(gap_micros).unwrap_or_default(),
+        };
+        Ok(self.stateful(
+            Operator::Sessions(sessions),
+            keys.len(),
+            vec![input],
+            &node.schema,
             changes,
         ))
     }
 
-    fn find_window(&self, keys: &[Expr], node: &logical::Aggregate) -> Result<Option<Window>> {
+    /// The aggregate and its input, whose rows have the keys, the calls' arguments, and the time of a session's row.
+    fn group(
+        &mut self,
+        node: &logical::Aggregate,
+        rows: Flow,
+        keys: &[Expr],
+        window: Option<Window>,
+        time: Option<Expr>,
+    ) -> Result<(Aggregate, Flow)> {
+        let (schema, mut columns, mut calls, mut checks) =
+            (node.input.schema(), keys.to_vec(), Vec::new(), Vec::new());
+        for expr in &node.aggr_expr {
+            let (call, arguments) = plan_call(expr, schema, rows.changes.is_some())?;
+            checks.extend(
+                call.keeps_values
+                    .then_some(Check::Key(columns.len()..columns.len() + arguments.len())),
+            );
+            calls.push(call);
+            columns.extend(arguments);
+        }
+        let time_column = window
+            .map(|it| it.column)
+            .or(time.as_ref().map(|_| columns.len()));
+        checks.extend(time_column.map(Check::Time));
+        columns.extend(time);
+        let aggregate = Aggregate {
+            calls,
+            window,
+            is_final: time_column.is_some() && self.kind == Kind::Stream,
+            dialect: self.dialect,
+        };
+        Ok((
+            aggregate,
+            self.keyed(rows, &columns, keys.len(), schema)?
+                .checked(&checks),
+        ))
+    }
+
+    fn find_window(&mut self, keys: &[Expr], node: &logical::Aggregate) -> Result<Option<Window>> {
         for (column, key) in keys.iter().enumerate() {
             let in_records = clock::in_records(key, &node.input, self.sources).unwrap_or_default();
             let sizes = in_records
@@ -54,68 +129,16 @@ impl Planner<'_> {
                 .into_iter()
                 .flatten()
                 .max();
-            if let Some((size_micros, grace)) = largest.zip(self.grace) {
+            if let Some((size_micros, grace)) =
+                largest.and_then(|it| Some((it, self.use_grace(it)?)))
+            {
                 return Ok(Some(Window {
                     column,
                     size_micros,
                     grace,
-                    is_final: self.kind == Kind::Stream,
                 }));
             }
         }
         Ok(None)
     }
-}
-
-/// Also returns its argument, which is null for the rows that don't count.
-fn plan_call(expr: &Expr, input: &DFSchema, rows_change: bool) -> Result<(Call, Expr)> {
-    let Expr::AggregateFunction(AggregateFunction { func, params }) =
-        expr.clone().unalias_nested().data
-    else {
-        bail!("this isn't supported: {expr}");
-    };
-    let unsupported = format!(
-        "the aggregates are count, sum, avg, min, max, bool_and and bool_or of one value, not {}",
-        expr.human_display()
-    );
-    let [argument] = &params.args[..] else {
-        bail!(unsupported)
-    };
-    let (kind, result) = (argument.get_type(input)?, expr.get_type(input)?);
-    let function = match (func.name(), &kind, &result) {
-        ("count", ..) => Function::Count,
-        ("min" | "bool_and", ..) => Function::Min,
-        ("max" | "bool_or", ..) => Function::Max,
-        ("sum", DataType::Float64 | DataType::Decimal128(..) | DataType::Decimal256(..), _) => {
-            Function::Sum
-        }
-        ("avg", DataType::Float64, _) => Function::Average(0),
-        ("avg", DataType::Decimal128(_, before), DataType::Decimal128(_, after)) => {
-            Function::Average((after - before).try_into()?)
-        }
-        ("sum" | "avg", ..) => bail!("{} needs numbers, not {kind}", func.name()),
-        _ => bail!(unsupported),
-    };
-    let is_extreme = matches!(function, Function::Min | Function::Max);
-    ensure!(
-        !(is_extreme && kind.is_nested()),
-        "{} doesn't take lists or structs",
-        func.name()
-    );
-    let argument = match params.filter {
-        Some(condition) => when(*condition, argument.clone()).end()?,
-        None => argument.clone(),
-    };
-    let keeps_values = if is_extreme {
-        rows_change
-    } else {
-        params.distinct
-    };
-    Ok((
-        Call {
-            function,
-            keeps_values,
-        },
-        argument,
-    ))
 }

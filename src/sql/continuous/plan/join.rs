@@ -1,16 +1,18 @@
 //! Plans joins.
 
 use anyhow::{bail, ensure, Result};
+use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::{NullEquality, ScalarValue};
+use datafusion::common::{DFSchema, NullEquality, ScalarValue};
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{
-    self as logical, BinaryExpr, Expr, ExprSchemable, JoinType, Operator,
+    self as logical, BinaryExpr, Expr, ExprSchemable, JoinType, LogicalPlan, Operator,
 };
 
-use super::{clock, Flow, Origin, Planner};
-use crate::continuous::operators::{Interval, Join};
-use crate::continuous::step::Step;
+use super::{columns_of, flow, Flow, Planner};
+use crate::continuous::expression::nullable;
+use crate::continuous::operators::{AsOfJoin, Interval, Join, Order};
+use crate::continuous::step::{Check, Step, Steps};
 use crate::language::{checked_operator, interval_micros, time_of, Kind};
 
 /// A condition by which the partners of one side's rows can be only so much later.
@@ -29,67 +31,135 @@ impl Planner<'_> {
             JoinType::Left => [true, false],
             JoinType::Right => [false, true],
             JoinType::Full => [true, true],
-            _ => bail!("INTERSECT, EXCEPT, semi joins and anti joins aren't supported. Use an inner or outer join"),
+            JoinType::LeftSemi | JoinType::LeftAnti | JoinType::LeftMark => {
+                return self.subquery_join(node)
+            }
+            _ => bail!("a semi or anti join must keep its left side"),
         };
         ensure!(
-            !node.on.is_empty(),
-            "a join needs an equality between its sides, by which their rows are partitioned"
+            !node.on.is_empty() || [&node.left, &node.right].iter().any(|it| it.max_rows() == Some(1)),
+            "a join needs an equality between its sides, unless one is an aggregate without GROUP BY"
         );
-        let (interval, times) = self.find_interval(node)?.unzip();
-        self.uses_grace |= interval.is_some();
-        let mut side =
-            |side: usize| self.join_input(node, side, times.as_ref().map(|it| &it[side]));
-        let inputs = [side(0)?, side(1)?];
-        let revises = is_outer.contains(&true) && interval.is_none_or(|it| !it.is_final);
-        let changes = (inputs[0].changes.or(inputs[1].changes))
-            .or(revises.then_some("an outer join's do when a partner comes, unless it limits time and has WITH (grace = '…')"));
-        let join = Join {
-            widths: [&node.left, &node.right].map(|it| it.schema().fields().len()),
-            is_outer,
-            nulls_are_equal: node.null_equality == NullEquality::NullEqualsNull,
-            condition: node
+        let flow = self.join_operator(node, is_outer, &node.schema)?;
+        // This way the pairs of many changes are tested at once.
+        Ok(
+            match node
                 .filter
                 .as_ref()
-                .map(|it| self.expression(it, &node.schema))
-                .transpose()?,
+                .filter(|_| node.join_type == JoinType::Inner)
+            {
+                Some(condition) => {
+                    flow.then(Step::Filter(self.expression(condition, &node.schema)?))
+                }
+                None => flow,
+            },
+        )
+    }
+
+    pub(super) fn join_operator(
+        &mut self,
+        node: &logical::Join,
+        is_outer: [bool; 2],
+        results: &DFSchema,
+    ) -> Result<Flow> {
+        let sides = [&*node.left, &node.right];
+        let (mut interval, mut times, mut condition) = (None, None, None);
+        if let Some(filter) = &node.filter {
+            let pairs = node.left.schema().join(node.right.schema())?;
+            (interval, times) = self.find_interval(filter, sides, &pairs)?.unzip();
+            let steps = Steps::new(
+                nullable(&pairs),
+                vec![self.projection(std::slice::from_ref(filter), &pairs)?],
+            );
+            condition = Some(steps).filter(|_| node.join_type != JoinType::Inner);
+        }
+        let inputs = self.join_inputs(sides, &node.on, None, times)?;
+        let revises = !matches!(node.join_type, JoinType::Inner | JoinType::LeftSemi)
+            && interval.is_none_or(|it| !it.is_final);
+        let changes = (inputs[0].changes.or(inputs[1].changes))
+            .or(revises.then_some("those of an outer join or a subquery do when a partner comes, unless it limits time and has WITH (grace = '…')"));
+        let join = Join {
+            widths: sides.map(|it| it.schema().fields().len()),
+            is_outer,
+            marks: node.join_type != JoinType::Inner && !node.join_type.is_outer(),
+            nulls_are_equal: node.null_equality == NullEquality::NullEqualsNull,
+            condition,
             interval,
         };
-        Ok(Flow::new(
-            Origin::Join(join.into(), node.on.len(), inputs),
+        Ok(self.stateful(
+            flow::Operator::Join(join),
+            node.on.len(),
+            inputs,
+            results,
             changes,
         ))
     }
 
-    /// Its rows have the key, their own columns, and the time.
-    fn join_input(
-        &mut self,
-        node: &logical::Join,
-        side: usize,
-        time: Option<&Expr>,
-    ) -> Result<Flow> {
-        let input = [&node.left, &node.right][side];
-        let keys = node
-            .on
-            .iter()
-            .map(|(left, right)| [left, right][side].clone());
-        let columns = Vec::from_iter(
-            keys.chain(input.schema().iter().map(Expr::from))
-                .chain(time.cloned()),
+    pub(super) fn as_of_join(&mut self, node: &logical::AsOfJoin) -> Result<Flow> {
+        let (sides, logical::AsOfMatch { left, op, right }) =
+            ([&*node.left, &node.right], &*node.match_condition);
+        let (looks_back, kind) = (
+            matches!(op, Operator::Gt | Operator::GtEq),
+            left.get_type(node.left.schema())?,
         );
-        let flow = self
-            .flow(input, time)?
-            .then(self.projection(&columns, input.schema())?);
-        let checks = [
-            Some(Step::CheckKey(0..node.on.len())),
-            time.map(|_| Step::CheckTime(columns.len() - 1)),
+        let times = [
+            time_of(left, node.left.schema())?,
+            time_of(right, node.right.schema())?,
         ];
-        Ok(checks.into_iter().flatten().fold(flow, Flow::then))
+        let is_time = kind.is_integer() || matches!(kind, DataType::Timestamp(..));
+        let times =
+            Some(times).filter(|it| looks_back && is_time && self.has_grace_for_both(it, sides));
+        let join = AsOfJoin {
+            widths: sides.map(|it| it.schema().fields().len()),
+            order: Order(vec![SortOptions::new(!looks_back, true)]),
+            is_inclusive: matches!(op, Operator::GtEq | Operator::LtEq),
+            grace: times.as_ref().and_then(|_| self.use_grace(0)),
+        };
+        let changes = join.grace.is_none().then_some("an ASOF JOIN's do when a version is delayed, unless it looks back and has WITH (grace = '…')");
+        let inputs = self.join_inputs(sides, &node.on, Some([left, right]), times)?;
+        Ok(self.stateful(
+            flow::Operator::AsOfJoin(join),
+            node.on.len(),
+            inputs,
+            &node.schema,
+            changes,
+        ))
+    }
+
+    /// Their rows have the key, their own columns, what they are sorted by, and the time.
+    fn join_inputs(
+        &mut self,
+        sides: [&LogicalPlan; 2],
+        on: &[(Expr, Expr)],
+        sorted_by: Option<[&Expr; 2]>,
+        times: Option<[Expr; 2]>,
+    ) -> Result<Vec<Flow>> {
+        let input = |(side, node): (usize, &LogicalPlan)| {
+            let keys = Vec::from_iter(on.iter().map(|(left, right)| [left, right][side].clone()));
+            let columns = Vec::from_iter(
+                columns_of(node.schema()).chain(sorted_by.map(|it| it[side].clone())),
+            );
+            let check = sorted_by
+                .map(|_| Check::Key(keys.len() + columns.len() - 1..keys.len() + columns.len()));
+            Ok(self
+                .input(node, &keys, &columns, times.as_ref().map(|it| &it[side]))?
+                .checked(check.as_slice()))
+        };
+        sides.into_iter().enumerate().map(input).collect()
     }
 
     /// Also returns the time of each side.
-    fn find_interval(&self, node: &logical::Join) -> Result<Option<(Interval, [Expr; 2])>> {
-        let conditions = node.filter.iter().flat_map(split_conjunction);
-        let mut limits = Vec::from_iter(conditions.filter_map(|it| limit_of(it, node)));
+    fn find_interval(
+        &mut self,
+        filter: &Expr,
+        sides: [&LogicalPlan; 2],
+        pairs: &DFSchema,
+    ) -> Result<Option<(Interval, [Expr; 2])>> {
+        let mut limits = Vec::from_iter(
+            split_conjunction(filter)
+                .into_iter()
+                .filter_map(|it| limit_of(it, sides, pairs)),
+        );
         // Integers may be something else than times.
         limits.sort_by_key(|it| it.is_integer);
         for left in limits.iter().filter(|it| it.side == 0) {
@@ -97,20 +167,15 @@ impl Planner<'_> {
                 .iter()
                 .find(|it| it.side == 1 && it.times == left.times);
             let times = [
-                time_of(left.times[0], &node.schema)?,
-                time_of(left.times[1], &node.schema)?,
+                time_of(left.times[0], pairs)?,
+                time_of(left.times[1], pairs)?,
             ];
-            let is_direct = |(time, input): (_, &std::sync::Arc<_>)| {
-                clock::in_records(time, input, self.sources).is_some()
-            };
-            if let (Some(right), Some(grace), true) = (
-                right,
-                self.grace,
-                times.iter().zip([&node.left, &node.right]).all(is_direct),
-            ) {
+            if let Some(right) = right.filter(|_| self.has_grace_for_both(&times, sides)) {
                 let interval = Interval {
                     reach: [left.micros, right.micros],
-                    grace,
+                    grace: self
+                        .use_grace(left.micros.max(right.micros))
+                        .unwrap_or_default(),
                     is_final: self.kind == Kind::Stream,
                 };
                 return Ok(Some((interval, times)));
@@ -118,9 +183,20 @@ impl Planner<'_> {
         }
         Ok(None)
     }
+
+    fn has_grace_for_both(&self, times: &[Expr; 2], sides: [&LogicalPlan; 2]) -> bool {
+        times
+            .iter()
+            .zip(sides)
+            .all(|(time, side)| self.has_grace_for(time, side))
+    }
 }
 
-fn limit_of<'a>(condition: &'a Expr, node: &logical::Join) -> Option<Limit<'a>> {
+fn limit_of<'a>(
+    condition: &'a Expr,
+    sides: [&LogicalPlan; 2],
+    pairs: &DFSchema,
+) -> Option<Limit<'a>> {
     let Expr::BinaryExpr(BinaryExpr { left, op, right }) = condition else {
         return None;
     };
@@ -130,17 +206,13 @@ fn limit_of<'a>(condition: &'a Expr, node: &logical::Join) -> Option<Limit<'a>> 
         _ => return None,
     };
     let side_of = |time: &Expr| {
-        [&node.left, &node.right].iter().position(|input| {
+        sides.iter().position(|input| {
             time.column_refs()
                 .iter()
                 .all(|it| input.schema().has_column(it))
         })
     };
-    let (side, kind, mut times) = (
-        side_of(own)?,
-        own.get_type(&node.schema).ok()?,
-        [own, partner],
-    );
+    let (side, kind, mut times) = (side_of(own)?, own.get_type(pairs).ok()?, [own, partner]);
     times.rotate_left(side);
     let limit = Limit {
         times,

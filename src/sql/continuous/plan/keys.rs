@@ -1,7 +1,6 @@
 //! Finds out whether a stream's results have the keys of its inputs.
 
 use super::{Branch, Flow, Origin};
-use crate::continuous::expression::Expression;
 use crate::continuous::step::Step;
 use crate::read::Metadata;
 
@@ -20,7 +19,7 @@ impl Branch {
         };
         let source = scan.source.project(scan.columns.as_deref());
         let is_key = |column| {
-            let scanned = self.steps.iter().try_rfold(column, column_before);
+            let scanned = self.steps.steps.iter().try_rfold(column, column_before);
             let field = scanned.and_then(|index| source.columns().nth(index));
             field.is_some_and(|it| Metadata::named(&it.name) == Some(Metadata::Key))
         };
@@ -31,10 +30,7 @@ impl Branch {
 /// `None` if the step computes it.
 fn column_before(column: usize, step: &Step) -> Option<usize> {
     match step {
-        Step::Project(columns) => match columns[column] {
-            Expression::Column(index) => Some(index),
-            _ => None,
-        },
+        Step::Project(columns) => columns[column].column,
         _ => Some(column),
     }
 }

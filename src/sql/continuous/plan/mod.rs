@@ -1,11 +1,15 @@
 //! [`Plan`]: DataFusion's plan of a query as operators that can run continuously, or the reason why it can't.
 
 mod aggregate;
+mod calls;
 mod clock;
+mod flow;
 mod join;
 mod keys;
+mod layout;
+mod over;
+mod subqueries;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,12 +19,18 @@ use datafusion::common::{plan_err, DFSchema, NullHandling};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan, Volatility};
 use datafusion::optimizer::{self as rules, Optimizer};
+use datafusion::prelude::SessionConfig;
+
+pub use flow::{Branch, Flow, Operator, Origin, Scan, Stateful};
+pub use layout::Layout;
 
 use super::expression::Expression;
-use super::operators::{Aggregate, Join};
 use super::results::Results;
-use super::step::Step;
-use crate::language::{self, time_of, window_of, Dialect, Kind, Options, Select, Sources};
+use super::step::{Check, Step};
+use crate::language::{
+    self, expand_sessions, session_of, time_of, window_of, Dialect, Kind, Options, Select, Sources,
+    MISPLACED_SESSION,
+};
 use crate::read::Source;
 use crate::tables::{Bounds, TopicTable};
 
@@ -29,62 +39,12 @@ pub struct Plan {
     pub results: Results,
     /// The inputs whose keys the results have, byte for byte.
     pub key_topics: Vec<String>,
+    pub layout: Layout,
+    /// By how much event time can have passed a result's own time, if it has a grace.
+    pub delay: Option<Duration>,
     pub(super) flow: Flow,
-}
-
-/// The rows of a part of the query.
-pub struct Flow {
-    /// Several after a union.
-    pub branches: Vec<Branch>,
-    /// Why its rows can change, if they can.
-    changes: Option<&'static str>,
-}
-
-pub struct Branch {
-    pub origin: Origin,
-    pub steps: Vec<Step>,
-}
-
-/// An operator comes with the number of its input's columns that are its key.
-pub enum Origin {
-    Scan(Box<Scan>),
-    Latest(Flow),
-    Aggregate(Aggregate, usize, Flow),
-    Join(Box<Join>, usize, [Flow; 2]),
-}
-
-#[derive(Clone)]
-pub struct Scan {
-    pub source: Source,
-    pub columns: Option<Vec<usize>>,
-    pub bounds: Bounds,
-    /// A row's event time, if an operator needs it.
-    pub clock: Option<Expression>,
-}
-
-impl Flow {
-    fn new(origin: Origin, changes: Option<&'static str>) -> Flow {
-        Flow {
-            branches: vec![Branch {
-                origin,
-                steps: Vec::new(),
-            }],
-            changes,
-        }
-    }
-
-    pub fn has_state(&self) -> bool {
-        self.branches
-            .iter()
-            .any(|it| !matches!(it.origin, Origin::Scan(_)))
-    }
-
-    fn then(mut self, step: Step) -> Flow {
-        self.branches
-            .iter_mut()
-            .for_each(|it| it.steps.push(step.clone()));
-        self
-    }
+    pub(super) dialect: Dialect,
+    pub(super) is_in_one_task: bool,
 }
 
 impl Plan {
@@ -94,24 +54,35 @@ impl Plan {
         sources: &Sources,
         options: &Options,
     ) -> Result<Plan> {
-        let context = language::context(Default::default(), Default::default());
+        let mut config = SessionConfig::new();
+        config
+            .options_mut()
+            .optimizer
+            .enable_physical_uncorrelated_scalar_subquery = false;
+        let context = language::context(config, Default::default());
         let table = |source: &Source| {
             Arc::new(TopicTable {
                 source: source.clone(),
                 scans: None,
             }) as _
         };
-        let written = select.plan(&context, sources, table).await?;
-        let mut planner = Planner {
+        let written = select.plan_as_written(&context, sources, table).await?;
+        let planner = Planner {
             session: context.state(),
             sources,
             kind,
             dialect: select.dialect,
-            local_times: select.local_times(sources)?,
             grace: options.grace,
-            uses_grace: false,
+            delay: None,
+            layout: Layout::default(),
         };
-        planner.plan(written).context("it can't run continuously")
+        planner
+            .plan(written, select, options)
+            .context("it can't run continuously")
+    }
+
+    pub fn uses_of_integers(&self) -> Result<usize> {
+        layout::uses_of_integers(&self.logical)
     }
 }
 
@@ -120,22 +91,38 @@ struct Planner<'a> {
     sources: &'a Sources,
     kind: Kind,
     dialect: Dialect,
-    local_times: BTreeSet<String>,
     grace: Option<Duration>,
-    uses_grace: bool,
+    /// `None` until an operator uses the grace.
+    delay: Option<Duration>,
+    layout: Layout,
 }
 
 impl Planner<'_> {
-    fn plan(&mut self, written: LogicalPlan) -> Result<Plan> {
-        written.apply(|node| node.apply_expressions(|it| it.apply(check_expression)))?;
-        let logical = self.optimize(written)?;
+    fn plan(
+        mut self,
+        mut written: LogicalPlan,
+        select: &Select,
+        options: &Options,
+    ) -> Result<Plan> {
+        written.apply_with_subqueries(|node| {
+            node.apply_expressions(|it| it.apply(check_expression))
+        })?;
+        if self.grace.is_none() {
+            written = expand_sessions(written)?;
+        }
+        let logical = self.optimize(
+            written
+                .transform_up_with_subqueries(over::limit_as_rank)?
+                .data,
+        )?;
         let flow = self.flow(&logical, None)?;
         if let (Kind::Stream, Some(reason)) = (self.kind, flow.changes) {
             bail!("a stream's rows never change, but {reason}. Use CREATE TABLE");
         }
         ensure!(
-            self.grace.is_none() || self.uses_grace,
-            "a grace needs GROUP BY with tumble or hop, or a join that limits time in both directions, directly on records"
+            self.grace.is_none() || self.delay.is_some(),
+            "a grace needs GROUP BY with tumble, hop or session, OVER with ORDER BY a timestamp, an ASOF JOIN, or a join that limits \
+             time in both directions, directly on records"
         );
         let selected = logical
             .schema()
@@ -148,18 +135,27 @@ impl Planner<'_> {
             }
             _ => Vec::new(),
         };
-        let (mut results, columns) = Results::new(self.kind, logical.schema(), &self.local_times)?;
+        let (mut results, columns) = Results::new(
+            self.kind,
+            logical.schema(),
+            select,
+            &select.local_times(self.sources)?,
+        )?;
         results.has_key &= key_topics.is_empty();
         let flow = flow.then(self.projection(&columns, logical.schema())?);
         Ok(Plan {
             logical,
             results,
             key_topics,
+            layout: self.layout,
+            delay: self.delay,
+            dialect: self.dialect,
+            is_in_one_task: options.consistent == Some(true) && flow.has_state(),
             flow,
         })
     }
 
-    /// With few rules, since they decide which columns the state has. `tests::stored` notices if that changes.
+    /// With few rules, since they decide which columns the state has. The [`Layout`] shows if that changes.
     fn optimize(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
         let analyzed = self.session.analyzer().execute_and_check(
             plan,
@@ -169,6 +165,8 @@ impl Planner<'_> {
         let optimizer = Optimizer::with_rules(vec![
             Arc::new(rules::simplify_expressions::SimplifyExpressions::new()),
             Arc::new(rules::replace_distinct_aggregate::ReplaceDistinctWithAggregate::new()),
+            Arc::new(rules::decorrelate_predicate_subquery::DecorrelatePredicateSubquery::new()),
+            Arc::new(rules::scalar_subquery_to_join::ScalarSubqueryToJoin::new()),
             Arc::new(rules::extract_equijoin_predicate::ExtractEquijoinPredicate::new()),
             Arc::new(rules::push_down_filter::PushDownFilter::new()),
             Arc::new(rules::optimize_projections::OptimizeProjections::new()),
@@ -188,9 +186,12 @@ impl Planner<'_> {
             LogicalPlan::Projection(it) => {
                 input(0)?.then(self.projection(&it.expr, it.input.schema())?)
             }
-            LogicalPlan::Filter(it) => input(0)?.then(Step::Filter(
-                self.expression(&it.predicate, it.input.schema())?,
-            )),
+            LogicalPlan::Filter(it) => {
+                let rows = self.filtered(&it.input, &it.predicate, clock)?;
+                rows.then(Step::Filter(
+                    self.expression(&it.predicate, it.input.schema())?,
+                ))
+            }
             LogicalPlan::Unnest(it) => match (
                 &it.list_type_columns[..],
                 &it.struct_type_columns[..],
@@ -207,10 +208,7 @@ impl Planner<'_> {
                 _ => bail!("unnest takes one list in each SELECT"),
             },
             LogicalPlan::Union(union) => {
-                let mut all = Flow {
-                    branches: Vec::new(),
-                    changes: None,
-                };
+                let mut all = Flow::default();
                 for index in 0..union.inputs.len() {
                     let flow = input(index)?.then(Step::Tag(index as i64));
                     all.changes = all.changes.or(flow.changes);
@@ -220,15 +218,12 @@ impl Planner<'_> {
             }
             LogicalPlan::Aggregate(aggregate) => self.aggregate(aggregate)?,
             LogicalPlan::Join(join) => self.join(join)?,
+            LogicalPlan::AsOfJoin(join) => self.as_of_join(join)?,
+            LogicalPlan::Window(window) => self.over(window, None)?,
             LogicalPlan::Sort(_) => {
-                bail!("ORDER BY needs the end of its input. Sort when you query the result")
+                bail!("ORDER BY needs a LIMIT. Otherwise sort when you query the result")
             }
-            LogicalPlan::Limit(_) => bail!(
-                "LIMIT and OFFSET need an order of all rows. Use them when you query the result"
-            ),
-            LogicalPlan::Window(_) => bail!(
-                "OVER needs an order of all rows. Use GROUP BY, with tumble or hop for windows"
-            ),
+            LogicalPlan::Limit(_) => bail!("LIMIT and OFFSET need ORDER BY, and constant numbers"),
             LogicalPlan::EmptyRelation(_) | LogicalPlan::Values(_) => {
                 bail!("each SELECT must read a topic")
             }
@@ -236,7 +231,26 @@ impl Planner<'_> {
         })
     }
 
-    fn scan(&self, scan: &TableScan, clock: Option<&Expr>) -> Result<Flow> {
+    /// The input of a filter, which can make `OVER` a top-N.
+    fn filtered(
+        &mut self,
+        node: &LogicalPlan,
+        filter: &Expr,
+        clock: Option<&Expr>,
+    ) -> Result<Flow> {
+        match node {
+            LogicalPlan::Window(window) => self.over(window, Some(filter)),
+            LogicalPlan::Projection(it) => match (&*it.input, clock::in_input(filter, node, 0)) {
+                (LogicalPlan::Window(window), filter) => Ok(self
+                    .over(window, filter.as_ref())?
+                    .then(self.projection(&it.expr, &window.schema)?)),
+                _ => self.flow(node, clock),
+            },
+            _ => self.flow(node, clock),
+        }
+    }
+
+    fn scan(&mut self, scan: &TableScan, clock: Option<&Expr>) -> Result<Flow> {
         let source = self
             .sources
             .get(scan.table_name.table())
@@ -245,6 +259,7 @@ impl Planner<'_> {
             Some((time, _)) => Some(time_of(time, &scan.projected_schema)?),
             None => clock.cloned(),
         };
+        let schema = &scan.projected_schema;
         let scan = Scan {
             source: source.clone(),
             columns: scan.projection.clone(),
@@ -253,17 +268,91 @@ impl Planner<'_> {
                 .map(|it| self.expression(&it, &scan.projected_schema))
                 .transpose()?,
         };
-        let records = Flow::new(Origin::Scan(scan.into()), None);
-        Ok(match source.is_latest {
-            true => Flow::new(
-                Origin::Latest(records.then(Step::CheckKey(0..1))),
-                Some("a key's latest value does"),
-            ),
-            false => records,
-        })
+        let records = Flow::new(Origin::Scan(scan.into()), schema, None);
+        if !source.is_latest {
+            return Ok(records);
+        }
+        self.layout
+            .add_input(&Vec::from_iter(columns_of(schema)), 0, schema)?;
+        Ok(self.stateful(
+            Operator::Latest,
+            1,
+            vec![records],
+            schema,
+            Some("a key's latest value does"),
+        ))
+    }
+
+    /// An operator's input. Its rows have the keys, the columns, and the event time if there is one.
+    fn input(
+        &mut self,
+        node: &LogicalPlan,
+        keys: &[Expr],
+        columns: &[Expr],
+        time: Option<&Expr>,
+    ) -> Result<Flow> {
+        let (rows, all) = (
+            self.flow(node, time)?,
+            Vec::from_iter(keys.iter().chain(columns).chain(time).cloned()),
+        );
+        let check = time.map(|_| Check::Time(all.len() - 1));
+        Ok(self
+            .keyed(rows, &all, keys.len(), node.schema())?
+            .checked(check.as_slice()))
+    }
+
+    /// Gives an operator these columns, of which the first are its key.
+    fn keyed(
+        &mut self,
+        rows: Flow,
+        columns: &[Expr],
+        keys: usize,
+        schema: &DFSchema,
+    ) -> Result<Flow> {
+        self.layout.add_input(columns, keys, schema)?;
+        Ok(rows
+            .then(self.projection(columns, schema)?)
+            .checked(&[Check::Key(0..keys)]))
+    }
+
+    fn stateful(
+        &mut self,
+        operator: Operator,
+        keys: usize,
+        inputs: Vec<Flow>,
+        results: &DFSchema,
+        changes: Option<&'static str>,
+    ) -> Flow {
+        self.layout.add_operator(operator.name(), results);
+        let stateful = Stateful {
+            operator,
+            keys,
+            inputs,
+            rows_change: changes.is_some(),
+        };
+        Flow::new(Origin::State(stateful.into()), results, changes)
+    }
+
+    fn has_grace_for(&self, time: &Expr, node: &LogicalPlan) -> bool {
+        self.grace.is_some() && clock::in_records(time, node, self.sources).is_some()
+    }
+
+    /// For an operator whose results wait for so long, and then for the grace.
+    fn use_grace(&mut self, micros: i64) -> Option<Duration> {
+        let delay = self.grace? + Duration::from_micros(micros.unsigned_abs());
+        self.delay = self.delay.max(Some(delay));
+        self.grace
     }
 
     fn expression(&self, expr: &Expr, input: &DFSchema) -> Result<Expression> {
+        expr.apply(|it| match it {
+            Expr::ScalarSubquery(_)
+            | Expr::InSubquery(_)
+            | Expr::Exists(_)
+            | Expr::SetComparison(_) => plan_err!("this subquery isn't supported. Use a join"),
+            _ if session_of(it).is_some() => plan_err!("{MISPLACED_SESSION}"),
+            _ => Ok(TreeNodeRecursion::Continue),
+        })?;
         Ok(Expression::new(expr, input, &self.session)?)
     }
 
@@ -276,19 +365,20 @@ impl Planner<'_> {
     }
 }
 
+fn columns_of(schema: &DFSchema) -> impl Iterator<Item = Expr> + '_ {
+    schema.iter().map(Expr::from)
+}
+
 fn check_expression(expr: &Expr) -> datafusion::error::Result<TreeNodeRecursion> {
     match expr {
-        Expr::ScalarFunction(call) if call.func.signature().volatility != Volatility::Immutable => {
+        Expr::ScalarFunction(call)
+            if call.func.signature().volatility != Volatility::Immutable
+                && session_of(expr).is_none() =>
+        {
             plan_err!(
                 "{}() would have another value each time that a row is computed",
                 call.name()
             )
-        }
-        Expr::ScalarSubquery(_)
-        | Expr::InSubquery(_)
-        | Expr::Exists(_)
-        | Expr::SetComparison(_) => {
-            plan_err!("a subquery is only supported in FROM. Use a join")
         }
         Expr::GroupingSet(_) => {
             plan_err!("ROLLUP, CUBE and GROUPING SETS aren't supported. Use UNION ALL")

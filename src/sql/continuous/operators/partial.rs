@@ -1,0 +1,68 @@
+//! [`Partial`]: what some rows change in their group.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::accumulator::Accumulator;
+use super::Call;
+use crate::data::{Row, Value};
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Partial {
+    /// How many more rows the group has.
+    pub rows: i64,
+    /// For each call.
+    pub deltas: Vec<Delta>,
+    #[serde(skip)]
+    value_bytes: usize,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub enum Delta {
+    Total(Accumulator),
+    /// How much more often each occurs, for a call that keeps its values.
+    Values(BTreeMap<Value<'static>, i64>),
+}
+
+impl Partial {
+    /// Takes the calls' columns in a row that leaves the group, and in one that joins it. Returns its size.
+    pub fn add(&mut self, calls: &[Call], old: Option<Row>, new: Option<Row>) -> usize {
+        let missing = calls[self.deltas.len()..]
+            .iter()
+            .map(|call| match call.keeps_values {
+                true => Delta::Values(BTreeMap::new()),
+                false => Delta::Total(Accumulator::default()),
+            });
+        self.deltas.extend(missing);
+        for (row, sign) in new.zip(Some(1)).into_iter().chain(old.zip(Some(-1))) {
+            self.add_row(calls, row, sign);
+        }
+        let size = |delta: &Delta| {
+            if let Delta::Total(it) = delta {
+                it.size()
+            } else {
+                0
+            }
+        };
+        self.value_bytes + self.deltas.iter().map(size).sum::<usize>()
+    }
+
+    fn add_row(&mut self, calls: &[Call], row: Row, sign: i64) {
+        self.rows += sign;
+        let mut columns = row.into_iter();
+        for (call, delta) in calls.iter().zip(&mut self.deltas) {
+            match (call.argument(&mut columns), delta) {
+                (Value::Null, _) => {}
+                (value, Delta::Total(total)) => total.add(&call.function, value, sign),
+                (value, Delta::Values(counts)) => {
+                    let count = counts.entry(value).or_insert_with_key(|value| {
+                        self.value_bytes += value.size();
+                        0
+                    });
+                    *count += sign;
+                }
+            }
+        }
+    }
+}

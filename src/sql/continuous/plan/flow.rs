@@ -1,0 +1,109 @@
+//! [`Flow`]: the rows of a part of a query, and where they come from.
+
+use datafusion::common::DFSchema;
+
+use crate::continuous::expression::{nullable, Expression};
+use crate::continuous::operators::{Aggregate, AsOfJoin, Join, Over, Sessions};
+use crate::continuous::step::{Check, Step, Steps};
+use crate::read::Source;
+use crate::tables::Bounds;
+
+#[derive(Default)]
+pub struct Flow {
+    /// Several after a union.
+    pub branches: Vec<Branch>,
+    /// Why its rows can change, if they can.
+    pub(super) changes: Option<&'static str>,
+}
+
+pub struct Branch {
+    pub origin: Origin,
+    pub steps: Steps,
+}
+
+pub enum Origin {
+    Scan(Box<Scan>),
+    State(Box<Stateful>),
+}
+
+#[derive(Clone)]
+pub struct Scan {
+    pub source: Source,
+    pub columns: Option<Vec<usize>>,
+    pub bounds: Bounds,
+    /// A row's event time, if an operator needs it.
+    pub clock: Option<Expression>,
+}
+
+pub struct Stateful {
+    pub operator: Operator,
+    /// How many of its inputs' first columns are the key.
+    pub keys: usize,
+    pub inputs: Vec<Flow>,
+    pub rows_change: bool,
+}
+
+#[derive(Clone)]
+pub enum Operator {
+    Latest,
+    Aggregate(Aggregate),
+    Sessions(Sessions),
+    Over(Over),
+    Join(Join),
+    AsOfJoin(AsOfJoin),
+}
+
+impl Operator {
+    /// It is part of the names of its topics.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Operator::Latest => "latest",
+            Operator::Aggregate(_) => "aggregate",
+            Operator::Sessions(_) => "sessions",
+            Operator::Over(_) => "over",
+            Operator::Join(_) => "join",
+            Operator::AsOfJoin(_) => "asof",
+        }
+    }
+}
+
+impl Flow {
+    pub(super) fn new(origin: Origin, schema: &DFSchema, changes: Option<&'static str>) -> Flow {
+        let steps = Steps::new(nullable(schema), Vec::new());
+        Flow {
+            branches: vec![Branch { origin, steps }],
+            changes,
+        }
+    }
+
+    pub fn has_state(&self) -> bool {
+        self.branches
+            .iter()
+            .any(|it| matches!(it.origin, Origin::State(_)))
+    }
+
+    pub fn scans(&self) -> Vec<(&Scan, &Steps)> {
+        let of_branches = self
+            .branches
+            .iter()
+            .flat_map(|branch| match &branch.origin {
+                Origin::Scan(scan) => vec![(&**scan, &branch.steps)],
+                Origin::State(it) => it.inputs.iter().flat_map(Flow::scans).collect(),
+            });
+        of_branches.collect()
+    }
+
+    pub(super) fn then(mut self, step: Step) -> Flow {
+        for branch in &mut self.branches {
+            branch.steps.steps.push(step.clone());
+        }
+        self
+    }
+
+    pub(super) fn checked(mut self, checks: &[Check]) -> Flow {
+        for branch in &mut self.branches {
+            branch.steps.checks.extend_from_slice(checks);
+        }
+        self
+    }
+}

@@ -1,0 +1,66 @@
+//! `*` includes a column such as `_key` if the statement mentions it anywhere. This keeps that from getting in the way.
+
+use datafusion::sql::sqlparser::ast::{self, ExcludeSelectItem, Expr, Ident, SelectItem, SetExpr};
+
+use super::Select;
+use crate::read::Metadata;
+
+/// Lets `SELECT _key, *` have that column once.
+pub fn exclude_selected_metadata(items: &mut [SelectItem]) {
+    let selected = Vec::from_iter(items.iter().filter_map(|item| match item {
+        SelectItem::UnnamedExpr(Expr::Identifier(name)) => Some((None, name.clone())),
+        SelectItem::UnnamedExpr(Expr::CompoundIdentifier(parts)) if parts.len() == 2 => {
+            Some((Some(format!("{}.*", parts[0])), parts[1].clone()))
+        }
+        _ => None,
+    }));
+    for item in items {
+        let (table, options) = match item {
+            SelectItem::Wildcard(options) => (None, options),
+            SelectItem::QualifiedWildcard(table, options) => (Some(table.to_string()), options),
+            _ => continue,
+        };
+        let own = selected.iter().filter(|(of, name)| {
+            *of == table && Metadata::named(&name.value.to_lowercase()).is_some()
+        });
+        let excluded = Vec::from_iter(own.map(|(_, name)| vec![name.clone()].into()));
+        if !excluded.is_empty() && options.opt_except.is_none() {
+            options
+                .opt_exclude
+                .get_or_insert(ExcludeSelectItem::Multiple(excluded));
+        }
+    }
+}
+
+impl Select {
+    /// Whether a column of the result can only have come from a `*`.
+    pub fn is_implicit(&self, column: &str) -> bool {
+        let ast::Statement::Query(query) = &*self.statement else {
+            return false;
+        };
+        let mut body = &*query.body;
+        loop {
+            body = match body {
+                SetExpr::Query(inner) => &inner.body,
+                SetExpr::SetOperation { left, .. } => left,
+                SetExpr::Select(it) => {
+                    return !it
+                        .projection
+                        .iter()
+                        .filter_map(name_of)
+                        .any(|it| it.value.eq_ignore_ascii_case(column))
+                }
+                _ => return false,
+            };
+        }
+    }
+}
+
+fn name_of(item: &SelectItem) -> Option<&Ident> {
+    match item {
+        SelectItem::UnnamedExpr(Expr::Identifier(name))
+        | SelectItem::ExprWithAlias { alias: name, .. } => Some(name),
+        SelectItem::UnnamedExpr(Expr::CompoundIdentifier(parts)) => parts.last(),
+        _ => None,
+    }
+}

@@ -1,0 +1,176 @@
+//! Passes progress from the queries that write a stream to one that reads it with a grace (ADR 0059).
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use anyhow::Result;
+use klamm_client::Isolation;
+use klamm_model::{Offset, Timestamp};
+use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
+use klamm_streams::Upstream;
+use tokio::time::sleep;
+
+use super::definition::{Definition, DEFAULT_IDLE_TIMEOUT};
+use super::Catalog;
+use crate::read::{Source, WrittenBy};
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Follows a moment in time through all topics from the chain's first input to one of its results.
+pub struct Chain {
+    pub catalog: Catalog,
+    pub source: Source,
+    pub upstream: Upstream,
+}
+
+impl Catalog {
+    /// What a new query has to know about the one that writes its input, if that is in this catalog.
+    pub(super) async fn describe_writer(&self, source: &Source) -> Result<Option<WrittenBy>> {
+        let Some(writer) = self.writer_of(source) else {
+            return Ok(source.written_by);
+        };
+        let mut earlier = writer.sources.values().filter_map(|it| it.written_by);
+        let delay = writer.plan().await?.delay;
+        let delay =
+            delay.map(|it| it + writer.options.idle_timeout.unwrap_or(DEFAULT_IDLE_TIMEOUT));
+        Ok(Some(WrittenBy {
+            delay: writer.input_delay() + delay.unwrap_or_default(),
+            is_ordered: writer.kept_partitions.is_some()
+                && earlier.all(|it| it.is_ordered)
+                && !self.has_outgrown(source).await?,
+        }))
+    }
+
+    fn writer_of(&self, source: &Source) -> Option<&Definition> {
+        let query = self.definitions.entries.get(&source.topic)?.as_ref().ok()?;
+        (query.topic_id == source.topic_id).then_some(query)
+    }
+
+    /// Each comes after those whose results it reads.
+    fn writers_of(&self, source: &Source) -> Vec<Definition> {
+        let with_earlier = |query: &Definition| {
+            let earlier = query.sources.values().flat_map(|it| self.writers_of(it));
+            earlier.chain([query.clone()]).collect()
+        };
+        self.writer_of(source).map(with_earlier).unwrap_or_default()
+    }
+
+    /// Whether an input of the chain has got more partitions, whose records are now mixed with those of the others.
+    async fn has_outgrown(&self, source: &Source) -> Result<bool> {
+        for writer in self.writers_of(source) {
+            for input in writer.sources.values() {
+                let partitions = self
+                    .cluster
+                    .topic(&input.topic)
+                    .await?
+                    .map(|it| it.partitions.len() as i32);
+                if partitions > writer.kept_partitions {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+}
+
+impl Chain {
+    pub async fn follow(mut self) -> Infallible {
+        let mut last_error = None;
+        loop {
+            let error = self.confirm().await.err().map(|it| format!("{it:#}"));
+            if let Some(error) = error.as_ref().filter(|_| error != last_error) {
+                log::warn!(
+                    "event time waits, since the progress of {} is unknown: {error}",
+                    self.source.topic
+                );
+            }
+            last_error = error;
+            sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    async fn confirm(&mut self) -> Result<()> {
+        let now = Timestamp::now();
+        self.refresh().await?;
+        for writer in self.catalog.writers_of(&self.source) {
+            for input in writer.sources.values() {
+                self.await_reading(&writer, &input.topic).await?;
+            }
+            for topic in self.repartition_topics(&writer).await? {
+                self.await_reading(&writer, &topic).await?;
+            }
+        }
+        let ends = self.ends(&self.source.topic).await?;
+        self.upstream
+            .confirm(now, ends.into_iter().map(|(_, end)| end).collect());
+        Ok(())
+    }
+
+    async fn refresh(&mut self) -> Result<()> {
+        self.catalog.definitions.refresh().await?;
+        let is_ordered = self.source.written_by.is_some_and(|it| it.is_ordered);
+        self.upstream
+            .set_ordered(is_ordered && !self.catalog.has_outgrown(&self.source).await?);
+        Ok(())
+    }
+
+    /// Waits until the query has committed the results of all that the topic has now.
+    async fn await_reading(&mut self, query: &Definition, topic: &str) -> Result<()> {
+        let (ends, group) = (
+            self.ends(topic).await?,
+            query.application(&self.catalog.prefix),
+        );
+        while !self.catalog.has_dropped(query) {
+            let committed = self
+                .catalog
+                .cluster
+                .client
+                .admin()
+                .group_offsets_so_far(&group)
+                .await?;
+            if ends
+                .iter()
+                .all(|(partition, end)| committed.get(&(topic.into(), *partition)) >= Some(end))
+            {
+                break;
+            }
+            sleep(CHECK_INTERVAL).await;
+            self.refresh().await?;
+        }
+        Ok(())
+    }
+
+    /// In the order of their operators' numbers.
+    async fn repartition_topics(&self, query: &Definition) -> Result<Vec<String>> {
+        let prefix = format!("{}-", query.application(&self.catalog.prefix));
+        let topics = self.catalog.cluster.client.admin().newest_topics().await?;
+        let mut numbered = Vec::from_iter(topics.iter().filter_map(|topic| {
+            let operator = topic
+                .name
+                .strip_prefix(&prefix)?
+                .strip_suffix("-repartition")?;
+            Some((
+                operator
+                    .trim_start_matches(char::is_alphabetic)
+                    .parse::<u32>()
+                    .ok()?,
+                topic.name.to_string(),
+            ))
+        }));
+        numbered.sort();
+        Ok(numbered.into_iter().map(|(_, name)| name).collect())
+    }
+
+    /// Including open transactions, behind which there may be committed records.
+    async fn ends(&self, topic: &str) -> Result<Vec<(i32, Offset)>> {
+        let admin = self
+            .catalog
+            .cluster
+            .client
+            .admin()
+            .with_isolation(Isolation::ReadUncommitted);
+        let mut ends = admin.list_offsets(topic, LATEST_TIMESTAMP).await?;
+        ends.sort();
+        Ok(ends)
+    }
+}

@@ -1,0 +1,93 @@
+//! Adapts a running query to a new field, or to a fraction in a column of integers.
+
+use anyhow::{anyhow, ensure, Result};
+use klamm_serdes::{NewSchema, SchemaType, SerdesError};
+
+use super::definition::Definition;
+use super::Catalog;
+use crate::continuous::Plan;
+use crate::language::Select;
+use crate::read::{Proposal, Source};
+
+impl Definition {
+    /// Fails unless its state and its earlier results stay valid with the wider source.
+    pub async fn widened(&self, current: &Source, wider: &Source) -> Result<(Definition, Plan)> {
+        let (mut query, select) = (self.clone(), Select::parse(&self.select)?);
+        for (name, source) in query.sources.iter_mut().filter(|(_, it)| *it == current) {
+            *source = wider.clone();
+            ensure!(
+                select.uses.tables[name].allows(source)?,
+                "the column's type is declared"
+            );
+        }
+        let plan = query.plan().await.map_err(|_| {
+            anyhow!("its state or its expressions depend on the columns that it has")
+        })?;
+        ensure!(
+            plan.uses_of_integers()? >= self.plan().await?.uses_of_integers()?,
+            "it divides or converts the column as an integer"
+        );
+        Ok((query, plan))
+    }
+}
+
+impl Catalog {
+    /// Returns `false` if none of the choices is possible. Otherwise the definition has changed, so that all workers start anew.
+    pub(super) async fn widen(&mut self, query: &Definition, proposal: &Proposal) -> Result<bool> {
+        let (name, topic) = (&query.name, &proposal.current.topic);
+        for (index, choice) in proposal.choices.iter().enumerate() {
+            let wider = match self
+                .register_widened(query, &proposal.current, choice)
+                .await?
+            {
+                Ok(wider) => wider,
+                Err(reason) => {
+                    log::warn!("{name} can't take the new fields or types of {topic}: {reason}");
+                    continue;
+                }
+            };
+            let replace = |current: &mut Definition| {
+                if current == query {
+                    *current = wider.clone();
+                }
+                Ok(())
+            };
+            self.update(name, replace).await?;
+            match index {
+                0 => log::info!("{name} has adapted its columns to {topic}"),
+                _ => log::warn!("{name} continues without the new fields of {topic}"),
+            }
+            return Ok(true);
+        }
+        Ok(false)
+    }
+
+    /// The outer error is that of a request.
+    async fn register_widened(
+        &self,
+        query: &Definition,
+        current: &Source,
+        wider: &Source,
+    ) -> Result<Result<Definition>> {
+        let (query, plan) = match query.widened(current, wider).await {
+            Ok(widened) => widened,
+            Err(reason) => return Ok(Err(reason)),
+        };
+        let schema = NewSchema::new(SchemaType::Avro, plan.results.schema);
+        match self
+            .cluster
+            .schemas
+            .registry
+            .register(&format!("{}-value", query.name), &schema)
+            .await
+        {
+            Err(incompatible @ SerdesError::Refused(409 | 40901, _)) => {
+                Ok(Err(incompatible.into()))
+            }
+            registered => Ok(Ok(Definition {
+                schema_id: registered?,
+                ..query
+            })),
+        }
+    }
+}
