@@ -71,6 +71,9 @@ compare-streams:
 compare-sql:
     benches/write-section.sh docs/reference/performance.md sql benches/compare-sql.sh
 
+# Nexmark's queries, once and continuously, checked against DuckDB, as a table
+nexmark *QUERIES:
+    benches/write-section.sh docs/reference/performance.md nexmark benches/nexmark/run.sh {{QUERIES}}
 # klamm mirror beside MirrorMaker 2, as a table
 compare-mirror:
     benches/write-section.sh docs/reference/performance.md mirror benches/compare-mirror.sh
