@@ -9,8 +9,8 @@ use klamm_streams::format::{Ignored, Nullable, Raw, Text};
 use klamm_streams::{Data, MapProcessor, Stream, Topic, Topology};
 
 use super::input::{Input, InputRecord};
-use super::operators::{Aggregate, Latest, Partial, RowByRow};
-use super::plan::{Branch, Flow, Operator, Origin, Stateful};
+use super::operators::{Call, Latest, Partial, RowByRow};
+use super::plan::{Branch, Flow, Operator, Origin, Panes, Stateful};
 use super::{retry_later, Change, Outcome, Plan};
 use crate::data::{Row, Value};
 use crate::read::{Drift, Schemas};
@@ -146,11 +146,11 @@ impl Wiring<'_> {
             Operator::Latest => input
                 .flat_map_values(|it| it.new)
                 .process_with_maps(name, Latest),
-            Operator::Aggregate(it) if self.plan.dialect.is_first() => input
+            Operator::Aggregate(it, _) if self.plan.dialect.is_first() => input
                 .map_values(|it| (it.old, it.new))
                 .process_with_maps(name, RowByRow(it)),
-            Operator::Aggregate(it) => {
-                partials(input, it.clone(), *keys).process_with_maps(name, it)
+            Operator::Aggregate(it, panes) => {
+                partials(input, &it.calls, *keys, panes).process_with_maps(name, it)
             }
             Operator::Sessions(it) => input.process_with_maps(name, it),
             // With a grace, rows wait for their time anyway.
@@ -222,14 +222,19 @@ fn consolidated(changes: Changes) -> Changes {
 /// Aggregates each commit's rows before they are repartitioned.
 fn partials(
     input: &Stream<Row, Change>,
-    aggregate: Aggregate,
+    calls: &[Call],
     keys: usize,
+    panes: Option<Panes>,
 ) -> Stream<Row, Partial> {
-    let partials = input
-        .combine(move |partial: &mut Partial, it| partial.add(&aggregate.calls, it.old, it.new));
-    match keys {
-        0 => partials.start_with(Row::new(), Partial::default()),
-        _ => partials,
+    let [of_rows, of_panes] = [(); 2].map(|()| calls.to_vec());
+    let partials =
+        input.combine(move |partial: &mut Partial, it| partial.add(&of_rows, it.old, it.new));
+    match panes {
+        Some(panes) => partials
+            .flat_map(move |key, pane| panes.windows(key).zip(std::iter::repeat(Arc::new(pane))))
+            .combine(move |window: &mut Partial, pane| window.merge(&of_panes, &pane)),
+        None if keys == 0 => partials.start_with(Row::new(), Partial::default()),
+        None => partials,
     }
 }
 

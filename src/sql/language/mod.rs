@@ -1,5 +1,6 @@
 //! Klamm's dialect: its own statements, and what it adds to DataFusion's queries.
 
+mod debezium;
 mod decimals;
 mod declared;
 mod exact;
@@ -32,7 +33,7 @@ pub use select::{Select, Sources};
 pub use sessions::{expand_sessions, session_of, MISPLACED_SESSION};
 pub use spelling::resolve;
 pub use statement::{is_complete, parse, parse_duration, Create, Kind, Options, Statement};
-pub use windows::{interval_micros, time_of, window_of, MICROS_PER_DAY};
+pub use windows::{interval_micros, pane_of, time_of, window_of, MICROS_PER_DAY};
 
 use crate::data::Type;
 use crate::read::Source;
@@ -106,7 +107,16 @@ impl Select {
         table: impl Fn(&Source) -> Arc<dyn TableProvider>,
     ) -> Result<LogicalPlan> {
         for (name, source) in sources {
-            context.register_table(TableReference::bare(&**name), table(source))?;
+            let table = match self
+                .uses
+                .tables
+                .get(name)
+                .is_some_and(|it| it.has_change_events)
+            {
+                true => debezium::view(name, source, table(source))?,
+                false => table(source),
+            };
+            context.register_table(TableReference::bare(&**name), table)?;
         }
         let mut statement = self.spelled_as_in(sources);
         if !self.dialect.is_first() {

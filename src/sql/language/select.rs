@@ -16,7 +16,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::declared::{declare, have_same_name};
 use super::exact::check_set_operations;
 use super::statement::tokenize;
-use super::{lateral, table_function, time, wildcards, Dialect};
+use super::{debezium, lateral, table_function, time, wildcards, Dialect};
 use crate::data::{Field, Struct, Type};
 use crate::read::connect::{PAYLOAD, SCHEMA};
 use crate::read::{Envelopes, Formats, Metadata, Source};
@@ -47,6 +47,7 @@ pub struct Uses {
 pub struct Table {
     pub topic: Ident,
     pub formats: Formats,
+    pub(super) has_change_events: bool,
     is_latest: Option<bool>,
     declared: Vec<Field>,
 }
@@ -54,11 +55,29 @@ pub struct Table {
 impl Table {
     /// Whether the source has the types that are declared.
     pub fn allows(&self, source: &Source) -> Result<bool> {
-        let mut fields = source.value.fields.clone();
+        let mut value = source.value.clone();
+        self.declare_in(&mut value)?;
+        Ok(value == source.value)
+    }
+
+    fn declare_in(&self, mut value: &mut Struct) -> Result<()> {
+        if self.has_change_events {
+            let row = value
+                .fields
+                .iter_mut()
+                .find(|it| it.name == debezium::AFTER)
+                .and_then(|it| it.kind.inner_struct());
+            value = row.with_context(|| {
+                format!(
+                    "{} has no change event with a row in the field {}",
+                    self.topic,
+                    debezium::AFTER
+                )
+            })?;
+        }
         self.declared
             .iter()
-            .try_for_each(|it| declare(&mut fields, it.clone()))?;
-        Ok(fields == source.value.fields)
+            .try_for_each(|it| declare(&mut value.fields, it.clone()))
     }
 }
 
@@ -110,12 +129,10 @@ impl Uses {
     /// Adapts what a sample has shown to this query.
     pub fn apply(&self, table: &Table, mut source: Source) -> Result<Source> {
         source.is_latest = table.is_latest.unwrap_or(source.is_latest);
-        self.open_envelopes(&mut source);
+        self.open_envelopes(&mut source, table);
         self.close(&mut source.value, self.has_wildcard);
-        let fields = &mut source.value.fields;
-        for declared in &table.declared {
-            declare(fields, declared.clone())?;
-        }
+        table.declare_in(&mut source.value)?;
+        let fields = &source.value.fields;
         let is_wanted = |it: &Metadata| {
             self.words.contains(&it.field().name) || (*it == Metadata::Value && fields.is_empty())
         };
@@ -128,11 +145,12 @@ impl Uses {
     }
 
     /// A query may name a payload's fields directly, unless it names the envelope's.
-    fn open_envelopes(&self, source: &mut Source) {
+    fn open_envelopes(&self, source: &mut Source, table: &Table) {
         let fields = &mut source.value.fields;
         let payload = fields.iter().find(|it| it.name == PAYLOAD);
         let inner = payload.map_or(Vec::new(), |it| it.kind.clone().into_fields());
-        let names_envelope = self.names(PAYLOAD) || self.outer_words.contains(SCHEMA);
+        let names_envelope =
+            !table.has_change_events && (self.names(PAYLOAD) || self.outer_words.contains(SCHEMA));
         match source.envelopes {
             Envelopes::Removed if names_envelope => source.envelopes = Envelopes::Kept,
             Envelopes::Kept if !names_envelope && inner.iter().any(|it| self.names(&it.name)) => {
@@ -219,9 +237,9 @@ impl Uses {
         let function = name.to_string().to_lowercase();
         let ((topic, formats), is_latest) = match (&args, &*function) {
             (None, _) => ((joined(name), Formats::default()), None),
-            (Some(it), "latest" | "records") => (
+            (Some(it), "debezium" | "latest" | "records") => (
                 table_function::arguments(&function, &it.args)?,
-                Some(function == "latest"),
+                Some(function != "records"),
             ),
             _ => return Ok(()),
         };
@@ -239,7 +257,11 @@ impl Uses {
             });
         }
         *name = vec![written.clone()].into();
+        let has_change_events = is_latest.is_some() && function == "debezium";
+        self.words
+            .extend(has_change_events.then(|| debezium::AFTER.into()));
         let table = self.tables.entry(written.value).or_insert(Table {
+            has_change_events,
             topic,
             is_latest,
             formats,

@@ -49,6 +49,16 @@ pub fn window_of(expr: &Expr) -> Result<Option<(&Expr, i64)>> {
     }
 }
 
+/// For a call of `hop` whose size is a whole number of steps, `tumble` with its step.
+pub fn pane_of(expr: &Expr) -> Option<Expr> {
+    let (Expr::ScalarFunction(call), [tumble, hop]) = (expr, functions()) else {
+        return None;
+    };
+    let intervals = call.args.get(1..).filter(|_| *call.func == hop)?;
+    let (size, step) = size_and_step(intervals.iter().map(Expr::as_literal)).ok()?;
+    (size % step == 0).then(|| tumble.call(vec![call.args[0].clone(), call.args[2].clone()]))
+}
+
 /// The value as a timestamp in microseconds. An integer counts milliseconds.
 pub fn time_of(expr: &Expr, input: &DFSchema) -> Result<Expr> {
     let time = match expr.get_type(input)?.is_integer() {

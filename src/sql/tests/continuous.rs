@@ -298,3 +298,22 @@ async fn the_variance_of_large_and_close_values_is_exact() {
     let written = rig.continuously("CREATE TABLE out AS SELECT var_pop(x) AS v FROM latest(t)");
     assert_eq!(written.await.unwrap().rows, [r#"{"v":1.0}"#]);
 }
+
+#[tokio::test]
+async fn change_events_are_read_as_their_table() {
+    let rig = Rig::of(&[
+        r#"1 {"op": "r", "after": {"id": 1, "price": "1.50"}}"#,
+        r#"2 {"op": "c", "after": {"id": 2, "price": "2.00"}}"#,
+        r#"1 {"op": "u", "after": {"id": 1, "price": "1.75"}}"#,
+        r#"2 {"op": "d", "before": {"id": 2}, "after": null}"#,
+    ]);
+    let (select, rows) = (
+        "SELECT * FROM debezium(t) AS t (price DECIMAL(9, 2))",
+        [r#"{"id":1,"price":1.75}"#],
+    );
+    assert_eq!(rig.once(select).await.unwrap(), rows);
+    let written = rig
+        .continuously(&format!("CREATE TABLE out AS {select}"))
+        .await;
+    assert_eq!(written.unwrap().rows, rows);
+}

@@ -15,7 +15,8 @@ const CONDITIONS: [&str; 6] = [
     "k IN ('x', 'y') OR k IS NULL",
     "x < n",
 ];
-const WINDOWS: [&str; 4] = [
+const WINDOWS: [&str; 5] = [
+    "hop(t, '6s', '2s')",
     "session(t, INTERVAL '2 seconds')",
     "tumble(t, INTERVAL '4 seconds')",
     "tumble(t, '1500 milliseconds')",

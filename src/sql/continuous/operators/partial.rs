@@ -38,6 +38,30 @@ impl Partial {
         for (row, sign) in new.zip(Some(1)).into_iter().chain(old.zip(Some(-1))) {
             self.add_row(calls, row, sign);
         }
+        self.size()
+    }
+
+    /// Returns its size.
+    pub fn merge(&mut self, calls: &[Call], other: &Partial) -> usize {
+        self.rows += other.rows;
+        self.value_bytes += other.value_bytes;
+        for (call, deltas) in calls.iter().zip(self.deltas.iter_mut().zip(&other.deltas)) {
+            match deltas {
+                (Delta::Total(total), Delta::Total(more)) => {
+                    total.merge(&call.function, more.clone())
+                }
+                (Delta::Values(counts), Delta::Values(more)) => more
+                    .iter()
+                    .for_each(|(value, times)| *counts.entry(value.clone()).or_default() += times),
+                _ => unreachable!("both have the same calls"),
+            }
+        }
+        self.deltas
+            .extend_from_slice(&other.deltas[self.deltas.len()..]);
+        self.size()
+    }
+
+    fn size(&self) -> usize {
         let size = |delta: &Delta| {
             if let Delta::Total(it) = delta {
                 it.size()

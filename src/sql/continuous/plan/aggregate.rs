@@ -5,7 +5,7 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{self as logical, Expr};
 
 use super::calls::plan_call;
-use super::{clock, Flow, Operator, Planner};
+use super::{clock, Flow, Operator, Panes, Planner};
 use crate::continuous::operators::{Aggregate, Sessions, Window};
 use crate::continuous::step::Check;
 use crate::language::{interval_micros, session_of, time_of, window_of, Kind};
@@ -14,6 +14,10 @@ const CHANGES: &str = "an aggregate's do, unless it has a window and WITH (grace
 
 impl Planner<'_> {
     pub(super) fn aggregate(&mut self, node: &logical::Aggregate) -> Result<Flow> {
+        let (by_panes, panes) = Panes::find(node)
+            .filter(|_| !self.dialect.is_first())
+            .unzip();
+        let node = by_panes.as_ref().unwrap_or(node);
         let keys = Vec::from_iter(node.group_expr.iter().map(|it| it.clone().unalias()));
         if let Some(column) = keys
             .iter()
@@ -22,7 +26,7 @@ impl Planner<'_> {
         {
             return self.sessions(node, keys, column);
         }
-        let window = self.find_window(&keys, node)?;
+        let window = self.find_window(&keys, node, panes)?;
         let rows = self.flow(&node.input, window.map(|it| &keys[it.column]))?;
         let (aggregate, input) = self.group(node, rows, &keys, window, None)?;
         let changes = match aggregate {
@@ -32,7 +36,7 @@ impl Planner<'_> {
         };
         let empty_row = aggregate.empty_row().filter(|_| keys.is_empty());
         let mut flow = self.stateful(
-            Operator::Aggregate(aggregate),
+            Operator::Aggregate(aggregate, panes),
             keys.len(),
             vec![input],
             &node.schema,
@@ -118,7 +122,12 @@ impl Planner<'_> {
         ))
     }
 
-    fn find_window(&mut self, keys: &[Expr], node: &logical::Aggregate) -> Result<Option<Window>> {
+    fn find_window(
+        &mut self,
+        keys: &[Expr],
+        node: &logical::Aggregate,
+        panes: Option<Panes>,
+    ) -> Result<Option<Window>> {
         for (column, key) in keys.iter().enumerate() {
             let in_records = clock::in_records(key, &node.input, self.sources).unwrap_or_default();
             let sizes = in_records
@@ -129,6 +138,8 @@ impl Planner<'_> {
                 .into_iter()
                 .flatten()
                 .max();
+            let hop = panes.filter(|it| it.column == column);
+            let largest = largest.map(|size| hop.map_or(size, |it| it.size_micros));
             if let Some((size_micros, grace)) =
                 largest.and_then(|it| Some((it, self.use_grace(it)?)))
             {

@@ -2,6 +2,7 @@
 
 use datafusion::common::DFSchema;
 
+use super::Panes;
 use crate::continuous::expression::{nullable, Expression};
 use crate::continuous::operators::{Aggregate, AsOfJoin, Join, Over, Sessions};
 use crate::continuous::step::{Check, Step, Steps};
@@ -46,7 +47,7 @@ pub struct Stateful {
 #[derive(Clone)]
 pub enum Operator {
     Latest,
-    Aggregate(Aggregate),
+    Aggregate(Aggregate, Option<Panes>),
     Sessions(Sessions),
     Over(Over),
     Join(Join),
@@ -58,7 +59,7 @@ impl Operator {
     pub fn name(&self) -> &'static str {
         match self {
             Operator::Latest => "latest",
-            Operator::Aggregate(_) => "aggregate",
+            Operator::Aggregate(..) => "aggregate",
             Operator::Sessions(_) => "sessions",
             Operator::Over(_) => "over",
             Operator::Join(_) => "join",

@@ -8,6 +8,7 @@ mod join;
 mod keys;
 mod layout;
 mod over;
+mod panes;
 mod subqueries;
 
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use datafusion::prelude::SessionConfig;
 
 pub use flow::{Branch, Flow, Operator, Origin, Scan, Stateful};
 pub use layout::Layout;
+pub use panes::Panes;
 
 use super::expression::Expression;
 use super::results::Results;
