@@ -16,7 +16,7 @@ use crate::output::{Format, Printer};
 use crate::queries::Catalog;
 use crate::read::{Metadata, Source};
 use crate::select;
-use crate::tables::Cluster;
+use crate::tables::{Cluster, Slice};
 
 #[derive(clap::Args)]
 pub struct Settings {
@@ -149,6 +149,13 @@ impl Session {
                     "created {} {name}; it runs while there is a worker: klamm sql serve",
                     create.kind.name()
                 ));
+                let waits = create.options.grace.is_some() && create.options.idle_timeout.is_none();
+                let is_uneven = |slices: &[Slice]| {
+                    slices.iter().any(|it| it.len() == 0) && slices.iter().any(|it| it.len() > 0)
+                };
+                if let Some((topic, _)) = snapshots.iter().find(|(_, it)| waits && is_uneven(it)) {
+                    inform(&format!("{topic} has empty partitions, so windows stay open until a current record arrives. To close them anyway: ALTER QUERY {name} SET (idle_timeout = '10 seconds')"));
+                }
             }
         }
         Ok(())

@@ -45,11 +45,14 @@ fn a_new_field_and_a_fraction_pass_through_a_chain() {
 fn a_fraction_is_malformed_where_earlier_results_depend_on_integers() {
     let server = Server::start();
     server.fill("t", &numbers([5]));
-    server.run("CREATE TABLE halves AS SELECT sum(n / 2) AS s FROM t; CREATE TABLE keyed AS SELECT DISTINCT n FROM t");
+    server.run("CREATE TABLE halves AS SELECT sum(n / 2) AS s FROM t; CREATE TABLE keyed AS SELECT DISTINCT n FROM t; CREATE STREAM texts AS SELECT [n]::TEXT AS s FROM t");
     server.send("t", &[r#"{"n":12.5}"#]);
     let _worker = server.worker("state");
-    for name in ["halves", "keyed"] {
+    for name in ["halves", "keyed", "texts"] {
         let status = server.await_status(json!({"name": name, "state": "failed"}));
-        assert_mentions(&status["error"].to_string(), &["offset 1", "BIGINT"]);
+        assert_mentions(
+            &status["error"].to_string(),
+            &["offset 1", "BIGINT", "can't adapt"],
+        );
     }
 }

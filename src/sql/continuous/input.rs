@@ -82,8 +82,7 @@ impl Input {
     /// Reads some of the first records.
     pub fn read(&self, records: &[RecordView<'_>], partition: i32) -> Vec<Read> {
         let limit = self.batch_records.load(Relaxed);
-        let records = &records[..limit.min(records.len())];
-        let mut scanned = Vec::from_iter(records.iter().map(|_| Scanned::default()));
+        let mut scanned = Vec::from_iter(records.iter().take(limit).map(|_| Scanned::default()));
         for index in 0..self.scans.len() {
             if let Err(error) = self.scan(index, records, partition, &mut scanned) {
                 return vec![Err(FormatError::Unavailable(error.to_string()))];
@@ -94,7 +93,7 @@ impl Input {
             .flat_map(|it| &it.changes)
             .map(|(_, it)| it.size())
             .sum();
-        let fitting = BATCH_BYTES * records.len() / bytes.max(1);
+        let fitting = BATCH_BYTES * scanned.len() / bytes.max(1);
         self.batch_records
             .store(fitting.clamp(1, 2 * limit), Relaxed);
         records
@@ -114,7 +113,7 @@ impl Input {
         let (scan, decoder, steps) = &self.scans[index];
         let id_of = |at: usize| [partition.into(), records[at].offset.0].map(Value::Integer);
         let (mut cells, mut decoded) = (Vec::new(), Vec::new());
-        for (at, record) in records
+        for (at, record) in records[..scanned.len()]
             .iter()
             .enumerate()
             .filter(|(_, it)| scan.bounds.admit(it, partition))
@@ -126,12 +125,11 @@ impl Input {
                     .append(record, partition, &mut cells)
                     .map(|()| decoded.push(at)),
             };
-            if let Err(error) = outcome {
-                let drifted = self
-                    .drift
-                    .as_ref()
-                    .and_then(|it| it.examine(&scan.source, record, &self.schemas));
-                match drifted.unwrap_or(error) {
+            if let Err(mut error) = outcome {
+                if let Some(drift) = &self.drift {
+                    error = drift.examine(error, &scan.source, &records[at..], &self.schemas);
+                }
+                match error {
                     error @ FormatError::Malformed(_) => scanned[at].fail(error),
                     // The task stops at this record.
                     error => {

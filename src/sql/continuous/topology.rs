@@ -15,6 +15,9 @@ use super::{retry_later, Change, Outcome, Plan};
 use crate::data::{Row, Value};
 use crate::read::{Drift, Schemas};
 
+/// So much of one record's changes fits into a record of an internal topic.
+const PART_BYTES: usize = 384 << 10;
+
 /// Where a query writes.
 pub struct Destination<'a> {
     pub topic: &'a str,
@@ -56,6 +59,7 @@ impl Plan {
             let records = match self.is_in_one_task {
                 true => records
                     .key_by(|_, _| ())
+                    .flat_map_values(in_parts)
                     .in_one_task(&wiring.name("input"))
                     .key_by(|_, _| None),
                 false => records.map(|input, changes| (Some(input), changes)),
@@ -184,6 +188,20 @@ impl Wiring<'_> {
         self.operators += 1;
         format!("{operator}{}", self.operators)
     }
+}
+
+fn in_parts(changes: Vec<(usize, Change)>) -> Vec<Vec<(usize, Change)>> {
+    let (mut parts, mut last, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for (scan, change) in changes {
+        bytes += change.size();
+        if bytes > PART_BYTES {
+            parts.push(std::mem::take(&mut last));
+            bytes = change.size();
+        }
+        last.push((scan, change));
+    }
+    parts.extend((!last.is_empty()).then_some(last));
+    parts
 }
 
 /// Makes the first columns the key. If an update changes that, it becomes a removal and an addition.

@@ -45,6 +45,9 @@ pub struct Field {
     pub kind: Type,
     /// Whether the type is a guess from a sample. No value is then converted or rounded to fit it.
     pub is_inferred: bool,
+    /// Whether that had integers that a double can't hold.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_large_integers: bool,
     /// A query has declared it without quotes.
     pub ignores_case: bool,
     /// Set if `name` is from an earlier version of the schema.
@@ -73,6 +76,7 @@ impl Field {
             name: name.into(),
             kind,
             is_inferred: false,
+            has_large_integers: false,
             ignores_case: false,
             current_name: None,
             time_kind: None,
@@ -188,6 +192,15 @@ impl Type {
                 *one = Type::Decimal(DECIMAL_DIGITS_MAX, scale)
             }
             (one, _) => *one = Type::Text,
+        }
+    }
+
+    /// Lets it take any value where the sample had none. That suits a column that is only passed on.
+    pub fn accept_unknown(&mut self) {
+        match self {
+            Type::Unknown => *self = Type::Text,
+            Type::List(item) => item.accept_unknown(),
+            _ => {}
         }
     }
 

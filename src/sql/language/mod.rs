@@ -33,6 +33,7 @@ pub use select::{Select, Sources};
 pub use sessions::{expand_sessions, session_of, MISPLACED_SESSION};
 pub use spelling::resolve;
 pub use statement::{is_complete, parse, parse_duration, Create, Kind, Options, Statement};
+pub use time::{instant_and_zone, last_instant_of};
 pub use windows::{interval_micros, pane_of, time_of, window_of, MICROS_PER_DAY};
 
 use crate::data::Type;

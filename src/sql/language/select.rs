@@ -180,6 +180,9 @@ impl Uses {
             {
                 *kind = parts;
             }
+            if !self.names(name) {
+                kind.accept_unknown();
+            }
             if let Some(inner) = kind.inner_struct() {
                 self.close(
                     inner,

@@ -1,5 +1,6 @@
 //! Passes progress from the queries that write a stream to one that reads it with a grace (ADR 0059).
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use klamm_client::Isolation;
 use klamm_model::{Offset, Timestamp};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_streams::Upstream;
-use tokio::time::sleep;
+use tokio::time::{sleep, Instant};
 
 use super::definition::{Definition, DEFAULT_IDLE_TIMEOUT};
 use super::Catalog;
@@ -18,9 +19,11 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Follows a moment in time through all topics from the chain's first input to one of its results.
 pub struct Chain {
-    pub catalog: Catalog,
-    pub source: Source,
+    catalog: Catalog,
+    source: Source,
     pub upstream: Upstream,
+    /// The members of each query with a grace, and since when it has them.
+    members: BTreeMap<String, (BTreeSet<String>, Instant)>,
 }
 
 impl Catalog {
@@ -74,6 +77,15 @@ impl Catalog {
 }
 
 impl Chain {
+    pub fn new(catalog: Catalog, source: Source) -> Chain {
+        Chain {
+            catalog,
+            source,
+            upstream: Upstream::default(),
+            members: BTreeMap::new(),
+        }
+    }
+
     pub async fn follow(mut self) -> Infallible {
         let mut last_error = None;
         loop {
@@ -93,6 +105,9 @@ impl Chain {
         let now = Timestamp::now();
         self.refresh().await?;
         for writer in self.catalog.writers_of(&self.source) {
+            if writer.options.grace.is_some() && !self.has_run_long_enough(&writer).await? {
+                return Ok(());
+            }
             for input in writer.sources.values() {
                 self.await_reading(&writer, &input.topic).await?;
             }
@@ -112,6 +127,33 @@ impl Chain {
         self.upstream
             .set_ordered(is_ordered && !self.catalog.has_outgrown(&self.source).await?);
         Ok(())
+    }
+
+    /// A query with a grace holds rows back, and its idle time begins anew with each start.
+    async fn has_run_long_enough(&mut self, query: &Definition) -> Result<bool> {
+        let (admin, group) = (
+            self.catalog.cluster.client.admin(),
+            query.application(&self.catalog.prefix),
+        );
+        let members = admin
+            .group_members(&group)
+            .await?
+            .into_iter()
+            .flat_map(|it| it.members);
+        let current = (
+            members
+                .map(|it| it.member_id.to_string())
+                .collect::<BTreeSet<_>>(),
+            Instant::now(),
+        );
+        let known = self.members.entry(group).or_insert(current.clone());
+        if known.0 != current.0 || current.0.is_empty() {
+            *known = current;
+        }
+        Ok(self
+            .source
+            .written_by
+            .is_some_and(|it| known.1.elapsed() > it.delay))
     }
 
     /// Waits until the query has committed the results of all that the topic has now.

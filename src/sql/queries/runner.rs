@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use klamm_client::{ClientError, Producer, ProducerConfig, ProducerRecord, TransactionError};
 use klamm_model::{Offset, Timestamp};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
-use klamm_streams::{Config, Counters, Error, Instance, Upstream};
+use klamm_streams::{Config, Counters, Error, Instance};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout, Instant};
 use tokio_util::sync::CancellationToken;
@@ -117,10 +117,10 @@ impl Runner {
                 proposal = timeout(REPORT_INTERVAL, self.drift.next_proposal()) => proposal,
             };
             if let Ok(proposal) = proposal {
-                if self.catalog.widen(&self.query, &proposal).await? {
-                    return Ok(());
+                match self.catalog.widen(&self.query, &proposal).await? {
+                    Ok(()) => return Ok(()),
+                    Err(reason) => self.drift.refuse(proposal, reason),
                 }
-                self.drift.refuse(proposal);
             }
             self.report(
                 self.instances
@@ -162,11 +162,10 @@ impl Runner {
             .values()
             .filter(|it| it.written_by.is_some() && self.query.options.grace.is_some());
         for source in sources {
-            let chain = Chain {
-                catalog: Catalog::new(&self.catalog.cluster, &self.catalog.prefix),
-                source: source.clone(),
-                upstream: Upstream::default(),
-            };
+            let chain = Chain::new(
+                Catalog::new(&self.catalog.cluster, &self.catalog.prefix),
+                source.clone(),
+            );
             config = config.upstream(&source.topic, chain.upstream.clone());
             tasks.spawn(chain.follow());
         }

@@ -7,7 +7,7 @@ use super::definition::Definition;
 use super::Catalog;
 use crate::continuous::Plan;
 use crate::language::Select;
-use crate::read::{Proposal, Source};
+use crate::read::{NewFields, Proposal, Source};
 
 impl Definition {
     /// Fails unless its state and its earlier results stay valid with the wider source.
@@ -32,17 +32,22 @@ impl Definition {
 }
 
 impl Catalog {
-    /// Returns `false` if none of the choices is possible. Otherwise the definition has changed, so that all workers start anew.
-    pub(super) async fn widen(&mut self, query: &Definition, proposal: &Proposal) -> Result<bool> {
+    /// Returns the reason if none of the choices is possible. Otherwise the definition has changed, so that all workers start anew.
+    pub(super) async fn widen(
+        &mut self,
+        query: &Definition,
+        proposal: &Proposal,
+    ) -> Result<Result<(), String>> {
         let (name, topic) = (&query.name, &proposal.current.topic);
-        for (index, choice) in proposal.choices.iter().enumerate() {
+        let mut refusal = String::new();
+        for (choice, new_fields) in &proposal.choices {
             let wider = match self
                 .register_widened(query, &proposal.current, choice)
                 .await?
             {
                 Ok(wider) => wider,
                 Err(reason) => {
-                    log::warn!("{name} can't take the new fields or types of {topic}: {reason}");
+                    refusal = reason.to_string();
                     continue;
                 }
             };
@@ -53,13 +58,15 @@ impl Catalog {
                 Ok(())
             };
             self.update(name, replace).await?;
-            match index {
-                0 => log::info!("{name} has adapted its columns to {topic}"),
-                _ => log::warn!("{name} continues without the new fields of {topic}"),
+            match new_fields {
+                NewFields::Add => log::info!("{name} has adapted its columns to {topic}"),
+                NewFields::Ignore => {
+                    log::warn!("{name} continues without the new fields of {topic}")
+                }
             }
-            return Ok(true);
+            return Ok(Ok(()));
         }
-        Ok(false)
+        Ok(Err(refusal))
     }
 
     /// The outer error is that of a request.

@@ -17,51 +17,62 @@ use crate::data::{Field, Struct, Type};
 #[derive(Clone, Default)]
 pub struct Drift {
     proposal: watch::Sender<Option<Proposal>>,
-    refused: Arc<Mutex<Vec<Proposal>>>,
+    /// The last choice of each refused proposal, and the reason.
+    refused: Arc<Mutex<Vec<(Source, String)>>>,
 }
 
-#[derive(Clone, PartialEq)]
 pub struct Proposal {
     pub current: Source,
-    /// The best first: with the record's new fields, and then with only its wider types.
-    pub choices: Vec<Source>,
+    /// The best first: for the following records too, for this one, and for this one without its new fields.
+    pub choices: Vec<(Source, NewFields)>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum NewFields {
+pub enum NewFields {
     Add,
     Ignore,
 }
 
 impl Drift {
-    /// For a record that can't be read. Returns another error if the query may yet adapt to it.
+    /// Takes the error of the first record. Returns one that makes the task wait if the query may yet adapt.
     pub fn examine(
         &self,
+        error: FormatError,
         source: &Source,
-        record: &RecordView<'_>,
+        records: &[RecordView<'_>],
         schemas: &Schemas,
-    ) -> Option<FormatError> {
-        let (found, is_result) = fields_of(source, record, schemas)?;
-        let widened = |new_fields| {
-            let mut wider = source.clone();
-            widen_fields(&mut wider.value, &found, new_fields, is_result);
-            wider
+    ) -> FormatError {
+        let FormatError::Malformed(problem) = &error else {
+            return error;
         };
-        let mut choices = Vec::from([NewFields::Add, NewFields::Ignore].map(widened));
-        choices.dedup();
-        let proposal = Proposal {
+        let widened = |mut wider: Source, records, new_fields| {
+            if let Some((found, is_result)) = fields_of(source, records, schemas) {
+                widen_fields(&mut wider.value, &found, new_fields, is_result);
+            }
+            (wider, new_fields)
+        };
+        let [more, least] = [NewFields::Add, NewFields::Ignore]
+            .map(|it| widened(source.clone(), &records[..1], it));
+        if least.0 == *source {
+            return error;
+        }
+        if let Some((_, reason)) = lock(&self.refused).iter().find(|it| it.0 == least.0) {
+            return FormatError::Malformed(format!(
+                "{problem}. The query can't adapt, since {reason}"
+            ));
+        }
+        let mut choices = vec![
+            widened(more.0.clone(), records, NewFields::Add),
+            more,
+            least,
+        ];
+        choices.retain(|(it, _)| it != source);
+        choices.dedup_by(|one, other| one.0 == other.0);
+        self.proposal.send_replace(Some(Proposal {
             current: source.clone(),
             choices,
-        };
-        // New fields aren't why a proposal is refused.
-        let is_refused = lock(&self.refused)
-            .iter()
-            .any(|it| it.choices.last() == proposal.choices.last());
-        if is_refused || proposal.choices[0] == *source {
-            return None;
-        }
-        self.proposal.send_replace(Some(proposal));
-        Some(FormatError::Unavailable("it needs other columns".into()))
+        }));
+        FormatError::Unavailable("it needs other columns".into())
     }
 
     pub async fn next_proposal(&self) -> Proposal {
@@ -74,22 +85,22 @@ impl Drift {
     }
 
     /// Such records are malformed from now on.
-    pub fn refuse(&self, proposal: Proposal) {
-        lock(&self.refused).push(proposal);
+    pub fn refuse(&self, mut proposal: Proposal, reason: String) {
+        lock(&self.refused).extend(proposal.choices.pop().map(|(least, _)| (least, reason)));
     }
 }
 
 /// The fields of JSON without a schema, or of another query's result, which may have been widened itself. Also says which it is.
 fn fields_of(
     source: &Source,
-    record: &RecordView<'_>,
+    records: &[RecordView<'_>],
     schemas: &Schemas,
 ) -> Option<(Vec<Field>, bool)> {
     let Some(framed) =
-        unframe(RecordPart::Value, record).filter(|_| source.formats.value.is_none())
+        unframe(RecordPart::Value, &records[0]).filter(|_| source.formats.value.is_none())
     else {
         let mut sample = Sample::new(source.formats);
-        sample.add(record);
+        records.iter().for_each(|it| sample.add(it));
         return Some((sample.into_plain_fields()?, false));
     };
     let (schema, mut written) = (schemas.get(framed.schema).ok()?, Source::default());
@@ -104,6 +115,7 @@ fn fields_of(
 fn widen_fields(known: &mut Struct, found: &[Field], new_fields: NewFields, is_result: bool) {
     for field in found {
         match known.find(&field.name, 0) {
+            Some(at) if known.fields[at].has_large_integers => {}
             Some(at) if known.fields[at].is_inferred || is_result => widen(
                 &mut known.fields[at].kind,
                 &field.kind,
@@ -112,7 +124,8 @@ fn widen_fields(known: &mut Struct, found: &[Field], new_fields: NewFields, is_r
             ),
             Some(_) => {}
             None if !known.is_closed || field.kind == Type::Unknown => {}
-            None if new_fields == NewFields::Add && known.fields.len() < FIELDS_MAX => {
+            None if new_fields == NewFields::Add && known.fields.len() >= FIELDS_MAX => {}
+            None if new_fields == NewFields::Add => {
                 let mut added = field.clone();
                 close(&mut added.kind);
                 known.fields.push(added);
@@ -134,6 +147,7 @@ fn widen(known: &mut Type, found: &Type, new_fields: NewFields, is_result: bool)
 }
 
 fn close(kind: &mut Type) {
+    kind.accept_unknown();
     if let Some(inner) = kind.inner_struct() {
         inner.is_closed = true;
         inner.fields.iter_mut().for_each(|it| close(&mut it.kind));

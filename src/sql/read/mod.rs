@@ -16,7 +16,7 @@ mod source;
 mod writers;
 
 pub use decoder::Decoder;
-pub use drift::{Drift, Proposal};
+pub use drift::{Drift, NewFields, Proposal};
 pub use infer::Sample;
 pub use plain::{Format, Formats};
 pub use schemas::Schemas;

@@ -101,6 +101,16 @@ impl Shape {
         Ok(())
     }
 
+    fn has_large_integers(&self) -> bool {
+        match self {
+            Shape::Number {
+                largest_integer, ..
+            } => *largest_integer >= EXACT_INTEGER_MAX,
+            Shape::Array(item) => item.has_large_integers(),
+            _ => false,
+        }
+    }
+
     pub fn into_type(self) -> Type {
         match self {
             Shape::Null => Type::Unknown,
@@ -121,6 +131,7 @@ impl Shape {
             Shape::Object(members) if members.len() <= FIELDS_MAX => {
                 Type::of_fields(members.into_iter().map(|(name, shape)| Field {
                     is_inferred: true,
+                    has_large_integers: shape.has_large_integers(),
                     time_kind: match shape {
                         Shape::Timestamp(kind) => kind,
                         _ => None,

@@ -317,3 +317,15 @@ async fn change_events_are_read_as_their_table() {
         .await;
     assert_eq!(written.unwrap().rows, rows);
 }
+
+#[tokio::test]
+async fn a_window_of_local_time_stays_open_while_its_hour_is_repeated() {
+    let lines =
+        ["00:10", "00:50", "01:10"].map(|it| format!(r#"a {{"at": "2020-10-25T{it}:00Z"}}"#));
+    let rig = Rig::of(&lines.each_ref().map(String::as_str));
+    let create = "CREATE STREAM out WITH (grace = '1s') AS SELECT count(*) AS n FROM t GROUP BY tumble(t.at AT TIME ZONE 'Europe/Berlin', '30 minutes')";
+    assert_eq!(
+        rig.continuously(create).await.unwrap().rows,
+        [r#"{"n":1}"#, r#"{"n":2}"#]
+    );
+}

@@ -56,3 +56,11 @@ async fn stored_queries_write_the_same_bytes() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_query_is_refused_if_its_plan_would_store_other_columns() {
+    let line = include_str!("stored.jsonl").lines().last().unwrap();
+    let Case { mut definition, .. } = serde_json::from_str(line).unwrap();
+    definition.select = definition.select.replacen("l.x", "l.n", 1);
+    super::assert_fails(definition.plan().await, "store its state differently");
+}

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use jiff::tz::TimeZone;
 use klamm_streams::{MapProcessor, MapScope, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +14,7 @@ use super::partial::Delta;
 use super::{after, emit, remove_range, Call, Operator, Partial, Result};
 use crate::continuous::{Failure, Outcome};
 use crate::data::Row;
-use crate::language::Dialect;
+use crate::language::{last_instant_of, Dialect};
 
 #[derive(Clone)]
 pub struct Aggregate {
@@ -25,11 +26,13 @@ pub struct Aggregate {
     pub dialect: Dialect,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub struct Window {
     /// Where the key has its start.
     pub column: usize,
     pub size_micros: i64,
+    /// Set if the start is a local time. Event time is still the instant.
+    pub zone: Option<TimeZone>,
     pub grace: Duration,
 }
 
@@ -43,7 +46,7 @@ impl MapProcessor for Aggregate {
     type Output = Outcome;
 
     fn grace(&self) -> Duration {
-        self.window.map_or(Duration::ZERO, |it| it.grace)
+        self.window.as_ref().map_or(Duration::ZERO, |it| it.grace)
     }
 
     fn process(&self, partial: Partial, scope: &mut MapScope<'_, '_, Self>) -> Result {
@@ -132,9 +135,10 @@ impl Aggregate {
     }
 
     fn end_of(&self, key: &Row) -> Option<Timestamp> {
-        let window = self.window?;
+        let window = self.window.as_ref()?;
         let start = key[window.column].as_integer()?;
-        Some(after(start.saturating_add(window.size_micros - 1)))
+        let last = start.saturating_add(window.size_micros - 1);
+        Some(after(window.zone.iter().fold(last, last_instant_of)))
     }
 
     fn values(&self) -> impl Iterator<Item = KeptValues<'_>> {

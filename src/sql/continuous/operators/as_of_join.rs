@@ -10,7 +10,7 @@ use bytes::Bytes;
 use klamm_streams::{MapProcessor, MapScope, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{after, emit, remove_range, successor, waiting, Order, Result, RESULT_BYTES_MAX};
+use super::{after, emit, successor, trim, waiting, Order, Result, RESULT_BYTES_MAX};
 use crate::continuous::{sortable, Change, Outcome};
 use crate::data::{Row, Value};
 
@@ -63,7 +63,7 @@ impl MapProcessor for AsOfJoin {
 
     fn on_timer(&self, name: &[u8], scope: &mut Scope<'_, '_>) -> Result {
         if !waiting::is_timer(name) {
-            return remove_range(&[RIGHT as u8], name, scope);
+            return trim(&[RIGHT as u8], name, scope);
         }
         waiting::release(name, scope)?
             .into_iter()

@@ -25,6 +25,7 @@ pub use over::{Over, RankLimit};
 pub use partial::Partial;
 pub use sessions::Sessions;
 
+use bytes::Bytes;
 use klamm_streams::{MapProcessor, MapScope, Timestamp};
 use serde::de::IgnoredAny;
 
@@ -55,6 +56,19 @@ fn remove_range(from: &[u8], to: &[u8], scope: &mut MapScope<'_, '_, impl Operat
     entries
         .iter()
         .try_for_each(|(name, _)| scope.set::<()>(name, None))
+}
+
+/// Like [`remove_range`] for a bound that advances. It continues from the last one, since a range has to skip all that was removed.
+fn trim(from: &[u8], to: &[u8], scope: &mut MapScope<'_, '_, impl Operator>) -> Result {
+    const TRIMMED_TO: [u8; 2] = [u8::MAX, 0];
+    match scope.get::<Bytes>(&TRIMMED_TO)? {
+        // It is a late row.
+        Some(last) if *to < *last => scope.set::<()>(to, None),
+        last => {
+            remove_range(last.as_deref().unwrap_or(from), to, scope)?;
+            scope.set(&TRIMMED_TO, Some(&Bytes::copy_from_slice(to)))
+        }
+    }
 }
 
 /// The first name after this one.

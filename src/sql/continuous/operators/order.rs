@@ -1,21 +1,29 @@
 //! [`Order`]: `ORDER BY` as bytes that sort.
 
+use anyhow::{ensure, Result};
 use datafusion::arrow::compute::SortOptions;
-use datafusion::logical_expr::SortExpr;
+use datafusion::common::DFSchema;
+use datafusion::logical_expr::{ExprSchemable, SortExpr};
 
 use crate::data::Value;
 
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Order(pub Vec<SortOptions>);
 
 impl Order {
-    pub fn of(columns: &[SortExpr]) -> Order {
-        Order(
-            columns
-                .iter()
-                .map(|it| SortOptions::new(!it.asc, it.nulls_first))
-                .collect(),
-        )
+    pub fn of(columns: &[SortExpr], input: &DFSchema) -> Result<Order> {
+        let options = |column: &SortExpr| {
+            ensure!(
+                !column.expr.get_type(input)?.is_nested(),
+                "ORDER BY doesn't take lists or structs"
+            );
+            Ok(SortOptions::new(!column.asc, column.nulls_first))
+        };
+        columns
+            .iter()
+            .map(options)
+            .collect::<Result<_>>()
+            .map(Order)
     }
 
     /// Whether its first column is.

@@ -14,8 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::frames::{Evaluator, Placed, Running};
 use super::order::invert;
 use super::{
-    emit, remove_range, successor, waiting, Bound, Order, Rank, Result, WindowCall,
-    RESULT_BYTES_MAX,
+    emit, successor, trim, waiting, Bound, Order, Rank, Result, WindowCall, RESULT_BYTES_MAX,
 };
 use crate::continuous::{sortable, Change, Failure, Outcome};
 use crate::data::{Row, Value};
@@ -201,8 +200,8 @@ impl Over {
             let values = evaluators.iter_mut().map(|it| it.value_at(at)).collect();
             self.save(&stored[at], &rows[at], values, revision, scope)?;
         }
-        if let (Some(_), Some(first)) = (self.grace, stored.first()) {
-            remove_range(&[], &first.name, scope)?;
+        if let (Some(_), Some(first)) = (self.grace, stored[..start].first()) {
+            trim(&[], &first.name, scope)?;
         }
         let continues = revision
             .outdated

@@ -8,9 +8,10 @@ use super::calls::plan_call;
 use super::{clock, Flow, Operator, Panes, Planner};
 use crate::continuous::operators::{Aggregate, Sessions, Window};
 use crate::continuous::step::Check;
-use crate::language::{interval_micros, session_of, time_of, window_of, Kind};
+use crate::language::{instant_and_zone, interval_micros, session_of, time_of, window_of, Kind};
 
-const CHANGES: &str = "an aggregate's do, unless it has a window and WITH (grace = '…')";
+const CHANGES: &str =
+    "an aggregate's do, unless it has a window directly on records and WITH (grace = '…')";
 
 impl Planner<'_> {
     pub(super) fn aggregate(&mut self, node: &logical::Aggregate) -> Result<Flow> {
@@ -27,7 +28,7 @@ impl Planner<'_> {
             return self.sessions(node, keys, column);
         }
         let window = self.find_window(&keys, node, panes)?;
-        let rows = self.flow(&node.input, window.map(|it| &keys[it.column]))?;
+        let rows = self.flow(&node.input, window.as_ref().map(|it| &keys[it.column]))?;
         let (aggregate, input) = self.group(node, rows, &keys, window, None)?;
         let changes = match aggregate {
             Aggregate { is_final: true, .. } => None,
@@ -105,6 +106,7 @@ impl Planner<'_> {
             columns.extend(arguments);
         }
         let time_column = window
+            .as_ref()
             .map(|it| it.column)
             .or(time.as_ref().map(|_| columns.len()));
         checks.extend(time_column.map(Check::Time));
@@ -143,7 +145,16 @@ impl Planner<'_> {
             if let Some((size_micros, grace)) =
                 largest.and_then(|it| Some((it, self.use_grace(it)?)))
             {
+                let mut zones = in_records
+                    .iter()
+                    .map(|it| Some(instant_and_zone(window_of(it).ok()??.0)?.1));
+                let zone = zones.next().flatten();
+                ensure!(
+                    zones.all(|it| it == zone),
+                    "with a grace, a window's inputs must have the same time zone"
+                );
                 return Ok(Some(Window {
+                    zone,
                     column,
                     size_micros,
                     grace,

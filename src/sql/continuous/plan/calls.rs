@@ -29,7 +29,7 @@ pub fn plan_call(expr: &Expr, input: &DFSchema, rows_change: bool) -> Result<(Ca
             let columns = [argument, conditions.reduce(Expr::and).unwrap_or(lit(true))];
             let sorted_by = params.order_by.iter().map(|it| it.expr.clone());
             (
-                Some(Order::of(&params.order_by)),
+                Some(Order::of(&params.order_by, input)?),
                 columns.into_iter().chain(sorted_by).collect(),
             )
         }
@@ -90,7 +90,7 @@ fn function_of(call: &AggregateFunction, input: &DFSchema) -> Result<Function> {
         ("median", ..) if is_number && !params.distinct => Function::Percentile(0.5),
         ("percentile_cont", ..) if is_number && !params.distinct => match constant {
             Some(&ScalarValue::Float64(Some(fraction @ 0.0..=1.0))) => {
-                match Order::of(&params.order_by).is_descending() {
+                match Order::of(&params.order_by, input)?.is_descending() {
                     true => Function::Percentile(1.0 - fraction),
                     false => Function::Percentile(fraction),
                 }

@@ -5,7 +5,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::DFSchema;
 use datafusion::logical_expr::utils::merge_schema;
-use datafusion::logical_expr::{Cast, Expr, ExprSchemable, LogicalPlan, Operator, TryCast};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Operator};
 use serde::{Deserialize, Serialize};
 
 use crate::data::Type;
@@ -70,26 +70,39 @@ fn widened(kind: Type) -> Type {
     }
 }
 
-/// Counts the expressions whose value would differ for 10.0 instead of 10: divisions, and conversions to text or times.
+/// Counts the integers for which 10.0 would give another result than 10: in divisions, and in conversions to text or times.
 pub fn uses_of_integers(plan: &LogicalPlan) -> Result<usize> {
     let mut count = 0;
     plan.apply(|node| {
         let schema = merge_schema(&node.inputs());
-        let has_type =
-            |it: &Expr, test: fn(&DataType) -> bool| it.get_type(&schema).is_ok_and(|it| test(&it));
+        let kind_of = |it: &Expr| it.get_type(&schema).unwrap_or(DataType::Null);
         let mut visit = |whole: &Expr| {
-            count += usize::from(match whole {
-                Expr::BinaryExpr(it) => {
-                    it.op == Operator::Divide && has_type(whole, DataType::is_integer)
-                }
-                Expr::Cast(Cast { expr, .. }) | Expr::TryCast(TryCast { expr, .. }) => {
-                    has_type(expr, DataType::is_integer) && !has_type(whole, DataType::is_numeric)
-                }
-                _ => false,
-            });
-            Ok(TreeNodeRecursion::Continue)
+            let (kind, is_cast) = (
+                kind_of(whole),
+                matches!(whole, Expr::Cast(_) | Expr::TryCast(_)),
+            );
+            let depends_on_type = match whole {
+                Expr::BinaryExpr(it) => it.op == Operator::Divide,
+                Expr::ScalarFunction(call) => call.name() != "get_field" && kind.is_string(),
+                _ => is_cast && !kind.is_numeric(),
+            };
+            whole.apply_children(|argument| {
+                count += Type::from_arrow(&kind_of(argument))
+                    .filter(|_| depends_on_type)
+                    .map_or(0, |it| integers_in(&it));
+                Ok(TreeNodeRecursion::Continue)
+            })
         };
         node.apply_expressions(|it| it.apply(&mut visit))
     })?;
     Ok(count)
+}
+
+fn integers_in(kind: &Type) -> usize {
+    match kind {
+        Type::Bigint => 1,
+        Type::List(item) | Type::Map(item) => integers_in(item),
+        Type::Struct(it) => it.fields.iter().map(|it| integers_in(&it.kind)).sum(),
+        _ => 0,
+    }
 }

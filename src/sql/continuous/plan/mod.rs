@@ -30,8 +30,8 @@ use super::expression::Expression;
 use super::results::Results;
 use super::step::{Check, Step};
 use crate::language::{
-    self, expand_sessions, session_of, time_of, window_of, Dialect, Kind, Options, Select, Sources,
-    MISPLACED_SESSION,
+    self, expand_sessions, instant_and_zone, session_of, time_of, window_of, Dialect, Kind,
+    Options, Select, Sources, MISPLACED_SESSION,
 };
 use crate::read::Source;
 use crate::tables::{Bounds, TopicTable};
@@ -258,7 +258,10 @@ impl Planner<'_> {
             .get(scan.table_name.table())
             .context("each SELECT must read a topic")?;
         let clock = match clock.map(window_of).transpose()?.flatten() {
-            Some((time, _)) => Some(time_of(time, &scan.projected_schema)?),
+            Some((time, _)) => Some(time_of(
+                instant_and_zone(time).map_or(time, |it| it.0),
+                &scan.projected_schema,
+            )?),
             None => clock.cloned(),
         };
         let schema = &scan.projected_schema;
@@ -281,7 +284,7 @@ impl Planner<'_> {
             1,
             vec![records],
             schema,
-            Some("a key's latest value does"),
+            Some("a key's latest value does (an ASOF JOIN with a grace can enrich a stream)"),
         ))
     }
 

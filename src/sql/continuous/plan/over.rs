@@ -56,13 +56,13 @@ impl Planner<'_> {
         let input = self.input(&node.input, partition_by, &columns, time)?;
         let over = Over {
             width,
-            order: Order::of(order_by),
+            order: Order::of(order_by, schema)?,
             limit: filter
                 .and_then(|it| rank_limit(it, &calls, &node.schema, input.changes.is_some())),
             calls,
             grace: time.and_then(|_| self.use_grace(0)),
         };
-        let changes = over.grace.is_none().then_some("those of OVER and LIMIT do, unless they are sorted by a timestamp, look only back, and have WITH (grace = '…')");
+        let changes = over.grace.is_none().then_some("those of OVER and LIMIT do, unless they are sorted by a TIMESTAMP directly from records (cast a number or a text), look only back, and have WITH (grace = '…')");
         let input = input.checked(&[Check::Key(keys + width..keys + width + order_by.len())]);
         Ok(self.stateful(
             Operator::Over(over),

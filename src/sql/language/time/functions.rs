@@ -87,6 +87,27 @@ fn offset_of_local(zone: &TimeZone, local: Timestamp) -> Offset {
     }
 }
 
+/// If it converts an instant to the local time of a constant zone, those two.
+pub fn instant_and_zone(expr: &Expr) -> Option<(&Expr, TimeZone)> {
+    match expr {
+        Expr::ScalarFunction(call) if call.name() == "utc_to_local" => Some((
+            &call.args[0],
+            zone_named(call.args[1].as_literal()?.try_as_str()??).ok()?,
+        )),
+        Expr::Cast(cast) if *cast.field.data_type() == Type::Timestamp.to_arrow() => {
+            instant_and_zone(&cast.expr)
+        }
+        _ => None,
+    }
+}
+
+/// The last instant at which a zone's clocks show this time. Both are in microseconds.
+pub fn last_instant_of(local: i64, zone: &TimeZone) -> i64 {
+    let offset =
+        Timestamp::from_microsecond(local).map_or(0, |it| offset_of_local(zone, it).seconds());
+    local - i64::from(offset) * MICROS_PER_SECOND
+}
+
 pub fn is_utc(zone: &str) -> bool {
     [
         "UTC", "GMT", "Z", "Etc/UTC", "+00", "+0000", "+00:00", "-00:00",

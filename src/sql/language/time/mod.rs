@@ -14,6 +14,7 @@ use datafusion::common::Result;
 use datafusion::execution::FunctionRegistry;
 use datafusion::prelude::SessionContext;
 
+pub use functions::{instant_and_zone, last_instant_of};
 pub use kinds::{kind_of_type, local_times};
 pub use syntax::rewrite;
 
