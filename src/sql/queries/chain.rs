@@ -16,6 +16,8 @@ use super::Catalog;
 use crate::read::{Source, WrittenBy};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// For the tasks of a query that has caught up to announce their time, and to commit what that releases.
+const START_TIME: Duration = Duration::from_secs(10);
 
 /// Follows a moment in time through all topics from the chain's first input to one of its results.
 pub struct Chain {
@@ -105,14 +107,14 @@ impl Chain {
         let now = Timestamp::now();
         self.refresh().await?;
         for writer in self.catalog.writers_of(&self.source) {
-            if writer.options.grace.is_some() && !self.has_run_long_enough(&writer).await? {
-                return Ok(());
-            }
             for input in writer.sources.values() {
                 self.await_reading(&writer, &input.topic).await?;
             }
             for topic in self.repartition_topics(&writer).await? {
                 self.await_reading(&writer, &topic).await?;
+            }
+            if writer.options.grace.is_some() && !self.has_run_long_enough(&writer).await? {
+                return Ok(());
             }
         }
         let ends = self.ends(&self.source.topic).await?;
@@ -153,7 +155,7 @@ impl Chain {
         Ok(self
             .source
             .written_by
-            .is_some_and(|it| known.1.elapsed() > it.delay))
+            .is_some_and(|it| known.1.elapsed() > it.delay + START_TIME))
     }
 
     /// Waits until the query has committed the results of all that the topic has now.
