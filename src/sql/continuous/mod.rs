@@ -13,6 +13,7 @@ mod topology;
 
 use serde::{Deserialize, Serialize};
 
+pub use operators::{Accumulator, Call, Function};
 pub use plan::{Layout, Plan};
 pub use results::{ORIGINAL_NAME, STREAM_NAMESPACE, TABLE_NAMESPACE};
 pub use topology::Destination;

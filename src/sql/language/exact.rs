@@ -1,5 +1,7 @@
 //! Corrects or refuses what DataFusion would silently get wrong.
 
+use std::sync::Arc;
+
 use datafusion::arrow::compute::kernels::numeric;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::config::ConfigOptions;
@@ -18,6 +20,7 @@ use datafusion::optimizer::AnalyzerRule;
 use datafusion::physical_expr_common::datum::apply;
 use datafusion::sql::sqlparser::ast::{SetExpr, SetOperator, SetQuantifier};
 
+use super::sliding::exact_function;
 use super::windows::MILLISECONDS;
 use crate::data::Type;
 
@@ -151,6 +154,15 @@ fn rewrite(mut expr: Expr, input: &DFSchema) -> Result<Transformed<Expr>> {
             call.params.distinct,
         ),
         Expr::WindowFunction(call) => {
+            let moves =
+                !call.params.window_frame.start_bound.is_unbounded() && !call.params.distinct;
+            let is_float = |it: &Expr| it.get_type(input).is_ok_and(|it| it == DataType::Float64);
+            if let Some(exact) = exact_function(call.fun.name())
+                .filter(|_| moves && call.params.args.iter().all(is_float))
+            {
+                call.fun = Arc::new(exact).into();
+                return Ok(Transformed::yes(expr));
+            }
             (call.fun.name(), &mut call.params.args, call.params.distinct)
         }
         _ => return Ok(Transformed::no(expr)),

@@ -7,9 +7,11 @@ mod exact;
 mod lateral;
 mod select;
 mod sessions;
+mod sliding;
 mod spelling;
 mod statement;
 mod table_function;
+mod text_functions;
 mod time;
 mod wildcards;
 mod windows;
@@ -75,6 +77,7 @@ pub fn context(mut config: SessionConfig, runtime: Arc<RuntimeEnv>) -> SessionCo
     windows::functions()
         .into_iter()
         .chain([sessions::function()])
+        .chain(text_functions::all())
         .for_each(|it| context.register_udf(it));
     context
 }
@@ -124,6 +127,9 @@ impl Select {
             context
                 .clone()
                 .register_expr_planner(Arc::new(decimals::DecimalLiterals))?;
+            context
+                .clone()
+                .register_expr_planner(Arc::new(text_functions::JsonOperators))?;
             time::install(context)?;
             time::rewrite(&mut statement, sources)?;
         }

@@ -199,3 +199,35 @@ async fn a_literal_next_to_a_decimal_is_exact() {
         assert_eq!(stream.unwrap().rows, [r#"{"gross":2.98}"#]);
     }
 }
+
+#[tokio::test]
+async fn a_large_float_leaves_no_trace_in_a_moving_frame() {
+    let rig = Rig::of(&[r#"a {"x": 1e17}"#, r#"a {"x": 0.5}"#, r#"b {"x": 1.5}"#]);
+    let select = "SELECT sum(x) OVER w AS s, stddev_pop(x) OVER w AS d FROM t WINDOW w AS (ORDER BY _timestamp ROWS 1 PRECEDING)";
+    assert_eq!(rig.once(select).await.unwrap()[2], r#"{"s":2.0,"d":0.5}"#);
+}
+
+#[tokio::test]
+async fn text_is_hashed_and_read_as_json() {
+    let rig =
+        Rig::of(&[r#"abc {"l": [{"s": "\u00e4"}, 12345678901234567890.10], "o": {"n": null}}"#]);
+    for (expr, expected) in [
+        ("md5(_key)", r#""900150983cd24fb0d6963f7d28e17f72""#),
+        ("left(encode(sha256(_key), 'hex'), 8)", r#""ba7816bf""#),
+        ("json_value(_value, '$.l[0].s')", r#""ä""#),
+        ("_value -> 'l' ->> -1", r#""12345678901234567890.10""#),
+        ("_value -> 'l' -> 0 ->> 's' = 'ä'", "true"),
+        ("coalesce(_value -> 'o' ->> 'n', _key ->> 'n')", "null"),
+    ] {
+        let rows = rig
+            .once(&format!("SELECT {expr} AS x FROM t"))
+            .await
+            .expect(expr);
+        assert_eq!(rows, [format!(r#"{{"x":{expected}}}"#)], "{expr}");
+    }
+    assert_fails(
+        rig.once("SELECT json_value(_value, '$.l[*]') FROM t").await,
+        "takes a path",
+    );
+    assert_fails(rig.once("SELECT o ->> 'n' FROM t").await, "Struct");
+}

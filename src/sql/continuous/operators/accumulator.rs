@@ -11,7 +11,7 @@ use super::float_sum::FloatSum;
 use super::Order;
 use crate::data::{Float, Value, DECIMAL_DIGITS_MAX};
 
-#[derive(Clone, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum Function {
     Count,
     Sum,
@@ -33,12 +33,25 @@ pub enum Function {
 }
 
 impl Function {
+    /// By DataFusion's name, if it adds up its values.
+    pub fn of_floats(name: &str) -> Option<Function> {
+        match name {
+            "sum" => Some(Function::Sum),
+            "avg" => Some(Function::Average(0)),
+            "var" | "var_pop" | "stddev" | "stddev_pop" => Some(Function::Variance {
+                is_sample: !name.ends_with("_pop"),
+                is_root: name.starts_with("stddev"),
+            }),
+            _ => None,
+        }
+    }
+
     pub fn is_extreme(&self) -> bool {
         matches!(self, Function::Min | Function::Max)
     }
 }
 
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct Call {
     pub function: Function,
     /// Whether the group counts each of its values: for `DISTINCT`, to replace a minimum that is removed, or for the result itself.
@@ -71,10 +84,10 @@ impl Call {
 }
 
 /// The number of its values, and their total.
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Accumulator(pub i64, pub Total);
 
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub enum Total {
     #[default]
     None,

@@ -7,7 +7,7 @@ const LARGE: f64 = f64::from_bits((1023 + 512) << 52);
 
 /// An exact sum, so that a large value leaves no trace when it is taken out. It has the partial sums of the small and of the large
 /// values, and how often each of [`FloatSum::SPECIAL`] was added.
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FloatSum(Vec<f64>, Vec<f64>, [i64; 3]);
 
 impl FloatSum {

@@ -14,7 +14,7 @@ mod partial;
 mod sessions;
 mod waiting;
 
-pub use accumulator::{Call, Function};
+pub use accumulator::{Accumulator, Call, Function};
 pub use aggregate::{Aggregate, RowByRow, Window};
 pub use as_of_join::AsOfJoin;
 pub use frames::{Bound, Frame, FrameFunction, Rank, WindowCall};

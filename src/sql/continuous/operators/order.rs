@@ -7,7 +7,7 @@ use datafusion::logical_expr::{ExprSchemable, SortExpr};
 
 use crate::data::Value;
 
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct Order(pub Vec<SortOptions>);
 
 impl Order {

@@ -69,24 +69,20 @@ fn function_of(call: &AggregateFunction, input: &DFSchema) -> Result<Function> {
         }
         _ => bail!(unsupported),
     };
+    if let Some(function) = Function::of_floats(name).filter(|_| kind == DataType::Float64) {
+        return Ok(function);
+    }
     let is_number = matches!(kind, DataType::Float64 | DataType::Decimal128(..));
     Ok(match (name, &kind, whole.get_type(input)?) {
         ("count", ..) => Function::Count,
         ("min" | "max", ..) if kind.is_nested() => bail!("{name} doesn't take lists or structs"),
         ("min" | "bool_and" | "first_value", ..) => Function::Min,
         ("max" | "bool_or" | "last_value", ..) => Function::Max,
-        ("sum", DataType::Float64 | DataType::Decimal128(..) | DataType::Decimal256(..), _) => {
-            Function::Sum
-        }
-        ("avg", DataType::Float64, _) => Function::Average(0),
+        ("sum", DataType::Decimal128(..) | DataType::Decimal256(..), _) => Function::Sum,
         ("avg", DataType::Decimal128(_, before), DataType::Decimal128(_, after)) => {
             Function::Average((after - before).try_into()?)
         }
         ("sum" | "avg", ..) => bail!("{name} needs numbers, not {kind}"),
-        ("var" | "var_pop" | "stddev" | "stddev_pop", DataType::Float64, _) => Function::Variance {
-            is_sample: !name.ends_with("_pop"),
-            is_root: name.starts_with("stddev"),
-        },
         ("median", ..) if is_number && !params.distinct => Function::Percentile(0.5),
         ("percentile_cont", ..) if is_number && !params.distinct => match constant {
             Some(&ScalarValue::Float64(Some(fraction @ 0.0..=1.0))) => {
