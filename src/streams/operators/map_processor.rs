@@ -107,11 +107,12 @@ impl<P: MapProcessor> MapScope<'_, '_, P> {
         direction: Direction,
     ) -> Result<impl Iterator<Item = Result<(Vec<u8>, T)>> + '_> {
         let (from, to, key_length) = (self.entry(from)?, self.entry(to)?, self.key_bytes.len());
-        let entries = self
-            .context
-            .store(self.operator.store)
-            .cache
-            .scan(&from, &to, direction);
+        let entries = self.context.store(self.operator.store).cache.scan(
+            &Key::of(self.key_bytes),
+            &from,
+            &to,
+            direction,
+        );
         Ok(entries.map(move |entry| {
             let (key, value) = entry?;
             let value = rmp_serde::from_slice(&value).map_err(|error| {

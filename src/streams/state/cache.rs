@@ -57,6 +57,8 @@ pub struct Cache {
     /// The entries that differ from the disk's. Only a range needs their order, so changes wait in `unsorted` until then.
     sorted: BTreeMap<Key, usize>,
     unsorted: Vec<usize>,
+    /// Whether the disk has any key with a prefix. Unlike for a single key, it has no quick way to tell.
+    saved_prefixes: foldhash::HashMap<Bytes, bool>,
     heap_bytes: usize,
 }
 
@@ -87,7 +89,7 @@ impl Cache {
 
     /// An estimate of its memory.
     pub fn bytes(&self) -> usize {
-        self.entries.len() * ENTRY_BYTES + self.heap_bytes
+        (self.entries.len() + self.saved_prefixes.len()) * ENTRY_BYTES + self.heap_bytes
     }
 
     /// The key's slot, whether it has a value or not.
@@ -138,20 +140,47 @@ impl Cache {
         from: &Key,
         to: &Key,
     ) -> impl Iterator<Item = Result<(Key, Bytes)>> + 'a {
-        self.scan(from, to, Direction::Ascending)
+        self.merged(from, to, Direction::Ascending, true)
     }
 
-    /// The same in either direction.
+    /// The same in either direction, for bounds that have this prefix.
     pub fn scan<'a>(
         &'a mut self,
+        prefix: &Key,
         from: &Key,
         to: &Key,
         direction: Direction,
     ) -> impl Iterator<Item = Result<(Key, Bytes)>> + 'a {
+        let reads_disk = self.saved.as_ref().is_some_and(|saved| {
+            *self
+                .saved_prefixes
+                .entry(Bytes::from_slice(prefix))
+                .or_insert_with_key(|key| {
+                    self.heap_bytes += heap_bytes(Some(key));
+                    saved
+                        .range(prefix, &prefix.end_of_prefix())
+                        .next()
+                        .is_some()
+                })
+        });
+        self.merged(from, to, direction, reads_disk)
+    }
+
+    fn merged<'a>(
+        &'a mut self,
+        from: &Key,
+        to: &Key,
+        direction: Direction,
+        reads_disk: bool,
+    ) -> impl Iterator<Item = Result<(Key, Bytes)>> + 'a {
         self.sort();
         let (to, entries) = (to.max(from), &self.entries);
         let mut changed = direction.apply(self.sorted.range(from..to)).peekable();
-        let saved = self.saved.as_ref().map(|saved| saved.range(from, to));
+        let saved = self
+            .saved
+            .as_ref()
+            .filter(|_| reads_disk)
+            .map(|saved| saved.range(from, to));
         let mut saved = direction.apply(saved.into_iter().flatten()).peekable();
         std::iter::from_fn(move || loop {
             let is_next = |(key, _): &(&Key, _)| match saved.peek() {

@@ -58,6 +58,15 @@ impl Key {
         Key::from_bytes(&[section as u8 + 1])
     }
 
+    /// The first key after all that begin with this one.
+    pub fn end_of_prefix(&self) -> Key {
+        let last = self
+            .iter()
+            .rposition(|byte| *byte < u8::MAX)
+            .expect("a checkpoint is no prefix");
+        Key::from_bytes(&self[..last]).bytes(&[self[last] + 1])
+    }
+
     pub fn bytes(mut self, bytes: &[u8]) -> Key {
         self.0.extend_from_slice(bytes);
         self
