@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
-use crate::state::Store;
+use crate::state::{Direction, Store};
 
 const CHECKPOINT: Checkpoint = Checkpoint {
     changelog: TopicId::NONE,
@@ -73,6 +73,11 @@ proptest! {
                     }
                     let all = store.cache.range(&Key::due(0), &Key::due(700)).map(Result::unwrap);
                     prop_assert!(all.map(|(key, it)| (key, it[it.len() - 1])).eq(model.clone()));
+                    for prefix in [Key::due(255), Key::from_bytes(&Key::due(256)[..8])] {
+                        let found = store.cache.scan(&prefix, &prefix, &prefix.end_of_prefix(), Direction::Descending);
+                        let expected = model.keys().rev().filter(|it| it.starts_with(&prefix));
+                        prop_assert!(found.map(|it| it.unwrap().0).eq(expected.cloned()));
+                    }
                 }
             }
         }
