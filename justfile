@@ -67,7 +67,7 @@ compare-connect:
 compare-streams:
     benches/write-section.sh docs/reference/performance.md streams benches/compare-streams.sh
 
-# klamm sql beside DuckDB, and continuous queries, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
+# klamm sql beside DuckDB, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-sql:
     benches/write-section.sh docs/reference/performance.md sql benches/compare-sql.sh
 

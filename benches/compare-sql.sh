@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `klamm sql` over a topic beside DuckDB over the same JSON in a file, and three continuous queries. It prints a table in
+# `klamm sql` over a topic beside DuckDB over the same JSON in a file. It prints a table in
 # Markdown; what it does meanwhile goes to stderr. It needs 4 GB on the disk, and in the page cache.
 #
 #   benches/compare-sql.sh
@@ -14,9 +14,7 @@ cd "$(dirname "$0")/.."
 
 systems='klamm duckdb'
 records=$(scaled 10000000)
-streamed_records=$(scaled 500000)
 users=10000
-catch_up_seconds_max=120
 
 # duckdb STATEMENT: prints its rows as CSV, and writes its time, without Python's start, to $work/ms.
 duckdb() {
@@ -71,35 +69,13 @@ scan() {
     done
 }
 
-# has_caught_up TOPIC SUM: it looks rarely, and at the lag first, so that the worker has the machine.
-has_caught_up() {
-    sleep 1
-    [[ $("$klamm" sql --output json 'SHOW QUERIES') = *'"lag":0,'* && $(sql "SELECT sum(took) FROM $1") = "$2" ]]
-}
-
-# continuous KIND NAME QUERY: from a worker's start until it writes the last result.
-continuous() {
-    local topic=$2_result expected began ended
-    expected=$(sql "SELECT sum(took) FROM ($3)")
-    "$klamm" sql "CREATE $1 $topic AS $3" >&2
-    began=$(now_ms)
-    "$klamm" sql serve --state-dir "$work/state" 2>"$work/worker.log" &
-    worker=$!
-    wait_until $catch_up_seconds_max $worker "$work/worker.log" has_caught_up "$topic" "$expected"
-    stop $worker
-    worker=
-    ended=$(sql "SELECT (extract(epoch FROM max(_timestamp)) * 1000)::bigint FROM records($topic)")
-    system=klamm row "continuous $2, records/s" $((streamed_records * 1000 / (ended - began)))
-    "$klamm" sql "DROP QUERY $topic DELETE TOPIC" >&2
-}
-
 python=$(tests/sql/duckdb/install.sh)
 [ -n "${KLAMM_BINARY:-}" ] || cargo build --profile dist --bin klamm >&2
 [ -n "${KLAMM_SQL:-}" ] || cargo build --profile dist --package klamm-sql >&2
 klamm=${KLAMM_BINARY:-$target/dist/klamm}
 mkdir -p "$dir"
 work=$(mktemp -d "$dir/run.XXXXXX")
-trap 'stop ${worker:-} ${klamm_pid:-}; rm -rf "$work"' EXIT
+trap 'stop ${klamm_pid:-}; rm -rf "$work"' EXIT
 load_average=$(cut -d ' ' -f 1 /proc/loadavg)
 KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS=0 start_klamm "$klamm" "$work/broker"
 unset KLAMM_CLIENT_PROFILE
@@ -109,12 +85,6 @@ fill requests "$(requests "$records")"
 sync "$work/requests.json"
 scan 'GROUP BY' 'SELECT service, count(*), sum(took) FROM requests GROUP BY service ORDER BY service'
 scan 'count(*)' 'SELECT count(*) FROM requests'
-
-fill users "SELECT i AS user_id, 'user-' || i AS name FROM range($users) AS numbers (i)"
-fill recent "$(requests "$streamed_records")"
-continuous STREAM filter "SELECT id, service, took FROM recent WHERE level = 'ERROR'"
-continuous TABLE aggregate "SELECT service, tumble(time, INTERVAL '1 minute') AS minute, sum(took) AS took FROM recent GROUP BY 1, 2"
-continuous STREAM join 'SELECT id, name, took FROM recent JOIN users ON recent.user_id = users.user_id'
 
 machine_line
 echo "- **Data:** $(($(stat -c %s "$work/requests.json") / records)) bytes a record. DuckDB $(duckdb 'SELECT version()')"
