@@ -46,7 +46,10 @@ impl Results {
                 key = Some(column.cast_to(&kind.unwrap_or(Type::Text).to_arrow(), selected)?);
                 continue;
             }
-            if Metadata::named(name).is_some() && select.is_implicit(name) {
+            // `_value` may be all that a record has.
+            if Metadata::named(name).is_some_and(|it| it != Metadata::Value)
+                && select.is_implicit(name)
+            {
                 continue;
             }
             let is_reserved =

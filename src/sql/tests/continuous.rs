@@ -329,3 +329,10 @@ async fn a_window_of_local_time_stays_open_while_its_hour_is_repeated() {
         [r#"{"n":1}"#, r#"{"n":2}"#]
     );
 }
+
+#[tokio::test]
+async fn a_wildcard_does_not_drop_a_plain_value() {
+    let rig = Rig::of(&["a some text"]);
+    let written = rig.continuously("CREATE STREAM out AS SELECT * FROM t");
+    assert_fails(written.await, "another name");
+}
