@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 pub use operators::{Accumulator, Call, Function};
 pub use plan::{Layout, Plan};
-pub use results::{ORIGINAL_NAME, STREAM_NAMESPACE, TABLE_NAMESPACE};
+pub use results::{is_result, ORIGINAL_NAME, TABLE_NAMESPACE};
 pub use topology::Destination;
 
 use crate::data::{Row, Value};

@@ -17,7 +17,7 @@ use crate::read::Metadata;
 
 /// Tells queries that the topic is read as its latest values.
 pub const TABLE_NAMESPACE: &str = "klamm.sql.table.";
-pub const STREAM_NAMESPACE: &str = "klamm.sql.stream.";
+const STREAM_NAMESPACE: &str = "klamm.sql.stream.";
 /// The property with a column's name, if Avro doesn't allow that.
 pub const ORIGINAL_NAME: &str = "klamm.sql.name";
 
@@ -115,6 +115,11 @@ impl Results {
         write_fields(row, &self.fields, &mut out);
         out
     }
+}
+
+/// Whether a record of this name is a continuous query's result.
+pub fn is_result(record_name: &str) -> bool {
+    record_name.starts_with(STREAM_NAMESPACE) || record_name.starts_with(TABLE_NAMESPACE)
 }
 
 fn is_avro_name(name: &str) -> bool {

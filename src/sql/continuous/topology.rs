@@ -15,14 +15,14 @@ use super::{retry_later, Change, Outcome, Plan};
 use crate::data::{Row, Value};
 use crate::read::{Drift, Schemas};
 
-/// So much of one record's changes fits into a record of an internal topic.
+/// A record's changes are split at this size, so that each part fits into an internal topic.
 const PART_BYTES: usize = 384 << 10;
 
 /// Where a query writes.
 pub struct Destination<'a> {
     pub topic: &'a str,
     pub schema_id: u32,
-    /// The records of so many input partitions keep their partition.
+    /// Records from partitions below this number are written to the same partition.
     pub kept_partitions: i32,
     pub dead_letters: Option<&'a str>,
     /// Counts the rows that go there after an operator with state. The library counts the malformed records.

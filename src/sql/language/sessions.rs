@@ -111,4 +111,4 @@ impl ScalarUDFImpl for Session {
     }
 }
 
-pub const MISPLACED_SESSION: &str = "session(time, gap) belongs into GROUP BY, once and on its own";
+pub const MISPLACED_SESSION: &str = "session(time, gap) belongs in GROUP BY, once and on its own";

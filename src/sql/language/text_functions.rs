@@ -16,6 +16,7 @@ use serde_json::value::RawValue;
 use sha2::Sha256;
 
 use crate::data::cast;
+use crate::read::json::without_quotes;
 
 pub fn all() -> [ScalarUDF; 3] {
     [
@@ -33,7 +34,7 @@ pub fn all() -> [ScalarUDF; 3] {
             Ok(steps_of(path)?
                 .into_iter()
                 .try_fold(json, part_of)
-                .and_then(unquoted))
+                .and_then(|it| without_quotes(it.into())))
         }),
     ]
 }
@@ -53,7 +54,7 @@ impl ExprPlanner for JsonOperators {
                 Ok(part_of(json, step).map(Into::into))
             }),
             BinaryOperator::LongArrow => json_function("json_part_text", |json, step| {
-                Ok(part_of(json, step).and_then(unquoted))
+                Ok(part_of(json, step).and_then(|it| without_quotes(it.into())))
             }),
             _ => return Ok(PlannerResult::Original(expr)),
         };
@@ -120,10 +121,6 @@ fn part_of<'a>(json: &'a str, step: &str) -> Option<&'a str> {
         .ok()
         .or(items.len().checked_add_signed(index))?;
     Some(items.get(index)?.get())
-}
-
-fn unquoted(json: &str) -> Option<String> {
-    serde_json::from_str(json).unwrap_or_else(|_| Some(json.into()))
 }
 
 fn steps_of(path: &str) -> Result<Vec<&str>> {

@@ -131,7 +131,7 @@ impl Chain {
         Ok(())
     }
 
-    /// A query with a grace holds rows back, and its idle time begins anew with each start.
+    /// A query with a grace holds rows back, and a restart resets its idle timer.
     async fn has_run_long_enough(&mut self, query: &Definition) -> Result<bool> {
         let (admin, group) = (
             self.catalog.cluster.client.admin(),

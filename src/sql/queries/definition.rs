@@ -32,7 +32,7 @@ pub struct Definition {
     /// Release 0.3.0 didn't store it.
     #[serde(default, skip_serializing_if = "Layout::is_empty")]
     pub layout: Layout,
-    /// Set if the records of so many input partitions keep their partition, and so their order.
+    /// If set, records from partitions below this number are written to the same partition, which keeps their order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept_partitions: Option<i32>,
     pub options: Options,

@@ -32,7 +32,7 @@ impl Definition {
 }
 
 impl Catalog {
-    /// Returns the reason if none of the choices is possible. Otherwise the definition has changed, so that all workers start anew.
+    /// Returns the reason if none of the choices is possible. Otherwise the definition has changed, and all workers restart the query.
     pub(super) async fn widen(
         &mut self,
         query: &Definition,

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use super::decoder::unframe;
 use super::{Sample, Schemas, Source, FIELDS_MAX};
-use crate::continuous::{STREAM_NAMESPACE, TABLE_NAMESPACE};
+use crate::continuous::is_result;
 use crate::data::{Field, Struct, Type};
 
 /// The tasks of a continuous query make proposals, and wait for its runner to decide. Clones share their state.
@@ -106,10 +106,7 @@ fn fields_of(
     let (schema, mut written) = (schemas.get(framed.schema).ok()?, Source::default());
     let name = schema.record_name(&[0])?;
     written.add_schema(&schema, &Default::default());
-    [STREAM_NAMESPACE, TABLE_NAMESPACE]
-        .iter()
-        .any(|it| name.starts_with(it))
-        .then_some((written.value.fields, true))
+    is_result(&name).then_some((written.value.fields, true))
 }
 
 fn widen_fields(known: &mut Struct, found: &[Field], new_fields: NewFields, is_result: bool) {

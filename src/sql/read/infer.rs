@@ -14,7 +14,7 @@ use super::connect::{self, PAYLOAD};
 use super::decoder::unframe;
 use super::shape::{add_members, Members, Shape};
 use super::{avro, json_schema, protobuf, Envelopes, Formats, Schemas, Source, FIELDS_MAX};
-use crate::continuous::{STREAM_NAMESPACE, TABLE_NAMESPACE};
+use crate::continuous::{is_result, TABLE_NAMESPACE};
 use crate::data::{Field, Struct, Type};
 
 /// Binary data can seem to name any number of schemas.
@@ -115,8 +115,7 @@ impl Sample {
         if let Some((id, schema)) = latest {
             let name = schema.record_name(&[0]).unwrap_or_default();
             (source.is_latest, source.has_value_schema) = (name.starts_with(TABLE_NAMESPACE), true);
-            source.written_by =
-                (source.is_latest || name.starts_with(STREAM_NAMESPACE)).then(Default::default);
+            source.written_by = is_result(&name).then(Default::default);
             let mut paths: IndexSet<_> = self.schemas.values().flatten().cloned().collect();
             paths.extend(paths.is_empty().then(|| vec![0]));
             source.add_schema(&schema, &paths);

@@ -64,10 +64,12 @@ pub fn read<'a>(
 
 /// JSON as a value of [`Type::Text`], in which a string has no quotes.
 pub fn unquoted(json: String) -> Value<'static> {
-    match serde_json::from_str::<Option<String>>(&json) {
-        Ok(text) => text.map_or(Value::Null, Value::text),
-        Err(_) => Value::text(json),
-    }
+    without_quotes(json).map_or(Value::Null, Value::text)
+}
+
+/// `None` for null.
+pub fn without_quotes(json: String) -> Option<String> {
+    serde_json::from_str(&json).unwrap_or(Some(json))
 }
 
 struct Reader<'a> {

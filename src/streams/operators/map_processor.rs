@@ -14,7 +14,7 @@ use crate::state::{codec, Direction, Key, Section};
 use crate::task::{Context, Headers, StoreId};
 use crate::{Error, Result};
 
-/// So many waiting records are processed before the task sends their results.
+/// How many waiting records are processed before the task sends their results.
 const RESUMED_RECORDS_MAX: usize = 256;
 
 /// Like a [`Processor`](crate::Processor), for keys with too much state to read and write all of it for each record. Each key has

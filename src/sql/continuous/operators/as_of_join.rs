@@ -72,7 +72,7 @@ impl MapProcessor for AsOfJoin {
 }
 
 impl AsOfJoin {
-    /// Adds the names from which on left rows may have another version now.
+    /// Stores the change, and records where the left rows begin that it may affect.
     fn change_version(
         &self,
         Change { id, old, new }: Change,

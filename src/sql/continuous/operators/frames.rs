@@ -90,7 +90,7 @@ pub struct Placed {
 }
 
 impl Placed {
-    /// Compares it with a bound of the row `current`, after which it comes by so many rows.
+    /// Whether this row is before, at or after a bound of `current`. `rows` is its distance from `current`.
     pub fn compare(&self, bound: &Bound, current: &Placed, rows: i64) -> Ordering {
         match bound {
             Bound::Rows(offset) => rows.cmp(offset),

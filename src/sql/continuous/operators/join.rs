@@ -126,9 +126,10 @@ impl Join {
         scope: &mut Scope<'_, '_>,
     ) -> Result<bool> {
         let (mut partners, mut pairs, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let change_bytes = change.size();
         for entry in scope.range::<Entry>(from, end)? {
             let (name, partner) = entry?;
-            bytes += change.size() + 2 * Value::size_of_all(&partner.1);
+            bytes += change_bytes + 2 * Value::size_of_all(&partner.1);
             pairs.extend(
                 [&change.old, &change.new]
                     .map(|row| Ok(row.as_ref().map(|it| self.pair(side, it, &partner.1)))),

@@ -81,28 +81,23 @@ impl MapProcessor for Over {
     }
 
     fn process(&self, changes: Vec<Change>, scope: &mut Scope<'_, '_>) -> Result {
-        match scope.paused_at()? {
-            None if self.grace.is_some() => changes
+        if self.grace.is_some() {
+            return changes
                 .into_iter()
-                .try_for_each(|it| waiting::hold(it, scope)),
-            outdated => self.revise(changes, outdated.unwrap_or_default(), scope),
+                .try_for_each(|it| waiting::hold(it, scope));
         }
+        self.revise(changes, scope)
     }
 
     fn on_timer(&self, name: &[u8], scope: &mut Scope<'_, '_>) -> Result {
-        self.revise(waiting::release(name, scope)?, BTreeSet::new(), scope)
+        self.revise(waiting::release(name, scope)?, scope)
     }
 }
 
 impl Over {
-    fn revise(
-        &self,
-        changes: Vec<Change>,
-        outdated: BTreeSet<Bytes>,
-        scope: &mut Scope<'_, '_>,
-    ) -> Result {
+    fn revise(&self, changes: Vec<Change>, scope: &mut Scope<'_, '_>) -> Result {
         let mut revision = Revision {
-            outdated,
+            outdated: scope.paused_at()?.unwrap_or_default(),
             ..Revision::default()
         };
         for change in changes {
@@ -158,7 +153,8 @@ impl Over {
     ) -> Result<usize> {
         let bounds = Vec::from_iter(self.calls.iter().flat_map(WindowCall::bounds));
         let mirrored = Vec::from_iter(bounds.iter().map(Bound::mirrored));
-        // In this order: what the next part looks at, the rows that look at the changed ones, those, and the same after them.
+        // The rows `changed_start..changed_end` have changed, and `start..end` depend on them. The rest is only loaded
+        // because it is in the frames of those.
         let mut loaded = Loaded::new();
         if self.grace.is_none() && !bounds.is_empty() {
             self.load_earlier(&mut loaded, from, &mirrored, scope)?;

@@ -67,11 +67,10 @@ impl Planner<'_> {
         if let Some(filter) = &node.filter {
             let pairs = node.left.schema().join(node.right.schema())?;
             (interval, times) = self.find_interval(filter, sides, &pairs)?.unzip();
-            let steps = Steps::new(
-                nullable(&pairs),
-                vec![self.projection(std::slice::from_ref(filter), &pairs)?],
-            );
-            condition = Some(steps).filter(|_| node.join_type != JoinType::Inner);
+            if node.join_type != JoinType::Inner {
+                let test = self.projection(std::slice::from_ref(filter), &pairs)?;
+                condition = Some(Steps::new(nullable(&pairs), vec![test]));
+            }
         }
         let inputs = self.join_inputs(sides, &node.on, None, times)?;
         let revises = !matches!(node.join_type, JoinType::Inner | JoinType::LeftSemi)

@@ -342,7 +342,7 @@ impl Planner<'_> {
         self.grace.is_some() && clock::in_records(time, node, self.sources).is_some()
     }
 
-    /// For an operator whose results wait for so long, and then for the grace.
+    /// For an operator whose results wait for `micros` plus the grace.
     fn use_grace(&mut self, micros: i64) -> Option<Duration> {
         let delay = self.grace? + Duration::from_micros(micros.unsigned_abs());
         self.delay = self.delay.max(Some(delay));
