@@ -8,19 +8,24 @@
 //! | `tables` | topics as DataFusion's tables: seeks and scans |
 //! | `continuous` | a query as a topology of `klamm-streams` |
 //! | `queries` | definitions in the cluster, and the workers that run them |
-//! | `session`, `select`, `shell`, `output` | statements in, results out |
+//! | `session`, `select`, `answer` | statements in, answers out |
+//! | `terminal`, `shell`, `output` | the command line |
+//! | `postgres` | the server for PostgreSQL's clients |
 
+mod answer;
 mod continuous;
 mod data;
 mod error;
 mod language;
 mod output;
+mod postgres;
 mod queries;
 mod read;
 mod select;
 mod session;
 mod shell;
 mod tables;
+mod terminal;
 #[cfg(test)]
 mod tests;
 
@@ -35,10 +40,13 @@ use klamm_command::profile::read_text;
 use klamm_command::registry::RegistryAddress;
 use klamm_config::text_file;
 
+use output::Format;
+use postgres::{Server, ServerArgs};
 use queries::WorkerArgs;
 use read::Schemas;
 use session::{Session, Settings};
 use tables::Cluster;
+use terminal::Terminal;
 
 /// Workers plan queries on these threads, which needs as much as the main thread has.
 const STACK_BYTES: usize = 8 << 20;
@@ -58,6 +66,15 @@ struct Args {
     /// Read the statements from this file
     #[arg(long, short, conflicts_with = "statements")]
     file: Option<PathBuf>,
+    /// Output format
+    #[arg(
+        long,
+        value_enum,
+        ignore_case = true,
+        default_value = "table",
+        value_name = "FORMAT"
+    )]
+    output: Format,
     #[command(flatten)]
     settings: Settings,
     #[command(flatten)]
@@ -70,15 +87,27 @@ struct Args {
 
 #[derive(clap::Subcommand)]
 enum Command {
-    /// Run this user's continuous queries, together with any other workers
-    Serve(WorkerArgs),
+    /// Run this user's continuous queries, together with any other workers, and optionally serve PostgreSQL's clients
+    Serve {
+        #[command(flatten)]
+        worker: WorkerArgs,
+        #[command(flatten)]
+        postgres: ServerArgs,
+    },
 }
 
-/// Lets the options for connecting stand before or after `serve`.
+/// Lets the options for connecting and querying stand before or after `serve`.
 fn share_with_worker(option: clap::Arg) -> clap::Arg {
-    let connects = option.get_help_heading().is_some()
-        || ["bootstrap", "registry"].contains(&option.get_id().as_str());
-    option.global(connects)
+    let is_shared = option.get_help_heading().is_some()
+        || [
+            "bootstrap",
+            "registry",
+            "memory",
+            "sample",
+            "skip_malformed",
+        ]
+        .contains(&option.get_id().as_str());
+    option.global(is_shared)
 }
 
 fn main() -> ExitCode {
@@ -102,20 +131,22 @@ async fn run(args: Args) -> Result<()> {
         client: args.bootstrap.connect().await?,
         schemas,
     };
-    if let Some(Command::Serve(worker)) = args.command {
+    let session = Session::new(cluster, args.settings)?;
+    if let Some(Command::Serve { worker, postgres }) = args.command {
         start_logging("warn,klamm_sql=info,klamm_streams=info");
-        return queries::serve(worker, cluster, &args.bootstrap).await;
+        Server::start(postgres, &session, &args.bootstrap, args.registry).await?;
+        return queries::serve(worker, session.cluster, &args.bootstrap).await;
     }
-    let session = Session {
-        cluster,
-        settings: args.settings,
+    let terminal = Terminal {
+        session,
+        format: args.output,
     };
     let script = match (args.statements, args.file) {
         (Some(file), _) if Path::new(&file).is_file() => bail!("{file} is a file: use --file"),
         (Some(statements), _) => statements,
         (_, Some(file)) if file != *"-" => read_text(&file)?,
-        _ if stdin().is_terminal() => return shell::run(&session).await,
+        _ if stdin().is_terminal() => return shell::run(&terminal).await,
         _ => text_file::read_from(stdin()).map_err(|reason| anyhow!("stdin: {reason}"))?,
     };
-    session.run_script(&script).await
+    terminal.run_script(&script).await
 }

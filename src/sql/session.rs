@@ -3,32 +3,25 @@
 use std::sync::Arc;
 
 use anyhow::{bail, ensure, Result};
-use datafusion::arrow::datatypes::Schema;
-use klamm_command::error::CliError;
-use klamm_command::output::{inform, print_document};
+use datafusion::execution::memory_pool::FairSpillPool;
+use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use indicatif::ProgressBar;
 use klamm_inspect::units::memory_size;
-use klamm_model::SQL_PREFIX;
 
+use crate::answer::{Answer, Rows};
 use crate::continuous::Plan;
-use crate::data::{batch_of, Field, Row, Type, Value};
-use crate::language::{parse, Create, Select, Statement};
-use crate::output::{Format, Printer};
+use crate::data::{Type, Value};
+use crate::language::{Create, Emit, Select, Statement};
 use crate::queries::Catalog;
 use crate::read::{Metadata, Source};
-use crate::select;
-use crate::tables::{Cluster, Slice};
+use crate::select::{Query, PLAN_COLUMN};
+use crate::tables::{Cluster, Inputs, Slice, TableCache};
 
-#[derive(clap::Args)]
+/// Without a limit, one merge takes all memory from the other sorts.
+const MERGED_RUNS_MAX: usize = 8;
+
+#[derive(Clone, clap::Args)]
 pub struct Settings {
-    /// Output format
-    #[arg(
-        long,
-        value_enum,
-        ignore_case = true,
-        default_value = "table",
-        value_name = "FORMAT"
-    )]
-    pub output: Format,
     /// Memory for sorts, groups and joins, beyond which they spill to TMPDIR
     #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = memory_size)]
     pub memory: usize,
@@ -48,121 +41,116 @@ fn parse_sample(text: &str) -> Result<i64> {
     }
 }
 
+/// Clones share their memory.
+#[derive(Clone)]
 pub struct Session {
     pub cluster: Cluster,
     pub settings: Settings,
+    pub runtime: Arc<RuntimeEnv>,
+    /// Only a server has one.
+    pub cache: Option<Arc<TableCache>>,
 }
 
 impl Session {
-    /// Stops at the first error, or at Ctrl-C. Nothing runs unless all statements can be parsed.
-    pub async fn run_script(&self, script: &str) -> Result<()> {
-        let statements = parse(script)?;
-        ensure!(
-            statements.len() < 2 || self.settings.output != Format::Parquet,
-            "a Parquet file holds the result of one statement"
-        );
-        for statement in &statements {
-            tokio::select! {
-                outcome = self.run(statement) => outcome?,
-                _ = tokio::signal::ctrl_c() => return Err(CliError::Interrupted.into()),
-            }
-        }
-        Ok(())
+    pub fn new(cluster: Cluster, settings: Settings) -> Result<Session> {
+        let runtime = RuntimeEnvBuilder::new()
+            .with_memory_pool(Arc::new(FairSpillPool::new(settings.memory)))
+            .with_max_spill_merge_fan_in(MERGED_RUNS_MAX)
+            .build_arc()?;
+        Ok(Session {
+            cluster,
+            settings,
+            runtime,
+            cache: None,
+        })
     }
 
-    async fn run(&self, statement: &Statement) -> Result<()> {
+    /// `progress` counts the offsets that a query reads.
+    pub async fn run(&self, statement: &Statement, progress: &ProgressBar) -> Result<Answer> {
         let catalog = Catalog::open(&self.cluster);
-        let done = |what: &str, name: &str| inform(&format!("{what} query {name}"));
-        match statement {
-            Statement::Select(query) => select::run(self, query).await,
-            Statement::Describe(query) => self.describe(query).await,
-            Statement::ShowTables => self.show_tables().await,
-            Statement::ShowQueries => {
-                self.print(&Catalog::STATUS_COLUMNS, catalog.await?.statuses().await?)
+        let done = |what: &str, name: &str| Answer::Done(vec![format!("{what} query {name}")]);
+        Ok(match statement {
+            Statement::Select(_, Emit::Changes { .. }) => bail!("EMIT CHANGES isn't supported"),
+            Statement::Select(select, Emit::Once) => {
+                Query::new(self, select).await?.run(progress).await?
             }
+            Statement::Describe(select) => Answer::Rows(self.describe(select).await?),
+            Statement::ShowTables => Answer::Rows(self.show_tables().await?),
+            Statement::ShowQueries => Answer::Rows(Rows::of_values(
+                &Catalog::STATUS_COLUMNS,
+                catalog.await?.statuses().await?,
+            )?),
             Statement::ShowCreate(name) => {
-                self.print_text("statement", catalog.await?.get(name)?.statement())
+                Answer::Text("statement", catalog.await?.get(name)?.statement())
             }
-            Statement::Create(create) => self.create(create, catalog.await?).await,
-            Statement::ExplainCreate(Create {
-                kind,
-                options,
-                select,
-                ..
-            }) => {
-                let (sources, _) = self.cluster.look_up(select, self.settings.sample).await?;
-                self.print_text(
-                    "plan",
-                    Plan::new(*kind, select, &sources, options)
-                        .await?
-                        .logical
-                        .to_string(),
-                )
+            Statement::Create(create) => Answer::Done(self.create(create, catalog.await?).await?),
+            Statement::ExplainCreate(it) => {
+                let sources = self.look_up(&it.select).await?.sources;
+                let plan = Plan::new(it.kind, &it.select, &sources, &it.options).await?;
+                Answer::Text(PLAN_COLUMN, plan.logical.to_string())
             }
-            Statement::Pause(name) => catalog
-                .await?
-                .pause(name)
-                .await
-                .map(|()| done("paused", name)),
-            Statement::Resume(name) => catalog
-                .await?
-                .resume(name)
-                .await
-                .map(|()| done("resumed", name)),
-            Statement::Alter(name, options) => catalog
-                .await?
-                .alter(name, options)
-                .await
-                .map(|()| done("altered", name)),
+            Statement::Pause(name) => {
+                catalog.await?.pause(name).await?;
+                done("paused", name)
+            }
+            Statement::Resume(name) => {
+                catalog.await?.resume(name).await?;
+                done("resumed", name)
+            }
+            Statement::Alter(name, options) => {
+                catalog.await?.alter(name, options).await?;
+                done("altered", name)
+            }
             Statement::Drop {
                 name,
                 if_exists,
                 deletes_topic,
             } => match catalog.await? {
-                catalog if *if_exists && !catalog.has(name) => Ok(()),
-                mut catalog => catalog
-                    .drop_query(name, *deletes_topic)
-                    .await
-                    .map(|()| done("dropped", name)),
+                catalog if *if_exists && !catalog.has(name) => Answer::Done(Vec::new()),
+                mut catalog => Answer::Done(catalog.drop_query(name, *deletes_topic).await?),
             },
-        }
+        })
     }
 
-    async fn create(&self, create: &Create, mut catalog: Catalog) -> Result<()> {
+    pub async fn look_up(&self, select: &Select) -> Result<Inputs> {
+        self.cluster
+            .look_up(select, self.settings.sample, None)
+            .await
+    }
+
+    async fn create(&self, create: &Create, mut catalog: Catalog) -> Result<Vec<String>> {
         let name = &create.name;
-        match (catalog.has(name), create.if_not_exists) {
-            (true, true) => inform(&format!("the query {name} exists already")),
-            (true, false) => {
-                bail!("the query {name} exists already; DROP QUERY {name} DELETE TOPIC removes it")
-            }
-            (false, _) => {
-                let (sources, snapshots) = self
-                    .cluster
-                    .look_up(&create.select, self.settings.sample)
-                    .await?;
-                let partitions = snapshots
-                    .values()
-                    .map(|it| it.len() as i32)
-                    .fold(1, i32::max);
-                catalog.create(create, sources, partitions).await?;
-                inform(&format!(
-                    "created {} {name}; it runs while there is a worker: klamm sql serve",
-                    create.kind.name()
-                ));
-                let waits = create.options.grace.is_some() && create.options.idle_timeout.is_none();
-                let is_uneven = |slices: &[Slice]| {
-                    slices.iter().any(|it| it.len() == 0) && slices.iter().any(|it| it.len() > 0)
-                };
-                if let Some((topic, _)) = snapshots.iter().find(|(_, it)| waits && is_uneven(it)) {
-                    inform(&format!("{topic} has empty partitions, so windows stay open until a current record arrives. To close them anyway: ALTER QUERY {name} SET (idle_timeout = '10 seconds')"));
-                }
-            }
+        if catalog.has(name) {
+            ensure!(
+                create.if_not_exists,
+                "the query {name} exists already; DROP QUERY {name} DELETE TOPIC removes it"
+            );
+            return Ok(vec![format!("the query {name} exists already")]);
         }
-        Ok(())
+        let Inputs {
+            sources, snapshots, ..
+        } = self.look_up(&create.select).await?;
+        let partitions = snapshots
+            .values()
+            .map(|it| it.len() as i32)
+            .fold(1, i32::max);
+        catalog.create(create, sources, partitions).await?;
+        let mut messages = vec![format!(
+            "created {} {name}; it runs while there is a worker: klamm sql serve",
+            create.kind.name()
+        )];
+        let waits = create.options.grace.is_some() && create.options.idle_timeout.is_none();
+        let is_uneven = |slices: &[Slice]| {
+            slices.iter().any(|it| it.len() == 0) && slices.iter().any(|it| it.len() > 0)
+        };
+        if let Some((topic, _)) = snapshots.iter().find(|(_, it)| waits && is_uneven(it)) {
+            messages.push(format!("{topic} has empty partitions, so windows stay open until a current record arrives. To close them anyway: ALTER QUERY {name} SET (idle_timeout = '10 seconds')"));
+        }
+        Ok(messages)
     }
 
-    async fn describe(&self, query: &Select) -> Result<()> {
-        let (sources, _) = self.cluster.look_up(query, self.settings.sample).await?;
+    async fn describe(&self, select: &Select) -> Result<Rows> {
+        let sources = self.look_up(select).await?.sources;
         let sources = Vec::from_iter(sources.into_values().map(|it| Source {
             metadata: Metadata::ALL.into(),
             ..it
@@ -171,42 +159,17 @@ impl Session {
             .iter()
             .flat_map(Source::columns)
             .map(|it| vec![Value::text(it.name), Value::text(it.kind.to_string())]);
-        self.print(
-            &[("name", Type::Text), ("type", Type::Text)],
-            rows.collect(),
-        )
+        Rows::of_values(&[("name", Type::Text), ("type", Type::Text)], rows)
     }
 
-    async fn show_tables(&self) -> Result<()> {
-        let mut topics = self.cluster.client.admin().list_topics().await?;
-        topics.retain(|it| !it.is_internal && !it.name.starts_with(SQL_PREFIX));
+    async fn show_tables(&self) -> Result<Rows> {
+        let topics = self.cluster.tables().await?;
         let rows = topics.iter().map(|it| {
             vec![
                 Value::text(it.name.to_string()),
                 Value::Integer(it.partitions.len() as i64),
             ]
         });
-        self.print(
-            &[("name", Type::Text), ("partitions", Type::Bigint)],
-            rows.collect(),
-        )
-    }
-
-    /// For people with its lines, and otherwise as a single cell.
-    pub fn print_text(&self, column: &str, text: String) -> Result<()> {
-        match self.settings.output {
-            Format::Table => Ok(print_document(&text)?),
-            _ => self.print(&[(column, Type::Text)], vec![vec![Value::text(text)]]),
-        }
-    }
-
-    fn print(&self, columns: &[(&str, Type)], rows: Vec<Row>) -> Result<()> {
-        let fields = columns
-            .iter()
-            .map(|(name, kind)| Field::new(*name, kind.clone()).to_arrow());
-        let schema = Arc::new(Schema::new(Vec::from_iter(fields)));
-        let mut printer = Printer::start(self.settings.output, &schema)?;
-        printer.print(&batch_of(&schema, &rows.concat(), rows.len())?)?;
-        printer.finish()
+        Rows::of_values(&[("name", Type::Text), ("partitions", Type::Bigint)], rows)
     }
 }

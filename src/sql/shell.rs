@@ -7,14 +7,14 @@ use rustyline::{Config, DefaultEditor};
 
 use crate::error::explain;
 use crate::language::is_complete;
-use crate::session::Session;
+use crate::terminal::Terminal;
 
 /// In the home directory.
 const HISTORY_FILE: &str = ".klamm_sql_history";
 const HISTORY_ENTRIES: usize = 1000;
 const HELP: &str = "End statements with a semicolon. Try SHOW TABLES; DESCRIBE topic; SHOW QUERIES; Ctrl-D leaves.";
 
-pub async fn run(session: &Session) -> Result<()> {
+pub async fn run(terminal: &Terminal) -> Result<()> {
     let mut editor =
         DefaultEditor::with_config(Config::builder().max_history_size(HISTORY_ENTRIES)?.build())?;
     let history = std::env::home_dir().unwrap_or_default().join(HISTORY_FILE);
@@ -24,7 +24,7 @@ pub async fn run(session: &Session) -> Result<()> {
     while let Some(script) = read_statements(&mut editor)? {
         editor.add_history_entry(script.trim())?;
         _ = editor.append_history(&history);
-        if let Err(error) = session.run_script(&script).await {
+        if let Err(error) = terminal.run_script(&script).await {
             warn(&explain(error).to_string());
         }
     }

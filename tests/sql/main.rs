@@ -4,6 +4,7 @@
 
 mod chains;
 mod chaos;
+mod clients;
 mod continuous;
 mod evolution;
 mod failures;

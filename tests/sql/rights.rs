@@ -7,7 +7,7 @@ use crate::server::{numbers, Server};
 use crate::user::{assert_mentions, User};
 
 /// Whoever doesn't log in may do anything.
-fn secured(certificates: &Certificates) -> Server {
+pub fn secured(certificates: &Certificates) -> Server {
     let [certificate, key] =
         ["node.crt", "node.key"].map(|it| certificates.file(it).display().to_string());
     let server = Server::start_with(&[
@@ -26,7 +26,7 @@ fn secured(certificates: &Certificates) -> Server {
     server
 }
 
-fn create_user(server: &Server, name_and_rights: &str) -> User {
+pub fn create_user(server: &Server, name_and_rights: &str) -> User {
     let user = User::new(
         &server.node.address,
         &format!("https://{}", server.node.http),

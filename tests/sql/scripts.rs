@@ -8,7 +8,7 @@ use klamm_harness::binary;
 use crate::server::Server;
 use crate::user::{klamm_sql, Ended};
 
-fn file(path: &str) -> PathBuf {
+pub fn file(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
 

@@ -34,8 +34,11 @@ pub use exact::checked_operator;
 pub use select::{Select, Sources};
 pub use sessions::{expand_sessions, session_of, MISPLACED_SESSION};
 pub use spelling::resolve;
-pub use statement::{is_complete, parse, parse_duration, Create, Kind, Options, Statement};
-pub use time::{instant_and_zone, last_instant_of};
+pub use statement::{
+    is_complete, parse, parse_duration, parse_each, Create, Emit, Input, Kind, Options, Statement,
+};
+pub use text_functions::{function as text_function, texts};
+pub use time::{arguments_of, fill, instant_and_zone, last_instant_of, text_of};
 pub use windows::{interval_micros, pane_of, time_of, window_of, MICROS_PER_DAY};
 
 use crate::data::Type;

@@ -53,6 +53,11 @@ pub struct Table {
 }
 
 impl Table {
+    /// Whether a continuous table's current rows are all that it needs.
+    pub fn can_be_cached(&self) -> bool {
+        self.is_latest != Some(false) && self.formats == Formats::default()
+    }
+
     /// Whether the source has the types that are declared.
     pub fn allows(&self, source: &Source) -> Result<bool> {
         let mut value = source.value.clone();
@@ -83,8 +88,12 @@ impl Table {
 
 impl Select {
     pub fn parse(text: &str) -> Result<Select> {
+        Select::new(text, Select::parse_syntax(text)?)
+    }
+
+    pub fn parse_syntax(text: &str) -> Result<ast::Statement> {
         let mut parser = parser(text)?;
-        let mut statement = parser.parse_statement().map_err(|error| match text.to_uppercase().contains("SYSTEM_TIME") {
+        let statement = parser.parse_statement().map_err(|error| match text.to_uppercase().contains("SYSTEM_TIME") {
             true => anyhow!("instead of FOR SYSTEM_TIME, write a ASOF JOIN b MATCH_CONDITION (a.time >= b.time) ON a.id = b.id"),
             false => error.into(),
         })?;
@@ -98,6 +107,11 @@ impl Select {
             "the statements are SELECT, EXPLAIN, DESCRIBE, SHOW TABLES, and for continuous queries CREATE, SHOW QUERIES, \
              SHOW CREATE, PAUSE, RESUME, ALTER and DROP"
         );
+        Ok(statement)
+    }
+
+    /// The statement may differ from the text, as long as it names the same columns.
+    pub fn new(text: &str, mut statement: ast::Statement) -> Result<Select> {
         let (text, mut uses) = (text.to_owned(), Uses::default());
         uses.add_words(&text)?;
         match statement.visit(&mut uses) {

@@ -13,9 +13,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{interval_micros, Select};
 
+/// After these, `emit changes` is a topic with an alias.
+const BEFORE_NAMES: [&str; 4] = ["FROM", "JOIN", ",", "."];
+
 pub enum Statement {
     /// Also with `EXPLAIN`.
-    Select(Select),
+    Select(Select, Emit),
     Describe(Select),
     ShowTables,
     ShowQueries,
@@ -30,6 +33,13 @@ pub enum Statement {
         if_exists: bool,
         deletes_topic: bool,
     },
+}
+
+/// Whether a query ends with `EMIT CHANGES`.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Emit {
+    Once,
+    Changes { limit: Option<usize> },
 }
 
 pub struct Create {
@@ -89,6 +99,14 @@ impl Display for Options {
 
 /// Parses statements that are separated by semicolons.
 pub fn parse(script: &str) -> Result<Vec<Statement>> {
+    parse_each(script, |it| it.statement())
+}
+
+/// The same for a language with more statements.
+pub fn parse_each<T>(
+    script: &str,
+    statement: impl Fn(&mut Input<'_>) -> Result<T>,
+) -> Result<Vec<T>> {
     let tokens = tokenize(script)?;
     let line_starts = Vec::from_iter(
         [0].into_iter()
@@ -101,10 +119,11 @@ pub fn parse(script: &str) -> Result<Vec<Statement>> {
         let parser = Parser::new(&GenericDialect).with_tokens_with_locations(tokens.into());
         let mut input = Input {
             parser,
+            tokens,
             script,
             line_starts: &line_starts,
         };
-        let statement = input.statement()?;
+        let statement = statement(&mut input)?;
         input.parser.expect_token(&Token::EOF)?;
         Ok(statement)
     };
@@ -135,48 +154,62 @@ pub fn parse_duration(text: &str) -> Result<Duration> {
 }
 
 /// One statement of a script.
-struct Input<'a> {
-    parser: Parser<'static>,
+pub struct Input<'a> {
+    pub parser: Parser<'static>,
+    pub tokens: &'a [TokenWithSpan],
     script: &'a str,
     line_starts: &'a [usize],
 }
 
 impl Input<'_> {
     fn statement(&mut self) -> Result<Statement> {
-        Ok(if self.skip("SHOW TABLES") || self.skip("SHOW TOPICS") {
-            Statement::ShowTables
-        } else if self.skip("SHOW QUERIES") {
-            Statement::ShowQueries
-        } else if self.skip("SHOW CREATE") {
-            Statement::ShowCreate(self.query_name()?)
-        } else if self.skip("DESCRIBE") || self.skip("DESC") {
-            self.skip("TABLE");
-            Statement::Describe(Select::parse(&format!("SELECT * FROM {}", self.rest()))?)
-        } else if self.skip("CREATE") {
-            Statement::Create(self.create()?)
-        } else if self.skip("EXPLAIN CREATE") {
-            Statement::ExplainCreate(self.create()?)
-        } else if self.skip("PAUSE") {
-            Statement::Pause(self.query_name()?)
-        } else if self.skip("RESUME") {
-            Statement::Resume(self.query_name()?)
-        } else if self.skip("ALTER") {
-            let name = self.query_name()?;
-            self.expect("SET")?;
-            Statement::Alter(name, self.options()?)
-        } else if self.skip("DROP") {
-            ensure!(
-                self.skip_noun(),
-                "expected QUERY, STREAM or TABLE after DROP"
-            );
-            Statement::Drop {
-                if_exists: self.skip("IF EXISTS"),
-                name: self.name()?,
-                deletes_topic: self.skip("DELETE TOPIC"),
+        match self.own_statement()? {
+            Some(statement) => Ok(statement),
+            None => {
+                let (text, emit) = self.query();
+                Ok(Statement::Select(Select::parse(text)?, emit))
             }
-        } else {
-            Statement::Select(Select::parse(self.rest())?)
-        })
+        }
+    }
+
+    /// `None` for anything that is left to DataFusion.
+    pub fn own_statement(&mut self) -> Result<Option<Statement>> {
+        Ok(Some(
+            if self.skip("SHOW TABLES") || self.skip("SHOW TOPICS") {
+                Statement::ShowTables
+            } else if self.skip("SHOW QUERIES") {
+                Statement::ShowQueries
+            } else if self.skip("SHOW CREATE") {
+                Statement::ShowCreate(self.query_name()?)
+            } else if self.skip("DESCRIBE") || self.skip("DESC") {
+                self.skip("TABLE");
+                Statement::Describe(Select::parse(&format!("SELECT * FROM {}", self.rest(0)))?)
+            } else if self.skip("CREATE") {
+                Statement::Create(self.create()?)
+            } else if self.skip("EXPLAIN CREATE") {
+                Statement::ExplainCreate(self.create()?)
+            } else if self.skip("PAUSE") {
+                Statement::Pause(self.query_name()?)
+            } else if self.skip("RESUME") {
+                Statement::Resume(self.query_name()?)
+            } else if self.skip("ALTER") {
+                let name = self.query_name()?;
+                self.expect("SET")?;
+                Statement::Alter(name, self.options()?)
+            } else if self.skip("DROP") {
+                ensure!(
+                    self.skip_noun(),
+                    "expected QUERY, STREAM or TABLE after DROP"
+                );
+                Statement::Drop {
+                    if_exists: self.skip("IF EXISTS"),
+                    name: self.name()?,
+                    deletes_topic: self.skip("DELETE TOPIC"),
+                }
+            } else {
+                return Ok(None);
+            },
+        ))
     }
 
     fn create(&mut self) -> Result<Create> {
@@ -195,12 +228,17 @@ impl Input<'_> {
             false => Options::default(),
         };
         self.expect("AS")?;
+        let (text, emit) = self.query();
+        ensure!(
+            !matches!(emit, Emit::Changes { limit: Some(_) }),
+            "a continuous query can't have a LIMIT after EMIT CHANGES"
+        );
         Ok(Create {
             kind,
             name,
             if_not_exists,
             options,
-            select: Select::parse(self.rest())?,
+            select: Select::parse(text)?,
         })
     }
 
@@ -229,11 +267,36 @@ impl Input<'_> {
         Ok(options)
     }
 
-    /// Consumes all tokens, and returns their text. That of a parsed query doesn't always mean the same.
-    fn rest(&mut self) -> &str {
-        let tokens = std::iter::repeat_with(|| self.parser.next_token())
-            .take_while(|it| it.token != Token::EOF);
+    /// Consumes all tokens, and returns the text before `EMIT CHANGES`.
+    pub fn query(&mut self) -> (&str, Emit) {
+        let last = self
+            .tokens
+            .iter()
+            .rev()
+            .take(5)
+            .map(|it| it.to_string().to_uppercase());
+        let (omitted, emit) = match Vec::from_iter(Vec::from_iter(last).iter().map(String::as_str))
+            [..]
+        {
+            ["CHANGES", "EMIT", before, ..] if !BEFORE_NAMES.contains(&before) => {
+                (2, Emit::Changes { limit: None })
+            }
+            [count, "LIMIT", "CHANGES", "EMIT", before] if !BEFORE_NAMES.contains(&before) => count
+                .parse()
+                .map_or((0, Emit::Once), |it| (4, Emit::Changes { limit: Some(it) })),
+            _ => (0, Emit::Once),
+        };
+        (self.rest(omitted), emit)
+    }
+
+    /// Consumes all tokens, and returns the text of all but the last few. That of a parsed query doesn't always mean the same.
+    fn rest(&mut self, omitted: usize) -> &str {
+        let tokens = std::iter::repeat_with(|| self.parser.next_token());
+        let tokens = Vec::from_iter(tokens.take_while(|it| it.token != Token::EOF));
         let span = tokens
+            .iter()
+            .rev()
+            .skip(omitted)
             .map(|it| it.span)
             .reduce(|all, next| all.union(&next));
         let index = |Location { line, column }| {
@@ -258,7 +321,7 @@ impl Input<'_> {
     }
 
     /// A topic's name, which may have dots and hyphens.
-    fn name(&mut self) -> Result<String> {
+    pub fn name(&mut self) -> Result<String> {
         let mut name = self.parser.parse_identifier()?.value;
         while matches!(self.parser.peek_token().token, Token::Period | Token::Minus) {
             name += &format!(
@@ -280,7 +343,7 @@ impl Input<'_> {
     }
 
     /// Consumes these words if they are next.
-    fn skip(&mut self, words: &str) -> bool {
+    pub fn skip(&mut self, words: &str) -> bool {
         let is_next = |(index, word): (_, &str)| {
             self.parser
                 .peek_nth_token(index)

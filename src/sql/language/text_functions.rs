@@ -64,7 +64,7 @@ impl ExprPlanner for JsonOperators {
     }
 }
 
-fn texts(array: &ArrayRef) -> impl Iterator<Item = Option<&str>> {
+pub fn texts(array: &ArrayRef) -> impl Iterator<Item = Option<&str>> {
     array.as_string::<i32>().iter()
 }
 
@@ -79,7 +79,7 @@ fn json_function(name: &'static str, find: fn(&str, &str) -> Result<Option<Strin
 }
 
 /// It refuses other arguments than text, since a struct would be cast to something that isn't JSON.
-fn function(
+pub fn function(
     name: &'static str,
     arguments: usize,
     result: DataType,

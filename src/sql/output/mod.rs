@@ -13,7 +13,7 @@ use parquet::arrow::ArrowWriter;
 use parquet::basic::Compression;
 use parquet::file::properties::WriterProperties;
 
-pub use cells::json_object;
+pub use cells::{json_object, text};
 
 /// A table's columns are as wide as the cells of this many rows. Then it begins again.
 const PAGE_ROWS: usize = 1000;

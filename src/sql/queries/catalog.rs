@@ -1,7 +1,7 @@
 //! [`Catalog`]: the definitions of one user's queries, and what workers report about them.
 
 use anyhow::{anyhow, ensure, Context, Result};
-use klamm_client::{Client, ProducerConfig, ProducerRecord};
+use klamm_client::{ProducerConfig, ProducerRecord};
 use klamm_model::{ErrorCode, Operation, Resource};
 
 use super::definition::Definition;
@@ -24,7 +24,7 @@ pub struct Catalog {
 
 impl Catalog {
     pub async fn open(cluster: &Cluster) -> Result<Catalog> {
-        let mut catalog = Catalog::new(cluster, &prefix_of_user(&cluster.client).await?);
+        let mut catalog = Catalog::new(cluster, &prefix_of_user(cluster).await?);
         catalog.definitions.refresh().await?;
         Ok(catalog)
     }
@@ -118,8 +118,9 @@ impl Catalog {
 }
 
 /// Fails if the user may not have queries.
-pub async fn prefix_of_user(client: &Client) -> Result<String> {
-    let user = client
+pub async fn prefix_of_user(cluster: &Cluster) -> Result<String> {
+    let user = cluster
+        .client
         .admin()
         .explain_access(None, None, Operation::Describe, Resource::CLUSTER)
         .await?
@@ -129,27 +130,12 @@ pub async fn prefix_of_user(client: &Client) -> Result<String> {
         prefix.len() <= PREFIX_BYTES_MAX,
         "the name of {user} is too long for the topics of continuous queries"
     );
-    let denial = find_denial(client, Operation::Read, &format!("{prefix}queries")).await?;
+    let denial = cluster
+        .find_denial(Operation::Read, &format!("{prefix}queries"))
+        .await?;
     ensure!(
         denial.is_none(),
         "{user} isn't authorized to use continuous queries, which `klamm user create --sql` allows"
     );
     Ok(prefix)
-}
-
-pub async fn find_denial(
-    client: &Client,
-    operation: Operation,
-    topic: &str,
-) -> Result<Option<String>> {
-    let answer = client
-        .admin()
-        .explain_access(None, None, operation, Resource::topic(topic))
-        .await?;
-    Ok((answer.enforced && !answer.allowed).then(|| {
-        format!(
-            "{} isn't authorized for {operation} on topic {topic}",
-            answer.principal
-        )
-    }))
 }

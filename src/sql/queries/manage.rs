@@ -7,7 +7,6 @@ use klamm_model::Operation;
 use klamm_serdes::{NewSchema, SchemaType, SerdesError};
 use tokio::time::{sleep, Instant};
 
-use super::catalog::find_denial;
 use super::definition::{Definition, State};
 use super::journal::new_topic;
 use super::Catalog;
@@ -139,8 +138,8 @@ impl Catalog {
         self.set_state(name, State::Active).await.map(drop)
     }
 
-    /// It can be repeated after a failure.
-    pub async fn drop_query(&mut self, name: &str, deletes_topic: bool) -> Result<()> {
+    /// It can be repeated after a failure. Returns the messages for the user.
+    pub async fn drop_query(&mut self, name: &str, deletes_topic: bool) -> Result<Vec<String>> {
         if deletes_topic {
             self.require(Operation::Delete, &self.get(name)?.name)
                 .await?;
@@ -154,9 +153,26 @@ impl Catalog {
         loop {
             self.definitions.refresh().await?;
             if self.has_dropped(&query) || self.definitions.try_set(&query.name, None).await? {
-                return Ok(());
+                break;
             }
         }
+        let effect = if deletes_topic {
+            "will fail"
+        } else {
+            "gets no more rows from it"
+        };
+        let readers = self
+            .definitions
+            .entries
+            .values()
+            .flatten()
+            .filter(|it| it.sources.values().any(|it| it.topic_id == query.topic_id));
+        let warnings =
+            readers.map(|it| format!("the query {} reads its result, and {effect}", it.name));
+        Ok([format!("dropped query {name}")]
+            .into_iter()
+            .chain(warnings)
+            .collect())
     }
 
     async fn delete_result(&self, query: &Definition) -> Result<()> {
@@ -227,7 +243,8 @@ impl Catalog {
     }
 
     async fn require(&self, operation: Operation, topic: &str) -> Result<()> {
-        find_denial(&self.cluster.client, operation, topic)
+        self.cluster
+            .find_denial(operation, topic)
             .await?
             .map_or(Ok(()), |it| Err(anyhow!(it)))
     }

@@ -65,7 +65,7 @@ struct Running {
 pub async fn serve(args: WorkerArgs, mut cluster: Cluster, bootstrap: &Bootstrap) -> Result<()> {
     fs::create_dir_all(&args.state_dir)
         .with_context(|| format!("can't create {}", args.state_dir.display()))?;
-    let prefix = prefix_of_user(&cluster.client).await?;
+    let prefix = prefix_of_user(&cluster).await?;
     // Transactional ids begin like the client id, and `klamm user create --sql` allows those.
     let client_id = format!("{}{}", id_prefix(&prefix), Uuid::new_v4().simple());
     cluster.client = bootstrap

@@ -15,7 +15,7 @@ mod shape;
 mod source;
 mod writers;
 
-pub use decoder::Decoder;
+pub use decoder::{unframe, Decoder};
 pub use drift::{Drift, NewFields, Proposal};
 pub use infer::Sample;
 pub use plain::{Format, Formats};

@@ -1,6 +1,8 @@
 //! Topics as DataFusion's tables.
 
 mod bounds;
+mod cache;
+mod indexed;
 mod latest;
 mod reader;
 mod scan;
@@ -13,19 +15,26 @@ use std::sync::Arc;
 use anyhow::{bail, Result};
 use klamm_client::replay::Until;
 use klamm_client::{Client, TopicMetadata};
-use klamm_model::ErrorCode;
+use klamm_model::{ErrorCode, Operation, Resource, SQL_PREFIX};
 
 pub use bounds::Bounds;
+pub use cache::TableCache;
 pub use latest::Versions;
 pub use reader::{Reader, Slice};
 pub use snapshot::snapshot;
 pub use table::{Scans, TopicTable};
+
+use cache::{CachedTable, Current};
 
 use crate::language::{resolve, Select, Sources};
 use crate::read::{Formats, Sample, Schemas, Source};
 
 /// With more partitions, each gives a smaller sample.
 const FULLY_SAMPLED_PARTITIONS: i64 = 16;
+
+#[derive(Debug, thiserror::Error)]
+#[error("there is no topic {0}; SHOW TABLES lists them")]
+pub struct UnknownTopic(String);
 
 /// The connections of one user.
 #[derive(Clone)]
@@ -37,24 +46,96 @@ pub struct Cluster {
 /// The offsets that each topic had when a statement began.
 pub type Snapshots = BTreeMap<String, Arc<[Slice]>>;
 
+/// What a query reads.
+#[derive(Default)]
+pub struct Inputs {
+    pub sources: Sources,
+    pub snapshots: Snapshots,
+    /// By their topics. The user may read them.
+    pub cached: BTreeMap<String, CachedTable>,
+}
+
 impl Cluster {
     /// Finds a query's topics, and their columns in this many records at each end of a partition.
-    pub async fn look_up(&self, select: &Select, sample_size: i64) -> Result<(Sources, Snapshots)> {
-        let (mut sources, mut snapshots) = (Sources::new(), Snapshots::new());
+    pub async fn look_up(
+        &self,
+        select: &Select,
+        sample_size: i64,
+        cache: Option<&TableCache>,
+    ) -> Result<Inputs> {
+        let mut inputs = Inputs::default();
         for (name, table) in &select.uses.tables {
             let topic = self.find_topic(&table.topic.value).await?;
-            if !snapshots.contains_key(&*topic.name) {
-                snapshots.insert(
-                    topic.name.to_string(),
-                    snapshot(&self.client, &topic).await?.into(),
-                );
+            let cache = cache.filter(|_| table.can_be_cached());
+            let source = self
+                .add_input(&mut inputs, &topic, table.formats, sample_size, cache)
+                .await?;
+            inputs
+                .sources
+                .insert(name.clone(), select.uses.apply(table, source)?);
+        }
+        Ok(inputs)
+    }
+
+    async fn add_input(
+        &self,
+        inputs: &mut Inputs,
+        topic: &TopicMetadata,
+        formats: Formats,
+        sample_size: i64,
+        cache: Option<&TableCache>,
+    ) -> Result<Source> {
+        let name = topic.name.to_string();
+        loop {
+            if let Some(cache) = cache {
+                if let Some(Current {
+                    table,
+                    source,
+                    slices,
+                }) = cache.refresh(self, topic, sample_size).await?
+                {
+                    inputs
+                        .snapshots
+                        .entry(name.clone())
+                        .or_insert(slices.into());
+                    inputs.cached.insert(name, table);
+                    return Ok(source);
+                }
+            }
+            if !inputs.snapshots.contains_key(&name) {
+                inputs
+                    .snapshots
+                    .insert(name.clone(), snapshot(&self.client, topic).await?.into());
             }
             let source = self
-                .sample(&topic, table.formats, &snapshots[&*topic.name], sample_size)
+                .sample(topic, formats, &inputs.snapshots[&name], sample_size)
                 .await?;
-            sources.insert(name.clone(), select.uses.apply(table, source)?);
+            // Only the sample shows that it is a continuous table.
+            if !cache.is_some_and(|it| source.is_latest && it.add(topic)) {
+                return Ok(source);
+            }
         }
-        Ok((sources, snapshots))
+    }
+
+    /// The topics that the user can see, without the internal ones.
+    pub async fn tables(&self) -> Result<Vec<TopicMetadata>> {
+        let mut topics = self.client.admin().list_topics().await?;
+        topics.retain(|it| !it.is_internal && !it.name.starts_with(SQL_PREFIX));
+        Ok(topics)
+    }
+
+    pub async fn find_denial(&self, operation: Operation, topic: &str) -> Result<Option<String>> {
+        let answer = self
+            .client
+            .admin()
+            .explain_access(None, None, operation, Resource::topic(topic))
+            .await?;
+        Ok((answer.enforced && !answer.allowed).then(|| {
+            format!(
+                "{} isn't authorized for {operation} on topic {topic}",
+                answer.principal
+            )
+        }))
     }
 
     /// `None` only if the controller doesn't know it either.
@@ -80,11 +161,11 @@ impl Cluster {
         match (topics.iter().find(|it| Some(&*it.name) == name), exact) {
             (Some(topic), _) => Ok(topic.clone()),
             (None, Err(error)) => Err(error),
-            (None, Ok(_)) => bail!("there is no topic {written}; SHOW TABLES lists them"),
+            (None, Ok(_)) => bail!(UnknownTopic(written.into())),
         }
     }
 
-    async fn sample(
+    pub async fn sample(
         &self,
         topic: &TopicMetadata,
         formats: Formats,

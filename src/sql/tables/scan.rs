@@ -18,13 +18,15 @@ use klamm_record::RecordView;
 use klamm_streams::format::FormatError;
 use tokio::sync::mpsc::Sender;
 
-use super::reader::Chunk;
+use super::cache::CachedTable;
+use super::indexed::{Condition, StoredRecord};
 use super::{Bounds, Reader, Scans, Slice, Versions};
 use crate::data::{batch_of, Row, Value};
 use crate::read::Decoder;
 
 /// What a key of `latest` takes besides its bytes and its row.
 const KEY_OVERHEAD_BYTES: usize = 160;
+const CACHED_BATCH_ROWS: usize = 1024;
 const BATCH_BYTES: usize = 1 << 20;
 /// With smaller fetches, a scan often waits for the broker.
 const FETCH_BYTES: i32 = 4 << 20;
@@ -37,6 +39,8 @@ pub struct Scan {
     pub schema: SchemaRef,
     pub bounds: Bounds,
     pub slices: Vec<Slice>,
+    /// It is read instead of the slices, if it can be.
+    pub cached: Option<(CachedTable, Vec<Condition>)>,
     pub batch_rows: usize,
 }
 
@@ -51,17 +55,8 @@ impl PartitionStream for Scan {
         let mut stream = RecordBatchReceiverStream::builder(self.schema.clone(), 2);
         let (scan, out) = (self.clone(), stream.tx());
         stream.spawn(async move {
-            let reader = Reader::with_fetches_of(
-                FETCH_BYTES,
-                &scan.scans.cluster.client,
-                &scan.decoder.source.topic,
-            );
-            let outcome = match scan.decoder.source.is_latest {
-                true => scan.read_latest(reader, &context, &out).await,
-                false => scan.read_records(reader, &out).await,
-            };
             // An error follows the rows before it, which may be all that a `LIMIT` needs.
-            if let Err(error) = outcome {
+            if let Err(error) = scan.read(&context, &out).await {
                 _ = out.send(Err(to_datafusion(error))).await;
             }
             Ok(())
@@ -71,13 +66,44 @@ impl PartitionStream for Scan {
 }
 
 impl Scan {
+    async fn read(&self, context: &TaskContext, out: &Batches) -> Result<()> {
+        let (cluster, source) = (&self.scans.cluster, &self.decoder.source);
+        if let Some((table, conditions)) = &self.cached {
+            if let Some(records) = table.find(conditions, &cluster.schemas).await {
+                return self.read_cached(&records, out).await;
+            }
+        }
+        let reader = Reader::with_fetches_of(FETCH_BYTES, &cluster.client, &source.topic);
+        match source.is_latest {
+            true => self.read_latest(reader, context, out).await,
+            false => self.read_records(reader, out).await,
+        }
+    }
+
+    async fn read_cached(&self, records: &[StoredRecord], out: &Batches) -> Result<()> {
+        for batch in records.chunks(CACHED_BATCH_ROWS) {
+            let (mut cells, mut rows) = (Vec::new(), 0);
+            self.decode(
+                batch.iter().map(|it| (it.view(), it.partition)),
+                &mut cells,
+                &mut rows,
+            )?;
+            self.send(&cells, rows, out).await?;
+        }
+        Ok(())
+    }
+
     async fn read_records(&self, mut reader: Reader, out: &Batches) -> Result<()> {
         let mut capacity = 0;
         for slice in &self.slices {
             reader.start(slice.clone(), Until::Offset).await?;
             while let Some(chunk) = reader.next().await? {
                 let (mut cells, mut rows) = (Vec::with_capacity(capacity), 0);
-                let outcome = self.decode(&chunk, &mut cells, &mut rows);
+                let outcome = self.decode(
+                    chunk.records().map(|it| (it, slice.partition)),
+                    &mut cells,
+                    &mut rows,
+                );
                 capacity = cells.capacity();
                 self.send(&cells, rows, out).await?;
                 self.scans.progress.inc(chunk.slice.len() as u64);
@@ -90,14 +116,12 @@ impl Scan {
     /// Adds the rows before the first error.
     fn decode<'a>(
         &self,
-        chunk: &'a Chunk,
+        records: impl Iterator<Item = (RecordView<'a>, i32)>,
         cells: &mut Vec<Value<'a>>,
         rows: &mut usize,
     ) -> Result<()> {
-        let partition = chunk.slice.partition;
-        for record in chunk
-            .records()
-            .filter(|it| self.bounds.admit(it, partition))
+        for (record, partition) in
+            records.filter(|(it, partition)| self.bounds.admit(it, *partition))
         {
             match self.decoder.append(&record, partition, cells) {
                 Ok(()) => *rows += 1,

@@ -1,5 +1,6 @@
 //! [`TopicTable`]: decides which offsets a query reads, and shares them out.
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
@@ -16,9 +17,11 @@ use indicatif::ProgressBar;
 use klamm_command::ends::{offsets_at, Offsets};
 use klamm_model::{lock, Timestamp};
 
+use super::cache::CachedTable;
+use super::indexed::Condition;
 use super::scan::{to_datafusion, Scan};
 use super::{Bounds, Cluster, Slice, Snapshots};
-use crate::read::{Decoder, Source};
+use crate::read::{Decoder, Metadata, Source};
 
 /// A scan of fewer offsets has a single reader, so its rows come in order.
 const OFFSETS_PER_READER_MIN: i64 = 100_000;
@@ -27,10 +30,11 @@ const OFFSETS_PER_READER_MIN: i64 = 100_000;
 pub struct Scans {
     pub cluster: Cluster,
     pub snapshots: Snapshots,
+    pub cached: BTreeMap<String, CachedTable>,
     /// Counts offsets.
     pub progress: ProgressBar,
     /// `None` if a malformed record ends the query.
-    pub skipped: Option<AtomicU64>,
+    pub skipped: Option<Arc<AtomicU64>>,
     /// What they will read, for `EXPLAIN`.
     pub planned: Mutex<Vec<String>>,
 }
@@ -39,6 +43,19 @@ pub struct TopicTable {
     pub source: Source,
     /// `None` in a continuous query, which only plans with it.
     pub scans: Option<Arc<Scans>>,
+}
+
+impl TopicTable {
+    fn cached(&self) -> Option<&CachedTable> {
+        let is_enough = self.source.is_latest
+            && self.source.formats == Default::default()
+            && !self.source.metadata.contains(&Metadata::Headers);
+        self.scans
+            .as_ref()?
+            .cached
+            .get(&self.source.topic)
+            .filter(|_| is_enough)
+    }
 }
 
 #[async_trait]
@@ -56,7 +73,7 @@ impl TableProvider for TopicTable {
         filters: &[&Expr],
     ) -> PlanResult<Vec<TableProviderFilterPushDown>> {
         // A record that a condition excludes still replaces its key's earlier value.
-        let support = match self.source.is_latest {
+        let support = match self.source.is_latest && self.cached().is_none() {
             true => TableProviderFilterPushDown::Unsupported,
             false => TableProviderFilterPushDown::Inexact,
         };
@@ -74,11 +91,23 @@ impl TableProvider for TopicTable {
             .scans
             .clone()
             .expect("a continuous query isn't executed by DataFusion");
-        let bounds = Bounds::of(filters);
-        let slices = scans
-            .seek(&self.source.topic, &bounds)
-            .await
-            .map_err(to_datafusion)?;
+        let topic = &self.source.topic;
+        let bounds = Bounds::of(if self.source.is_latest { &[] } else { filters });
+        let cached = self.cached().map(|table| {
+            let conditions = filters
+                .iter()
+                .filter_map(|it| Condition::of(it, &self.source));
+            (table.clone(), Vec::from_iter(conditions))
+        });
+        let slices = match &cached {
+            Some((_, conditions)) => {
+                let indexes =
+                    String::from_iter(conditions.iter().map(|it| format!(", by {}", it.name)));
+                lock(&scans.planned).push(format!("{topic}: from memory{indexes}"));
+                scans.snapshots[topic].to_vec()
+            }
+            None => scans.seek(topic, &bounds).await.map_err(to_datafusion)?,
+        };
         let decoder = Arc::new(Decoder::new(
             &self.source,
             columns,
@@ -102,6 +131,7 @@ impl TableProvider for TopicTable {
                 schema,
                 bounds,
                 slices,
+                cached: cached.clone(),
                 batch_rows: session.config().batch_size(),
             }) as _
         });

@@ -15,8 +15,8 @@ use datafusion::execution::FunctionRegistry;
 use datafusion::prelude::SessionContext;
 
 pub use functions::{instant_and_zone, last_instant_of};
-pub use kinds::{kind_of_type, local_times};
-pub use syntax::rewrite;
+pub use kinds::{arguments_of, kind_of_type, local_times, text_of};
+pub use syntax::{fill, rewrite};
 
 pub fn install(context: &SessionContext) -> Result<()> {
     functions::all()

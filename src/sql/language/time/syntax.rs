@@ -158,7 +158,7 @@ fn with_pattern(function: &str, time: &Expr, pattern: &Expr) -> Result<Option<Ex
 }
 
 /// The template's expression, with the operands in place of `$0` and `$1`.
-fn fill(template: &str, operands: &[&Expr]) -> Expr {
+pub fn fill(template: &str, operands: &[&Expr]) -> Expr {
     let parser = Parser::new(&GenericDialect).try_with_sql(template);
     let mut expr = parser
         .and_then(|mut it| it.parse_expr())

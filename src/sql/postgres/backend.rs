@@ -1,0 +1,232 @@
+//! [`Backend`]: carries out the commands of one client.
+
+use anyhow::{ensure, Result};
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::sql::sqlparser::ast::{self, Expr};
+use indicatif::ProgressBar;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::catalog::CatalogQuery;
+use super::command::{Command, QueryText};
+use super::errors::Code;
+use super::parameters::{self, Inference};
+use super::types::PgType;
+use super::variables::{Variables, READ_ONLY};
+use super::{catalog, dialect};
+use crate::answer::{Answer, Columns, Rows};
+use crate::language::{Emit, Kind, Select, Statement};
+use crate::select::Query;
+use crate::session::Session;
+
+pub struct Backend {
+    session: Session,
+    pub variables: Variables,
+    pub is_in_transaction: bool,
+    /// It counts towards the limit on connections.
+    _place: OwnedSemaphorePermit,
+}
+
+/// What a command without rows has done.
+pub struct Outcome {
+    pub tag: &'static str,
+    pub notices: Vec<String>,
+}
+
+/// A query in DataFusion's dialect.
+enum Translated {
+    OfTopics(Select),
+    OfCatalog(CatalogQuery),
+}
+
+impl Backend {
+    pub fn new(session: Session, variables: Variables, place: OwnedSemaphorePermit) -> Backend {
+        Backend {
+            session,
+            variables,
+            is_in_transaction: false,
+            _place: place,
+        }
+    }
+
+    /// Completes the types that the client has given.
+    pub async fn parameter_types(&self, command: &Command, given: &[u32]) -> Result<Vec<PgType>> {
+        let mut inference = Inference::new(given)?;
+        if let Command::Query(query) = command {
+            let mut syntax = (*query.syntax).clone();
+            inference.add_syntax(&mut syntax);
+            if !inference.is_complete() {
+                // Some queries can only be planned with their values. Any other error shows when the query runs.
+                if let Ok(plan) = self.outline(query, syntax).await {
+                    inference.add_plan(&plan);
+                }
+            }
+        }
+        Ok(inference.finish())
+    }
+
+    async fn outline(&self, query: &QueryText, syntax: ast::Statement) -> Result<LogicalPlan> {
+        match self.translate(query, syntax)? {
+            Translated::OfTopics(select) => {
+                Ok(Query::new(&self.session, &select).await?.outline().await?.1)
+            }
+            Translated::OfCatalog(query) => query.outline().await,
+        }
+    }
+
+    /// `None` if the command has no rows.
+    pub async fn columns(
+        &self,
+        command: &Command,
+        parameters: &[PgType],
+    ) -> Result<Option<Columns>> {
+        let nulls = Vec::from_iter(parameters.iter().map(|it| parameters::null(*it)));
+        if let Command::Query(
+            query @ QueryText {
+                emit: Emit::Once, ..
+            },
+        ) = command
+        {
+            if let Translated::OfTopics(select) = self.bind(query, &nulls)? {
+                return Ok(Some(
+                    Query::new(&self.session, &select).await?.columns().await?,
+                ));
+            }
+        }
+        Ok(self.rows(command, &nulls).await?.map(|it| it.columns))
+    }
+
+    /// Starts a command that has rows. For any other it does nothing.
+    pub async fn rows(&self, command: &Command, parameters: &[Expr]) -> Result<Option<Rows>> {
+        let answer = match command {
+            Command::Query(query) => match self.bind(query, parameters)? {
+                Translated::OfTopics(select) => {
+                    self.run(&Statement::Select(select, query.emit)).await?
+                }
+                Translated::OfCatalog(query) => Answer::Rows(query.run(&self.session).await?),
+            },
+            Command::Own(statement) if tag_of_change(statement).is_none() => {
+                self.run(statement).await?
+            }
+            Command::Show(name) => self
+                .variables
+                .get(name)
+                .map(|(name, value)| Answer::Text(name, value.into()))?,
+            _ => return Ok(None),
+        };
+        match answer {
+            Answer::Rows(rows) => Ok(Some(rows)),
+            Answer::Text(column, text) => Rows::of_text(column, text).map(Some),
+            Answer::Done(_) => Ok(None),
+        }
+    }
+
+    /// Carries out a command that has no rows.
+    pub async fn change(&mut self, command: &Command) -> Result<Outcome> {
+        let tag = match command {
+            Command::Own(statement) => return self.change_query(statement).await,
+            Command::Begin(is_read_only) => {
+                self.is_in_transaction = true;
+                if let Some(value) = is_read_only {
+                    self.variables
+                        .set(READ_ONLY, Some(&value.to_string()), true)?;
+                }
+                "BEGIN"
+            }
+            Command::Commit => {
+                self.is_in_transaction = false;
+                "COMMIT"
+            }
+            Command::Rollback => {
+                self.is_in_transaction = false;
+                "ROLLBACK"
+            }
+            Command::Set {
+                name,
+                value,
+                is_local,
+            } => self
+                .variables
+                .set(name, value.as_deref(), *is_local)
+                .map(|()| "SET")?,
+            Command::ResetAll => {
+                self.variables.reset();
+                "RESET"
+            }
+            Command::DiscardAll => {
+                self.variables.reset();
+                "DISCARD ALL"
+            }
+            Command::Deallocate(None) => "DEALLOCATE ALL",
+            Command::Deallocate(_) => "DEALLOCATE",
+            Command::Ignored(tag) => tag,
+            Command::Empty | Command::Query(_) | Command::Show(_) => "",
+        };
+        if !self.is_in_transaction {
+            self.variables.end_transaction();
+        }
+        Ok(Outcome {
+            tag,
+            notices: Vec::new(),
+        })
+    }
+
+    async fn change_query(&mut self, statement: &Statement) -> Result<Outcome> {
+        let tag = tag_of_change(statement).unwrap_or_default();
+        ensure!(
+            self.variables.get(READ_ONLY)?.1 == "off",
+            Code::ReadOnly.with(format!("{tag} isn't allowed in a read-only transaction"))
+        );
+        ensure!(
+            !self.is_in_transaction,
+            Code::InTransaction.with(format!(
+                "{tag} can't be rolled back, so it can't run in a transaction: turn autocommit on"
+            ))
+        );
+        let notices = match self.run(statement).await? {
+            Answer::Done(messages) => messages,
+            _ => Vec::new(),
+        };
+        Ok(Outcome { tag, notices })
+    }
+
+    async fn run(&self, statement: &Statement) -> Result<Answer> {
+        self.session.run(statement, &ProgressBar::hidden()).await
+    }
+
+    fn bind(&self, query: &QueryText, values: &[Expr]) -> Result<Translated> {
+        let mut syntax = (*query.syntax).clone();
+        parameters::insert(&mut syntax, values)?;
+        self.translate(query, syntax)
+    }
+
+    fn translate(&self, query: &QueryText, mut syntax: ast::Statement) -> Result<Translated> {
+        dialect::name_columns(&mut syntax);
+        if catalog::is_read_by(&syntax) {
+            ensure!(
+                query.emit == Emit::Once,
+                "EMIT CHANGES can only follow topics"
+            );
+            return CatalogQuery::new(syntax, &self.variables).map(Translated::OfCatalog);
+        }
+        dialect::translate(&mut syntax, &self.variables)?;
+        Select::new(&query.text, syntax).map(Translated::OfTopics)
+    }
+}
+
+/// `None` if it only reads.
+fn tag_of_change(statement: &Statement) -> Option<&'static str> {
+    match statement {
+        Statement::Create(it) if it.kind == Kind::Table => Some("CREATE TABLE"),
+        Statement::Create(_) => Some("CREATE STREAM"),
+        Statement::Pause(_) => Some("PAUSE QUERY"),
+        Statement::Resume(_) => Some("RESUME QUERY"),
+        Statement::Alter(..) => Some("ALTER QUERY"),
+        Statement::Drop { .. } => Some("DROP QUERY"),
+        Statement::Select(..)
+        | Statement::Describe(_)
+        | Statement::ShowTables
+        | Statement::ShowQueries
+        | Statement::ShowCreate(_)
+        | Statement::ExplainCreate(_) => None,
+    }
+}

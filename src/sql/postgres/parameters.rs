@@ -1,0 +1,318 @@
+//! The parameters of a prepared statement. Their values become literals in its syntax tree, and are never parsed as SQL.
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+
+use anyhow::{bail, ensure, Context, Result};
+use bytes::Bytes;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::logical_expr::{self as logical, LogicalPlan};
+use datafusion::sql::sqlparser::ast::{self, visit_expressions_mut, Expr, Value};
+
+use super::binary;
+use super::dialect::{rewrite_expressions, string};
+use super::errors::Code;
+use super::rows::Formats;
+use super::types::{PgType, Scalar};
+use crate::data::DECIMAL_DIGITS_MAX;
+use crate::language::fill;
+
+/// With these OIDs, a client leaves a type to the server.
+const UNSPECIFIED: [u32; 2] = [0, 705];
+
+/// Finds the types of parameters from where they are used.
+pub struct Inference {
+    types: Vec<Option<PgType>>,
+    /// The parameters in `ANY` or `ALL`.
+    arrays: BTreeSet<usize>,
+}
+
+impl Inference {
+    pub fn new(given: &[u32]) -> Result<Inference> {
+        let known = |oid: &u32| match PgType::with_oid(*oid) {
+            None if !UNSPECIFIED.contains(oid) => Err(Code::NotSupported.with(format!(
+                "a parameter can't have the type with OID {oid}: send it as text"
+            ))),
+            kind => Ok(kind),
+        };
+        Ok(Inference {
+            types: given.iter().map(known).collect::<Result<_, _>>()?,
+            arrays: BTreeSet::new(),
+        })
+    }
+
+    /// Counts them, and takes the types of their casts. `x = ANY($1)` becomes `x = $1`, so that a plan shows the items' type.
+    pub fn add_syntax(&mut self, syntax: &mut ast::Statement) {
+        _ = visit_expressions_mut(syntax, |expr| {
+            self.add_expression(expr);
+            ControlFlow::<()>::Continue(())
+        });
+    }
+
+    fn add_expression(&mut self, expr: &mut Expr) -> Option<()> {
+        match expr {
+            Expr::Cast {
+                expr, data_type, ..
+            } => {
+                self.types[index_of(expr)?].get_or_insert(PgType::named(&data_type.to_string())?);
+            }
+            Expr::AnyOp { left, right, .. } | Expr::AllOp { left, right, .. } => {
+                self.arrays.insert(index_of(right)?);
+                *expr = fill("$0 = $1", &[left, right]);
+            }
+            _ => self
+                .types
+                .resize(self.types.len().max(index_of(expr)? + 1), None),
+        }
+        Some(())
+    }
+
+    pub fn is_complete(&self) -> bool {
+        self.types.iter().all(Option::is_some)
+    }
+
+    pub fn add_plan(&mut self, plan: &LogicalPlan) {
+        _ = plan.apply_with_subqueries(|node| {
+            let mut add = |expr: &logical::Expr| {
+                if let logical::Expr::Placeholder(it) = expr {
+                    let kind = it
+                        .field
+                        .as_ref()
+                        .map(|it| PgType::of(it.data_type(), false));
+                    let kind = kind
+                        .or(matches!(node, LogicalPlan::Limit(_)).then_some(Scalar::Int8.into()));
+                    if let Some(index) = index_of_name(&it.id) {
+                        self.types[index] = self.types[index].or(kind);
+                    }
+                }
+                Ok(TreeNodeRecursion::Continue)
+            };
+            node.apply_expressions(|it| it.apply(&mut add))
+        });
+    }
+
+    /// Those that are still unknown are text.
+    pub fn finish(self) -> Vec<PgType> {
+        let types = self
+            .types
+            .iter()
+            .map(|it| it.unwrap_or(Scalar::Text.into()));
+        types
+            .enumerate()
+            .map(|(index, it)| {
+                if self.arrays.contains(&index) {
+                    it.array()
+                } else {
+                    it
+                }
+            })
+            .collect()
+    }
+}
+
+fn index_of(expr: &Expr) -> Option<usize> {
+    match expr {
+        Expr::Value(ast::ValueWithSpan {
+            value: Value::Placeholder(name),
+            ..
+        }) => index_of_name(name),
+        Expr::Nested(inner) => index_of(inner),
+        _ => None,
+    }
+}
+
+fn index_of_name(name: &str) -> Option<usize> {
+    usize::from(name.strip_prefix('$')?.parse::<u16>().ok()?).checked_sub(1)
+}
+
+pub fn insert(syntax: &mut ast::Statement, values: &[Expr]) -> Result<()> {
+    rewrite_expressions(syntax, |expr| {
+        let value = |index: usize| {
+            values
+                .get(index)
+                .cloned()
+                .with_context(|| format!("the parameter {expr} has no value"))
+        };
+        index_of(expr).map(value).transpose()
+    })
+}
+
+pub fn decode(types: &[PgType], values: &[Option<Bytes>], formats: &Formats) -> Result<Vec<Expr>> {
+    ensure!(
+        types.len() == values.len(),
+        Code::ProtocolViolation.with(format!(
+            "the statement has {} parameters, but got {}",
+            types.len(),
+            values.len()
+        ))
+    );
+    formats.check(values.len())?;
+    let decode = |(index, (kind, value)): (usize, (&PgType, &Option<Bytes>))| match value {
+        Some(data) => decode_one(*kind, data, formats.is_binary(index)).map_err(|reason| {
+            Code::InvalidData
+                .with(format!(
+                    "the parameter ${} isn't a valid {}: {reason}",
+                    index + 1,
+                    kind.standard_name(-1)
+                ))
+                .into()
+        }),
+        None => Ok(null(*kind)),
+    };
+    types.iter().zip(values).enumerate().map(decode).collect()
+}
+
+fn decode_one(kind: PgType, data: &[u8], is_binary: bool) -> Result<Expr> {
+    match (kind.is_array, is_binary) {
+        (false, false) => literal(kind.scalar, str::from_utf8(data)?),
+        (false, true) => literal(kind.scalar, &binary::read_as_text(kind.scalar, data)?),
+        (true, false) => array(kind, split_array(str::from_utf8(data)?)?),
+        (true, true) => array(kind, binary::read_array(kind.scalar, data)?),
+    }
+}
+
+pub fn array(kind: PgType, items: Vec<Option<String>>) -> Result<Expr> {
+    let item = |text: &Option<String>| {
+        text.as_ref()
+            .map_or_else(|| Ok(null(kind.item())), |it| literal(kind.scalar, it))
+    };
+    let array = Expr::Array(ast::Array {
+        elem: items.iter().map(item).collect::<Result<_>>()?,
+        named: true,
+    });
+    Ok(if items.is_empty() {
+        cast(&array, kind)
+    } else {
+        array
+    })
+}
+
+pub fn null(kind: PgType) -> Expr {
+    cast(&Expr::value(Value::Null), kind)
+}
+
+/// Even an integer gets a cast, or it would stand for a column in `ORDER BY`.
+fn literal(kind: Scalar, text: &str) -> Result<Expr> {
+    // The JDBC driver adds its offset to dates and times of day, and PostgreSQL ignores it.
+    let without_offset = |from| {
+        text.char_indices()
+            .skip(from)
+            .find(|(_, it)| "+-".contains(*it))
+            .map_or(text, |(at, _)| text[..at].trim())
+    };
+    let value = match kind {
+        Scalar::Bytea => {
+            let bytes = text
+                .strip_prefix("\\x")
+                .map_or(Ok(text.into()), hex::decode)?;
+            return Ok(Expr::value(Value::HexStringLiteral(hex::encode(bytes))));
+        }
+        Scalar::Numeric => return decimal(text.trim()),
+        Scalar::Interval => return Ok(fill("INTERVAL $0", &[&string(&spell_out_clock(text))])),
+        Scalar::Date | Scalar::Timestamp => string(without_offset("2026-01-31".len())),
+        Scalar::Time => string(without_offset(0)),
+        Scalar::Timestamptz
+            if !text.contains(':')
+                || without_offset("2026-01-31".len()).len() == "2026-01-31".len() =>
+        {
+            string(&text.replacen(' ', " 00:00:00", 1))
+        }
+        Scalar::Name
+        | Scalar::Text
+        | Scalar::Json
+        | Scalar::Bpchar
+        | Scalar::Varchar
+        | Scalar::Uuid => return Ok(string(text)),
+        _ => string(text.trim()),
+    };
+    Ok(cast(&value, kind.into()))
+}
+
+fn cast(value: &Expr, kind: PgType) -> Expr {
+    let name = match kind.scalar {
+        // Drivers choose the smallest type for a number, in which sums would overflow.
+        Scalar::Int2 | Scalar::Int4 | Scalar::Int8 | Scalar::Oid => "bigint".into(),
+        Scalar::Name | Scalar::Json | Scalar::Bpchar | Scalar::Varchar | Scalar::Uuid => {
+            "text".into()
+        }
+        _ => kind.item().name(),
+    };
+    fill(
+        &format!("$0::{name}{}", if kind.is_array { "[]" } else { "" }),
+        &[value],
+    )
+}
+
+/// With as many digits as it has.
+fn decimal(text: &str) -> Result<Expr> {
+    let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    let exponent = i64::from(exponent.parse::<i32>()?);
+    let scale = (fraction.len() as i64 - exponent).max(0);
+    let precision =
+        (whole.trim_start_matches(['+', '-', '0']).len() as i64 + exponent).max(0) + scale;
+    ensure!(
+        precision <= DECIMAL_DIGITS_MAX.into(),
+        "it has more than {DECIMAL_DIGITS_MAX} digits"
+    );
+    Ok(fill(
+        &format!("$0::DECIMAL({}, {scale})", precision.max(1)),
+        &[&string(text)],
+    ))
+}
+
+/// Turns `1 day 2:30:00` into `1 day 2 hours 30 minutes 00 seconds`.
+fn spell_out_clock(interval: &str) -> String {
+    let spelled = interval.split([' ', ',']).map(|word| {
+        if !word.contains(':') {
+            return format!("{word} ");
+        }
+        let sign = if word.starts_with('-') { "-" } else { "" };
+        let parts = word
+            .trim_start_matches(['+', '-'])
+            .splitn(3, ':')
+            .zip(["hours", "minutes", "seconds"]);
+        parts
+            .map(|(number, unit)| format!("{sign}{number} {unit} "))
+            .collect()
+    });
+    String::from_iter(spelled).trim().into()
+}
+
+/// The items of an array such as `{a,"b c",NULL}`.
+pub fn split_array(text: &str) -> Result<Vec<Option<String>>> {
+    let inner = text
+        .trim()
+        .strip_prefix('{')
+        .and_then(|it| it.strip_suffix('}'))
+        .context("an array must be in braces")?;
+    if inner.trim().is_empty() {
+        return Ok(Vec::new());
+    }
+    let (mut items, mut item, mut is_in_quotes, mut had_quotes) =
+        (Vec::new(), String::new(), false, false);
+    let mut letters = inner.chars().chain([',']);
+    while let Some(letter) = letters.next() {
+        match letter {
+            '\\' => item.extend(letters.next()),
+            '"' => (is_in_quotes, had_quotes) = (!is_in_quotes, true),
+            _ if is_in_quotes => item.push(letter),
+            '{' => bail!("an array may have only one dimension"),
+            ',' => {
+                let text = if had_quotes {
+                    &item
+                } else {
+                    item.trim_ascii_end()
+                };
+                items.push(
+                    (had_quotes || !text.eq_ignore_ascii_case("null")).then(|| text.to_owned()),
+                );
+                (item, had_quotes) = (String::new(), false);
+            }
+            _ if letter.is_ascii_whitespace() && (had_quotes || item.is_empty()) => {}
+            _ => item.push(letter),
+        }
+    }
+    ensure!(item.is_empty(), "its last item is cut short");
+    Ok(items)
+}

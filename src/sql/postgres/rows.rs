@@ -1,0 +1,164 @@
+//! [`Cursor`]: sends a result's rows as they are computed.
+
+use anyhow::{ensure, Result};
+use bytes::BytesMut;
+use datafusion::arrow::array::ArrayRef;
+use futures_util::TryStreamExt;
+use pgwire::messages::data::{DataRow, FieldDescription, RowDescription};
+
+use super::cells;
+use super::dialect::visible_name;
+use super::errors::Code;
+use super::types::{modifier, PgType};
+use super::wire::Writer;
+use crate::answer::{Columns, Rows};
+
+/// Whether values are text (0) or binary (1): no code for text, one for all values, or one for each.
+#[derive(Clone, Default)]
+pub struct Formats(pub Vec<i16>);
+
+impl Formats {
+    pub fn check(&self, values: usize) -> Result<()> {
+        ensure!(
+            [0, 1, values].contains(&self.0.len()),
+            Code::ProtocolViolation.with(format!(
+                "there are {} formats for {values} values",
+                self.0.len()
+            ))
+        );
+        Ok(())
+    }
+
+    pub fn is_binary(&self, index: usize) -> bool {
+        self.0.get(index).or(self.0.first()) == Some(&1)
+    }
+}
+
+/// A result's columns, as the client sees them.
+#[derive(Clone, PartialEq)]
+pub struct Heading {
+    columns: Vec<(String, PgType)>,
+    modifiers: Vec<i32>,
+}
+
+impl Heading {
+    /// With parameters, a decimal's digits can differ between runs, and the JDBC driver would round to those that it was told.
+    pub fn new(
+        Columns {
+            schema,
+            local_times,
+        }: &Columns,
+        parameters: &[PgType],
+    ) -> Heading {
+        let columns = schema.fields().iter().map(|field| {
+            let kind = PgType::of(field.data_type(), local_times.contains(field.name()));
+            let modifier = if parameters.is_empty() {
+                modifier(field.data_type())
+            } else {
+                -1
+            };
+            ((visible_name(field.name()).into(), kind), modifier)
+        });
+        let (columns, modifiers) = columns.unzip();
+        Heading { columns, modifiers }
+    }
+
+    pub fn description(&self, formats: &Formats) -> RowDescription {
+        let fields = self
+            .columns
+            .iter()
+            .enumerate()
+            .map(|(index, (name, kind))| {
+                FieldDescription::new(
+                    name.clone(),
+                    0,
+                    0,
+                    kind.oid(),
+                    kind.size(),
+                    self.modifiers[index],
+                    formats.is_binary(index).into(),
+                )
+            });
+        RowDescription::new(fields.collect())
+    }
+}
+
+pub struct Cursor {
+    /// `None` after the last one.
+    rows: Option<Rows>,
+    heading: Heading,
+    formats: Formats,
+    /// The current batch, and the rows of it that haven't been sent.
+    columns: Vec<ArrayRef>,
+    unsent: std::ops::Range<usize>,
+}
+
+impl Cursor {
+    pub fn new(rows: Rows, heading: Heading, formats: Formats) -> Result<Cursor> {
+        formats.check(heading.columns.len())?;
+        ensure!(
+            heading.columns.len() <= i16::MAX as usize,
+            Code::LimitExceeded.with("the result has too many columns")
+        );
+        Ok(Cursor {
+            rows: Some(rows),
+            heading,
+            formats,
+            columns: Vec::new(),
+            unsent: 0..0,
+        })
+    }
+
+    pub fn description(&self) -> RowDescription {
+        self.heading.description(&self.formats)
+    }
+
+    pub fn is_finished(&self) -> bool {
+        self.rows.is_none()
+    }
+
+    /// Returns how many rows it has sent.
+    pub async fn send(&mut self, limit: Option<u64>, writer: &mut Writer) -> Result<u64> {
+        let mut count = 0;
+        while Some(count) != limit && !self.is_finished() {
+            match self.unsent.next() {
+                Some(row) => {
+                    writer.add(self.encode(row)?)?;
+                    writer.flush_if_full().await?;
+                    count += 1;
+                }
+                None => self.fetch(writer).await?,
+            }
+        }
+        Ok(count)
+    }
+
+    async fn fetch(&mut self, writer: &mut Writer) -> Result<()> {
+        let Some(rows) = &mut self.rows else {
+            return Ok(());
+        };
+        if rows.are_endless {
+            writer.flush().await?;
+        }
+        if let Some(batch) = rows.batches.try_next().await? {
+            let columns = batch.columns().iter().zip(&self.heading.columns);
+            self.columns = columns
+                .map(|(values, (_, kind))| cells::prepare(values, *kind))
+                .collect::<Result<_>>()?;
+            self.unsent = 0..batch.num_rows();
+            return Ok(());
+        }
+        let warning = self.rows.take().and_then(|it| it.warning());
+        warning.map_or(Ok(()), |it| writer.add_notice(&it))
+    }
+
+    fn encode(&self, row: usize) -> Result<DataRow> {
+        let mut data = BytesMut::with_capacity(16 * self.columns.len());
+        for (index, (values, (_, kind))) in
+            self.columns.iter().zip(&self.heading.columns).enumerate()
+        {
+            cells::write(values, row, *kind, self.formats.is_binary(index), &mut data)?;
+        }
+        Ok(DataRow::new(data, self.columns.len() as i16))
+    }
+}

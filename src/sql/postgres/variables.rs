@@ -1,0 +1,198 @@
+//! [`Variables`]: what `SET` and `SHOW` act on. A value that would change results in PostgreSQL is refused, not ignored.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{bail, Result};
+
+use super::errors::Code;
+use crate::language::parse_duration;
+
+/// Clients choose their catalog queries by it.
+pub const SERVER_VERSION: &str = concat!("14.0 (Klamm ", env!("CARGO_PKG_VERSION"), ")");
+pub const READ_ONLY: &str = "transaction_read_only";
+pub const DEFAULT_READ_ONLY: &str = "default_transaction_read_only";
+const TIMEOUT: &str = "statement_timeout";
+
+enum Rule {
+    /// With the other ways to write its value, in lowercase letters and digits.
+    Fixed(&'static [&'static str]),
+    Boolean,
+    Duration,
+    /// It has no effect here.
+    Anything,
+}
+
+/// The client is told about these without asking.
+const REPORTED: usize = 10;
+/// Each name, with its default.
+static ALL: [(&str, &str, Rule); 22] = [
+    ("application_name", "", Rule::Anything),
+    (
+        "client_encoding",
+        "UTF8",
+        Rule::Fixed(&["unicode", "sqlascii"]),
+    ),
+    (
+        "DateStyle",
+        "ISO, MDY",
+        Rule::Fixed(&["iso", "isoymd", "isodmy"]),
+    ),
+    ("integer_datetimes", "on", Rule::Fixed(&[])),
+    ("IntervalStyle", "postgres", Rule::Fixed(&[])),
+    ("is_superuser", "off", Rule::Fixed(&[])),
+    ("server_encoding", "UTF8", Rule::Fixed(&[])),
+    ("server_version", SERVER_VERSION, Rule::Fixed(&[])),
+    ("standard_conforming_strings", "on", Rule::Fixed(&["true"])),
+    (
+        "TimeZone",
+        "UTC",
+        Rule::Fixed(&["etcutc", "gmt", "0", "0000", "local"]),
+    ),
+    ("bytea_output", "hex", Rule::Fixed(&[])),
+    ("client_min_messages", "notice", Rule::Anything),
+    (
+        "default_transaction_isolation",
+        "read committed",
+        Rule::Fixed(&[]),
+    ),
+    (DEFAULT_READ_ONLY, "off", Rule::Boolean),
+    ("extra_float_digits", "1", Rule::Anything),
+    ("lock_timeout", "0", Rule::Anything),
+    ("max_identifier_length", "249", Rule::Fixed(&[])),
+    (
+        "search_path",
+        "public",
+        Rule::Fixed(&["userpublic", "publicuser"]),
+    ),
+    ("server_version_num", "140000", Rule::Fixed(&[])),
+    (TIMEOUT, "0", Rule::Duration),
+    ("transaction_isolation", "read committed", Rule::Fixed(&[])),
+    (READ_ONLY, "off", Rule::Boolean),
+];
+
+type Values = BTreeMap<&'static str, String>;
+
+#[derive(Default)]
+pub struct Variables {
+    pub user: String,
+    /// Any name stands for the cluster.
+    pub database: String,
+    /// From the client's first message.
+    initial: Values,
+    current: Values,
+    /// They last until the transaction ends.
+    local: Values,
+    reported: Values,
+}
+
+impl Variables {
+    pub fn new(mut startup: BTreeMap<String, String>) -> Result<Variables> {
+        let user = startup.remove("user").unwrap_or_default();
+        let database = startup.remove("database").unwrap_or_else(|| user.clone());
+        let mut variables = Variables {
+            user,
+            database,
+            ..Variables::default()
+        };
+        for option in startup
+            .remove("options")
+            .unwrap_or_default()
+            .split_whitespace()
+        {
+            if let Some((name, value)) = option
+                .trim_start_matches("-c")
+                .trim_start_matches("--")
+                .split_once('=')
+            {
+                variables.set(name, Some(value), false)?;
+            }
+        }
+        // The JDBC driver always sends its machine's zone. It is told that the zone is UTC.
+        for (name, value) in startup
+            .iter()
+            .filter(|(name, _)| find(name).is_ok() && *name != "TimeZone")
+        {
+            variables.set(name, Some(value), false)?;
+        }
+        variables.initial = variables.current.clone();
+        Ok(variables)
+    }
+
+    /// Its proper name, and its value.
+    pub fn get(&self, name: &str) -> Result<(&'static str, &str)> {
+        let (name, default, _) = find(name)?;
+        Ok(match self.local.get(name).or(self.current.get(name)) {
+            None if *name == READ_ONLY => (name, self.get(DEFAULT_READ_ONLY)?.1),
+            value => (name, value.map_or(default, |it| it)),
+        })
+    }
+
+    pub fn set(&mut self, name: &str, value: Option<&str>, is_local: bool) -> Result<()> {
+        let (name, default, rule) = find(name)?;
+        let value = value
+            .or(self.initial.get(name).map(|it| &**it))
+            .unwrap_or(default);
+        let simplified = |text: &str| {
+            text.to_lowercase()
+                .replace(|it: char| !it.is_alphanumeric(), "")
+        };
+        let value = match (rule, &*simplified(value)) {
+            (Rule::Fixed(others), it) if it == simplified(default) || others.contains(&it) => {
+                default
+            }
+            (Rule::Fixed(_), _) => bail!(Code::NotSupported.with(format!(
+                "{name} is always {default} here, and can't be {value}"
+            ))),
+            (Rule::Boolean, "on" | "true" | "yes" | "1") => "on",
+            (Rule::Boolean, "off" | "false" | "no" | "0") => "off",
+            (Rule::Boolean, _) => bail!("{name} must be on or off"),
+            (Rule::Duration, _) => duration(value).map(|_| value)?,
+            (Rule::Anything, _) => value,
+        };
+        self.local.remove(name);
+        let values = if is_local {
+            &mut self.local
+        } else {
+            &mut self.current
+        };
+        values.insert(name, value.into());
+        Ok(())
+    }
+
+    pub fn reset(&mut self) {
+        self.current = self.initial.clone();
+    }
+
+    pub fn end_transaction(&mut self) {
+        self.local.clear();
+    }
+
+    pub fn timeout(&self) -> Option<Duration> {
+        duration(self.get(TIMEOUT).ok()?.1)
+            .ok()
+            .filter(|it| !it.is_zero())
+    }
+
+    /// What the client hasn't been told yet.
+    pub fn take_changes(&mut self) -> Vec<(&'static str, String)> {
+        let current = ALL[..REPORTED].iter().flat_map(|it| self.get(it.0));
+        let changed =
+            current.filter(|(name, value)| self.reported.get(name).is_none_or(|it| it != value));
+        let changes = Vec::from_iter(changed.map(|(name, value)| (name, value.to_owned())));
+        self.reported.extend(changes.clone());
+        changes
+    }
+}
+
+fn find(name: &str) -> Result<&'static (&'static str, &'static str, Rule)> {
+    let found = ALL.iter().find(|it| it.0.eq_ignore_ascii_case(name));
+    Ok(found.ok_or_else(|| Code::UnknownObject.with(format!("there is no setting {name}")))?)
+}
+
+/// A plain number means milliseconds.
+fn duration(text: &str) -> Result<Duration> {
+    text.parse()
+        .map(Duration::from_millis)
+        .or_else(|_| parse_duration(text))
+}

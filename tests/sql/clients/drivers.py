@@ -1,0 +1,121 @@
+"""psycopg, pandas with SQLAlchemy, and asyncpg against the topics of mod.rs."""
+
+import asyncio
+import sys
+import traceback
+from concurrent.futures import ThreadPoolExecutor, wait
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
+
+import asyncpg
+import pandas
+import psycopg
+import sqlalchemy
+
+ADDRESS = f"//ana@127.0.0.1:{sys.argv[1]}/klamm"
+NOON = datetime(2026, 1, 31, 12, tzinfo=timezone.utc)
+ENDLESS = "SELECT count(*) FROM range(1000000000000) WHERE value > random()"
+HOSTILE = ["' OR true --", "\\' OR true --", "''", "$1", "x'); DROP QUERY q; --"]
+
+
+def same(got, expected):
+    assert got == expected, f"{got!r} instead of {expected!r}"
+
+
+def fails(sqlstate, action, *arguments):
+    try:
+        action(*arguments)
+    except psycopg.Error as error:
+        assert error.sqlstate == sqlstate, f"{error.sqlstate}: {error}"
+    else:
+        raise AssertionError(f"{arguments} has succeeded")
+
+
+def check_values_come_back_as_they_were_sent(db):
+    values = [
+        None, True, -7, 2**63 - 1, 0.1, 1e300, float("-inf"), "grüße", "", b"\0\xff'", *HOSTILE,
+        *map(Decimal, ["0", "-12.50", "0.00000001", "1E+8", "9" * 38]),
+        date(1, 1, 1), time(1, 2, 3, 400), NOON + timedelta(microseconds=10),
+        timedelta(0), timedelta(days=2, seconds=3, microseconds=40), timedelta(hours=-1),
+        [1, None], [NOON], [b"\\"],
+    ]
+    for mark, binary in [("%t", True), ("%b", False)]:
+        same(list(db.execute("SELECT " + ",".join([mark] * len(values)), values, binary=binary).fetchone()), values)
+    texts = ["a b", "", "NULL", None, '{"\\,']
+    same(db.execute("SELECT %t::text[], %b", [texts, texts]).fetchone(), (texts, texts))
+
+
+def check_a_parameter_stays_a_value(db):
+    for text in HOSTILE:
+        same(db.execute("SELECT id FROM orders WHERE city = %s OR city = ANY(%s)", [text, [text]]).fetchall(), [])
+    same(db.execute("SELECT id FROM orders ORDER BY %s, id DESC LIMIT %s", [1, "1"]).fetchall(), [(10,)])
+
+
+def check_parameters_get_the_types_of_their_columns(db):
+    for condition, value in [("id > %s", "9"), ("id = ANY(%s)", ["10"]), ("placed > %s", "2026-01-31 13:30+01")]:
+        same(db.execute(f"SELECT id FROM orders WHERE {condition}", [value]).fetchall(), [(10,)])
+    same(db.execute("SELECT id FROM orders WHERE id = ANY(%s)", [[]]).fetchall(), [])
+
+
+def check_nested_values_and_local_times(db):
+    query = "SELECT buyer, tags, placed AT TIME ZONE 'Europe/Oslo' FROM public.orders WHERE id = 9"
+    same(db.execute(query).fetchone(), ({"name": "Ann"}, ["a"], datetime(2026, 1, 31, 13)))
+
+
+def check_errors_have_codes_and_leave_the_connection_usable(db):
+    for sqlstate, query in [
+        ("42601", "SELEC 1"),
+        ("42P01", "SELECT * FROM nothing"),
+        ("42703", "SELECT nothing FROM orders"),
+        ("22012", "SELECT id / 0 FROM orders"),
+        ("0A000", "SET TIME ZONE 'Europe/Oslo'"),
+        ("0A000", "BEGIN ISOLATION LEVEL SERIALIZABLE"),
+        ("25001", "CREATE STREAM s AS SELECT id FROM orders"),
+        ("25006", "BEGIN READ ONLY; CREATE STREAM s AS SELECT id FROM orders"),
+        ("54000", "SELECT 1" + "+1" * 20_000),
+        ("54000", "SELECT 1, 1" + " UNION SELECT 1, 1" * 1000),
+        ("57014", f"SET LOCAL statement_timeout = 50; {ENDLESS}"),
+    ]:
+        fails(sqlstate, db.execute, query)
+        db.rollback()
+    same(db.execute("SELECT 1" + "+1" * 200).fetchone(), (201,))
+    same(db.execute("SHOW statement_timeout").fetchone(), ("0",))
+
+
+def check_cancelling(db):
+    running = ThreadPoolExecutor().submit(db.execute, ENDLESS)
+    while wait([running], 0.05).not_done:
+        db.cancel_safe()
+    fails("57014", running.result)
+    same(db.execute("SELECT 1").fetchone(), (1,))
+
+
+def check_rows_are_sent_as_they_are_computed(db):
+    same(next(db.cursor().stream("SELECT * FROM range(1000000000000)")), (0,))
+
+
+def check_pandas(_):
+    engine = sqlalchemy.create_engine(f"postgresql+psycopg:{ADDRESS}")
+    frame = pandas.read_sql("SELECT id, price, placed FROM orders WHERE city = %(city)s", engine, params={"city": "Oslo"})
+    same(frame.to_dict("records"), [{"id": 9, "price": 7.5, "placed": NOON}])
+    same(sorted(sqlalchemy.inspect(engine).get_table_names()), ["orders", "page-views"])
+    same(list(pandas.read_sql_table("orders", engine)["id"]), [9, 10])
+
+
+def check_asyncpg(_):
+    async def query():
+        async with asyncpg.create_pool(f"postgresql:{ADDRESS}", min_size=1) as pool:
+            return await pool.fetch("SELECT sum(id), min(placed) FROM orders WHERE placed >= $1 AND id > $2 LIMIT $3", NOON, 0, 1)
+
+    same([dict(it) for it in asyncio.run(query())], [{"sum": 19, "min": NOON}])
+
+
+failed = []
+for name, check in [it for it in globals().items() if it[0].startswith("check_")]:
+    try:
+        with psycopg.connect(f"postgresql:{ADDRESS}") as connection:
+            check(connection)
+    except Exception:
+        traceback.print_exc(2, chain=False)
+        failed.append(name)
+same(failed, [])
