@@ -19,6 +19,8 @@ pub enum Answer {
     Text(&'static str, String),
     /// A change was made. These are the messages for the user.
     Done(Vec<String>),
+    /// This many records were written.
+    Written(usize),
 }
 
 #[derive(Clone)]

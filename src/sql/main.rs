@@ -8,7 +8,7 @@
 //! | `tables` | topics as DataFusion's tables: seeks and scans |
 //! | `continuous` | a query as a topology of `klamm-streams` |
 //! | `queries` | definitions in the cluster, and the workers that run them |
-//! | `session`, `select`, `answer` | statements in, answers out |
+//! | `session`, `select`, `follow`, `insert`, `answer` | statements in, answers out |
 //! | `terminal`, `shell`, `output` | the command line |
 //! | `postgres` | the server for PostgreSQL's clients |
 
@@ -16,6 +16,8 @@ mod answer;
 mod continuous;
 mod data;
 mod error;
+mod follow;
+mod insert;
 mod language;
 mod output;
 mod postgres;

@@ -16,6 +16,7 @@ use crate::queries::Catalog;
 use crate::read::{Metadata, Source};
 use crate::select::{Query, PLAN_COLUMN};
 use crate::tables::{Cluster, Inputs, Slice, TableCache};
+use crate::{follow, insert};
 
 /// Without a limit, one merge takes all memory from the other sorts.
 const MERGED_RUNS_MAX: usize = 8;
@@ -70,7 +71,18 @@ impl Session {
         let catalog = Catalog::open(&self.cluster);
         let done = |what: &str, name: &str| Answer::Done(vec![format!("{what} query {name}")]);
         Ok(match statement {
-            Statement::Select(_, Emit::Changes { .. }) => bail!("EMIT CHANGES isn't supported"),
+            Statement::Select(select, Emit::Changes { limit }) => {
+                Answer::Rows(follow::start(self, select, *limit).await?)
+            }
+            Statement::InsertValues(target, values) => {
+                Answer::Written(insert::write_values(self, target, values).await?)
+            }
+            Statement::InsertSelect(it) => Answer::Done(
+                catalog
+                    .await?
+                    .insert(it, self.look_up(&it.select).await?.sources)
+                    .await?,
+            ),
             Statement::Select(select, Emit::Once) => {
                 Query::new(self, select).await?.run(progress).await?
             }

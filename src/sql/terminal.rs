@@ -7,7 +7,7 @@ use anyhow::{ensure, Result};
 use futures_util::TryStreamExt;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use klamm_command::error::CliError;
-use klamm_command::output::{inform, print_document, warn};
+use klamm_command::output::{counted, inform, print_document, warn};
 
 use crate::answer::{Answer, Rows};
 use crate::language::{parse, Statement};
@@ -54,13 +54,19 @@ impl Terminal {
             Answer::Text(column, text) => {
                 self.print(Rows::of_text(column, text)?, progress).await?
             }
+            Answer::Written(count) => inform(&format!("wrote {}", counted(count, "record"))),
             Answer::Done(messages) => messages.iter().for_each(|it| inform(it)),
         }
         Ok(())
     }
 
     async fn print(&self, mut rows: Rows, progress: &ProgressBar) -> Result<()> {
-        let mut printer = Printer::start(self.format, &rows.columns.schema)?;
+        let mut printer = if rows.are_endless {
+            progress.finish_and_clear();
+            Printer::start_endless(self.format, &rows.columns.schema)?
+        } else {
+            Printer::start(self.format, &rows.columns.schema)?
+        };
         while let Some(batch) = rows.batches.try_next().await? {
             progress.suspend(|| printer.print(&batch))?;
         }

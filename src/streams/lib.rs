@@ -38,6 +38,7 @@ mod config;
 mod driver;
 mod error;
 pub mod format;
+mod local;
 mod operators;
 mod runtime;
 mod state;
@@ -52,6 +53,8 @@ pub use driver::TestDriver;
 pub use error::Error;
 pub use klamm_client::{self as client, Client};
 pub use klamm_model::Timestamp;
+#[doc(hidden)]
+pub use local::LocalRun;
 pub use operators::{
     Data, GroupedTable, JoinWindow, MapProcessor, MapScope, Processor, Record, Scope,
     SessionStream, Sessions, Stream, Table, Timer, Topology, View, Windowed, WindowedStream,

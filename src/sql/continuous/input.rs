@@ -75,7 +75,8 @@ impl Input {
     }
 
     pub fn add(&mut self, scan: &Scan, steps: &Steps) {
-        let decoder = Decoder::new(&scan.source, scan.columns.as_deref(), self.schemas.clone());
+        let mut decoder = Decoder::new(&scan.source, scan.columns.as_deref(), self.schemas.clone());
+        decoder.reports_large_integers = self.drift.is_some();
         self.scans.push((scan.clone(), decoder, steps.clone()));
     }
 

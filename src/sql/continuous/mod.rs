@@ -5,6 +5,7 @@
 
 mod expression;
 mod input;
+mod local;
 mod operators;
 mod plan;
 mod results;
@@ -13,9 +14,10 @@ mod topology;
 
 use serde::{Deserialize, Serialize};
 
+pub use local::LocalQuery;
 pub use operators::{Accumulator, Call, Function};
 pub use plan::{Layout, Plan};
-pub use results::{is_result, ORIGINAL_NAME, TABLE_NAMESPACE};
+pub use results::{is_result, SchemaIds, ORIGINAL_NAME, SQL_TYPE, TABLE_NAMESPACE};
 pub use topology::Destination;
 
 use crate::data::{Row, Value};

@@ -10,6 +10,7 @@ use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::common::Result;
 
 use super::expression::{Expression, Failures};
+use super::results::Part;
 use super::{check_key_size, Change, Failure, Outcome};
 use crate::data::{batch_of, value_at, with_plain_type, Row, Value};
 
@@ -43,6 +44,8 @@ pub enum Check {
     Key(Range<usize>),
     /// This column has a time.
     Time(usize),
+    /// It can be written as this.
+    Fits(Part),
 }
 
 /// One result of the row with the index `input`.
@@ -134,6 +137,7 @@ impl Check {
                 Err("the time is null, so a grace can't apply".into())
             }
             Check::Time(_) => Ok(()),
+            Check::Fits(part) => part.check(row),
         }
     }
 }

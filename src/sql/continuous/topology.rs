@@ -11,6 +11,7 @@ use klamm_streams::{Data, MapProcessor, Stream, Topic, Topology};
 use super::input::{Input, InputRecord};
 use super::operators::{Call, Latest, Partial, RowByRow};
 use super::plan::{Branch, Flow, Operator, Origin, Panes, Stateful};
+use super::results::SchemaIds;
 use super::{retry_later, Change, Outcome, Plan};
 use crate::data::{Row, Value};
 use crate::read::{Drift, Schemas};
@@ -19,9 +20,10 @@ use crate::read::{Drift, Schemas};
 const PART_BYTES: usize = 384 << 10;
 
 /// Where a query writes.
+#[derive(Default)]
 pub struct Destination<'a> {
     pub topic: &'a str,
-    pub schema_id: u32,
+    pub schema_ids: SchemaIds,
     /// Records from partitions below this number are written to the same partition.
     pub kept_partitions: i32,
     pub dead_letters: Option<&'a str>,
@@ -38,7 +40,32 @@ type Records = Stream<Key, Vec<(usize, Change)>>;
 
 impl Plan {
     pub fn topology(&self, schemas: &Schemas, destination: &Destination<'_>) -> Topology {
-        let (topology, mut inputs) = (Topology::new(), BTreeMap::new());
+        let (topology, results, ids) = (
+            Topology::new(),
+            self.results.clone(),
+            destination.schema_ids,
+        );
+        let mut records = self
+            .changes(&topology, schemas, destination)
+            .map(move |input, change| results.record(ids, input, change));
+        if let Some((name, value)) = self.results.header(ids) {
+            records = records.with_header(name, &value);
+        }
+        let topic = Topic::new(destination.topic, Nullable(Raw), Nullable(Raw));
+        records.to_same_partitions(&topic, destination.kept_partitions);
+        topology
+    }
+}
+
+impl<R> Plan<R> {
+    /// Adds its operators to the topology.
+    pub(super) fn changes(
+        &self,
+        topology: &Topology,
+        schemas: &Schemas,
+        destination: &Destination<'_>,
+    ) -> Changes {
+        let mut inputs = BTreeMap::new();
         for (scan, steps) in self.flow.scans() {
             let new = || Input::new(schemas.clone(), destination.drift.clone());
             inputs
@@ -66,25 +93,19 @@ impl Plan {
             };
             wiring.topics.insert(topic, (records, 0..));
         }
-        let (results, schema_id) = (self.results.clone(), destination.schema_id);
-        let records = wiring
-            .flow(&self.flow, false)
-            .map(move |input, change| results.record(schema_id, input, change));
-        let topic = Topic::new(destination.topic, Nullable(Raw), Nullable(Raw));
-        records.to_same_partitions(&topic, destination.kept_partitions);
-        topology
+        wiring.flow(&self.flow, false)
     }
 }
 
-struct Wiring<'a> {
-    plan: &'a Plan,
+struct Wiring<'a, R> {
+    plan: &'a Plan<R>,
     /// A topology reads each topic once. Each has the indexes of its remaining scans, in the order of [`Flow::scans`].
     topics: BTreeMap<&'a str, (Records, RangeFrom<usize>)>,
     operators: usize,
     destination: &'a Destination<'a>,
 }
 
-impl Wiring<'_> {
+impl<R> Wiring<'_, R> {
     /// `meets_state` says whether it will be merged with the results of an operator.
     fn flow(&mut self, flow: &Flow, meets_state: bool) -> Changes {
         // Merged streams share their tasks. If those had state, the topic could never get more partitions.
@@ -147,6 +168,7 @@ impl Wiring<'_> {
         };
         let (name, input) = (&self.name(operator.name()), &inputs[0]);
         match operator.clone() {
+            Operator::Upsert(it) => process_together(input, Change::size, name, it),
             Operator::Latest => input
                 .flat_map_values(|it| it.new)
                 .process_with_maps(name, Latest),

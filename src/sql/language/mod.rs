@@ -5,6 +5,7 @@ mod decimals;
 mod declared;
 mod exact;
 mod lateral;
+mod options;
 mod select;
 mod sessions;
 mod sliding;
@@ -31,12 +32,11 @@ use datafusion::sql::sqlparser::ast;
 use serde::{Deserialize, Serialize};
 
 pub use exact::checked_operator;
+pub use options::{parse_duration, Encoding, Options, Target};
 pub use select::{Select, Sources};
 pub use sessions::{expand_sessions, session_of, MISPLACED_SESSION};
 pub use spelling::resolve;
-pub use statement::{
-    is_complete, parse, parse_duration, parse_each, Create, Emit, Input, Kind, Options, Statement,
-};
+pub use statement::{is_complete, parse, parse_each, Create, Emit, Input, Insert, Kind, Statement};
 pub use text_functions::{function as text_function, texts};
 pub use time::{arguments_of, fill, instant_and_zone, last_instant_of, text_of};
 pub use windows::{interval_micros, pane_of, time_of, window_of, MICROS_PER_DAY};

@@ -104,7 +104,7 @@ impl Select {
         parser.expect_token(&Token::EOF)?;
         ensure!(
             matches!(statement, ast::Statement::Query(_) | ast::Statement::Explain { .. }),
-            "the statements are SELECT, EXPLAIN, DESCRIBE, SHOW TABLES, and for continuous queries CREATE, SHOW QUERIES, \
+            "the statements are SELECT, INSERT INTO, EXPLAIN, DESCRIBE, SHOW TABLES, and for continuous queries CREATE, SHOW QUERIES, \
              SHOW CREATE, PAUSE, RESUME, ALTER and DROP"
         );
         Ok(statement)

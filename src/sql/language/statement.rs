@@ -1,17 +1,13 @@
 //! [`Statement`], and its parser.
 
-use std::fmt::{self, Display};
-use std::time::Duration;
-
-use anyhow::{anyhow, bail, ensure, Context, Error, Result};
-use datafusion::arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
+use anyhow::{bail, ensure, Context, Error, Result};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
-use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 use klamm_model::TopicName;
 use serde::{Deserialize, Serialize};
 
-use super::{interval_micros, Select};
+use super::{Options, Select, Target};
 
 /// After these, `emit changes` is a topic with an alias.
 const BEFORE_NAMES: [&str; 4] = ["FROM", "JOIN", ",", "."];
@@ -25,6 +21,8 @@ pub enum Statement {
     ShowCreate(String),
     Create(Create),
     ExplainCreate(Create),
+    InsertValues(Target, Select),
+    InsertSelect(Insert),
     Pause(String),
     Resume(String),
     Alter(String, Options),
@@ -50,6 +48,12 @@ pub struct Create {
     pub select: Select,
 }
 
+pub struct Insert {
+    pub target: Target,
+    pub options: Options,
+    pub select: Select,
+}
+
 /// Whether the rows of a result can change.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -63,36 +67,6 @@ impl Kind {
         match self {
             Kind::Stream => "stream",
             Kind::Table => "table",
-        }
-    }
-}
-
-/// What `WITH (…)` sets.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Options {
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub consistent: Option<bool>,
-    pub dead_letters: Option<String>,
-    pub grace: Option<Duration>,
-    pub idle_timeout: Option<Duration>,
-    pub partitions: Option<i32>,
-}
-
-impl Display for Options {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let duration = |name, it: Duration| format!("{name} = '{} seconds'", it.as_secs_f64());
-        let options = [
-            self.consistent.map(|it| format!("consistent = {it}")),
-            self.dead_letters
-                .as_ref()
-                .map(|it| format!("dead_letters = '{it}'")),
-            self.grace.map(|it| duration("grace", it)),
-            self.idle_timeout.map(|it| duration("idle_timeout", it)),
-            self.partitions.map(|it| format!("partitions = {it}")),
-        ];
-        match Vec::from_iter(options.into_iter().flatten()).join(", ") {
-            none if none.is_empty() => Ok(()),
-            options => write!(f, " WITH ({options})"),
         }
     }
 }
@@ -142,17 +116,6 @@ pub fn tokenize(text: &str) -> Result<Vec<TokenWithSpan>> {
     Ok(tokens)
 }
 
-/// Takes `10s` as well as `1 minute`.
-pub fn parse_duration(text: &str) -> Result<Duration> {
-    let micros = parse_interval_month_day_nano(text)
-        .ok()
-        .and_then(interval_micros);
-    let micros = micros.and_then(|it| it.try_into().ok());
-    micros.map(Duration::from_micros).with_context(|| {
-        format!("expected a duration such as '30 seconds' or '2 days', found '{text}'")
-    })
-}
-
 /// One statement of a script.
 pub struct Input<'a> {
     pub parser: Parser<'static>,
@@ -188,6 +151,8 @@ impl Input<'_> {
                 Statement::Create(self.create()?)
             } else if self.skip("EXPLAIN CREATE") {
                 Statement::ExplainCreate(self.create()?)
+            } else if self.skip("INSERT INTO") {
+                self.insert()?
             } else if self.skip("PAUSE") {
                 Statement::Pause(self.query_name()?)
             } else if self.skip("RESUME") {
@@ -228,18 +193,55 @@ impl Input<'_> {
             false => Options::default(),
         };
         self.expect("AS")?;
-        let (text, emit) = self.query();
-        ensure!(
-            !matches!(emit, Emit::Changes { limit: Some(_) }),
-            "a continuous query can't have a LIMIT after EMIT CHANGES"
-        );
         Ok(Create {
             kind,
             name,
             if_not_exists,
             options,
-            select: Select::parse(text)?,
+            select: self.stored_query()?,
         })
+    }
+
+    fn insert(&mut self) -> Result<Statement> {
+        let mut target = Target {
+            topic: self.name()?,
+            columns: Vec::new(),
+            fields: Vec::new(),
+        };
+        target.topic.parse::<TopicName>().map_err(Error::msg)?;
+        if !self.is_next("( SELECT") {
+            let columns = self
+                .parser
+                .parse_parenthesized_column_list(IsOptional::Optional, false)?;
+            target
+                .columns
+                .extend(columns.into_iter().map(|it| it.value));
+        }
+        if self.is_next("VALUES") {
+            return Ok(Statement::InsertValues(
+                target,
+                Select::parse(self.rest(0))?,
+            ));
+        }
+        let options = match self.is_next("WITH (") && self.skip("WITH") {
+            true => self.options()?,
+            false => Options::default(),
+        };
+        Ok(Statement::InsertSelect(Insert {
+            target,
+            options,
+            select: self.stored_query()?,
+        }))
+    }
+
+    /// It may end with `EMIT CHANGES`, as in ksqlDB.
+    fn stored_query(&mut self) -> Result<Select> {
+        let (text, emit) = self.query();
+        ensure!(
+            !matches!(emit, Emit::Changes { limit: Some(_) }),
+            "a continuous query can't have a LIMIT after EMIT CHANGES"
+        );
+        Select::parse(text)
     }
 
     fn options(&mut self) -> Result<Options> {
@@ -254,14 +256,7 @@ impl Input<'_> {
                 Token::Word(word) => word.value,
                 other => bail!("expected a value for {name}, found {other}"),
             };
-            match &*name {
-                "consistent" => options.consistent = Some(value.to_lowercase().parse().map_err(|_| anyhow!("consistent must be true or false"))?),
-                "dead_letters" => options.dead_letters = Some(value.parse::<TopicName>().map_err(Error::msg)?.to_string()),
-                "grace" => options.grace = Some(parse_duration(&value)?),
-                "idle_timeout" => options.idle_timeout = Some(parse_duration(&value)?),
-                "partitions" => options.partitions = Some(value.parse().map_err(|_| anyhow!("partitions must be a number"))?),
-                _ => bail!("there is no option {name}, only consistent, dead_letters, grace, idle_timeout and partitions"),
-            }
+            options.set(&name, &value)?;
             _ = self.parser.consume_token(&Token::Comma);
         }
         Ok(options)
@@ -342,15 +337,19 @@ impl Input<'_> {
         Ok(())
     }
 
-    /// Consumes these words if they are next.
-    pub fn skip(&mut self, words: &str) -> bool {
+    fn is_next(&self, words: &str) -> bool {
         let is_next = |(index, word): (_, &str)| {
             self.parser
                 .peek_nth_token(index)
                 .to_string()
                 .eq_ignore_ascii_case(word)
         };
-        let are_next = words.split(' ').enumerate().all(is_next);
+        words.split(' ').enumerate().all(is_next)
+    }
+
+    /// Consumes these words if they are next.
+    pub fn skip(&mut self, words: &str) -> bool {
+        let are_next = self.is_next(words);
         if are_next {
             words.split(' ').for_each(|_| self.parser.advance_token());
         }

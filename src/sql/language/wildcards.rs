@@ -1,6 +1,10 @@
 //! `*` includes a column such as `_key` if the statement mentions it anywhere. This keeps that from getting in the way.
 
-use datafusion::sql::sqlparser::ast::{self, ExcludeSelectItem, Expr, Ident, SelectItem, SetExpr};
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    self, ExcludeSelectItem, Expr, Ident, SelectItem, Visit, Visitor,
+};
 
 use super::Select;
 use crate::read::Metadata;
@@ -35,23 +39,25 @@ pub fn exclude_selected_metadata(items: &mut [SelectItem]) {
 impl Select {
     /// Whether a column of the result can only have come from a `*`.
     pub fn is_implicit(&self, column: &str) -> bool {
-        let ast::Statement::Query(query) = &*self.statement else {
-            return false;
-        };
-        let mut body = &*query.body;
-        loop {
-            body = match body {
-                SetExpr::Query(inner) => &inner.body,
-                SetExpr::SetOperation { left, .. } => left,
-                SetExpr::Select(it) => {
-                    return !it
-                        .projection
-                        .iter()
-                        .filter_map(name_of)
-                        .any(|it| it.value.eq_ignore_ascii_case(column))
-                }
-                _ => return false,
-            };
+        self.statement.visit(&mut Search(column)).is_continue()
+    }
+}
+
+/// Stops at a `SELECT` that lists this column.
+struct Search<'a>(&'a str);
+
+impl Visitor for Search<'_> {
+    type Break = ();
+
+    fn pre_visit_select(&mut self, select: &ast::Select) -> ControlFlow<()> {
+        match select
+            .projection
+            .iter()
+            .filter_map(name_of)
+            .any(|it| it.value.eq_ignore_ascii_case(self.0))
+        {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
         }
     }
 }

@@ -88,8 +88,8 @@ pub fn csv(array: &ArrayRef, row: usize) -> Result<String> {
 }
 
 pub fn csv_text(text: &str) -> String {
-    let is_formula =
-        text.trim_start().starts_with(FORMULA_STARTS) || text.starts_with(['\t', '\r']);
+    let is_formula = !["+", "-"].contains(&text)
+        && (text.trim_start().starts_with(FORMULA_STARTS) || text.starts_with(['\t', '\r']));
     let guard = if is_formula { "'" } else { "" };
     // Some spreadsheets also split at semicolons and tabs.
     match text.is_empty() || text.contains([',', ';', '\t', '"', '\r', '\n']) {

@@ -5,7 +5,7 @@ mod cells;
 use std::fs::File;
 use std::io::{BufWriter, Write};
 
-use anyhow::{Context, Result};
+use anyhow::{bail, Context, Result};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use klamm_command::output::{escape, Stdout, Table};
@@ -17,6 +17,8 @@ pub use cells::{json_object, text};
 
 /// A table's columns are as wide as the cells of this many rows. Then it begins again.
 const PAGE_ROWS: usize = 1000;
+/// One long value doesn't widen an endless table beyond this.
+const PADDED_WIDTH_MAX: usize = 60;
 const ROW_GROUP_BYTES: usize = 64 << 20;
 
 #[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
@@ -35,6 +37,8 @@ pub struct Printer {
 
 enum Sink {
     Table(Stdout, Vec<Vec<String>>),
+    /// A table whose rows are printed at once, with the widths that its columns have needed so far.
+    Lines(Stdout, Vec<usize>),
     Json(Stdout),
     Csv(Stdout),
     Parquet(Box<ArrowWriter<BufWriter<File>>>),
@@ -64,16 +68,37 @@ impl Printer {
         Ok(Printer { schema, sink })
     }
 
+    /// For rows that continue to arrive.
+    pub fn start_endless(format: Format, schema: &Schema) -> Result<Printer> {
+        match format {
+            Format::Table => Ok(Printer {
+                schema: with_distinct_names(schema),
+                sink: Sink::Lines(Stdout::open()?, Vec::new()),
+            }),
+            Format::Json | Format::Csv => Printer::start(format, schema),
+            Format::Parquet => bail!("a Parquet file needs an end, so it can't hold EMIT CHANGES"),
+        }
+    }
+
     pub fn print(&mut self, batch: &RecordBatch) -> Result<()> {
         let (columns, rows) = (batch.columns(), 0..batch.num_rows());
+        let line = |row| {
+            let cell = |it| Ok(cells::text(it, row)?.unwrap_or("NULL".into()));
+            columns.iter().map(cell).collect::<Result<Vec<_>>>()
+        };
         match &mut self.sink {
+            Sink::Lines(out, widths) => print_lines(
+                &self.schema,
+                rows.map(line).collect::<Result<_>>()?,
+                widths,
+                out,
+            )?,
             Sink::Table(out, page) => {
                 for row in rows {
                     if page.len() == PAGE_ROWS {
                         print_page(&self.schema, &std::mem::take(page), out)?;
                     }
-                    let cell = |it| Ok(cells::text(it, row)?.unwrap_or("NULL".into()));
-                    page.push(columns.iter().map(cell).collect::<Result<_>>()?);
+                    page.push(line(row)?);
                 }
             }
             Sink::Json(out) => {
@@ -104,7 +129,7 @@ impl Printer {
     pub fn finish(self) -> Result<()> {
         match self.sink {
             Sink::Table(mut out, page) => print_page(&self.schema, &page, &mut out),
-            Sink::Json(mut out) | Sink::Csv(mut out) => Ok(out.flush()?),
+            Sink::Lines(mut out, _) | Sink::Json(mut out) | Sink::Csv(mut out) => Ok(out.flush()?),
             Sink::Parquet(writer) => Ok(writer.into_inner()?.flush()?),
         }
     }
@@ -123,6 +148,36 @@ fn print_page(schema: &Schema, rows: &[Vec<String>], out: &mut Stdout) -> Result
                 }
             });
     out.text(&table.text())?;
+    Ok(out.flush()?)
+}
+
+fn print_lines(
+    schema: &Schema,
+    mut lines: Vec<Vec<String>>,
+    widths: &mut Vec<usize>,
+    out: &mut Stdout,
+) -> Result<()> {
+    if widths.is_empty() {
+        lines.insert(
+            0,
+            schema.fields().iter().map(|it| it.name().clone()).collect(),
+        );
+        widths.resize(schema.fields().len(), 0);
+    }
+    for (cell, column) in lines.iter_mut().flat_map(|it| it.iter_mut().zip(0..)) {
+        *cell = escape::line(cell);
+        widths[column] = cell.chars().count().clamp(widths[column], PADDED_WIDTH_MAX);
+    }
+    for line in lines {
+        let cells = line.iter().zip(&*widths).zip(schema.fields());
+        let padded = cells.map(
+            |((cell, width), field)| match field.data_type().is_numeric() {
+                true => format!("{cell:>width$}  "),
+                false => format!("{cell:width$}  "),
+            },
+        );
+        out.data(String::from_iter(padded).trim_end().as_bytes())?;
+    }
     Ok(out.flush()?)
 }
 

@@ -1,6 +1,6 @@
 //! [`Backend`]: carries out the commands of one client.
 
-use anyhow::{ensure, Result};
+use anyhow::{bail, ensure, Result};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::sqlparser::ast::{self, Expr};
 use indicatif::ProgressBar;
@@ -28,7 +28,7 @@ pub struct Backend {
 
 /// What a command without rows has done.
 pub struct Outcome {
-    pub tag: &'static str,
+    pub tag: String,
     pub notices: Vec<String>,
 }
 
@@ -51,7 +51,7 @@ impl Backend {
     /// Completes the types that the client has given.
     pub async fn parameter_types(&self, command: &Command, given: &[u32]) -> Result<Vec<PgType>> {
         let mut inference = Inference::new(given)?;
-        if let Command::Query(query) = command {
+        if let Command::Query(query) | Command::Insert(_, query) = command {
             let mut syntax = (*query.syntax).clone();
             inference.add_syntax(&mut syntax);
             if !inference.is_complete() {
@@ -116,14 +116,22 @@ impl Backend {
         match answer {
             Answer::Rows(rows) => Ok(Some(rows)),
             Answer::Text(column, text) => Rows::of_text(column, text).map(Some),
-            Answer::Done(_) => Ok(None),
+            Answer::Done(_) | Answer::Written(_) => Ok(None),
         }
     }
 
     /// Carries out a command that has no rows.
-    pub async fn change(&mut self, command: &Command) -> Result<Outcome> {
+    pub async fn change(&mut self, command: &Command, parameters: &[Expr]) -> Result<Outcome> {
         let tag = match command {
-            Command::Own(statement) => return self.change_query(statement).await,
+            Command::Own(statement) => return self.change_cluster(statement).await,
+            Command::Insert(target, values) => match self.bind(values, parameters)? {
+                Translated::OfTopics(values) => {
+                    return self
+                        .change_cluster(&Statement::InsertValues(target.clone(), values))
+                        .await
+                }
+                Translated::OfCatalog(_) => bail!("INSERT can't read system tables"),
+            },
             Command::Begin(is_read_only) => {
                 self.is_in_transaction = true;
                 if let Some(value) = is_read_only {
@@ -165,12 +173,12 @@ impl Backend {
             self.variables.end_transaction();
         }
         Ok(Outcome {
-            tag,
+            tag: tag.into(),
             notices: Vec::new(),
         })
     }
 
-    async fn change_query(&mut self, statement: &Statement) -> Result<Outcome> {
+    async fn change_cluster(&self, statement: &Statement) -> Result<Outcome> {
         let tag = tag_of_change(statement).unwrap_or_default();
         ensure!(
             self.variables.get(READ_ONLY)?.1 == "off",
@@ -182,9 +190,10 @@ impl Backend {
                 "{tag} can't be rolled back, so it can't run in a transaction: turn autocommit on"
             ))
         );
-        let notices = match self.run(statement).await? {
-            Answer::Done(messages) => messages,
-            _ => Vec::new(),
+        let (tag, notices) = match self.run(statement).await? {
+            Answer::Written(count) => (format!("{tag} 0 {count}"), Vec::new()),
+            Answer::Done(messages) => (tag.into(), messages),
+            Answer::Rows(_) | Answer::Text(..) => unreachable!("a change has no rows"),
         };
         Ok(Outcome { tag, notices })
     }
@@ -218,6 +227,8 @@ fn tag_of_change(statement: &Statement) -> Option<&'static str> {
     match statement {
         Statement::Create(it) if it.kind == Kind::Table => Some("CREATE TABLE"),
         Statement::Create(_) => Some("CREATE STREAM"),
+        Statement::InsertSelect(_) => Some("CREATE QUERY"),
+        Statement::InsertValues(..) => Some("INSERT"),
         Statement::Pause(_) => Some("PAUSE QUERY"),
         Statement::Resume(_) => Some("RESUME QUERY"),
         Statement::Alter(..) => Some("ALTER QUERY"),

@@ -7,11 +7,13 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::errors::Code;
 use super::limits::check_complexity;
 use super::variables::{DEFAULT_READ_ONLY, READ_ONLY};
-use crate::language::{parse_each, Emit, Input, Select, Statement};
+use crate::language::{parse_each, Emit, Input, Select, Statement, Target};
 
 pub enum Command {
     Empty,
     Query(QueryText),
+    /// The query is its `VALUES`.
+    Insert(Target, QueryText),
     Own(Box<Statement>),
     /// It may say whether the transaction is read-only.
     Begin(Option<bool>),
@@ -39,6 +41,16 @@ pub struct QueryText {
     pub emit: Emit,
 }
 
+impl QueryText {
+    fn new(text: &str, emit: Emit) -> Result<QueryText> {
+        Ok(QueryText {
+            text: text.into(),
+            syntax: Select::parse_syntax(text)?.into(),
+            emit,
+        })
+    }
+}
+
 /// Returns at least one.
 pub fn parse(script: &str) -> Result<Vec<Command>> {
     let mut commands = parse_each(script, command)?;
@@ -49,13 +61,19 @@ pub fn parse(script: &str) -> Result<Vec<Command>> {
 fn command(input: &mut Input<'_>) -> Result<Command> {
     check_complexity(input.tokens)?;
     if let Some(statement) = input.own_statement()? {
+        if let Statement::InsertValues(target, values) = statement {
+            return Ok(Command::Insert(
+                target,
+                QueryText::new(&values.text, Emit::Once)?,
+            ));
+        }
         let has_parameters = input
             .tokens
             .iter()
             .any(|it| matches!(it.token, Token::Placeholder(_)));
         ensure!(
             !has_parameters,
-            Code::NotSupported.with("only SELECT takes parameters")
+            Code::NotSupported.with("a continuous query can't have parameters")
         );
         return Ok(Command::Own(statement.into()));
     }
@@ -87,11 +105,7 @@ fn command(input: &mut Input<'_>) -> Result<Command> {
         bail!(Code::NotSupported.with("COPY and DECLARE aren't supported. Use psql --csv, a fetch size in JDBC, or stream() in psycopg"))
     } else {
         let (text, emit) = input.query();
-        Command::Query(QueryText {
-            text: text.into(),
-            syntax: Select::parse_syntax(text)?.into(),
-            emit,
-        })
+        Command::Query(QueryText::new(text, emit)?)
     })
 }
 

@@ -317,11 +317,14 @@ impl Connection {
             _ => {}
         }
         // A change isn't interrupted, which would leave it half done.
-        let Outcome { tag, notices } = self.backend.change(&portal.statement.command).await?;
+        let Outcome { tag, notices } = self
+            .backend
+            .change(&portal.statement.command, &portal.values)
+            .await?;
         notices
             .iter()
             .try_for_each(|it| self.writer.add_notice(it))?;
-        self.writer.add(CommandComplete::new(tag.into()))
+        self.writer.add(CommandComplete::new(tag))
     }
 
     fn statement(&self, name: &Name) -> Result<Arc<Prepared>> {

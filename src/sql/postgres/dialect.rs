@@ -36,6 +36,14 @@ pub fn translate(syntax: &mut ast::Statement, variables: &Variables) -> Result<(
             Expr::CompoundIdentifier(path) if path.len() == 3 && path[0].value == SCHEMA => {
                 Some(Expr::CompoundIdentifier(path[1..].into()))
             }
+            // Some functions need a plain literal.
+            Expr::Cast {
+                expr,
+                data_type: ast::DataType::Varchar(None) | ast::DataType::Text,
+                ..
+            } => text_of(expr)
+                .filter(|_| expr.to_string().starts_with('\''))
+                .map(|it| string(&it)),
             Expr::AnyOp {
                 left,
                 compare_op: BinaryOperator::Eq,

@@ -26,7 +26,7 @@ enum Rule {
 /// The client is told about these without asking.
 const REPORTED: usize = 10;
 /// Each name, with its default.
-static ALL: [(&str, &str, Rule); 22] = [
+static ALL: [(&str, &str, Rule); 24] = [
     ("application_name", "", Rule::Anything),
     (
         "client_encoding",
@@ -56,10 +56,12 @@ static ALL: [(&str, &str, Rule); 22] = [
         "read committed",
         Rule::Fixed(&[]),
     ),
+    ("default_table_access_method", "heap", Rule::Fixed(&[])),
     (DEFAULT_READ_ONLY, "off", Rule::Boolean),
     ("extra_float_digits", "1", Rule::Anything),
     ("lock_timeout", "0", Rule::Anything),
     ("max_identifier_length", "249", Rule::Fixed(&[])),
+    ("max_index_keys", "32", Rule::Fixed(&[])),
     (
         "search_path",
         "public",
@@ -128,6 +130,10 @@ impl Variables {
         })
     }
 
+    pub fn all(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        ALL.iter().flat_map(|it| self.get(it.0))
+    }
+
     pub fn set(&mut self, name: &str, value: Option<&str>, is_local: bool) -> Result<()> {
         let (name, default, rule) = find(name)?;
         let value = value
@@ -176,7 +182,7 @@ impl Variables {
 
     /// What the client hasn't been told yet.
     pub fn take_changes(&mut self) -> Vec<(&'static str, String)> {
-        let current = ALL[..REPORTED].iter().flat_map(|it| self.get(it.0));
+        let current = self.all().take(REPORTED);
         let changed =
             current.filter(|(name, value)| self.reported.get(name).is_none_or(|it| it != value));
         let changes = Vec::from_iter(changed.map(|(name, value)| (name, value.to_owned())));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use klamm_client::Isolation;
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{Offset, Timestamp, TopicId};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_streams::Upstream;
 use tokio::time::{sleep, Instant};
@@ -29,47 +29,71 @@ pub struct Chain {
 }
 
 impl Catalog {
-    /// What a new query has to know about the one that writes its input, if that is in this catalog.
-    pub(super) async fn describe_writer(&self, source: &Source) -> Result<Option<WrittenBy>> {
-        let Some(writer) = self.writer_of(source) else {
+    /// What a new query has to know about those that write its input, if they are in this catalog.
+    pub(super) async fn describe_writers(&self, source: &Source) -> Result<Option<WrittenBy>> {
+        let mut longest = None;
+        for writer in self.writers_of(source.topic_id) {
+            let idle_timeout = writer.options.idle_timeout.unwrap_or(DEFAULT_IDLE_TIMEOUT);
+            let own = writer
+                .plan()
+                .await?
+                .delay
+                .map_or(Duration::ZERO, |it| it + idle_timeout);
+            longest = longest.max(Some(writer.input_delay() + own));
+        }
+        let Some(delay) = longest else {
             return Ok(source.written_by);
         };
-        let mut earlier = writer.sources.values().filter_map(|it| it.written_by);
-        let delay = writer.plan().await?.delay;
-        let delay =
-            delay.map(|it| it + writer.options.idle_timeout.unwrap_or(DEFAULT_IDLE_TIMEOUT));
+        let inputs = self
+            .writers_of(source.topic_id)
+            .flat_map(|it| it.sources.values());
+        let has_ordered_inputs = inputs
+            .filter_map(|it| it.written_by)
+            .all(|it| it.is_ordered);
         Ok(Some(WrittenBy {
-            delay: writer.input_delay() + delay.unwrap_or_default(),
-            is_ordered: writer.kept_partitions.is_some()
-                && earlier.all(|it| it.is_ordered)
-                && !self.has_outgrown(source).await?,
+            delay,
+            is_ordered: has_ordered_inputs && !self.mixes_partitions(source).await?,
         }))
     }
 
-    fn writer_of(&self, source: &Source) -> Option<&Definition> {
-        let query = self.definitions.entries.get(&source.topic)?.as_ref().ok()?;
-        (query.topic_id == source.topic_id).then_some(query)
+    /// The query that has created the topic, and those that insert into it.
+    pub(super) fn writers_of(&self, topic: TopicId) -> impl Iterator<Item = &Definition> {
+        self.definitions
+            .entries
+            .values()
+            .flatten()
+            .filter(move |it| it.topic_id == topic)
     }
 
-    /// Each comes after those whose results it reads.
-    fn writers_of(&self, source: &Source) -> Vec<Definition> {
+    pub(super) fn readers_of<'a>(
+        &'a self,
+        writer: &'a Definition,
+    ) -> impl Iterator<Item = &'a Definition> {
+        let all = self.definitions.entries.values().flatten();
+        all.filter(|it| it.sources.values().any(|it| it.topic_id == writer.topic_id))
+    }
+
+    /// All queries that the source depends on. Each comes after those whose results it reads.
+    pub(super) fn chain_of(&self, source: &Source) -> Vec<Definition> {
         let with_earlier = |query: &Definition| {
-            let earlier = query.sources.values().flat_map(|it| self.writers_of(it));
-            earlier.chain([query.clone()]).collect()
+            let earlier = query.sources.values().flat_map(|it| self.chain_of(it));
+            Vec::from_iter(earlier.chain([query.clone()]))
         };
-        self.writer_of(source).map(with_earlier).unwrap_or_default()
+        self.writers_of(source.topic_id)
+            .flat_map(with_earlier)
+            .collect()
     }
 
-    /// Whether an input of the chain has got more partitions, whose records are now mixed with those of the others.
-    async fn has_outgrown(&self, source: &Source) -> Result<bool> {
-        for writer in self.writers_of(source) {
+    /// Whether a query of the chain doesn't keep its input's partitions, perhaps because that has got more.
+    async fn mixes_partitions(&self, source: &Source) -> Result<bool> {
+        for writer in self.chain_of(source) {
             for input in writer.sources.values() {
                 let partitions = self
                     .cluster
                     .topic(&input.topic)
                     .await?
                     .map(|it| it.partitions.len() as i32);
-                if partitions > writer.kept_partitions {
+                if writer.kept_partitions.is_none() || partitions > writer.kept_partitions {
                     return Ok(true);
                 }
             }
@@ -106,7 +130,7 @@ impl Chain {
     async fn confirm(&mut self) -> Result<()> {
         let now = Timestamp::now();
         self.refresh().await?;
-        for writer in self.catalog.writers_of(&self.source) {
+        for writer in self.catalog.chain_of(&self.source) {
             for input in writer.sources.values() {
                 self.await_reading(&writer, &input.topic).await?;
             }
@@ -127,7 +151,7 @@ impl Chain {
         self.catalog.definitions.refresh().await?;
         let is_ordered = self.source.written_by.is_some_and(|it| it.is_ordered);
         self.upstream
-            .set_ordered(is_ordered && !self.catalog.has_outgrown(&self.source).await?);
+            .set_ordered(is_ordered && !self.catalog.mixes_partitions(&self.source).await?);
         Ok(())
     }
 

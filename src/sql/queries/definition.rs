@@ -19,11 +19,13 @@ pub const DEFAULT_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Definition {
-    /// Also that of its result.
+    /// Also that of its result, unless it is an insert.
     pub name: String,
     /// The result's. It tells the query from an earlier one with the same name.
     pub topic_id: TopicId,
     pub schema_id: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_schema_id: Option<u32>,
     pub kind: Kind,
     pub select: String,
     #[serde(default, skip_serializing_if = "Dialect::is_first")]
@@ -37,9 +39,20 @@ pub struct Definition {
     pub kept_partitions: Option<i32>,
     pub options: Options,
     pub state: State,
+    /// Whether it has committed offsets, if it shares its topic. Otherwise its results show that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub has_started: Option<bool>,
 }
 
 impl Definition {
+    /// The one that it writes.
+    pub fn topic(&self) -> &str {
+        self.options
+            .target
+            .as_ref()
+            .map_or(&self.name, |it| &it.topic)
+    }
+
     pub async fn plan(&self) -> Result<Plan> {
         let mut select = Select::parse(&self.select)?;
         select.dialect = self.dialect;
@@ -82,6 +95,9 @@ impl Definition {
     }
 
     pub fn statement(&self) -> String {
+        if let Some(target) = &self.options.target {
+            return format!("INSERT INTO {target}{} {}", self.options, self.select);
+        }
         format!(
             "CREATE {} \"{}\"{} AS {}",
             self.kind.name().to_uppercase(),

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use anyhow::{anyhow, ensure, Context, Result};
+use anyhow::{anyhow, bail, ensure, Context, Result};
 use klamm_model::Operation;
-use klamm_serdes::{NewSchema, SchemaType, SerdesError};
+use klamm_serdes::{NewSchema, SerdesError};
 use tokio::time::{sleep, Instant};
 
 use super::definition::{Definition, State};
 use super::journal::new_topic;
 use super::Catalog;
 use crate::continuous::Plan;
-use crate::language::{Create, Kind, Options, Sources};
+use crate::language::{Create, Kind, Options, Select, Sources};
 
 /// With event times, retention would delete the results of old input at once.
 const TIME_OF_WRITING: (&str, &str) = ("message.timestamp.type", "LogAppendTime");
@@ -33,15 +33,9 @@ impl Catalog {
             select,
             ..
         } = create;
-        for source in sources.values_mut() {
-            source.written_by = self.describe_writer(source).await?;
-        }
-        let plan = Plan::new(*kind, select, &sources, options).await?;
-        self.check_dead_letters(options, name, &sources).await?;
-        for source in sources.values() {
-            self.require(Operation::Read, &source.topic).await?;
-        }
-        self.require(Operation::Write, name).await?;
+        let plan = self
+            .plan_new(name, *kind, select, &mut sources, options)
+            .await?;
         ensure!(
             self.cluster.topic(name).await?.is_none(),
             "the topic {name} exists already: delete it, or choose another name"
@@ -50,14 +44,13 @@ impl Catalog {
         self.reports.create().await?;
 
         // The schema comes first, since the user may have no right to delete the topic again.
-        let (subject, schema) = (
-            format!("{name}-value"),
-            NewSchema::new(SchemaType::Avro, plan.results.schema),
-        );
-        let schema_id = self.cluster.schemas.registry.register(&subject, &schema).await.map_err(|error| match error {
-            SerdesError::Refused(409 | 40901, _) => anyhow!("an earlier topic has left another schema: remove it with `klamm schema delete {subject}`"),
-            error => error.into(),
-        })?;
+        let schema_id = self
+            .register(&format!("{name}-value"), &plan.results.value.new_schema())
+            .await?;
+        let key_schema_id = match plan.results.key_schema() {
+            Some(schema) => Some(self.register(&format!("{name}-key"), &schema).await?),
+            None => None,
+        };
         self.cluster
             .schemas
             .copy_key_subject(&plan.key_topics, name)
@@ -83,6 +76,7 @@ impl Catalog {
             name: name.clone(),
             topic_id: created.context("its topic was deleted meanwhile")?.id,
             schema_id,
+            key_schema_id,
             kind: *kind,
             select: select.text.clone(),
             dialect: select.dialect,
@@ -92,6 +86,7 @@ impl Catalog {
                 .then_some(partitions),
             options: options.clone(),
             state: State::Active,
+            has_started: None,
         };
         // Of several statements with this name, only one has created the topic.
         while !self.definitions.try_set(name, Some(&query)).await? {
@@ -100,17 +95,45 @@ impl Catalog {
         Ok(())
     }
 
+    /// Also checks the user's rights. `name` is the topic that the query will write.
+    pub(super) async fn plan_new(
+        &self,
+        name: &str,
+        kind: Kind,
+        select: &Select,
+        sources: &mut Sources,
+        options: &Options,
+    ) -> Result<Plan> {
+        for source in sources.values_mut() {
+            source.written_by = self.describe_writers(source).await?;
+        }
+        let plan = Plan::new(kind, select, sources, options).await?;
+        self.check_dead_letters(options, name, sources).await?;
+        for source in sources.values() {
+            self.require(Operation::Read, &source.topic).await?;
+        }
+        self.require(Operation::Write, name).await?;
+        Ok(plan)
+    }
+
+    async fn register(&self, subject: &str, schema: &NewSchema) -> Result<u32> {
+        match self.cluster.schemas.registry.register(subject, schema).await {
+            Err(SerdesError::Refused(409 | 40901, _)) => bail!("an earlier topic has left another schema: remove it with `klamm schema delete {subject}`"),
+            registered => Ok(registered?),
+        }
+    }
+
     pub async fn alter(&mut self, name: &str, changed: &Options) -> Result<()> {
         let query = self.get(name)?;
-        self.check_dead_letters(changed, &query.name, &query.sources)
+        self.check_dead_letters(changed, query.topic(), &query.sources)
             .await?;
         ensure!(
             changed.partitions.is_none(),
             "the number of partitions can't change, since keys would move"
         );
         ensure!(
-            changed.consistent.is_none(),
-            "the option consistent can't change: create another query"
+            changed.consistent.is_none() && changed.format.is_none() && changed.key.is_none(),
+            "the options consistent, format and key can't change: create another query"
         );
         let change = |query: &mut Definition| {
             let options = &mut query.options;
@@ -141,8 +164,14 @@ impl Catalog {
     /// It can be repeated after a failure. Returns the messages for the user.
     pub async fn drop_query(&mut self, name: &str, deletes_topic: bool) -> Result<Vec<String>> {
         if deletes_topic {
-            self.require(Operation::Delete, &self.get(name)?.name)
-                .await?;
+            let query = self.get(name)?;
+            if let Some(insert) = self
+                .writers_of(query.topic_id)
+                .find(|it| it.options.target.is_some())
+            {
+                bail!("first drop the query that inserts into the topic, without DELETE TOPIC: DROP QUERY {}", insert.name);
+            }
+            self.require(Operation::Delete, &query.name).await?;
         }
         let query = self.set_state(name, State::Dropping).await?;
         self.await_stop(&query).await?;
@@ -161,12 +190,7 @@ impl Catalog {
         } else {
             "gets no more rows from it"
         };
-        let readers = self
-            .definitions
-            .entries
-            .values()
-            .flatten()
-            .filter(|it| it.sources.values().any(|it| it.topic_id == query.topic_id));
+        let readers = self.readers_of(&query);
         let warnings =
             readers.map(|it| format!("the query {} reads its result, and {effect}", it.name));
         Ok([format!("dropped query {name}")]

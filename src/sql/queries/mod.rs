@@ -3,6 +3,7 @@
 mod catalog;
 mod chain;
 mod definition;
+mod insert;
 mod journal;
 mod manage;
 mod runner;

@@ -21,7 +21,7 @@ use super::chain::Chain;
 use super::definition::{Definition, State};
 use super::status::{Report, ERROR_INTERVAL_MS};
 use super::{Catalog, WorkerArgs};
-use crate::continuous::{Destination, FAILED_ROW};
+use crate::continuous::{Destination, SchemaIds, FAILED_ROW};
 use crate::read::Drift;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -88,8 +88,11 @@ impl Runner {
         self.check_topics().await??;
         self.check_offsets().await?;
         let destination = Destination {
-            topic: &self.query.name,
-            schema_id: self.query.schema_id,
+            topic: self.query.topic(),
+            schema_ids: SchemaIds {
+                key: self.query.key_schema_id,
+                value: self.query.schema_id,
+            },
             dead_letters: self.query.options.dead_letters.as_deref(),
             failed_rows: self.failed_rows.clone(),
             kept_partitions: self.query.kept_partitions.unwrap_or(0),
@@ -110,6 +113,10 @@ impl Runner {
             if key_check <= Instant::now() {
                 self.copy_key_subject(&mut plan.key_topics).await;
                 key_check = Instant::now() + KEY_SUBJECT_INTERVAL;
+            }
+            if self.query.has_started == Some(false) && self.catalog.note_start(&self.query).await?
+            {
+                return Ok(());
             }
             let failures = select_all(self.instances.iter().map(|it| it.failed().boxed()));
             let proposal = tokio::select! {
@@ -136,7 +143,7 @@ impl Runner {
 
     /// An input may get its first key schema after the query was created. Clears `inputs` when that is done.
     async fn copy_key_subject(&self, inputs: &mut Vec<String>) {
-        let (schemas, name) = (&self.catalog.cluster.schemas, &self.query.name);
+        let (schemas, name) = (&self.catalog.cluster.schemas, self.query.topic());
         match schemas.copy_key_subject(inputs, name).await {
             Ok(true) => inputs.clear(),
             Ok(false) => {}
@@ -178,8 +185,9 @@ impl Runner {
             .query
             .sources
             .values()
-            .map(|it| (&it.topic, it.topic_id));
-        for (name, id) in Vec::from_iter(inputs.chain([(&self.query.name, self.query.topic_id)])) {
+            .map(|it| (&*it.topic, it.topic_id));
+        for (name, id) in Vec::from_iter(inputs.chain([(self.query.topic(), self.query.topic_id)]))
+        {
             let mut lookups = 1..TOPIC_LOOKUPS;
             while self
                 .catalog
@@ -202,11 +210,14 @@ impl Runner {
     /// A task commits its first offsets before any result. Without them, the query would write its results again.
     async fn check_offsets(&self) -> Result<()> {
         let (admin, group) = (self.catalog.cluster.client.admin(), &self.application);
-        let has_results = admin
-            .list_offsets(&self.query.name, LATEST_TIMESTAMP)
-            .await?
-            .iter()
-            .any(|(_, end)| *end > Offset::ZERO);
+        let has_results = match self.query.has_started {
+            Some(known) => known,
+            None => admin
+                .list_offsets(&self.query.name, LATEST_TIMESTAMP)
+                .await?
+                .iter()
+                .any(|(_, end)| *end > Offset::ZERO),
+        };
         if has_results
             && admin.group_offsets_so_far(group).await?.is_empty()
             && admin.group_offsets(group).await?.is_empty()

@@ -1,12 +1,12 @@
 //! Adapts a running query to a new field, or to a fraction in a column of integers.
 
 use anyhow::{anyhow, ensure, Result};
-use klamm_serdes::{NewSchema, SchemaType, SerdesError};
+use klamm_serdes::SerdesError;
 
 use super::definition::Definition;
 use super::Catalog;
 use crate::continuous::Plan;
-use crate::language::Select;
+use crate::language::{Encoding, Select};
 use crate::read::{NewFields, Proposal, Source};
 
 impl Definition {
@@ -23,8 +23,14 @@ impl Definition {
         let plan = query.plan().await.map_err(|_| {
             anyhow!("its state or its expressions depend on the columns that it has")
         })?;
+        let (before, value) = (self.plan().await?, &plan.results.value);
         ensure!(
-            plan.uses_of_integers()? >= self.plan().await?.uses_of_integers()?,
+            value.encoding != Encoding::Protobuf
+                || value.fields.starts_with(&before.results.value.fields),
+            "a field of Protobuf can't change its type or its number"
+        );
+        ensure!(
+            plan.uses_of_integers()? >= before.uses_of_integers()?,
             "it divides or converts the column as an integer"
         );
         Ok((query, plan))
@@ -80,7 +86,11 @@ impl Catalog {
             Ok(widened) => widened,
             Err(reason) => return Ok(Err(reason)),
         };
-        let schema = NewSchema::new(SchemaType::Avro, plan.results.schema);
+        // An insert keeps the fields that its stream had.
+        if query.options.target.is_some() {
+            return Ok(Ok(query));
+        }
+        let schema = plan.results.value.new_schema();
         match self
             .cluster
             .schemas

@@ -16,6 +16,8 @@ use crate::data::Value;
 pub struct Decoder {
     /// With only the columns that are read.
     pub source: Source,
+    /// Makes a field's first large integer an error, so that the query can note that it must never become a double.
+    pub reports_large_integers: bool,
     members: json::KnownMembers,
     schemas: Schemas,
     writers: Writers,
@@ -28,6 +30,7 @@ impl Decoder {
         Decoder {
             members: json::KnownMembers::new(&whole.value, &source.value),
             source,
+            reports_large_integers: false,
             schemas,
             writers: Writers::default(),
             envelopes: Mutex::default(),
@@ -126,7 +129,14 @@ impl Decoder {
             schema.is_some(),
             schema.as_ref(),
             row,
-        )
+        )?;
+        match self.reports_large_integers
+            && self.source.envelopes == Envelopes::None
+            && json::has_new_large_integer(row, &self.source.value)
+        {
+            true => Err(Fault::new("it has a larger integer than the sample")),
+            false => Ok(()),
+        }
     }
 
     fn read_registered<'a>(

@@ -113,6 +113,9 @@ fn widen_fields(known: &mut Struct, found: &[Field], new_fields: NewFields, is_r
     for field in found {
         match known.find(&field.name, 0) {
             Some(at) if known.fields[at].has_large_integers => {}
+            Some(at) if known.fields[at].is_inferred && field.has_large_integers => {
+                known.fields[at].has_large_integers = true
+            }
             Some(at) if known.fields[at].is_inferred || is_result => widen(
                 &mut known.fields[at].kind,
                 &field.kind,

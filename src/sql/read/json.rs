@@ -62,6 +62,20 @@ pub fn read<'a>(
     Ok(reader.lexer.end()?)
 }
 
+/// Whether a row has an integer that a double can't hold, in a field that isn't known to have any.
+pub fn has_new_large_integer(values: &[Value<'_>], of: &Struct) -> bool {
+    fn is_in(value: &Value<'_>, kind: &Type) -> bool {
+        match (value, kind) {
+            (Value::Integer(it), Type::Bigint) => u128::from(it.unsigned_abs()) > EXACT_INTEGER_MAX,
+            (Value::List(items), Type::List(kind)) => items.iter().any(|it| is_in(it, kind)),
+            (Value::List(values), Type::Struct(of)) => has_new_large_integer(values, of),
+            _ => false,
+        }
+    }
+    let mut fields = values.iter().zip(&of.fields);
+    fields.any(|(value, it)| it.is_inferred && !it.has_large_integers && is_in(value, &it.kind))
+}
+
 /// JSON as a value of [`Type::Text`], in which a string has no quotes.
 pub fn unquoted(json: String) -> Value<'static> {
     without_quotes(json).map_or(Value::Null, Value::text)

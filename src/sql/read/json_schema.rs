@@ -4,6 +4,7 @@ use klamm_converters::connect_schema;
 use klamm_schema::json::{JsonSchema, Part};
 
 use super::{connect, Nesting};
+use crate::continuous::SQL_TYPE;
 use crate::data::{Field, TimeKind, Type};
 
 pub fn type_of(schema: &JsonSchema) -> Type {
@@ -60,6 +61,12 @@ fn type_names(part: Part<'_>) -> Vec<&str> {
 }
 
 fn of_name<'a>(name: &str, part: Part<'a>, nesting: &mut Nesting<Part<'a>>) -> Type {
+    if let Some(exact) = part
+        .get(SQL_TYPE)
+        .and_then(|it| serde_json::from_str(&it.to_json()).ok())
+    {
+        return exact;
+    }
     let mut inner = |keyword| {
         part.get(keyword)
             .map_or(Type::Text, |it| translate(it, nesting))
@@ -75,7 +82,7 @@ fn of_name<'a>(name: &str, part: Part<'a>, nesting: &mut Nesting<Part<'a>>) -> T
             Some(properties) => Type::of_fields(
                 properties
                     .members()
-                    .map(|(name, it)| field(name, translate(it, nesting))),
+                    .map(|(name, it)| field(name, it, translate(it, nesting))),
             ),
             None if part.get("additionalProperties").is_some_and(says_type) => {
                 Type::Map(inner("additionalProperties").into())
@@ -87,9 +94,12 @@ fn of_name<'a>(name: &str, part: Part<'a>, nesting: &mut Nesting<Part<'a>>) -> T
 }
 
 /// A `date-time` always has an offset.
-fn field(name: &str, kind: Type) -> Field {
+fn field(name: &str, part: Part<'_>, kind: Type) -> Field {
+    let time_kind = part
+        .get(SQL_TYPE)
+        .map_or(TimeKind::Instant, |_| TimeKind::Local);
     Field {
-        time_kind: (kind == Type::Timestamp).then_some(TimeKind::Instant),
+        time_kind: (kind == Type::Timestamp).then_some(time_kind),
         ..Field::new(name, kind)
     }
 }

@@ -167,6 +167,16 @@ impl<K: Clone + 'static, V: Clone + 'static> Stream<K, V> {
         })
     }
 
+    /// Adds a header to each record.
+    pub fn with_header(&self, name: &str, value: &[u8]) -> Self {
+        let header = (name.to_owned(), Some(value.to_vec()));
+        self.then(move |record, context, out| {
+            let mut headers = context.headers();
+            headers.push(header.clone());
+            context.with_headers(headers, |context| out.emit(record, context))
+        })
+    }
+
     /// Shows each record to a function. That isn't part of the transaction, so it may see a record again after a failure.
     pub fn inspect(&self, look: impl Fn(&K, &V) + Send + Sync + 'static) -> Self {
         self.filter(move |key, value| {

@@ -12,6 +12,7 @@ mod order;
 mod over;
 mod partial;
 mod sessions;
+mod upsert;
 mod waiting;
 
 pub use accumulator::{Accumulator, Call, Function};
@@ -24,6 +25,7 @@ pub use order::Order;
 pub use over::{Over, RankLimit};
 pub use partial::Partial;
 pub use sessions::Sessions;
+pub use upsert::Upsert;
 
 use bytes::Bytes;
 use klamm_streams::{MapProcessor, MapScope, Timestamp};

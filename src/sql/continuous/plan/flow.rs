@@ -4,7 +4,7 @@ use datafusion::common::DFSchema;
 
 use super::Panes;
 use crate::continuous::expression::{nullable, Expression};
-use crate::continuous::operators::{Aggregate, AsOfJoin, Join, Over, Sessions};
+use crate::continuous::operators::{Aggregate, AsOfJoin, Join, Over, Sessions, Upsert};
 use crate::continuous::step::{Check, Step, Steps};
 use crate::read::Source;
 use crate::tables::Bounds;
@@ -47,6 +47,7 @@ pub struct Stateful {
 #[derive(Clone)]
 pub enum Operator {
     Latest,
+    Upsert(Upsert),
     Aggregate(Aggregate, Option<Panes>),
     Sessions(Sessions),
     Over(Over),
@@ -59,6 +60,7 @@ impl Operator {
     pub fn name(&self) -> &'static str {
         match self {
             Operator::Latest => "latest",
+            Operator::Upsert(_) => "upsert",
             Operator::Aggregate(..) => "aggregate",
             Operator::Sessions(_) => "sessions",
             Operator::Over(_) => "over",
@@ -75,6 +77,10 @@ impl Flow {
             branches: vec![Branch { origin, steps }],
             changes,
         }
+    }
+
+    pub fn rows_change(&self) -> bool {
+        self.changes.is_some()
     }
 
     pub fn has_state(&self) -> bool {

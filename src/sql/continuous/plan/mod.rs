@@ -5,10 +5,10 @@ mod calls;
 mod clock;
 mod flow;
 mod join;
-mod keys;
 mod layout;
 mod over;
 mod panes;
+mod result;
 mod subqueries;
 
 use std::sync::Arc;
@@ -36,9 +36,12 @@ use crate::language::{
 use crate::read::Source;
 use crate::tables::{Bounds, TopicTable};
 
-pub struct Plan {
+const NOT_CONTINUOUS: &str = "it can't run continuously";
+
+/// `R` says how its rows are written.
+pub struct Plan<R = Results> {
     pub logical: LogicalPlan,
-    pub results: Results,
+    pub results: R,
     /// The inputs whose keys the results have, byte for byte.
     pub key_topics: Vec<String>,
     pub layout: Layout,
@@ -56,6 +59,45 @@ impl Plan {
         sources: &Sources,
         options: &Options,
     ) -> Result<Plan> {
+        let (mut planner, written) = Planner::new(kind, select, sources, options).await?;
+        let plan = planner
+            .plan(written)
+            .and_then(|it| planner.add_result(it, select, options));
+        plan.context(NOT_CONTINUOUS)
+    }
+
+    pub fn uses_of_integers(&self) -> Result<usize> {
+        layout::uses_of_integers(&self.logical)
+    }
+}
+
+impl Plan<()> {
+    pub(super) async fn without_result(select: &Select, sources: &Sources) -> Result<Plan<()>> {
+        let (mut planner, written) =
+            Planner::new(Kind::Table, select, sources, &Options::default()).await?;
+        planner.plan(written).context(NOT_CONTINUOUS)
+    }
+}
+
+struct Planner<'a> {
+    session: SessionState,
+    sources: &'a Sources,
+    kind: Kind,
+    dialect: Dialect,
+    grace: Option<Duration>,
+    /// `None` until an operator uses the grace.
+    delay: Option<Duration>,
+    layout: Layout,
+}
+
+impl<'a> Planner<'a> {
+    /// Also returns the query's plan as it was written.
+    async fn new(
+        kind: Kind,
+        select: &Select,
+        sources: &'a Sources,
+        options: &Options,
+    ) -> Result<(Planner<'a>, LogicalPlan)> {
         let mut config = SessionConfig::new();
         config
             .options_mut()
@@ -78,34 +120,10 @@ impl Plan {
             delay: None,
             layout: Layout::default(),
         };
-        planner
-            .plan(written, select, options)
-            .context("it can't run continuously")
+        Ok((planner, written))
     }
 
-    pub fn uses_of_integers(&self) -> Result<usize> {
-        layout::uses_of_integers(&self.logical)
-    }
-}
-
-struct Planner<'a> {
-    session: SessionState,
-    sources: &'a Sources,
-    kind: Kind,
-    dialect: Dialect,
-    grace: Option<Duration>,
-    /// `None` until an operator uses the grace.
-    delay: Option<Duration>,
-    layout: Layout,
-}
-
-impl Planner<'_> {
-    fn plan(
-        mut self,
-        mut written: LogicalPlan,
-        select: &Select,
-        options: &Options,
-    ) -> Result<Plan> {
+    fn plan(&mut self, mut written: LogicalPlan) -> Result<Plan<()>> {
         written.apply_with_subqueries(|node| {
             node.apply_expressions(|it| it.apply(check_expression))
         })?;
@@ -126,33 +144,14 @@ impl Planner<'_> {
             "a grace needs GROUP BY with tumble, hop or session, OVER with ORDER BY a timestamp, an ASOF JOIN, or a join that limits \
              time in both directions, directly on records"
         );
-        let selected = logical
-            .schema()
-            .fields()
-            .find("_key")
-            .map(|(index, _)| index);
-        let key_topics = match self.kind {
-            Kind::Stream if selected.is_none() || !self.dialect.is_first() => {
-                flow.key_topics(selected)
-            }
-            _ => Vec::new(),
-        };
-        let (mut results, columns) = Results::new(
-            self.kind,
-            logical.schema(),
-            select,
-            &select.local_times(self.sources)?,
-        )?;
-        results.has_key &= key_topics.is_empty();
-        let flow = flow.then(self.projection(&columns, logical.schema())?);
         Ok(Plan {
             logical,
-            results,
-            key_topics,
-            layout: self.layout,
+            results: (),
+            key_topics: Vec::new(),
+            layout: Layout::default(),
             delay: self.delay,
             dialect: self.dialect,
-            is_in_one_task: options.consistent == Some(true) && flow.has_state(),
+            is_in_one_task: false,
             flow,
         })
     }

@@ -9,7 +9,7 @@ use std::ops::ControlFlow;
 use std::sync::LazyLock;
 
 use anyhow::{anyhow, Result};
-use datafusion::arrow::array::AsArray;
+use datafusion::arrow::array::{AsArray, RecordBatch};
 use datafusion::arrow::datatypes::Int64Type;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{DataFrame, SQLOptions, SessionConfig, SessionContext};
@@ -36,6 +36,7 @@ use crate::tables::snapshot;
 const FIRST_OID: i64 = 16_384;
 const PARALLEL_SAMPLES: usize = 8;
 
+const SETTINGS: [(&str, Type); 2] = [("name", Type::Text), ("setting", Type::Text)];
 const TOPICS: [(&str, Type); 2] = [("oid", Type::Bigint), ("topic", Type::Text)];
 const COLUMNS: [(&str, Type); 8] = [
     ("oid", Type::Bigint),
@@ -73,6 +74,7 @@ pub struct CatalogQuery {
     syntax: Box<ast::Statement>,
     /// Selects the topics whose columns it needs, since each takes a sample.
     sampled: Option<Box<ast::Statement>>,
+    settings: RecordBatch,
 }
 
 pub fn is_read_by(syntax: &ast::Statement) -> bool {
@@ -111,12 +113,18 @@ impl CatalogQuery {
                 .map(translate)
                 .transpose()?,
             syntax: translate(syntax)?,
+            settings: table_of(
+                &SETTINGS,
+                variables
+                    .all()
+                    .map(|(name, it)| vec![Value::text(name), Value::text(it.to_owned())]),
+            )?,
         })
     }
 
     pub async fn outline(&self) -> Result<LogicalPlan> {
         let context = SessionContext::new();
-        fill_context(&context, &BTreeMap::new())?;
+        fill_context(&context, &self.settings, &BTreeMap::new())?;
         context.register_batch("columns", table_of(&COLUMNS, [])?)?;
         Ok(plan(&context, &self.syntax).await?.into_unoptimized_plan())
     }
@@ -127,7 +135,7 @@ impl CatalogQuery {
             SessionConfig::new().with_target_partitions(1),
             session.runtime.clone(),
         );
-        fill_context(&context, &topics)?;
+        fill_context(&context, &self.settings, &topics)?;
         let mut sampled = Vec::<i64>::new();
         if let Some(query) = &self.sampled {
             for batch in plan(&context, query).await?.collect().await? {
@@ -156,7 +164,11 @@ async fn plan(context: &SessionContext, syntax: &ast::Statement) -> Result<DataF
 }
 
 /// Adds everything but the columns.
-fn fill_context(context: &SessionContext, topics: &BTreeMap<i64, TopicMetadata>) -> Result<()> {
+fn fill_context(
+    context: &SessionContext,
+    settings: &RecordBatch,
+    topics: &BTreeMap<i64, TopicMetadata>,
+) -> Result<()> {
     let rows = topics
         .iter()
         .map(|(oid, it)| vec![Value::Integer(*oid), Value::text(it.name.to_string())]);
@@ -172,6 +184,7 @@ fn fill_context(context: &SessionContext, topics: &BTreeMap<i64, TopicMetadata>)
         ]
     });
     context.register_batch("types", table_of(&TYPES, types)?)?;
+    context.register_batch("settings", settings.clone())?;
     functions::register(context, topics);
     Ok(())
 }

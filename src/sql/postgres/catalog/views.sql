@@ -1,4 +1,4 @@
--- The system tables that have rows. `topics`, `columns` and `types` come from mod.rs.
+-- The system tables that have rows. `topics`, `columns`, `settings` and `types` come from mod.rs.
 
 CREATE VIEW pg_namespace AS
 SELECT *, 10 AS nspowner, NULL::text[] AS nspacl
@@ -15,6 +15,9 @@ SELECT oid, topic AS relname, 2200 AS relnamespace, 'r' AS relkind, 'p' AS relpe
        false AS relrowsecurity, false AS relforcerowsecurity, false AS relispartition,
        NULL::text[] AS reloptions, NULL::text[] AS relacl
 FROM topics;
+
+CREATE VIEW pg_settings AS
+SELECT * FROM settings;
 
 CREATE VIEW pg_tables AS
 SELECT 'public' AS schemaname, topic AS tablename, NULL::text AS tableowner FROM topics;

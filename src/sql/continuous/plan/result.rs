@@ -1,0 +1,136 @@
+//! The last steps of a plan, which give its rows the fields and the key of its result.
+
+use anyhow::Result;
+use datafusion::arrow::datatypes::Schema;
+use datafusion::common::DFSchema;
+
+use super::{columns_of, Branch, Flow, Operator, Origin, Plan, Planner};
+use crate::continuous::operators::Upsert;
+use crate::continuous::results::{Key, Results, Selected};
+use crate::continuous::step::{Check, Step};
+use crate::data::Field;
+use crate::language::{Encoding, Kind, Options, Select};
+use crate::read::Metadata;
+
+impl Planner<'_> {
+    pub(super) fn add_result(
+        mut self,
+        Plan { logical, flow, .. }: Plan<()>,
+        select: &Select,
+        options: &Options,
+    ) -> Result<Plan> {
+        let schema = logical.schema();
+        let mut selected = Selected::new(self.kind, schema, select, options.target.as_ref())?;
+        let key_column = schema.fields().find("_key").map(|(index, _)| index);
+        let may_keep_keys = self.kind == Kind::Stream
+            && options.key.is_none()
+            && (key_column.is_none() || !self.dialect.is_first());
+        let key_topics = if may_keep_keys {
+            flow.key_topics(key_column)
+        } else {
+            Vec::new()
+        };
+        selected.key.take_if(|_| !key_topics.is_empty());
+        let results = Results::new(
+            self.kind,
+            &selected,
+            options,
+            &select.local_times(self.sources)?,
+        )?;
+        selected.values.extend(selected.key);
+        let mut flow = flow.then(self.projection(&selected.values, schema)?);
+        if let Key::Fields(key, _) = &results.key {
+            flow = self.with_key(flow, key, &selected.fields)?;
+        }
+        if results.value.encoding != Encoding::Avro {
+            flow = flow.checked(&[Check::Fits(results.value.clone())]);
+        }
+        Ok(Plan {
+            logical,
+            results,
+            key_topics,
+            layout: self.layout,
+            delay: self.delay,
+            dialect: self.dialect,
+            is_in_one_task: options.consistent == Some(true) && flow.has_state(),
+            flow,
+        })
+    }
+
+    fn with_key(&mut self, rows: Flow, key: &[usize], fields: &[Field]) -> Result<Flow> {
+        let schema = DFSchema::try_from(Schema::new(Vec::from_iter(
+            fields.iter().map(Field::to_arrow),
+        )))?;
+        let mut columns = Vec::from_iter(key.iter().flat_map(|it| columns_of(&schema).nth(*it)));
+        if self.kind == Kind::Stream || rows.is_grouped_by(key) {
+            self.layout.add_input(&columns, key.len(), &schema)?;
+            return Ok(rows);
+        }
+        columns.extend(columns_of(&schema));
+        let operator = Operator::Upsert(Upsert {
+            rows_change: rows.rows_change(),
+        });
+        let input = self.keyed(rows, &columns, key.len(), &schema)?;
+        Ok(self.stateful(
+            operator,
+            key.len(),
+            vec![input],
+            &schema,
+            Some("a key's row does"),
+        ))
+    }
+}
+
+impl Flow {
+    /// Whether these columns are exactly those of `GROUP BY`, so that each row has its own key for good.
+    fn is_grouped_by(&self, columns: &[usize]) -> bool {
+        let [Branch {
+            origin: Origin::State(state),
+            steps,
+        }] = &self.branches[..]
+        else {
+            return false;
+        };
+        let mut origins = Vec::from_iter(
+            columns
+                .iter()
+                .map(|it| steps.steps.iter().try_rfold(*it, column_before)),
+        );
+        origins.sort();
+        matches!(state.operator, Operator::Aggregate(..))
+            && origins.into_iter().eq((0..state.keys).map(Some))
+            && !steps
+                .steps
+                .iter()
+                .any(|it| matches!(it, Step::Unnest { .. }))
+    }
+
+    /// The topics whose keys pass through unchanged. `selected` is the column `_key`, if the rows have one.
+    fn key_topics(&self, selected: Option<usize>) -> Vec<String> {
+        let topics = self.branches.iter().map(|it| it.key_topic(selected));
+        topics.collect::<Option<_>>().unwrap_or_default()
+    }
+}
+
+impl Branch {
+    fn key_topic(&self, selected: Option<usize>) -> Option<String> {
+        let Origin::Scan(scan) = &self.origin else {
+            return None;
+        };
+        let source = scan.source.project(scan.columns.as_deref());
+        let is_key = |column| {
+            let scanned = self.steps.steps.iter().try_rfold(column, column_before);
+            let field = scanned.and_then(|index| source.columns().nth(index));
+            field.is_some_and(|it| Metadata::named(&it.name) == Some(Metadata::Key))
+        };
+        selected.is_none_or(is_key).then_some(source.topic)
+    }
+}
+
+/// `None` if the step computes it.
+fn column_before(column: usize, step: &Step) -> Option<usize> {
+    match step {
+        Step::Project(columns) => columns[column].column,
+        _ => Some(column),
+    }
+}

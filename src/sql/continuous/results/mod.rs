@@ -1,0 +1,276 @@
+//! [`Results`]: the records that a continuous query writes, and their schemas.
+
+mod avro;
+mod columns;
+mod json;
+mod protobuf;
+
+use std::collections::BTreeSet;
+
+use anyhow::Result;
+use jiff::civil::DateTime;
+use jiff::SignedDuration;
+use klamm_schema::SchemaIdentifier;
+use klamm_serdes::{NewSchema, SchemaType};
+
+pub use avro::ORIGINAL_NAME;
+pub use columns::Selected;
+pub use json::SQL_TYPE;
+
+use super::input::InputRecord;
+use super::Change;
+use crate::data::{Field, Row, Type, Value};
+use crate::language::{Encoding, Kind, Options, MICROS_PER_DAY};
+
+/// Tells queries that the topic is read as its latest values.
+pub const TABLE_NAMESPACE: &str = "klamm.sql.table.";
+const STREAM_NAMESPACE: &str = "klamm.sql.stream.";
+/// Names the schema of JSON, so that the value itself stays plain.
+const SCHEMA_HEADER: &str = "__value_schema_id";
+
+#[derive(Clone)]
+pub struct Results {
+    pub kind: Kind,
+    pub value: Part,
+    pub(super) key: Key,
+}
+
+#[derive(Clone)]
+pub enum Key {
+    /// The input record's, or else the row's id.
+    Default,
+    /// The column `_key`, which rows have after their fields.
+    Selected,
+    /// The fields with these indexes.
+    Fields(Vec<usize>, Part),
+}
+
+/// A key or a value.
+#[derive(Clone)]
+pub struct Part {
+    pub encoding: Encoding,
+    pub fields: Vec<Field>,
+    pub schema: String,
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct SchemaIds {
+    pub key: Option<u32>,
+    pub value: u32,
+}
+
+impl Results {
+    pub(super) fn new(
+        kind: Kind,
+        selected: &Selected,
+        options: &Options,
+        local_times: &BTreeSet<String>,
+    ) -> Result<Results> {
+        let namespace = match kind {
+            Kind::Stream => STREAM_NAMESPACE,
+            Kind::Table => TABLE_NAMESPACE,
+        };
+        let part = |name, fields| {
+            Part::new(
+                options.format.unwrap_or(Encoding::Avro),
+                &format!("{namespace}{name}"),
+                fields,
+                local_times,
+            )
+        };
+        let key = match &options.key {
+            Some(names) => {
+                let indexes = selected.find_key(names)?;
+                let fields = indexes
+                    .iter()
+                    .map(|it| selected.fields[*it].clone())
+                    .collect();
+                Key::Fields(indexes, part("Key", fields)?)
+            }
+            None if selected.key.is_some() => Key::Selected,
+            None => Key::Default,
+        };
+        Ok(Results {
+            kind,
+            value: part("Row", selected.fields.clone())?,
+            key,
+        })
+    }
+
+    /// A key in JSON has none.
+    pub fn key_schema(&self) -> Option<NewSchema> {
+        match &self.key {
+            Key::Fields(_, part) if part.encoding != Encoding::Json => Some(part.new_schema()),
+            _ => None,
+        }
+    }
+
+    /// The header that each record needs.
+    pub(super) fn header(&self, ids: SchemaIds) -> Option<(&'static str, Vec<u8>)> {
+        (self.value.encoding == Encoding::Json)
+            .then(|| (SCHEMA_HEADER, SchemaIdentifier::Id(ids.value).frame(&[])))
+    }
+
+    /// The key and the value of a change's record. `input` is the record that it comes from, unless it has passed state.
+    pub(super) fn record(
+        &self,
+        ids: SchemaIds,
+        input: Option<InputRecord>,
+        Change { id, old, new }: Change,
+    ) -> (Option<Vec<u8>>, Option<Vec<u8>>) {
+        let input = input.filter(|_| self.kind == Kind::Stream);
+        let is_tombstone = input.as_ref().is_some_and(|it| it.is_tombstone);
+        let row = new.as_deref().or(old.as_deref()).unwrap_or_default();
+        let key = match (&self.key, row.last(), input) {
+            (Key::Fields(indexes, part), ..) => {
+                let values = Row::from_iter(indexes.iter().map(|it| row[*it].clone().normalized()));
+                Some(part.encode(ids.key.unwrap_or_default(), &values))
+            }
+            (Key::Selected, Some(Value::Text(selected)), _) => Some(selected.as_bytes().into()),
+            (Key::Selected, Some(Value::Bytes(selected)), _) => Some(selected.to_vec()),
+            (Key::Selected, ..) => None,
+            (Key::Default, _, Some(input)) => input.key,
+            (Key::Default, _, None) => Some(Value::List(id).to_json().to_string().into()),
+        };
+        // A tombstone is read as a row of nulls, so it stays one unless the query has computed something for it.
+        let row = new.filter(|row| {
+            !is_tombstone || !row[..self.value.fields.len()].iter().all(Value::is_null)
+        });
+        (key, row.map(|row| self.value.encode(ids.value, &row)))
+    }
+}
+
+impl Part {
+    fn new(
+        encoding: Encoding,
+        name: &str,
+        fields: Vec<Field>,
+        local_times: &BTreeSet<String>,
+    ) -> Result<Part> {
+        let schema = match encoding {
+            Encoding::Avro => avro::record_schema(&fields, name, local_times).to_string(),
+            Encoding::Json => json::schema(&fields, name, local_times),
+            Encoding::Protobuf => protobuf::schema(&fields, name)?,
+        };
+        Ok(Part {
+            encoding,
+            fields,
+            schema,
+        })
+    }
+
+    pub fn new_schema(&self) -> NewSchema {
+        NewSchema::new(self.schema_type(), self.schema.clone())
+    }
+
+    pub fn schema_type(&self) -> SchemaType {
+        match self.encoding {
+            Encoding::Avro => SchemaType::Avro,
+            Encoding::Json => SchemaType::Json,
+            Encoding::Protobuf => SchemaType::Protobuf,
+        }
+    }
+
+    /// Fails for a row that the encoding can't hold. Avro holds all.
+    pub(super) fn check(&self, row: &Row) -> Result<(), String> {
+        let mut fields = row.iter().zip(&self.fields);
+        fields.try_for_each(|(value, field)| {
+            self.check_value(value, &field.kind)
+                .map_err(|it| format!("{} has {it}", field.name))
+        })
+    }
+
+    fn check_value(&self, value: &Value<'_>, kind: &Type) -> Result<(), &'static str> {
+        let check_item = |item: &Value<'_>, kind| match item {
+            Value::Null if self.encoding == Encoding::Protobuf => {
+                Err("a null in a list or a map, which Protobuf can't hold")
+            }
+            _ => self.check_value(item, kind),
+        };
+        let mut items = value.items().iter();
+        match (value, kind) {
+            (Value::Integer(time), Type::Date | Type::Time | Type::Timestamp)
+                if !is_in_calendar(*time, kind) =>
+            {
+                Err("a time that is out of range: only Avro holds years before 1 or after 9999")
+            }
+            (_, Type::List(kind)) => items.try_for_each(|it| check_item(it, kind)),
+            (_, Type::Map(kind)) => items.try_for_each(|pair| check_item(&pair.items()[1], kind)),
+            (_, Type::Struct(of)) => items
+                .zip(&of.fields)
+                .try_for_each(|(it, field)| self.check_value(it, &field.kind)),
+            _ => Ok(()),
+        }
+    }
+
+    fn encode(&self, schema_id: u32, row: &[Value<'_>]) -> Vec<u8> {
+        let mut out = Vec::with_capacity(16 * row.len());
+        if self.encoding != Encoding::Json {
+            out.extend(SchemaIdentifier::Id(schema_id).frame(&[]));
+        }
+        match self.encoding {
+            Encoding::Avro => avro::write_fields(row, &self.fields, &mut out),
+            Encoding::Json => json::write_object(row, &self.fields, &mut out),
+            Encoding::Protobuf => protobuf::write_first_message(row, &self.fields, &mut out),
+        }
+        out
+    }
+}
+
+fn is_in_calendar(time: i64, kind: &Type) -> bool {
+    /// From 0001-01-01 to 9999-12-31.
+    const DAYS: std::ops::RangeInclusive<i64> = -719_162..=2_932_896;
+    match kind {
+        Type::Date => DAYS.contains(&time),
+        Type::Time => (0..MICROS_PER_DAY).contains(&time),
+        _ => DAYS.contains(&time.div_euclid(MICROS_PER_DAY)),
+    }
+}
+
+/// For a date, a time of day or a timestamp that [`is_in_calendar`].
+fn civil_time(time: i64, kind: &Type) -> DateTime {
+    let micros = if *kind == Type::Date {
+        time * MICROS_PER_DAY
+    } else {
+        time
+    };
+    DateTime::constant(1970, 1, 1, 0, 0, 0, 0).saturating_add(SignedDuration::from_micros(micros))
+}
+
+/// In two's complement, with as few bytes as it takes.
+fn decimal_bytes(unscaled: i128) -> Vec<u8> {
+    let sign_bits = unscaled.leading_zeros().max(unscaled.leading_ones()) as usize;
+    unscaled.to_be_bytes()[(sign_bits - 1) / 8..].into()
+}
+
+/// Whether a record of this name is a continuous query's result.
+pub fn is_result(record_name: &str) -> bool {
+    record_name.starts_with(STREAM_NAMESPACE) || record_name.starts_with(TABLE_NAMESPACE)
+}
+
+/// The name with only the characters that Avro and Protobuf allow.
+fn identifier(name: &str) -> String {
+    let prefix = if name.starts_with(|it: char| !it.is_ascii_digit()) {
+        ""
+    } else {
+        "_"
+    };
+    format!(
+        "{prefix}{}",
+        name.replace(|it: char| !it.is_ascii_alphanumeric(), "_")
+    )
+}
+
+/// A distinct [`identifier`] for each field.
+fn identifiers(fields: &[Field]) -> impl Iterator<Item = String> + '_ {
+    let mut taken = BTreeSet::from_iter(fields.iter().map(|it| it.name.clone()));
+    fields.iter().map(move |field| {
+        let plain = identifier(&field.name);
+        let mut choices = [plain.clone()]
+            .into_iter()
+            .chain((2..).map(|number| format!("{plain}_{number}")));
+        choices
+            .find(|it| *it == field.name || taken.insert(it.clone()))
+            .unwrap_or_default()
+    })
+}

@@ -1,0 +1,117 @@
+//! [`Options`]: what `WITH (…)` sets for a continuous query.
+
+use std::fmt::{self, Display};
+use std::time::Duration;
+
+use anyhow::{anyhow, bail, Context, Error, Result};
+use clap::ValueEnum;
+use datafusion::arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
+use klamm_model::TopicName;
+use serde::{Deserialize, Serialize};
+
+use super::interval_micros;
+use crate::data::Field;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Options {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consistent: Option<bool>,
+    pub dead_letters: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub format: Option<Encoding>,
+    pub grace: Option<Duration>,
+    pub idle_timeout: Option<Duration>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<Vec<String>>,
+    pub partitions: Option<i32>,
+    /// Set by `INSERT INTO`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target: Option<Target>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "snake_case")]
+pub enum Encoding {
+    Avro,
+    Json,
+    Protobuf,
+}
+
+/// Where `INSERT INTO` writes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Target {
+    pub topic: String,
+    /// As the statement lists them, if it does.
+    pub columns: Vec<String>,
+    /// Those that the stream had when the query was created.
+    pub fields: Vec<Field>,
+}
+
+impl Options {
+    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<()> {
+        match name {
+            "consistent" => self.consistent = Some(value.to_lowercase().parse().map_err(|_| anyhow!("consistent must be true or false"))?),
+            "dead_letters" => self.dead_letters = Some(value.parse::<TopicName>().map_err(Error::msg)?.to_string()),
+            "format" => self.format = Some(Encoding::from_str(value, true).map_err(|_| anyhow!("format must be avro, json or protobuf"))?),
+            "grace" => self.grace = Some(parse_duration(value)?),
+            "idle_timeout" => self.idle_timeout = Some(parse_duration(value)?),
+            "key" => self.key = Some(value.split(',').map(|it| it.trim().trim_matches('"').into()).collect()),
+            "partitions" => self.partitions = Some(value.parse().map_err(|_| anyhow!("partitions must be a number"))?),
+            _ => bail!("there is no option {name}, only consistent, dead_letters, format, grace, idle_timeout, key and partitions"),
+        }
+        Ok(())
+    }
+}
+
+impl Display for Options {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let duration = |name, it: Duration| format!("{name} = '{} seconds'", it.as_secs_f64());
+        // An insert has those of its stream.
+        let is_own = self.target.is_none();
+        let options = [
+            self.consistent.map(|it| format!("consistent = {it}")),
+            self.dead_letters
+                .as_ref()
+                .map(|it| format!("dead_letters = '{it}'")),
+            self.format
+                .filter(|_| is_own)
+                .map(|it| format!("format = '{it:?}'").to_lowercase()),
+            self.grace.map(|it| duration("grace", it)),
+            self.idle_timeout.map(|it| duration("idle_timeout", it)),
+            self.key
+                .as_ref()
+                .filter(|_| is_own)
+                .map(|it| format!("key = '{}'", it.join(", ").replace('\'', "''"))),
+            self.partitions.map(|it| format!("partitions = {it}")),
+        ];
+        match Vec::from_iter(options.into_iter().flatten()).join(", ") {
+            none if none.is_empty() => Ok(()),
+            options => write!(f, " WITH ({options})"),
+        }
+    }
+}
+
+impl Display for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let columns = Vec::from_iter(
+            self.columns
+                .iter()
+                .map(|it| format!("\"{}\"", it.replace('"', "\"\""))),
+        );
+        match columns.is_empty() {
+            true => write!(f, "\"{}\"", self.topic),
+            false => write!(f, "\"{}\" ({})", self.topic, columns.join(", ")),
+        }
+    }
+}
+
+/// Takes `10s` as well as `1 minute`.
+pub fn parse_duration(text: &str) -> Result<Duration> {
+    let micros = parse_interval_month_day_nano(text)
+        .ok()
+        .and_then(interval_micros);
+    let micros = micros.and_then(|it| it.try_into().ok());
+    micros.map(Duration::from_micros).with_context(|| {
+        format!("expected a duration such as '30 seconds' or '2 days', found '{text}'")
+    })
+}
