@@ -40,6 +40,10 @@ use read::Schemas;
 use session::{Session, Settings};
 use tables::Cluster;
 
+/// Continuous queries allocate several small blocks for each row.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Workers plan queries on these threads, which needs as much as the main thread has.
 const STACK_BYTES: usize = 8 << 20;
 
