@@ -112,7 +112,7 @@ impl<P: MapProcessor> MapScope<'_, '_, P> {
             &from,
             &to,
             direction,
-        );
+        )?;
         Ok(entries.map(move |entry| {
             let (key, value) = entry?;
             let value = rmp_serde::from_slice(&value).map_err(|error| {
@@ -142,7 +142,12 @@ impl<P: MapProcessor> MapScope<'_, '_, P> {
 
     /// Passes on a result with this key, and the time of the record or timer.
     pub fn emit(&mut self, value: P::Output) -> Result {
-        let result = Record::new(self.key.clone(), value, self.timestamp);
+        self.emit_at(Timestamp(self.timestamp), value)
+    }
+
+    /// The same with another time.
+    pub fn emit_at(&mut self, time: Timestamp, value: P::Output) -> Result {
+        let result = Record::new(self.key.clone(), value, time.0.clamp(0, TIMESTAMP_MAX));
         self.operator.out.emit(result, self.context)
     }
 

@@ -25,6 +25,8 @@ const REOPENED_KEYSPACES_MAX: usize = 1000;
 const NEW_TABLES_MAX: usize = 48;
 const COMPACTION_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+const SECTIONS: [Section; 3] = [Section::ByKey, Section::ByEventTime, Section::ByWallTime];
+
 /// The state directory of one instance.
 #[derive(Clone)]
 pub struct Disk {
@@ -50,6 +52,8 @@ pub struct DiskStore {
     keyspace: Keyspace,
     disk: Disk,
     is_empty: bool,
+    /// No key of a section is greater. New keys often are, since ids and times grow.
+    last_keys: [Key; 3],
 }
 
 impl Disk {
@@ -110,6 +114,7 @@ impl Disk {
             keyspace: open()?,
             disk: self.clone(),
             is_empty: true,
+            last_keys: SECTIONS.map(Key::new),
         };
         let Some(checkpoint) = store.get(&Key::new(Section::Checkpoint))? else {
             return Ok((store, None));
@@ -121,6 +126,14 @@ impl Disk {
                 .delete_keyspace(store.keyspace)
                 .map_err(|error| self.explain(error))?;
             store.keyspace = open()?;
+        }
+        for (index, section) in SECTIONS.into_iter().enumerate() {
+            if let Some(last) = store
+                .range(&Key::new(section), &Key::after(section))
+                .next_back()
+            {
+                store.last_keys[index] = last?.0;
+            }
         }
         Ok((store, checkpoint))
     }
@@ -195,6 +208,13 @@ impl DiskStore {
         checkpoint: Checkpoint,
     ) -> Result {
         let changes: Vec<_> = changes.collect();
+        for last in &mut self.last_keys {
+            let keys = changes
+                .iter()
+                .map(|it| it.0)
+                .filter(|it| it.first() == last.first());
+            *last = Key::from_bytes(keys.fold(&**last, Ord::max));
+        }
         let mut encoded = Vec::new();
         codec::encode(&checkpoint, &mut encoded)?;
         while self.keyspace.l0_table_count() > NEW_TABLES_MAX
@@ -241,6 +261,12 @@ fn latest_in_order<V>(changes: &[(&[u8], V)]) -> impl Iterator<Item = usize> {
 }
 
 impl Saved for DiskStore {
+    fn ends_before(&self, key: &[u8]) -> bool {
+        self.last_keys
+            .iter()
+            .any(|last| last.first() == key.first() && **last < *key)
+    }
+
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
         let value = self
             .keyspace

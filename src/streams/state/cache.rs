@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use indexmap::map::raw_entry_v1::{RawEntryApiV1, RawEntryMut};
 use indexmap::IndexMap;
 
+use super::excerpt::Excerpt;
 use super::{Bytes, Key};
 use crate::Result;
 
@@ -45,6 +46,11 @@ pub trait Saved: Send {
 
     /// Without `to` itself.
     fn range(&self, from: &[u8], to: &[u8]) -> Entries;
+
+    /// A quick test. If it holds, the key's section has no entry from this key on.
+    fn ends_before(&self, _key: &[u8]) -> bool {
+        false
+    }
 }
 
 /// An entry is addressed by its slot, which stays valid as long as the cache.
@@ -57,8 +63,9 @@ pub struct Cache {
     /// The entries that differ from the disk's. Only a range needs their order, so changes wait in `unsorted` until then.
     sorted: BTreeMap<Key, usize>,
     unsorted: Vec<usize>,
-    /// Whether the disk has any key with a prefix. Unlike for a single key, it has no quick way to tell.
-    saved_prefixes: foldhash::HashMap<Bytes, bool>,
+    /// For the prefixes that have been scanned, and the index of the last one.
+    excerpts: IndexMap<Bytes, Excerpt, foldhash::fast::RandomState>,
+    last_scanned: usize,
     heap_bytes: usize,
 }
 
@@ -89,7 +96,7 @@ impl Cache {
 
     /// An estimate of its memory.
     pub fn bytes(&self) -> usize {
-        (self.entries.len() + self.saved_prefixes.len()) * ENTRY_BYTES + self.heap_bytes
+        (self.entries.len() + self.excerpts.len()) * ENTRY_BYTES + self.heap_bytes
     }
 
     /// The key's slot, whether it has a value or not.
@@ -98,10 +105,12 @@ impl Cache {
             RawEntryMut::Occupied(entry) => return Ok(entry.index()),
             RawEntryMut::Vacant(vacant) => vacant,
         };
-        let value = self
-            .saved
-            .as_ref()
-            .map_or(Ok(None), |saved| saved.get(key))?;
+        let saved = self.saved.as_deref().filter(|it| !it.ends_before(key));
+        let value = match (saved, self.excerpts.get_index(self.last_scanned)) {
+            (None, _) => None,
+            (Some(saved), Some((prefix, it))) if key.starts_with(prefix) => it.get(saved, key)?,
+            (Some(saved), _) => saved.get(key)?,
+        };
         let (key, slot) = (Bytes::from_slice(key), vacant.index());
         self.heap_bytes += heap_bytes(Some(&key)) + heap_bytes(value.as_ref());
         let entry = Entry {
@@ -140,7 +149,9 @@ impl Cache {
         from: &Key,
         to: &Key,
     ) -> impl Iterator<Item = Result<(Key, Bytes)>> + 'a {
-        self.merged(from, to, Direction::Ascending, true)
+        self.sort();
+        let saved = self.saved.as_ref().map(|it| it.range(from, to.max(from)));
+        self.merged(from, to, Direction::Ascending, saved)
     }
 
     /// The same in either direction, for bounds that have this prefix.
@@ -150,38 +161,33 @@ impl Cache {
         from: &Key,
         to: &Key,
         direction: Direction,
-    ) -> impl Iterator<Item = Result<(Key, Bytes)>> + 'a {
-        let reads_disk = self.saved.as_ref().is_some_and(|saved| {
-            *self
-                .saved_prefixes
-                .entry(Bytes::from_slice(prefix))
-                .or_insert_with_key(|key| {
-                    self.heap_bytes += heap_bytes(Some(key));
-                    saved
-                        .range(prefix, &prefix.end_of_prefix())
-                        .next()
-                        .is_some()
-                })
-        });
-        self.merged(from, to, direction, reads_disk)
+    ) -> Result<impl Iterator<Item = Result<(Key, Bytes)>> + 'a> {
+        self.sort();
+        let saved = self.saved.as_deref().filter(|it| !it.ends_before(from));
+        if let Some(saved) = saved {
+            let entry = self.excerpts.raw_entry_mut_v1().from_key(&**prefix);
+            self.last_scanned = entry.index();
+            if let RawEntryMut::Vacant(vacant) = entry {
+                let excerpt = Excerpt::read(saved, prefix)?;
+                self.heap_bytes += prefix.len() + excerpt.bytes();
+                vacant.insert(Bytes::from_slice(prefix), excerpt);
+            }
+        }
+        let saved = saved.map(|it| self.excerpts[self.last_scanned].range(it, from, to));
+        Ok(self.merged(from, to, direction, saved))
     }
 
     fn merged<'a>(
-        &'a mut self,
+        &'a self,
         from: &Key,
         to: &Key,
         direction: Direction,
-        reads_disk: bool,
+        saved: Option<impl DoubleEndedIterator<Item = Result<(Key, Bytes)>> + 'a>,
     ) -> impl Iterator<Item = Result<(Key, Bytes)>> + 'a {
-        self.sort();
         let (to, entries) = (to.max(from), &self.entries);
         let mut changed = direction.apply(self.sorted.range(from..to)).peekable();
-        let saved = self
-            .saved
-            .as_ref()
-            .filter(|_| reads_disk)
-            .map(|saved| saved.range(from, to));
-        let mut saved = direction.apply(saved.into_iter().flatten()).peekable();
+        let mut saved = saved.map(|it| direction.apply(it));
+        let mut saved = std::iter::from_fn(move || saved.as_mut()?.next()).peekable();
         std::iter::from_fn(move || loop {
             let is_next = |(key, _): &(&Key, _)| match saved.peek() {
                 Some(next) => next

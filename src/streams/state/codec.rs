@@ -31,8 +31,15 @@ pub enum Section {
 }
 
 /// The key of an entry.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key(Bytes);
+
+/// A `SmallVec` would clone its bytes one by one.
+impl Clone for Key {
+    fn clone(&self) -> Key {
+        Key::from_bytes(self)
+    }
+}
 
 impl Key {
     pub fn new(section: Section) -> Key {

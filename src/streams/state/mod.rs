@@ -6,6 +6,7 @@
 mod agenda;
 mod cache;
 pub mod codec;
+mod excerpt;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

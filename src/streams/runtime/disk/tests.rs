@@ -20,6 +20,7 @@ const CHECKPOINT: Checkpoint = Checkpoint {
 enum Step {
     Set(i64, Option<u8>),
     TakeFirst,
+    Scan(i64, i64),
     Commit,
     Save,
 }
@@ -28,8 +29,9 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
         300 => (0..700i64, prop::option::weighted(0.8, any::<u8>())).prop_map(|(key, value)| Step::Set(key, value)),
         60 => Just(Step::TakeFirst),
+        30 => (0..700i64, 0..256i64).prop_map(|(from, count)| Step::Scan(from, (from + count).min(from | 255))),
         10 => Just(Step::Commit),
-        1 => Just(Step::Save),
+        2 => Just(Step::Save),
     ];
     vec(step, 2000)
 }
@@ -44,7 +46,9 @@ proptest! {
     #[test]
     fn a_store_and_its_changelog_equal_a_map(steps in steps()) {
         let directory = tempfile::tempdir().unwrap();
-        let (mut saved, _) = open(&directory).store("s", 0, |_| true).unwrap();
+        let disk = open(&directory);
+        let reopen = || disk.store("s", 0, |_| true).unwrap().0;
+        let mut saved = reopen();
         let mut store = Store::open("s", "numbers", saved.cache()).unwrap();
         let (mut model, mut changelog) = (BTreeMap::new(), BTreeMap::new());
         for step in steps {
@@ -61,6 +65,15 @@ proptest! {
                     prop_assert_eq!(&first, &model.pop_first().map(|it| it.0));
                     first.inspect(|key| drop(store.remove(key).unwrap()));
                 }
+                Step::Scan(from, to) => {
+                    let [from, to] = [from, to].map(Key::due);
+                    let mut expected = Vec::from_iter(model.range(&from..&to).map(|(key, it)| (key.clone(), *it)));
+                    for direction in [Direction::Ascending, Direction::Descending] {
+                        let found = store.cache.scan(&Key::from_bytes(&from[..8]), &from, &to, direction).unwrap();
+                        prop_assert!(found.map(Result::unwrap).map(|(key, it)| (key, it[it.len() - 1])).eq(expected.clone()));
+                        expected.reverse();
+                    }
+                }
                 Step::Commit | Step::Save => {
                     store.cache.log_changes(|key, value| {
                         changelog.remove(&Key::from_bytes(key));
@@ -69,15 +82,13 @@ proptest! {
                     prop_assert_eq!(&changelog, &model);
                     if let Step::Save = step {
                         saved.save(store.cache.unsaved(), CHECKPOINT).unwrap();
+                        if model.len() % 2 == 0 {
+                            saved = reopen();
+                        }
                         store.cache = saved.cache();
                     }
                     let all = store.cache.range(&Key::due(0), &Key::due(700)).map(Result::unwrap);
                     prop_assert!(all.map(|(key, it)| (key, it[it.len() - 1])).eq(model.clone()));
-                    for prefix in [Key::due(255), Key::from_bytes(&Key::due(256)[..8])] {
-                        let found = store.cache.scan(&prefix, &prefix, &prefix.end_of_prefix(), Direction::Descending);
-                        let expected = model.keys().rev().filter(|it| it.starts_with(&prefix));
-                        prop_assert!(found.map(|it| it.unwrap().0).eq(expected.cloned()));
-                    }
                 }
             }
         }
