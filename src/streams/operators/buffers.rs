@@ -14,6 +14,7 @@ const FLUSH_BYTES: usize = 8 << 20;
 const FLUSH_VALUE_BYTES: usize = 128 << 10;
 /// A larger value is passed on at once, so that it fits into a record.
 const VALUE_BYTES_MAX: usize = 512 << 10;
+const CHUNK_BYTES_MAX: usize = 32 << 10;
 const ENTRY_BYTES: usize = 160;
 const BATCH_RECORDS: usize = 256;
 
@@ -46,6 +47,13 @@ impl<W: Clone> Total<W> {
     }
 }
 
+fn bytes_of(headers: &Headers) -> usize {
+    headers
+        .iter()
+        .map(|(name, it)| name.len() + it.as_ref().map_or(0, Vec::len))
+        .sum()
+}
+
 type Batch<K, V> = Vec<(V, (K, i64, Headers))>;
 
 impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Stream<K, V> {
@@ -62,26 +70,14 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Stream<K, V> {
         W: Clone + Default + Send + 'static,
     {
         let (results, out) = self.with_same_keys();
-        let flushed = out.clone();
-        let buffer = self.add_buffer(move |buffer, context| {
-            let totals: Totals<K, W> = std::mem::take(context.buffer(buffer));
-            let mut totals = Vec::from_iter(totals.by_key);
-            // So that none makes another one late.
-            totals.sort_by_cached_key(|(_, total)| total.timestamp);
-            totals
-                .into_iter()
-                .try_for_each(|(key, total)| total.emit(key, &flushed, context))
-        });
+        let buffer = self.add_totals(out.clone());
         self.attach(move |record, context| {
             let headers = context.headers();
-            let header_bytes: usize = headers
-                .iter()
-                .map(|(name, it)| name.len() + it.as_ref().map_or(0, Vec::len))
-                .sum();
+
             let totals: &mut Totals<K, W> = context.buffer(buffer);
             let entry = totals.by_key.entry(record.key);
             let (index, total) = (entry.index(), entry.or_default());
-            let bytes = ENTRY_BYTES + header_bytes + add(&mut total.value, record.value);
+            let bytes = ENTRY_BYTES + bytes_of(&headers) + add(&mut total.value, record.value);
             totals.bytes = totals.bytes + bytes - std::mem::replace(&mut total.bytes, bytes);
             (total.timestamp, total.headers) = (total.timestamp.max(record.timestamp.0), headers);
             let oversized =
@@ -90,6 +86,45 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Stream<K, V> {
             oversized
                 .flatten()
                 .map_or(Ok(()), |(key, total)| total.emit(key, &out, context))
+        });
+        results
+    }
+
+    /// Like [`Stream::combine`], for a function that appends each value's bytes to a chunk. The values of a chunk have the same
+    /// headers, and only a single value makes it larger than 32 KiB.
+    pub fn in_chunks(
+        &self,
+        append: impl Fn(&mut Vec<u8>, V) + Send + Sync + 'static,
+    ) -> Stream<K, Vec<u8>>
+    where
+        K: Eq + Hash,
+    {
+        let (results, out) = self.with_same_keys();
+        let buffer = self.add_totals(out.clone());
+        self.attach(move |record, context| {
+            let headers = context.headers();
+            let chunks: &mut Totals<K, Vec<u8>> = context.buffer(buffer);
+            let entry = chunks.by_key.entry(record.key);
+            let (index, chunk) = (entry.index(), entry.or_default());
+            let (start, bytes_before) = (chunk.value.len(), chunk.bytes);
+            append(&mut chunk.value, record.value);
+            let fits = chunk.value.len() <= CHUNK_BYTES_MAX && chunk.headers == headers;
+            let finished = (start > 0 && !fits).then(|| {
+                let value = chunk.value.split_off(start);
+                std::mem::replace(
+                    chunk,
+                    Total {
+                        value,
+                        ..Total::default()
+                    },
+                )
+            });
+            chunk.bytes = ENTRY_BYTES + bytes_of(&headers) + chunk.value.capacity();
+            (chunk.timestamp, chunk.headers) = (chunk.timestamp.max(record.timestamp.0), headers);
+            chunks.bytes = chunks.bytes + chunk.bytes - bytes_before;
+            let finished = finished.map(|it| (chunks.by_key.keys()[index].clone(), it));
+            context.state.needs_flush |= chunks.bytes > FLUSH_BYTES;
+            finished.map_or(Ok(()), |(key, it)| it.emit(key, &out, context))
         });
         results
     }
@@ -145,6 +180,18 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Stream<K, V> {
         });
         self.attach(move |record, context| out.emit(record, context));
         results
+    }
+
+    fn add_totals<W: Clone + Send + 'static>(&self, out: Outlet<K, W>) -> BufferId {
+        self.add_buffer(move |buffer, context| {
+            let totals: Totals<K, W> = std::mem::take(context.buffer(buffer));
+            let mut totals = Vec::from_iter(totals.by_key);
+            // So that none makes another one late.
+            totals.sort_by_cached_key(|(_, total)| total.timestamp);
+            totals
+                .into_iter()
+                .try_for_each(|(key, total)| total.emit(key, &out, context))
+        })
     }
 
     fn add_buffer(

@@ -14,6 +14,8 @@ use crate::{Result, Topic};
 #[derive(Clone)]
 pub(super) enum Placement<K> {
     Unknown,
+    /// The records of a key are in one partition, but it isn't known in which.
+    Together,
     /// By the hash of its bytes in stores.
     Internal,
     /// All keys are in the first partition.
@@ -34,10 +36,11 @@ impl<K: Clone + 'static> Placement<K> {
 
     /// Where both sides of a join go. The right one stays if it can, since it is usually a table.
     pub fn for_join(left: &Placement<K>, right: &Placement<K>) -> Placement<K> {
-        match (left, right) {
-            (Placement::Unknown, Placement::Unknown) => Placement::Internal,
-            (known, Placement::Unknown) | (_, known) => known.clone(),
-        }
+        let is_known = |it: &&Self| !matches!(it, Placement::Unknown | Placement::Together);
+        [right, left]
+            .into_iter()
+            .find(is_known)
+            .map_or(Placement::Internal, Placement::clone)
     }
 
     fn partition(
@@ -57,7 +60,9 @@ impl<K: Clone + 'static> Placement<K> {
                     partitions,
                 ))
             }
-            Placement::Internal | Placement::Unknown => Ok(partition_of_key(stored, partitions)),
+            Placement::Internal | Placement::Together | Placement::Unknown => {
+                Ok(partition_of_key(stored, partitions))
+            }
         }
     }
 }
@@ -97,6 +102,20 @@ impl<K: Data, V: Data> Stream<K, V> {
     /// committed together. But instances can't share their work.
     pub fn in_one_task(&self, name: &str) -> Self {
         self.moved(name, Placement::OneTask)
+    }
+
+    /// Like [`Stream::flat_map`], for a function that never makes the same key from two different ones. The records are
+    /// repartitioned before it if they need to be, and its results stay in their task.
+    pub fn split_keys<L: Data, W: Clone + 'static, I: IntoIterator<Item = (L, W)>>(
+        &self,
+        name: &str,
+        split: impl Fn(K, V) -> I + Send + Sync + 'static,
+    ) -> Stream<L, W> {
+        let mut results = self.by_key(name).flat_map(split);
+        if let Placement::Unknown = results.placement {
+            results.placement = Placement::Together;
+        }
+        results
     }
 
     pub(super) fn by_key(&self, name: &str) -> Self {
