@@ -1,4 +1,4 @@
-//! For `klamm mirror`: a client of Apache Kafka, and requests that the library has no methods for.
+//! For `klamm mirror` and `klamm-streams`: a client of Apache Kafka, and requests that the library has no methods for.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,6 +42,11 @@ impl Raw<'_> {
         since: Instant,
     ) -> Result<Arc<TopicMetadata>, ClientError> {
         self.0.topic_since(name, since).await
+    }
+
+    /// Refreshes several topics with one request, for [`Self::topic_since`].
+    pub async fn prefetch_topics(self, names: &[&str]) {
+        self.0.prefetch_topics(names).await;
     }
 
     /// Asks this broker, or any. The request must not wait there.

@@ -14,6 +14,7 @@ pub struct Config {
     pub(crate) dead_letters: Option<String>,
     pub(crate) cache_bytes: usize,
     pub(crate) commit_interval: Duration,
+    pub(crate) uses_event_time: bool,
     pub(crate) idle_timeout_ms: i64,
     pub(crate) live_delay_ms: Option<i64>,
     pub(crate) upstreams: BTreeMap<String, Upstream>,
@@ -31,6 +32,7 @@ impl Config {
             dead_letters: None,
             cache_bytes: 32 << 20,
             commit_interval: Duration::from_millis(10),
+            uses_event_time: true,
             idle_timeout_ms: 10_000,
             live_delay_ms: None,
             upstreams: BTreeMap::new(),
@@ -75,6 +77,13 @@ impl Config {
     /// loaded with any pauses, but their last windows stay open.
     pub fn idle_only_when_live(mut self, delay: Duration) -> Config {
         self.live_delay_ms = Some(millis(delay));
+        self
+    }
+
+    /// For a topology without windows and timers, which then costs less while it is idle. Event time no longer passes through
+    /// repartition topics.
+    pub fn without_event_time(mut self) -> Config {
+        self.uses_event_time = false;
         self
     }
 

@@ -243,7 +243,19 @@ async fn call_leader(
 ) -> Result<fetch::Response, ClientError> {
     let connection = shared.client.broker(leader, Purpose::Fetch).await?;
     let wait = Duration::from_millis(u64::try_from(fetch_request.max_wait_ms).unwrap_or(0));
-    connection.call::<fetch::Api>(fetch_request, wait).await
+    let mut max_wait = shared.max_wait.subscribe();
+    tokio::select! {
+        biased;
+        response = connection.call::<fetch::Api>(fetch_request, wait) => return response,
+        _ = max_wait.wait_for(|it| *it < wait) => {}
+    }
+    let immediate = fetch::Request {
+        max_wait_ms: 0,
+        ..fetch_request.clone()
+    };
+    connection
+        .call::<fetch::Api>(&immediate, Duration::ZERO)
+        .await
 }
 
 /// Returns when a response is late and the broker no longer serves one of the partitions.
@@ -352,6 +364,8 @@ async fn refresh_leaders(shared: Arc<Shared>) {
     let since = Instant::now();
     let assigned = shared.state().assigned().into_iter();
     let topics: BTreeSet<Arc<str>> = assigned.map(|(topic, _)| topic).collect();
+    let names = Vec::from_iter(topics.iter().map(|it| &**it));
+    shared.client.prefetch_topics(&names).await;
     for topic in topics {
         // If this fails, the known leaders stay in use.
         let _ = shared.client.topic_since(&topic, since).await;

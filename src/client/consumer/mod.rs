@@ -27,7 +27,7 @@ use std::mem::take;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use tokio::sync::Notify;
+use tokio::sync::{watch, Notify};
 use tokio::task::JoinHandle;
 use tokio::time::{timeout_at, Instant};
 
@@ -80,6 +80,8 @@ struct Shared {
     markers: Markers,
     state: Mutex<State>,
     budget: Arc<FetchBudget>,
+    /// Replaces that of the config.
+    max_wait: watch::Sender<Duration>,
     /// Wakes the driver when a request may be due.
     wake_driver: Notify,
     /// Wakes a waiting poll when there are records, errors or group events.
@@ -204,6 +206,7 @@ impl Consumer {
             shared: Arc::new(Shared {
                 client,
                 budget: FetchBudget::new(config.buffer_bytes),
+                max_wait: watch::Sender::new(config.max_wait.min(FOREVER)),
                 config: config.bounded(),
                 isolation,
                 markers,
@@ -415,6 +418,12 @@ impl Consumer {
         {
             self.shared.wake_driver.notify_one();
         }
+    }
+
+    /// Changes [`ConsumerConfig::max_wait`]. Running fetches that would wait longer are repeated without a wait.
+    #[doc(hidden)]
+    pub fn set_max_wait(&self, wait: Duration) {
+        self.shared.max_wait.send_replace(wait);
     }
 
     /// The offsets that these start positions mean now.

@@ -153,7 +153,8 @@ impl InputQueue {
             }
             task.follow_upstream(self.source, upstream.is_ordered(), self.confirmed);
         } else if let Some(quiet_ms) = self.take_quiet_ms() {
-            task.stayed_quiet(self.source, quiet_ms, now);
+            let age_ms = self.quiet_until.map_or(0, |at| millis(at.elapsed()));
+            task.stayed_quiet(self.source, quiet_ms, now - age_ms);
         }
     }
 

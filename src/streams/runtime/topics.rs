@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use klamm_client::raw::Raw;
 use klamm_client::{
     Admin, Client, ClientError, GroupOffsets, Isolation, NewTopic, Resource, TopicMetadata,
 };
@@ -10,6 +11,7 @@ use klamm_model::{ErrorCode, Offset, TopicId};
 use klamm_protocol::describe_configs::ConfigSource;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
+use tokio::time::Instant;
 
 use super::RETRY_BACKOFF;
 use crate::task::{Layout, Plan, Stage};
@@ -76,11 +78,13 @@ impl Topics {
 
     /// Waits until a topic is replaced or gets more partitions. The requests also reveal a leader that was deposed without noticing,
     /// whose partitions would seem idle.
-    pub async fn until_changed(self, admin: Admin) -> Error {
+    pub async fn until_changed(self, client: Client) -> Error {
         loop {
             tokio::time::sleep(WATCH_INTERVAL).await;
+            let (since, names) = (Instant::now(), Vec::from_iter(self.known().map(|it| it.0)));
+            Raw(&client).prefetch_topics(&names).await;
             for (name, id, partitions) in Vec::from_iter(self.known()) {
-                let has_changed = has_changed(&admin, name, id, partitions).await;
+                let has_changed = has_changed(&client, since, name, id, partitions).await;
                 if has_changed.unwrap_or_else(|error| is_unknown(&error)) {
                     return changed(name);
                 }
@@ -89,13 +93,22 @@ impl Topics {
     }
 
     /// Before a commit of these offsets. Once an input has more partitions, its records may have missed the state of their keys.
-    pub async fn confirm_partitions(&self, admin: Admin, offsets: &GroupOffsets) -> Result {
+    pub async fn confirm_partitions(&self, client: &Client, offsets: &GroupOffsets) -> Result {
         let (layout, plan) = (&self.layout, &self.layout.plan);
         for (id, name) in layout.topics.iter().enumerate() {
             let has_state = plan.stores_of(plan.sources[id].stage).next().is_some();
             let matters =
                 has_state && !plan.is_repartition(id) && offsets.keys().any(|it| it.0 == *name);
-            if matters && has_changed(&admin, name, self.ids[id], layout.partitions[id]).await? {
+            if matters
+                && has_changed(
+                    client,
+                    Instant::now(),
+                    name,
+                    self.ids[id],
+                    layout.partitions[id],
+                )
+                .await?
+            {
                 return Err(changed(name));
             }
         }
@@ -115,12 +128,13 @@ impl Topics {
 }
 
 async fn has_changed(
-    admin: &Admin,
+    client: &Client,
+    since: Instant,
     name: &str,
     id: TopicId,
     partitions: i32,
 ) -> Result<bool, ClientError> {
-    let topic = admin.describe_topic(name).await?;
+    let topic = Raw(client).topic_since(name, since).await?;
     Ok(topic.id != id || count(&topic) > partitions)
 }
 

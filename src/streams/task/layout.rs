@@ -41,6 +41,10 @@ impl Layout {
         self.config.upstreams.get(&self.topics[source])
     }
 
+    pub fn has_announcements(&self, source: SourceId) -> bool {
+        self.config.uses_event_time && self.plan.is_repartition(source)
+    }
+
     pub fn tasks_of(&self, stage: Stage) -> i32 {
         self.plan
             .sources_of(stage)

@@ -42,6 +42,8 @@ pub struct Task {
     checks_placement: bool,
     /// For each source.
     decoded_ahead: Vec<VecDeque<(Offset, DecodedAhead)>>,
+    /// Set while no task has a use for its announcements.
+    pub is_resting: bool,
     pub state: State,
 }
 
@@ -120,6 +122,7 @@ impl Task {
             stage,
             delivery,
             checks_placement,
+            is_resting: false,
             state,
         })
     }
@@ -225,6 +228,24 @@ impl Task {
         }
     }
 
+    /// Whether it has a timer, or an input that has yet to become idle.
+    pub fn waits_for_time(&mut self) -> Result<bool> {
+        let Layout { plan, config, .. } = &*self.layout;
+        for id in plan.stores_of(self.stage) {
+            for section in [Section::ByEventTime, Section::ByWallTime] {
+                if self.state.stores[id]
+                    .first_due(section, i64::MAX)?
+                    .is_some()
+                {
+                    return Ok(true);
+                }
+            }
+        }
+        let is_active =
+            |id: SourceId| self.state.inputs[id].progress().quiet_ms < config.idle_timeout_ms;
+        Ok(config.uses_event_time && plan.sources_of(self.stage).any(is_active))
+    }
+
     /// Updates the bounds of event time, expires what is due, and announces the progress.
     pub fn tick(&mut self, now: i64, outbox: &mut Outbox) -> Result {
         let layout = self.layout.clone();
@@ -239,6 +260,7 @@ impl Task {
                 .upstream
                 .as_ref()
                 .filter(|it| layout.plan.stage_of(it) == self.stage)
+                .filter(|_| layout.has_announcements(id) && !self.is_resting)
             {
                 self.announce(id, lineage, now, outbox)?;
             }

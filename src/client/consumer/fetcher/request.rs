@@ -47,7 +47,9 @@ pub(super) fn fetch_request(
     }
     fetch::Request {
         max_wait_ms: match kind {
-            FetchKind::LongPoll => i32::try_from(config.max_wait.as_millis()).unwrap_or(i32::MAX),
+            FetchKind::LongPoll => {
+                i32::try_from(shared.max_wait.borrow().as_millis()).unwrap_or(i32::MAX)
+            }
             FetchKind::Immediate => 0,
         },
         min_bytes: 1,

@@ -4,6 +4,7 @@
 //! their caches, and rebuilds them from what is committed.
 
 mod rebalance;
+mod rest;
 mod upkeep;
 
 use std::collections::BTreeMap;
@@ -17,7 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout, Instant};
 use tokio_util::sync::CancellationToken;
 
-use super::assigned::{Assigned, Phase, Running, TaskId, TICK_INTERVAL};
+use super::assigned::{Assigned, Phase, Running, TaskId};
 use super::disk::Disk;
 use super::input::Pause;
 use super::restore::{Job, Restorer};
@@ -27,6 +28,7 @@ use super::{block_on, Status, RETRY_BACKOFF};
 use crate::task::Outbox;
 use crate::{Error, Result};
 use rebalance::Losses;
+use rest::Rest;
 use upkeep::Upkeep;
 
 /// While there is a backlog, throughput matters more than latency.
@@ -59,6 +61,7 @@ pub struct Worker {
     /// The record at which each partition has failed, if any, and why.
     malformed: BTreeMap<(String, i32), (Offset, Error)>,
     upkeep: Upkeep,
+    rest: Rest,
     mailbox: mpsc::UnboundedReceiver<Message>,
     queries: Vec<Query>,
     status: watch::Sender<Status>,
@@ -91,6 +94,7 @@ impl Worker {
             backoff: RETRY_BACKOFF,
             malformed: BTreeMap::new(),
             upkeep: Upkeep::new(),
+            rest: Rest::new(),
             mailbox,
             queries: Vec::new(),
             status,
@@ -196,7 +200,7 @@ impl Worker {
     async fn serve(&mut self) -> Result {
         let mut has_work = false;
         let mut watcher = JoinSet::new();
-        watcher.spawn(self.topics.clone().until_changed(self.client.admin()));
+        watcher.spawn(self.topics.clone().until_changed(self.client.clone()));
         while !self.stop.is_cancelled() {
             if let Some(change) = watcher.try_join_next() {
                 return Err(match change {
@@ -207,6 +211,7 @@ impl Worker {
                 });
             }
             self.receive(has_work).await?;
+            self.rest_or_wake()?;
             has_work = self.take_turns().await?;
         }
         self.commit().await?;
@@ -216,9 +221,10 @@ impl Worker {
 
     /// Handles what has arrived, and waits for that unless the tasks have work.
     async fn receive(&mut self, has_work: bool) -> Result {
+        let longest = self.rest.poll_timeout();
         let wait = self
             .commit_deadline()
-            .map_or(TICK_INTERVAL, |at| (at - Instant::now()).min(TICK_INTERVAL));
+            .map_or(longest, |at| (at - Instant::now()).min(longest));
         tokio::select! {
             biased;
             polled = self.consumer.poll_until_rebalance(wait) => match polled? {
@@ -242,10 +248,14 @@ impl Worker {
 
     fn enqueue(&mut self, batches: Batches) {
         for batch in batches {
-            let queue = self.queue(batch.topic(), batch.partition());
-            queue
-                .expect("each assigned partition has a queue")
-                .push(batch);
+            let queue = self
+                .queue(batch.topic(), batch.partition())
+                .expect("each assigned partition has a queue");
+            let source = queue.source;
+            queue.push(batch);
+            if !self.topics.layout.has_announcements(source) {
+                self.rest.active_at = Instant::now();
+            }
         }
     }
 
@@ -259,6 +269,7 @@ impl Worker {
                     .filter(|_| !job.wanted.is_cancelled())
                 {
                     assigned.phase = Phase::Running(running?);
+                    self.rest.active_at = Instant::now();
                 }
             }
         }
@@ -344,8 +355,7 @@ impl Worker {
         // Side by side, so that the confirmation delays no result.
         let (sent, confirmed) = tokio::join!(
             self.writer.send_offsets(&self.consumer, &offsets),
-            self.topics
-                .confirm_partitions(self.client.admin(), &offsets),
+            self.topics.confirm_partitions(&self.client, &offsets),
         );
         sent.and(confirmed)?;
         let ends = self.writer.commit().await?;

@@ -9,6 +9,7 @@ use klamm_client::{
     StartAt, TopicPartition,
 };
 use klamm_model::Offset;
+use tokio::time::Instant;
 
 use super::Worker;
 use crate::runtime::assigned::{Phase, Running, TaskId};
@@ -18,7 +19,7 @@ use crate::{Error, Result};
 
 const FETCH_BUFFER_BYTES: usize = 4 << 20;
 /// Each empty fetch confirms that partitions are quiet, and lets resumed ones join the next.
-const FETCH_WAIT: Duration = Duration::from_millis(100);
+pub const FETCH_WAIT: Duration = Duration::from_millis(100);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The partitions that the consumer has given up. One that it has got back since may have had another owner meanwhile.
@@ -86,6 +87,7 @@ impl Worker {
             self.add_queue((topic.into(), partition), position)?;
         }
         self.upkeep.assignment_changed();
+        self.rest.active_at = Instant::now();
         Ok(())
     }
 
