@@ -46,6 +46,9 @@ struct Scanned {
 
 impl Scanned {
     fn add(&mut self, scan: usize, id: Row, row: Result<Row, FormatError>) {
+        if self.changes.is_empty() {
+            self.changes = Vec::with_capacity(1);
+        }
         match row {
             Ok(row) => self.changes.push((
                 scan,
@@ -112,7 +115,8 @@ impl Input {
     ) -> Result<()> {
         let (scan, decoder, steps) = &self.scans[index];
         let id_of = |at: usize| [partition.into(), records[at].offset.0].map(Value::Integer);
-        let (mut cells, mut decoded) = (Vec::new(), Vec::new());
+        let mut cells = Vec::with_capacity(scanned.len() * steps.input.fields().len());
+        let mut decoded = Vec::with_capacity(scanned.len());
         for (at, record) in records[..scanned.len()]
             .iter()
             .enumerate()
@@ -153,7 +157,8 @@ impl Input {
         }
         for produced in steps.run(batch)? {
             let at = decoded[produced.input];
-            let id = id_of(at).into_iter().chain(produced.id_suffix).collect();
+            let mut id = Row::from(id_of(at));
+            id.extend(produced.id_suffix);
             scanned[at].add(index, id, produced.row.map_err(FormatError::Malformed));
         }
         Ok(())

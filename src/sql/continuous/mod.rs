@@ -3,6 +3,7 @@
 //! Each operator takes the [`Change`]s of its input's rows, and passes on those of its own. So the result always equals the query
 //! over the records that have been read, in whichever order they came.
 
+mod compact;
 mod expression;
 mod input;
 mod operators;
@@ -10,6 +11,9 @@ mod plan;
 mod results;
 mod step;
 mod topology;
+
+use std::sync::atomic::AtomicU64;
+use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
 
@@ -22,11 +26,19 @@ use crate::data::{Row, Value};
 
 /// A store's keys have several of these, with escapes.
 const KEY_BYTES_MAX: usize = 16_000;
+/// The names of most entries fit without growing.
+const NAME_BYTES: usize = 48;
 /// An error may quote a whole value.
 const REASON_CHARS_MAX: usize = 500;
 
-/// How the message of a [`Failure`] begins.
-pub const FAILED_ROW: &str = "can't compute the row";
+/// The rows that fail after an operator with state. The library reports the malformed records.
+#[derive(Default)]
+pub struct FailedRows {
+    /// How many have become dead letters.
+    pub set_aside: AtomicU64,
+    /// The one that stops a query without dead letters.
+    pub fatal: Mutex<Option<Failure>>,
+}
 
 /// A row is added, updated or removed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -57,7 +69,7 @@ type Outcome = Result<Change, Failure>;
 
 /// Why a row can't be computed.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("{FAILED_ROW} {id}: {reason}")]
+#[error("can't compute the row {id}: {reason}")]
 pub struct Failure {
     id: serde_json::Value,
     reason: String,
@@ -82,7 +94,7 @@ fn retry_later(error: datafusion::error::DataFusionError) -> klamm_streams::Erro
 }
 
 fn sortable(values: &[Value<'_>]) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    let mut bytes = Vec::with_capacity(NAME_BYTES);
     values.iter().for_each(|it| it.write_sortable(&mut bytes));
     bytes
 }

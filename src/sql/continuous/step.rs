@@ -11,7 +11,7 @@ use datafusion::common::Result;
 
 use super::expression::{Expression, Failures};
 use super::{check_key_size, Change, Failure, Outcome};
-use crate::data::{batch_of, value_at, with_plain_type, Row, Value};
+use crate::data::{append_column, batch_of, Row, Value};
 
 /// What happens to rows between a scan or an operator, and the next operator or the result.
 #[derive(Clone)]
@@ -74,30 +74,41 @@ impl Steps {
         for step in &self.steps {
             rows.apply(step)?;
         }
-        let columns = Vec::from_iter(rows.batch.columns().iter().map(with_plain_type));
-        let row_at = |index| {
-            let mut row = Row::with_capacity(columns.len());
-            for column in &columns {
-                row.push(value_at(column, index).map_err(|it| it.message().into_owned())?);
-            }
+        let columns = rows.batch.columns();
+        let mut results = Vec::from_iter(
+            rows.inputs
+                .iter()
+                .map(|_| Ok(Row::with_capacity(columns.len()))),
+        );
+        columns
+            .iter()
+            .for_each(|it| append_column(it, &mut results));
+        let check = |row| {
             self.checks
                 .iter()
                 .try_for_each(|it| it.apply(&row))
                 .map(|()| row)
         };
         let mut produced = std::mem::take(&mut rows.failed);
-        produced.extend((0..rows.inputs.len()).map(|index| rows.produced(index, row_at(index))));
+        produced.extend(
+            results
+                .into_iter()
+                .enumerate()
+                .map(|(index, row)| rows.produced(index, row.and_then(check))),
+        );
         Ok(produced)
     }
 
     /// Returns each outcome with the index of its change. A row that fails is absent from then on, so only its arrival is reported.
     pub fn run_changes(&self, changes: Vec<Change>) -> Result<Vec<(usize, Outcome)>> {
-        let (mut ids, mut inputs, mut cells) = (Vec::new(), Vec::new(), Vec::new());
+        let count = changes.len();
+        let (mut ids, mut inputs) = (Vec::with_capacity(count), Vec::with_capacity(2 * count));
+        let mut cells = Vec::with_capacity(2 * count * self.input.fields().len());
         for (index, Change { id, old, new }) in changes.into_iter().enumerate() {
             ids.push((id, new != self.empty_row));
             for (row, is_new) in [(old, false), (new, true)] {
                 inputs.extend(row.is_some().then_some((index, is_new)));
-                cells.extend(row.into_iter().flatten());
+                cells.append(&mut row.unwrap_or_default());
             }
         }
         let mut produced = self.run(batch_of(&self.input, &cells, inputs.len())?)?;
@@ -105,11 +116,16 @@ impl Steps {
             (inputs[a.input].0, &a.id_suffix).cmp(&(inputs[b.input].0, &b.id_suffix))
         };
         produced.sort_by(compare);
-        let mut outcomes = Vec::new();
+        let mut outcomes = Vec::with_capacity(count);
         for versions in produced.chunk_by_mut(|a, b| compare(a, b).is_eq()) {
             let (index, _) = inputs[versions[0].input];
-            let (id, reports_failure) = &ids[index];
-            let (id, mut old, mut new) = ([&id[..], &versions[0].id_suffix].concat(), None, None);
+            let (id, reports_failure) = &mut ids[index];
+            let id = match &versions[0].id_suffix[..] {
+                // It is the only result of its change.
+                [] if !self.steps.iter().any(Step::extends_ids) => std::mem::take(id),
+                suffix => [id, suffix].concat(),
+            };
+            let (mut old, mut new) = (None, None);
             for version in versions {
                 match (&mut version.row, inputs[version.input].1) {
                     (Ok(row), false) => old = Some(std::mem::take(row)),
@@ -123,6 +139,12 @@ impl Steps {
             outcomes.extend(Change::of(id, old, new).map(|it| (index, Ok(it))));
         }
         Ok(outcomes)
+    }
+}
+
+impl Step {
+    fn extends_ids(&self) -> bool {
+        matches!(self, Step::Unnest { .. } | Step::Tag(_))
     }
 }
 

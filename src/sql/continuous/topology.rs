@@ -2,16 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeFrom;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::Arc;
 
+use klamm_model::lock;
 use klamm_streams::format::{Ignored, Nullable, Raw, Text};
-use klamm_streams::{Data, MapProcessor, Stream, Topic, Topology};
+use klamm_streams::{Data, Stream, Topic, Topology};
 
+use super::compact::Compact;
 use super::input::{Input, InputRecord};
-use super::operators::{Call, Latest, Partial, RowByRow};
+use super::operators::{Call, Latest, Partial, RowByRow, StreamJoin};
 use super::plan::{Branch, Flow, Operator, Origin, Panes, Stateful};
-use super::{retry_later, Change, Outcome, Plan};
+use super::{retry_later, Change, FailedRows, Outcome, Plan};
 use crate::data::{Row, Value};
 use crate::read::{Drift, Schemas};
 
@@ -25,8 +27,7 @@ pub struct Destination<'a> {
     /// Records from partitions below this number are written to the same partition.
     pub kept_partitions: i32,
     pub dead_letters: Option<&'a str>,
-    /// Counts the rows that go there after an operator with state. The library counts the malformed records.
-    pub failed_rows: Arc<AtomicU64>,
+    pub failed_rows: Arc<FailedRows>,
     /// Learns of records that need other columns.
     pub drift: Option<Drift>,
 }
@@ -60,8 +61,9 @@ impl Plan {
                 true => records
                     .key_by(|_, _| ())
                     .flat_map_values(in_parts)
+                    .map_values(Compact)
                     .in_one_task(&wiring.name("input"))
-                    .key_by(|_, _| None),
+                    .map(|(), Compact(changes)| (None, changes)),
                 false => records.map(|input, changes| (Some(input), changes)),
             };
             wiring.topics.insert(topic, (records, 0..));
@@ -153,31 +155,47 @@ impl Wiring<'_> {
             Operator::Aggregate(it, _) if self.plan.dialect.is_first() => input
                 .map_values(|it| (it.old, it.new))
                 .process_with_maps(name, RowByRow(it)),
-            Operator::Aggregate(it, panes) => {
-                partials(input, &it.calls, *keys, panes).process_with_maps(name, it)
-            }
-            Operator::Sessions(it) => input.process_with_maps(name, it),
+            Operator::Aggregate(it, panes) => partials(input, &it.calls, *keys, panes, name)
+                .map_values(Compact)
+                .process_with_maps(name, it),
+            Operator::Sessions(it) => input.map_values(Compact).process_with_maps(name, it),
             // With a grace, rows wait for their time anyway.
-            Operator::Over(it) if it.grace.is_some() => {
-                input.map_values(|it| vec![it]).process_with_maps(name, it)
+            Operator::Over(it) if it.grace.is_some() => input
+                .map_values(|it| Compact(vec![it]))
+                .process_with_maps(name, it),
+            Operator::Over(it) => {
+                let over = it.clone();
+                gathered(input, Change::size)
+                    .map_values(move |all| Compact(over.candidates(all)))
+                    .process_with_maps(name, it)
             }
-            Operator::Over(it) => process_together(input, Change::size, name, it),
+            Operator::StreamJoin(it) => sides()
+                .map(|key, (side, change)| ((key, side as u8), change))
+                .with_timestamps()
+                .in_chunks(StreamJoin::append)
+                .map(|(key, side), chunk| (key, (side, chunk.into())))
+                .process_with_maps(name, it),
             Operator::Join(it) => sides().process_with_maps(name, it),
             Operator::AsOfJoin(it) if it.grace.is_some() => sides()
-                .map_values(|it| vec![it])
+                .map_values(|it| Compact(vec![it]))
                 .process_with_maps(name, it),
-            Operator::AsOfJoin(it) => process_together(&sides(), |(_, it)| it.size(), name, it),
+            Operator::AsOfJoin(it) => gathered(&sides(), |(_, it)| it.size())
+                .map_values(Compact)
+                .process_with_maps(name, it),
         }
     }
 
     fn without_failures(&self, outcomes: Stream<Key, Outcome>) -> Changes {
+        let failed = self.destination.failed_rows.clone();
         let Some(topic) = self.destination.dead_letters else {
-            return outcomes.try_map_values(|it| it);
+            return outcomes.try_map_values(move |outcome| {
+                outcome.inspect_err(|it| *lock(&failed.fatal) = Some(it.clone()))
+            });
         };
         let (changes, failures) = outcomes.branch(|_, it| it.is_ok());
-        let count = self.destination.failed_rows.clone();
+
         failures
-            .inspect(move |_, _| _ = count.fetch_add(1, Relaxed))
+            .inspect(move |_, _| _ = failed.set_aside.fetch_add(1, Relaxed))
             .flat_map(|_, outcome| outcome.err().map(|it| ((), it.to_string())))
             .to(&Topic::new(topic, Ignored, Text));
         changes.flat_map_values(Result::ok)
@@ -243,13 +261,22 @@ fn partials(
     calls: &[Call],
     keys: usize,
     panes: Option<Panes>,
+    name: &str,
 ) -> Stream<Row, Partial> {
     let [of_rows, of_panes] = [(); 2].map(|()| calls.to_vec());
     let partials =
         input.combine(move |partial: &mut Partial, it| partial.add(&of_rows, it.old, it.new));
     match panes {
         Some(panes) => partials
-            .flat_map(move |key, pane| panes.windows(key).zip(std::iter::repeat(Arc::new(pane))))
+            .map(move |mut key, pane| {
+                let start = std::mem::take(&mut key[panes.column]).as_integer();
+                (key, Compact((start, pane)))
+            })
+            .split_keys(name, move |key, Compact((start, pane))| {
+                panes
+                    .windows(key, start)
+                    .zip(std::iter::repeat(Arc::new(pane)))
+            })
             .combine(move |window: &mut Partial, pane| window.merge(&of_panes, &pane)),
         None if keys == 0 => partials.start_with(Row::new(), Partial::default()),
         None => partials,
@@ -257,19 +284,11 @@ fn partials(
 }
 
 /// For an operator that visits a key's neighbouring rows once for all changes of a commit.
-fn process_together<T: Data, P: MapProcessor<Key = Row, Input = Vec<T>>>(
-    input: &Stream<Row, T>,
-    size: fn(&T) -> usize,
-    name: &str,
-    operator: P,
-) -> Stream<Row, P::Output> {
+fn gathered<T: Data>(input: &Stream<Row, T>, size: fn(&T) -> usize) -> Stream<Row, Vec<T>> {
     let add = move |(all, bytes): &mut (Vec<T>, usize), next| {
         *bytes += size(&next);
         all.push(next);
         *bytes
     };
-    input
-        .combine(add)
-        .map_values(|(all, _)| all)
-        .process_with_maps(name, operator)
+    input.combine(add).map_values(|(all, _)| all)
 }

@@ -11,7 +11,7 @@ use datafusion::arrow::compute::{cast_with_options, CastOptions};
 use datafusion::arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int64Type, SchemaRef};
 use datafusion::common::{plan_err, Result};
 
-use super::{Value, DECIMAL_DIGITS_MAX};
+use super::{Row, Value, DECIMAL_DIGITS_MAX};
 
 /// `cells` has one row after the other.
 pub fn batch_of(schema: &SchemaRef, cells: &[Value<'_>], rows: usize) -> Result<RecordBatch> {
@@ -99,6 +99,45 @@ pub fn array_of(kind: &DataType, values: &[&Value<'_>]) -> Result<ArrayRef> {
 pub fn with_plain_type(array: &ArrayRef) -> ArrayRef {
     let plain = underlying(array.data_type()).and_then(|it| cast(array, &it));
     plain.unwrap_or_else(|_| array.clone())
+}
+
+/// Appends each of the column's values to its row. A row becomes the reason if its value can't be read.
+pub fn append_column(column: &ArrayRef, rows: &mut [Result<Row, String>]) {
+    fn append<T>(
+        values: impl IntoIterator<Item = Option<T>>,
+        convert: impl Fn(T) -> Value<'static>,
+        rows: &mut [Result<Row, String>],
+    ) {
+        for (row, value) in rows.iter_mut().zip(values) {
+            if let Ok(row) = row {
+                row.push(value.map_or(Value::Null, &convert));
+            }
+        }
+    }
+    let column = with_plain_type(column);
+    match column.data_type() {
+        DataType::Int64 => append(column.as_primitive::<Int64Type>(), Value::Integer, rows),
+        DataType::Float64 => append(column.as_primitive::<Float64Type>(), Value::float, rows),
+        DataType::Decimal128(..) => append(
+            column.as_primitive::<Decimal128Type>(),
+            Value::Decimal,
+            rows,
+        ),
+        DataType::Utf8 => append(
+            column.as_string::<i32>(),
+            |it| Value::text(it.to_owned()),
+            rows,
+        ),
+        _ => {
+            for (index, row) in rows.iter_mut().enumerate() {
+                match (&mut *row, value_at(&column, index)) {
+                    (Ok(row), Ok(value)) => row.push(value),
+                    (Ok(_), Err(error)) => *row = Err(error.message().into()),
+                    (Err(_), _) => {}
+                }
+            }
+        }
+    }
 }
 
 pub fn value_at(array: &dyn Array, index: usize) -> Result<Value<'static>> {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 pub type Row = Vec<Value<'static>>;
 
-/// The column's type says what it means. Its MessagePack is stored, so the names are short.
+/// The column's type says what it means. Both the short names and the order of the variants are stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Value<'a> {
     #[default]

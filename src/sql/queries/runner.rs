@@ -1,7 +1,7 @@
 //! [`Runner`]: runs one query on one worker, and reports how it fares.
 
 use std::convert::Infallible;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use anyhow::Result;
 use futures_util::future::{join_all, select_all};
 use futures_util::FutureExt;
 use klamm_client::{ClientError, Producer, ProducerConfig, ProducerRecord, TransactionError};
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{lock, Offset, Timestamp};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_streams::{Config, Counters, Error, Instance};
 use tokio::task::JoinSet;
@@ -21,11 +21,12 @@ use super::chain::Chain;
 use super::definition::{Definition, State};
 use super::status::{Report, ERROR_INTERVAL_MS};
 use super::{Catalog, WorkerArgs};
-use crate::continuous::{Destination, FAILED_ROW};
+use crate::continuous::{Destination, FailedRows};
 use crate::read::Drift;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
+const IDLE_TOPIC_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const KEY_SUBJECT_INTERVAL: Duration = Duration::from_secs(10);
 /// A broker that has just started may not know a topic yet.
 const TOPIC_LOOKUPS: usize = 4;
@@ -38,7 +39,7 @@ pub struct Runner {
     instances: Vec<Instance>,
     /// The total of the instances that have stopped.
     counters: Counters,
-    failed_rows: Arc<AtomicU64>,
+    failed_rows: Arc<FailedRows>,
     drift: Drift,
     producer: Producer,
     report_key: String,
@@ -106,6 +107,7 @@ impl Runner {
             );
         }
         let mut key_check = Instant::now();
+        let (mut topic_check, mut records) = (Instant::now(), 0);
         loop {
             if key_check <= Instant::now() {
                 self.copy_key_subject(&mut plan.key_topics).await;
@@ -129,8 +131,12 @@ impl Runner {
                     .map(|it| it.to_string()),
             )
             .await;
-            // The instances get past an outage by themselves.
-            self.check_topics().await.unwrap_or(Ok(()))?;
+            let before = std::mem::replace(&mut records, self.total_counters().records);
+            if records > before || self.reported.error.is_some() || topic_check <= Instant::now() {
+                // The instances get past an outage by themselves.
+                self.check_topics().await.unwrap_or(Ok(()))?;
+                topic_check = Instant::now() + IDLE_TOPIC_CHECK_INTERVAL;
+            }
         }
     }
 
@@ -150,7 +156,10 @@ impl Runner {
             .state_dir(&args.state_dir)
             .cache_bytes(args.cache)
             .session_timeout(args.session_timeout);
-        self.query.configure(config)
+        self.query.configure(match self.query.options.grace {
+            Some(_) => config,
+            None => config.without_event_time(),
+        })
     }
 
     /// Makes event time wait for the queries that write the inputs, for as long as the returned tasks run.
@@ -223,6 +232,7 @@ impl Runner {
             "ALTER QUERY {} SET (dead_letters = 'TOPIC') sets it aside",
             self.query.name
         );
+        let failed_row = lock(&self.failed_rows.fatal).take();
         Some(match error.downcast_ref()? {
             Error::Malformed { topic, reason, .. } if topic.starts_with(&self.application) => {
                 format!("{reason} ({remedy})")
@@ -235,9 +245,7 @@ impl Runner {
             } => {
                 format!("can't process offset {offset} of {topic}-{partition}: {reason} ({remedy})")
             }
-            Error::Data(reason) if reason.contains(FAILED_ROW) => {
-                format!("{} ({remedy})", &reason[reason.find(FAILED_ROW)?..])
-            }
+            Error::Data(_) if failed_row.is_some() => format!("{} ({remedy})", failed_row?),
             Error::Invalid(_)
             | Error::Data(_)
             | Error::Produce(_)
@@ -277,7 +285,7 @@ impl Runner {
         let report = Report {
             late: counters.late,
             in_future: counters.in_future,
-            dead_letters: counters.dead_letters + self.failed_rows.load(Relaxed),
+            dead_letters: counters.dead_letters + self.failed_rows.set_aside.load(Relaxed),
             error: error.map(|it| (it, Timestamp(now - now % ERROR_INTERVAL_MS))),
         };
         let send = async {

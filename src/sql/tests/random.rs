@@ -110,7 +110,7 @@ impl Random {
     fn statement(&mut self) -> ((&'static str, &'static str), String) {
         let with_grace = (self.pick(&["STREAM", "TABLE"]), GRACE);
         let [one, other] = [(); 2].map(|()| self.unchanging());
-        match self.0.u8(..14) {
+        match self.0.u8(..17) {
             0 => (("STREAM", ""), self.join(&one, "INNER", &other, "")),
             1 => {
                 let window = self.pick(&WINDOWS);
@@ -131,6 +131,13 @@ impl Random {
             4 => (with_grace, self.top(&one, "t")),
             5 => (with_grace, self.as_of(&one, &other, &[">=", ">"], "NULL::BIGINT")),
             6 => (with_grace, format!("SELECT * FROM ({one}) l WHERE {} EXISTS (SELECT 1 FROM ({other}) r WHERE l.k = r.k AND r.t BETWEEN l.t AND l.t + INTERVAL '3 seconds')", self.pick(&["", "NOT"]))),
+            7..=9 => {
+                let counts = format!("SELECT k, max(t) AS t, count(*) AS n, x FROM ({one} UNION ALL {other}) s GROUP BY k, x");
+                let rank = self.pick(&["row_number", "rank", "dense_rank"]);
+                let (partition, order) = (self.pick(&["", "", "PARTITION BY k", "PARTITION BY n"]), self.pick(&["DESC", "DESC", "ASC"]));
+                let ties = if rank == "row_number" { ", k, x" } else { "" };
+                (("TABLE", ""), format!("SELECT * FROM ({counts}) s QUALIFY {rank}() OVER ({partition} ORDER BY n {order}{ties}) <= {}", self.0.u8(1..4)))
+            }
             _ => (("TABLE", ""), self.query(3)),
         }
     }

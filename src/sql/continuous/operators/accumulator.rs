@@ -3,6 +3,7 @@
 //! DataFusion's accumulators can take out only their oldest values, and their state may change with its version.
 
 use std::cmp::{max_by, min_by};
+use std::mem::take;
 
 use datafusion::arrow::datatypes::i256;
 use serde::{Deserialize, Serialize};
@@ -105,35 +106,38 @@ impl Accumulator {
     /// A sign of -1 takes the value out. The caller then replaces a minimum or maximum.
     pub fn add(&mut self, function: &Function, value: Value<'static>, sign: i64) {
         self.0 += sign;
-        self.1 = match (function, std::mem::take(&mut self.1), value) {
-            (Function::Count, ..) => Total::None,
-            (Function::Min | Function::Max, total, value) => {
-                total.merge(function, Total::Extreme(value))
-            }
+        match (function, &mut self.1, value) {
+            (Function::Count, ..) => {}
+            (Function::Min, Total::Extreme(least), value) if value.compare(least).is_ge() => {}
+            (Function::Max, Total::Extreme(most), value) if value.compare(most).is_lt() => {}
+            (Function::Min | Function::Max, total, value) => *total = Total::Extreme(value),
             (Function::Variance { .. }, total, Value::Float(Float(number))) => {
-                let [sum, squares] = total.into_moments();
-                Total::Moments(
+                let [sum, squares] = take(total).into_moments();
+                *total = Total::Moments(
                     [
                         sum.plus(number, sign),
                         squares.plus_product(number, number, sign),
                     ]
                     .into(),
-                )
+                );
             }
             (_, total, Value::Float(Float(number))) => {
-                Total::Float(total.into_float().plus(number, sign))
+                *total = Total::Float(take(total).into_float().plus(number, sign))
             }
-            (_, total, Value::Decimal(number)) => total.merge(
-                function,
-                Total::of(i256::from_i128(number * i128::from(sign))),
-            ),
+            (_, total, Value::Decimal(number)) => {
+                let number = i256::from_i128(number * i128::from(sign));
+                *total = match total {
+                    Total::None | Total::Exact(..) => Total::of(total.exact().wrapping_add(number)),
+                    _ => take(total).merge(function, Total::of(number)),
+                };
+            }
             _ => unreachable!("the plan has cast it to a decimal or a double"),
-        };
+        }
     }
 
     pub fn merge(&mut self, function: &Function, Accumulator(count, total): Accumulator) {
         self.0 += count;
-        self.1 = std::mem::take(&mut self.1).merge(function, total);
+        self.1 = take(&mut self.1).merge(function, total);
     }
 
     pub fn size(&self) -> usize {

@@ -12,6 +12,7 @@ use super::accumulator::Accumulator;
 use super::kept_values::KeptValues;
 use super::partial::Delta;
 use super::{after, emit, remove_range, Call, Operator, Partial, Result};
+use crate::continuous::compact::Compact;
 use crate::continuous::{Failure, Outcome};
 use crate::data::Row;
 use crate::language::{last_instant_of, Dialect};
@@ -42,14 +43,14 @@ struct Group(i64, Vec<Accumulator>);
 
 impl MapProcessor for Aggregate {
     type Key = Row;
-    type Input = Partial;
+    type Input = Compact<Partial>;
     type Output = Outcome;
 
     fn grace(&self) -> Duration {
         self.window.as_ref().map_or(Duration::ZERO, |it| it.grace)
     }
 
-    fn process(&self, partial: Partial, scope: &mut MapScope<'_, '_, Self>) -> Result {
+    fn process(&self, Compact(partial): Self::Input, scope: &mut MapScope<'_, '_, Self>) -> Result {
         self.update(scope.key().clone(), partial, scope)
     }
 
@@ -101,7 +102,7 @@ impl Aggregate {
         if end.is_some_and(|end| (0..partial.rows).all(|_| scope.is_late_for(end))) {
             return Ok(());
         }
-        let (mut group, before) = match scope.get::<Group>(&[])? {
+        let (mut group, before) = match self.load(scope)? {
             Some(group) if self.is_final => (group, None),
             Some(mut group) => {
                 let before = self.row(&key, &mut group, scope)?;
@@ -121,12 +122,22 @@ impl Aggregate {
         if !self.is_final {
             self.emit(key, before, group.as_mut(), scope)?;
         }
-        scope.set(&[], group.as_ref())
+        match self.dialect {
+            Dialect::First => scope.set(&[], group.as_ref()),
+            Dialect::Current => scope.set(&[], group.map(Compact).as_ref()),
+        }
+    }
+
+    fn load(&self, scope: &mut MapScope<'_, '_, impl Operator>) -> Result<Option<Group>> {
+        match self.dialect {
+            Dialect::First => scope.get(&[]),
+            Dialect::Current => Ok(scope.get(&[])?.map(|Compact(it)| it)),
+        }
     }
 
     pub(super) fn close(&self, key: Row, scope: &mut MapScope<'_, '_, impl Operator>) -> Result {
         if self.is_final {
-            self.emit(key, None, scope.get(&[])?.as_mut(), scope)?;
+            self.emit(key, None, self.load(scope)?.as_mut(), scope)?;
         }
         if self.calls.iter().any(|it| it.keeps_values) {
             remove_range(&[0], &[u8::MAX], scope)?;
@@ -177,14 +188,15 @@ impl Aggregate {
         Group(_, states): &mut Group,
         scope: &mut MapScope<'_, '_, impl Operator>,
     ) -> Result<Option<Row>> {
-        let results = self
-            .values()
-            .zip(states)
-            .map(|(values, state)| values.result(state, scope));
-        key.iter()
-            .map(|it| Ok(Some(it.clone())))
-            .chain(results)
-            .collect()
+        let mut row = Row::with_capacity(key.len() + states.len());
+        row.extend_from_slice(key);
+        for (values, state) in self.values().zip(states) {
+            match values.result(state, scope)? {
+                Some(value) => row.push(value),
+                None => return Ok(None),
+            }
+        }
+        Ok(Some(row))
     }
 
     fn emit(

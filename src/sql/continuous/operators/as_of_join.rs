@@ -11,6 +11,7 @@ use klamm_streams::{MapProcessor, MapScope, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::{after, emit, successor, trim, waiting, Order, Result, RESULT_BYTES_MAX};
+use crate::continuous::compact::Compact;
 use crate::continuous::{sortable, Change, Outcome};
 use crate::data::{Row, Value};
 
@@ -36,14 +37,14 @@ struct Entry(Row, Row, Option<Row>);
 
 impl MapProcessor for AsOfJoin {
     type Key = Row;
-    type Input = Vec<(usize, Change)>;
+    type Input = Compact<Vec<(usize, Change)>>;
     type Output = Outcome;
 
     fn grace(&self) -> Duration {
         self.grace.unwrap_or_default()
     }
 
-    fn process(&self, changes: Self::Input, scope: &mut Scope<'_, '_>) -> Result {
+    fn process(&self, Compact(changes): Self::Input, scope: &mut Scope<'_, '_>) -> Result {
         let mut outdated = scope.paused_at()?.unwrap_or_default();
         let (left, right): (Vec<_>, Vec<_>) =
             changes.into_iter().partition(|(side, _)| *side == LEFT);
@@ -52,7 +53,7 @@ impl MapProcessor for AsOfJoin {
         }
         self.revise(&mut outdated, scope)?;
         if !outdated.is_empty() {
-            return scope.pause(left, &outdated);
+            return scope.pause(Compact(left), &outdated);
         }
         left.into_iter()
             .try_for_each(|(_, change)| match self.grace {
@@ -85,7 +86,7 @@ impl AsOfJoin {
             };
             let time = self.time_of(RIGHT, &row);
             let name = name_of(RIGHT, &time, &id);
-            scope.set(&name, is_new.then_some(&row))?;
+            scope.set(&name, is_new.then_some(&Compact(&row)))?;
             if self.grace.is_some() {
                 // A late version is counted, but still applies to later rows.
                 let closes = after(waiting::time_of(&row));
@@ -102,7 +103,7 @@ impl AsOfJoin {
         let name = |row: &Row| name_of(LEFT, &self.time_of(LEFT, row), &id);
         let mut results = [None, None];
         if let Some(row) = old {
-            results[0] = scope.get(&name(&row))?.map(|it| self.result(&it));
+            results[0] = scope.get(&name(&row))?.map(|Compact(it)| self.result(&it));
             scope.set::<()>(&name(&row), None)?;
         }
         if let Some(row) = new {
@@ -110,7 +111,7 @@ impl AsOfJoin {
             let entry = Entry(id.clone(), row, version);
             results[1] = Some(self.result(&entry));
             if self.grace.is_none() {
-                scope.set(&name, Some(&entry))?;
+                scope.set(&name, Some(&Compact(&entry)))?;
             }
         }
         let [old, new] = results;
@@ -124,8 +125,8 @@ impl AsOfJoin {
             .then(|| outdated.pop_first())
             .flatten()
         {
-            let Some((name, mut entry)) = scope
-                .range::<Entry>(&from, &[RIGHT as u8])?
+            let Some((name, Compact(mut entry))) = scope
+                .range::<Compact<Entry>>(&from, &[RIGHT as u8])?
                 .next()
                 .transpose()?
             else {
@@ -135,7 +136,7 @@ impl AsOfJoin {
             if std::mem::replace(&mut entry.2, version) != entry.2 {
                 let new = self.result(&entry);
                 bytes += Value::size_of_all(&old) + Value::size_of_all(&new);
-                scope.set(&name, Some(&entry))?;
+                scope.set(&name, Some(&Compact(&entry)))?;
                 emit(scope, id_of(entry.0, scope), Some(old), Some(new))?;
                 outdated.insert(successor(&name).into());
             }
@@ -152,7 +153,7 @@ impl AsOfJoin {
             .reverse_range(&[RIGHT as u8], &end)?
             .next()
             .transpose()?;
-        Ok(last.map(|(_, version)| version))
+        Ok(last.map(|(_, Compact(version))| version))
     }
 
     fn can_match(&self, side: usize, row: &Row, scope: &Scope<'_, '_>) -> bool {

@@ -8,6 +8,7 @@ use serde::de::IgnoredAny;
 use super::accumulator::{Accumulator, Total};
 use super::order::invert;
 use super::{Call, Function, Operator, Result};
+use crate::continuous::NAME_BYTES;
 use crate::data::{Float, Value};
 use crate::language::Dialect;
 
@@ -103,12 +104,14 @@ impl KeptValues<'_> {
             Total::Rank(last, smaller) => (self.name_of(last), *smaller),
             _ => (self.start().into(), 0),
         };
-        for entry in scope.reverse_range::<Entry>(&self.start(), &name)? {
-            if smaller <= rank {
-                break;
+        if smaller > rank {
+            for entry in scope.reverse_range::<Entry>(&self.start(), &name)? {
+                let (earlier, (count, _)) = entry?;
+                (name, smaller) = (earlier, smaller - count);
+                if smaller <= rank {
+                    break;
+                }
             }
-            let (earlier, (count, _)) = entry?;
-            (name, smaller) = (earlier, smaller - count);
         }
         for entry in scope.range::<Entry>(&name, &self.end())? {
             let (_, (count, value)) = entry?;
@@ -151,7 +154,8 @@ impl KeptValues<'_> {
     }
 
     fn name_of(&self, value: &Value<'_>) -> Vec<u8> {
-        let mut name = Vec::from(self.start());
+        let mut name = Vec::with_capacity(NAME_BYTES);
+        name.extend(self.start());
         match self.dialect {
             Dialect::First => value.write_sortable(&mut name),
             Dialect::Current => value.write_comparable(&mut name),

@@ -12,6 +12,8 @@ mod order;
 mod over;
 mod partial;
 mod sessions;
+mod stream_join;
+mod top;
 mod waiting;
 
 pub use accumulator::{Accumulator, Call, Function};
@@ -24,6 +26,7 @@ pub use order::Order;
 pub use over::{Over, RankLimit};
 pub use partial::Partial;
 pub use sessions::Sessions;
+pub use stream_join::StreamJoin;
 
 use bytes::Bytes;
 use klamm_streams::{MapProcessor, MapScope, Timestamp};

@@ -5,6 +5,7 @@ use datafusion::arrow::compute::SortOptions;
 use datafusion::common::DFSchema;
 use datafusion::logical_expr::{ExprSchemable, SortExpr};
 
+use crate::continuous::NAME_BYTES;
 use crate::data::Value;
 
 #[derive(Clone, Debug)]
@@ -33,7 +34,7 @@ impl Order {
 
     /// It uses the first of the values. No key is a prefix of another, or begins with 255.
     pub fn key(&self, values: &[Value<'_>]) -> Vec<u8> {
-        let mut key = Vec::new();
+        let mut key = Vec::with_capacity(NAME_BYTES);
         for (options, value) in self.0.iter().zip(values) {
             key.push((value.is_null() != options.nulls_first).into());
             let start = key.len();

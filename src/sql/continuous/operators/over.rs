@@ -16,13 +16,17 @@ use super::order::invert;
 use super::{
     emit, successor, trim, waiting, Bound, Order, Rank, Result, WindowCall, RESULT_BYTES_MAX,
 };
-use crate::continuous::{sortable, Change, Failure, Outcome};
+use crate::continuous::compact::Compact;
+use crate::continuous::{Change, Failure, Outcome};
 use crate::data::{Row, Value};
 
 /// After the names of all rows.
 const END: [u8; 1] = [u8::MAX];
 /// Up to this limit, a result is identified by its number instead of its row.
 const NUMBERED_ROWS_MAX: i64 = 10_000;
+
+/// The changes of one call are often neighbours, so it begins with as many rows, up to this number.
+const FIRST_COUNT_MAX: usize = if cfg!(test) { 2 } else { 32 };
 
 type Scope<'a, 'task> = MapScope<'a, 'task, Over>;
 
@@ -66,6 +70,8 @@ type Loaded = Vec<(Stored, Placed)>;
 struct Revision {
     /// Where rows were added or removed, or have an outdated running state.
     outdated: BTreeSet<Bytes>,
+    /// From this name on, no row was within the limit before the call.
+    unranked: Option<Vec<u8>>,
     /// The old and the new result for each id.
     results: IndexMap<Row, [Option<Row>; 2]>,
     bytes: usize,
@@ -73,14 +79,14 @@ struct Revision {
 
 impl MapProcessor for Over {
     type Key = Row;
-    type Input = Vec<Change>;
+    type Input = Compact<Vec<Change>>;
     type Output = Outcome;
 
     fn grace(&self) -> Duration {
         self.grace.unwrap_or_default()
     }
 
-    fn process(&self, changes: Vec<Change>, scope: &mut Scope<'_, '_>) -> Result {
+    fn process(&self, Compact(changes): Self::Input, scope: &mut Scope<'_, '_>) -> Result {
         if self.grace.is_some() {
             return changes
                 .into_iter()
@@ -96,7 +102,11 @@ impl MapProcessor for Over {
 
 impl Over {
     fn revise(&self, changes: Vec<Change>, scope: &mut Scope<'_, '_>) -> Result {
+        if self.keeps_one_row() {
+            return self.keep_first(changes, scope);
+        }
         let mut revision = Revision {
+            unranked: self.first_unranked(changes.len(), scope)?,
             outdated: scope.paused_at()?.unwrap_or_default(),
             ..Revision::default()
         };
@@ -105,10 +115,10 @@ impl Over {
         }
         // A number passes from one row to another, so both changes must be known. Rows with a grace are in memory already.
         let may_pause = self.numbered_rows().is_none() && self.grace.is_none();
-        let mut count = 1;
+        let mut count = revision.outdated.len().min(FIRST_COUNT_MAX);
         while let Some(from) = revision.outdated.first().cloned() {
             if may_pause && revision.bytes > RESULT_BYTES_MAX {
-                scope.pause(Vec::new(), &revision.outdated)?;
+                scope.pause(Compact(Vec::new()), &revision.outdated)?;
                 break;
             }
             count = self.recompute(&from, count, &mut revision, scope)?;
@@ -119,6 +129,21 @@ impl Over {
             .try_for_each(|(id, [old, new])| emit(scope, id, old, new))
     }
 
+    /// It looks at no more rows than there are changes, whose work it may save.
+    fn first_unranked(&self, changes: usize, scope: &mut Scope<'_, '_>) -> Result<Option<Vec<u8>>> {
+        if self
+            .limit
+            .is_some_and(|it| it.keeps_others && it.highest < changes as i64)
+        {
+            for entry in scope.range(&[], &END)?.take(changes) {
+                if let (name, Compact(Entry(_, _, None, _))) = entry? {
+                    return Ok(Some(name));
+                }
+            }
+        }
+        Ok(None)
+    }
+
     fn store(
         &self,
         Change { id, old, new }: Change,
@@ -126,7 +151,7 @@ impl Over {
         scope: &mut Scope<'_, '_>,
     ) -> Result {
         if let Some(name) = old.map(|it| self.name_of(&it, &id)) {
-            if let Some(Entry(id, row, Some(running), Some(values))) = scope.get(&name)? {
+            if let Some(Compact(Entry(id, row, Some(running), Some(values)))) = scope.get(&name)? {
                 revision
                     .results
                     .entry(self.id_of(&id, &running, scope))
@@ -137,7 +162,7 @@ impl Over {
         }
         if let Some(row) = new {
             let name = self.name_of(&row, &id);
-            scope.set(&name, Some(&Entry(id, row, None, None)))?;
+            scope.set(&name, Some(&Compact(Entry(id, row, None, None))))?;
             revision.outdated.insert(name.into());
         }
         Ok(())
@@ -186,6 +211,11 @@ impl Over {
                 .outdated
                 .extend(stored.get(end).map(|it| it.name.clone().into()));
         }
+        if let (Some(unranked), Some(last)) = (&revision.unranked, (start..end).next_back()) {
+            if rows[last].running.is_none() && stored[last].name >= *unranked {
+                revision.outdated.clear();
+            }
+        }
         let mut evaluators = Vec::from_iter(
             self.calls
                 .iter()
@@ -223,13 +253,13 @@ impl Over {
     fn load(
         &self,
         loaded: &mut Loaded,
-        entries: &mut impl Iterator<Item = Result<(Vec<u8>, Entry)>>,
+        entries: &mut impl Iterator<Item = Result<(Vec<u8>, Compact<Entry>)>>,
         bounds: &[Bound],
         direction: i64,
     ) -> Result<usize> {
         let first = loaded.len();
         for (distance, entry) in (0..).zip(entries) {
-            let (name, Entry(id, row, running, values)) = entry?;
+            let (name, Compact(Entry(id, row, running, values))) = entry?;
             let position = row
                 .get(self.width)
                 .cloned()
@@ -308,22 +338,23 @@ impl Over {
                     .or_default()[version] = Some(result);
             }
         }
-        let entry =
-            is_kept.then(|| Entry(old.id.clone(), new.row.clone(), new.running.clone(), values));
-        scope.set(&old.name, entry.as_ref())
+        let entry = Compact((&old.id, &new.row, &new.running, values));
+        scope.set(&old.name, is_kept.then_some(&entry))
     }
 
-    fn result(&self, row: &Row, values: &Row) -> Row {
+    pub(super) fn result(&self, row: &Row, values: &Row) -> Row {
         [&row[..self.width], values].concat()
     }
 
     /// Ties follow the direction of the order, so that `ORDER BY time DESC` begins with the last record.
-    fn name_of(&self, row: &Row, id: &Row) -> Vec<u8> {
-        let mut id = sortable(id);
+    pub(super) fn name_of(&self, row: &Row, id: &Row) -> Vec<u8> {
+        let mut name = self.order.key(&row[self.width..]);
+        let start = name.len();
+        id.iter().for_each(|it| it.write_sortable(&mut name));
         if self.order.is_descending() {
-            invert(&mut id);
+            invert(&mut name[start..]);
         }
-        [self.order.key(&row[self.width..]), id].concat()
+        name
     }
 
     fn numbered_rows(&self) -> Option<i64> {

@@ -14,7 +14,7 @@ pub struct Partial {
     pub rows: i64,
     /// For each call.
     pub deltas: Vec<Delta>,
-    #[serde(skip)]
+
     value_bytes: usize,
 }
 
@@ -28,15 +28,17 @@ pub enum Delta {
 impl Partial {
     /// Takes the calls' columns in a row that leaves the group, and in one that joins it. Returns its size.
     pub fn add(&mut self, calls: &[Call], old: Option<Row>, new: Option<Row>) -> usize {
-        let missing = calls[self.deltas.len()..]
-            .iter()
-            .map(|call| match call.keeps_values {
+        if self.deltas.is_empty() {
+            self.deltas = Vec::from_iter(calls.iter().map(|call| match call.keeps_values {
                 true => Delta::Values(BTreeMap::new()),
                 false => Delta::Total(Accumulator::default()),
-            });
-        self.deltas.extend(missing);
-        for (row, sign) in new.zip(Some(1)).into_iter().chain(old.zip(Some(-1))) {
-            self.add_row(calls, row, sign);
+            }));
+        }
+        if let Some(row) = new {
+            self.add_row(calls, row, 1);
+        }
+        if let Some(row) = old {
+            self.add_row(calls, row, -1);
         }
         self.size()
     }

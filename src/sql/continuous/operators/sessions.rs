@@ -5,6 +5,7 @@ use std::time::Duration;
 use klamm_streams::{MapProcessor, MapScope};
 
 use super::{after, waiting, Aggregate, Partial, Result};
+use crate::continuous::compact::Compact;
 use crate::continuous::{sortable, Change, Outcome};
 use crate::data::{Row, Value};
 
@@ -24,14 +25,14 @@ pub struct Sessions {
 
 impl MapProcessor for Sessions {
     type Key = Row;
-    type Input = Change;
+    type Input = Compact<Change>;
     type Output = Outcome;
 
     fn grace(&self) -> Duration {
         self.grace
     }
 
-    fn process(&self, change: Change, scope: &mut Scope<'_, '_>) -> Result {
+    fn process(&self, Compact(change): Self::Input, scope: &mut Scope<'_, '_>) -> Result {
         waiting::hold(change, scope)
     }
 

@@ -4,6 +4,7 @@
 use klamm_streams::MapScope;
 
 use super::{after, Operator, Result};
+use crate::continuous::compact::Compact;
 use crate::continuous::{sortable, Change};
 use crate::data::{Row, Value};
 
@@ -24,7 +25,10 @@ pub fn hold(change: Change, scope: &mut MapScope<'_, '_, impl Operator>) -> Resu
     };
     let timer = [&PREFIX[..], &sortable(&[Value::Integer(time)])].concat();
     scope.set_timer(after(time), &timer)?;
-    scope.set(&[timer, sortable(&change.id)].concat(), Some(&change))
+    scope.set(
+        &[timer, sortable(&change.id)].concat(),
+        Some(&Compact(&change)),
+    )
 }
 
 pub fn is_timer(name: &[u8]) -> bool {
@@ -38,6 +42,6 @@ pub fn release(timer: &[u8], scope: &mut MapScope<'_, '_, impl Operator>) -> Res
         .collect::<Result<_>>()?;
     entries
         .into_iter()
-        .map(|(name, change)| scope.set::<()>(&name, None).map(|()| change))
+        .map(|(name, Compact(change))| scope.set::<()>(&name, None).map(|()| change))
         .collect()
 }

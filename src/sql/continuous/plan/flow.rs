@@ -4,7 +4,9 @@ use datafusion::common::DFSchema;
 
 use super::Panes;
 use crate::continuous::expression::{nullable, Expression};
-use crate::continuous::operators::{Aggregate, AsOfJoin, Join, Over, Sessions};
+use crate::continuous::operators::{
+    Aggregate, AsOfJoin, Function, Join, Over, Sessions, StreamJoin,
+};
 use crate::continuous::step::{Check, Step, Steps};
 use crate::read::Source;
 use crate::tables::Bounds;
@@ -51,7 +53,16 @@ pub enum Operator {
     Sessions(Sessions),
     Over(Over),
     Join(Join),
+    StreamJoin(StreamJoin),
     AsOfJoin(AsOfJoin),
+}
+
+/// How a row's value in one column can change.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Trend {
+    Constant,
+    Growing,
+    Any,
 }
 
 impl Operator {
@@ -62,7 +73,7 @@ impl Operator {
             Operator::Aggregate(..) => "aggregate",
             Operator::Sessions(_) => "sessions",
             Operator::Over(_) => "over",
-            Operator::Join(_) => "join",
+            Operator::Join(_) | Operator::StreamJoin(_) => "join",
             Operator::AsOfJoin(_) => "asof",
         }
     }
@@ -92,6 +103,38 @@ impl Flow {
                 Origin::State(it) => it.inputs.iter().flat_map(Flow::scans).collect(),
             });
         of_branches.collect()
+    }
+
+    /// How each column can change, if the rows are groups that are never removed.
+    pub(super) fn trends(&self) -> Option<Vec<Trend>> {
+        let [Branch {
+            origin: Origin::State(state),
+            steps,
+        }] = &self.branches[..]
+        else {
+            return None;
+        };
+        let (Operator::Aggregate(aggregate, _), None) = (&state.operator, state.inputs[0].changes)
+        else {
+            return None;
+        };
+        // Other functions and expressions can fail, which removes their row.
+        let of_calls = aggregate.calls.iter().map(|call| match call.function {
+            Function::Count => Some(Trend::Growing),
+            Function::Min | Function::Max => Some(Trend::Any),
+            _ => None,
+        });
+        let of_keys = std::iter::repeat_n(Some(Trend::Constant), state.keys);
+        let trends: Vec<_> = of_keys.chain(of_calls).collect::<Option<_>>()?;
+        steps
+            .steps
+            .iter()
+            .try_fold(trends, |trends, step| match step {
+                Step::Project(columns) => {
+                    columns.iter().map(|it| Some(trends[it.column?])).collect()
+                }
+                _ => None,
+            })
     }
 
     pub(super) fn then(mut self, step: Step) -> Flow {

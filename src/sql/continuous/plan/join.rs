@@ -11,7 +11,7 @@ use datafusion::logical_expr::{
 
 use super::{columns_of, flow, Flow, Planner};
 use crate::continuous::expression::nullable;
-use crate::continuous::operators::{AsOfJoin, Interval, Join, Order};
+use crate::continuous::operators::{AsOfJoin, Interval, Join, Order, StreamJoin};
 use crate::continuous::step::{Check, Step, Steps};
 use crate::language::{checked_operator, interval_micros, time_of, Kind};
 
@@ -85,13 +85,15 @@ impl Planner<'_> {
             condition,
             interval,
         };
-        Ok(self.stateful(
-            flow::Operator::Join(join),
-            node.on.len(),
-            inputs,
-            results,
-            changes,
-        ))
+        let operator = match (node.join_type, changes, interval) {
+            (JoinType::Inner, None, None) if !self.dialect.is_first() => {
+                flow::Operator::StreamJoin(StreamJoin {
+                    nulls_are_equal: join.nulls_are_equal,
+                })
+            }
+            _ => flow::Operator::Join(join),
+        };
+        Ok(self.stateful(operator, node.on.len(), inputs, results, changes))
     }
 
     pub(super) fn as_of_join(&mut self, node: &logical::AsOfJoin) -> Result<Flow> {

@@ -15,6 +15,7 @@ use datafusion::logical_expr::{
 };
 
 use super::calls::plan_call;
+use super::flow::Trend;
 use super::{columns_of, Flow, Operator, Planner};
 use crate::continuous::operators::{
     Bound, Frame, FrameFunction, Order, Over, Rank, RankLimit, WindowCall,
@@ -54,11 +55,16 @@ impl Planner<'_> {
         let time = time.filter(|it| is_time(it) && self.has_grace_for(it, &node.input));
         let (keys, width) = (partition_by.len(), schema.fields().len());
         let input = self.input(&node.input, partition_by, &columns, time)?;
+        let order = Order::of(order_by, schema)?;
+        // If a row moves up to its peers, the dense ranks of all later rows improve.
+        let keeps_others = |rank| {
+            input.changes.is_some()
+                && (rank == Rank::Dense || !only_move_up(&input, keys, width, &order))
+        };
         let over = Over {
             width,
-            order: Order::of(order_by, schema)?,
-            limit: filter
-                .and_then(|it| rank_limit(it, &calls, &node.schema, input.changes.is_some())),
+            limit: filter.and_then(|it| rank_limit(it, &calls, &node.schema, keeps_others)),
+            order,
             calls,
             grace: time.and_then(|_| self.use_grace(0)),
         };
@@ -72,6 +78,20 @@ impl Planner<'_> {
             changes,
         ))
     }
+}
+
+/// Whether a change never takes a row out of its partition, or to a later place.
+fn only_move_up(rows: &Flow, keys: usize, width: usize, order: &Order) -> bool {
+    rows.trends().is_some_and(|trends| {
+        let mut sorted_by = trends[keys + width..].iter().zip(&order.0);
+        trends[..keys].iter().all(|it| *it == Trend::Constant)
+            && sorted_by.all(|(trend, order)| {
+                matches!(
+                    (trend, order.descending),
+                    (Trend::Constant, _) | (Trend::Growing, true)
+                )
+            })
+    })
 }
 
 fn functions_of(node: &logical::Window) -> Result<Vec<WindowFunction>> {
@@ -191,7 +211,7 @@ fn rank_limit(
     filter: &Expr,
     calls: &[WindowCall],
     results: &DFSchema,
-    keeps_others: bool,
+    keeps_others: impl Fn(Rank) -> bool,
 ) -> Option<RankLimit> {
     let ranks = calls.iter().map(|call| {
         if let WindowCall::Rank(rank) = call {
@@ -221,7 +241,7 @@ fn rank_limit(
         Some(RankLimit {
             rank,
             highest,
-            keeps_others,
+            keeps_others: keeps_others(rank),
         })
     })
 }

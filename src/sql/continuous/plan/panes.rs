@@ -60,9 +60,8 @@ impl Panes {
         Some((by_panes.ok()?, panes))
     }
 
-    /// The keys of the windows that a pane's key belongs to.
-    pub fn windows(self, key: Row) -> impl Iterator<Item = Row> {
-        let start = key[self.column].as_integer();
+    /// The keys of the windows that a pane belongs to.
+    pub fn windows(self, key: Row, start: Option<i64>) -> impl Iterator<Item = Row> {
         (0..start.map_or(1, |_| self.size_micros / self.step_micros)).map(move |steps| {
             let mut key = key.clone();
             key[self.column] = start.map_or(Value::Null, |it| {
