@@ -12,6 +12,8 @@ mod order;
 mod over;
 mod partial;
 mod sessions;
+mod stream_join;
+mod top;
 mod upsert;
 mod waiting;
 
@@ -25,6 +27,7 @@ pub use order::Order;
 pub use over::{Over, RankLimit};
 pub use partial::Partial;
 pub use sessions::Sessions;
+pub use stream_join::StreamJoin;
 pub use upsert::Upsert;
 
 use bytes::Bytes;

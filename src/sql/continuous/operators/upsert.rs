@@ -6,6 +6,7 @@
 use klamm_streams::{MapProcessor, MapScope};
 
 use super::{emit, Result};
+use crate::continuous::compact::Compact;
 use crate::continuous::{sortable, Change, Outcome};
 use crate::data::Row;
 
@@ -21,10 +22,10 @@ pub struct Upsert {
 
 impl MapProcessor for Upsert {
     type Key = Row;
-    type Input = Vec<Change>;
+    type Input = Compact<Vec<Change>>;
     type Output = Outcome;
 
-    fn process(&self, changes: Vec<Change>, scope: &mut MapScope<'_, '_, Self>) -> Result {
+    fn process(&self, Compact(changes): Self::Input, scope: &mut MapScope<'_, '_, Self>) -> Result {
         let name_of = |id: &Row| [vec![HIDDEN], sortable(id)].concat();
         let before: Option<(Row, Row)> = scope.get(&VISIBLE)?;
         let mut visible = before.clone();
