@@ -58,6 +58,20 @@ prepare() {
     say "three nodes run. To look at their transactions: $KLAMM txn list --bootstrap ${KLAMM_BOOTSTRAP%%,*}"
 }
 
+# Builds KLAMM and KLAMM_SQL, unless they are given.
+build_sql_binaries() {
+    if [ -z "${KLAMM:-}" ]; then
+        say 'building Klamm'
+        cargo build --release --quiet --bin klamm
+        KLAMM=$target/release/klamm
+    fi
+    if [ -z "${KLAMM_SQL:-}" ]; then
+        say 'building klamm-sql, which takes long the first time'
+        cargo build --release --package klamm-sql
+        export KLAMM_SQL=$target/release/klamm-sql
+    fi
+}
+
 copy_jars() {
     mvn -q -B -f examples/support/pom.xml dependency:copy-dependencies -DoutputDirectory="$1"
 }

@@ -141,7 +141,7 @@ impl Follower {
                 .partitions
                 .iter()
                 .filter(|it| self.consumer.position(name, it.index).is_none());
-            let new = Vec::from_iter(new.map(|it| (it.index, StartAt::Earliest)));
+            let new = Vec::from_iter(new.map(|it| (it.index, StartAt::Beginning)));
             self.consumer.assign_partitions(name, new).await?;
         }
         Ok(())

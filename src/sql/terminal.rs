@@ -54,7 +54,7 @@ impl Terminal {
             Answer::Text(column, text) => {
                 self.print(Rows::of_text(column, text)?, progress).await?
             }
-            Answer::Written(count) => inform(&format!("wrote {}", counted(count, "record"))),
+            Answer::Written(count) => inform(&format!("wrote {}", counted(count as u64, "record"))),
             Answer::Done(messages) => messages.iter().for_each(|it| inform(it)),
         }
         Ok(())

@@ -26,9 +26,9 @@ const QUERIES: &str = "
     CREATE STREAM pairs AS SELECT a.n, b.n AS half FROM t AS a (n BIGINT) JOIN t AS b (n BIGINT) ON a.n / 2 = b.n;
     CREATE TABLE blocks AS SELECT a.n / 25 AS block, count(*) AS c, sum(a.n) AS s
     FROM t AS a (n BIGINT) JOIN t AS b (n BIGINT) ON a.n / 2 = b.n GROUP BY block;
-    CREATE TABLE totals AS SELECT a.n, sum(b.n) OVER (ORDER BY a.n) AS s
+    CREATE TABLE totals WITH (key = n, format = json) AS SELECT a.n, sum(b.n) OVER (ORDER BY a.n) AS s
     FROM t AS a (n BIGINT) ASOF JOIN (SELECT n FROM t WHERE n % 7 = 0) b MATCH_CONDITION (a.n >= b.n);
-    CREATE STREAM slim AS SELECT n FROM t AS t (n BIGINT) WHERE n % 25 < 20;
+    CREATE STREAM slim WITH (format = protobuf) AS SELECT n FROM t AS t (n BIGINT) WHERE n % 25 < 20;
     CREATE STREAM bursts WITH (grace = '0s') AS SELECT min(n) AS n, count(*) AS c FROM slim GROUP BY session(n, '2 milliseconds')";
 const BLOCK: i64 = 25;
 

@@ -43,6 +43,12 @@ fn the_example_reports_the_same_revenue_as_postgresql() {
     run_example("examples/revenue/run");
 }
 
+#[test]
+#[ignore = "needs psql, and `cargo build -p klamm-sql`"]
+fn the_example_shows_bestsellers_to_a_postgresql_client() {
+    run_example("examples/bestsellers/run");
+}
+
 fn run_example(path: &str) {
     let mut example = Command::new(file(path));
     println!(

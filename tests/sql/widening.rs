@@ -56,3 +56,19 @@ fn a_fraction_is_malformed_where_earlier_results_depend_on_integers() {
         );
     }
 }
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_fraction_never_rounds_a_large_integer_that_came_after_the_sample() {
+    let server = Server::start();
+    server.fill("t", &numbers([1]));
+    server.run(
+        "CREATE TABLE top WITH (dead_letters = 'dead') AS SELECT max(n) AS m, min(n) AS l FROM t",
+    );
+    server.send(
+        "t",
+        &[r#"{"n":9007199254740993}"#, r#"{"n":1.5}"#, r#"{"n":0}"#],
+    );
+    let _worker = server.worker("state");
+    server.await_rows("SELECT * FROM top", &["9007199254740993,0"]);
+}

@@ -4,6 +4,7 @@ mod continuous;
 mod json;
 mod language;
 mod random;
+mod results;
 mod rig;
 mod stored;
 mod time;

@@ -10,12 +10,12 @@ use datafusion::datasource::MemTable;
 use datafusion::prelude::SessionConfig;
 use klamm_model::Timestamp;
 use klamm_record::{Batch, BatchBuilder, BatchRecords, Codec, ProducerStamp};
-use klamm_schema::{Schema, SchemaIdentifier, SchemaType};
+use klamm_schema::{Schema, SchemaIdentifier};
 use klamm_serdes::RegistryClient;
 use klamm_streams::format::{Ignored, Nullable, Raw, Text};
 use klamm_streams::{Config, TestDriver, Topic};
 
-use crate::continuous::{Destination, Plan};
+use crate::continuous::{Destination, Plan, SchemaIds};
 use crate::data::batch_of;
 use crate::language::{self, Kind, Select, Sources, Statement};
 use crate::output::json_object;
@@ -109,10 +109,14 @@ impl Rig {
             }
         };
         let (schemas, mut source) = (schemas(), Source::default());
-        let schema = Schema::parse(SchemaType::Avro, &plan.results.schema, &[])?;
+        let schema = Schema::parse(
+            plan.results.value.schema_type(),
+            &plan.results.value.schema,
+            &[],
+        )?;
         source.add_schema(
             &schemas.add(SchemaIdentifier::Id(SCHEMA_ID), schema),
-            &Default::default(),
+            &[vec![0]].into(),
         );
         let records = Vec::from_iter(values.into_iter().map(|it| record("", it, 0)));
         Ok(Written {
@@ -135,7 +139,10 @@ impl Rig {
     ) -> Result<TestDriver> {
         let destination = Destination {
             topic: "out",
-            schema_id: SCHEMA_ID,
+            schema_ids: SchemaIds {
+                key: None,
+                value: SCHEMA_ID,
+            },
             dead_letters,
             failed_rows: Arc::default(),
             kept_partitions: 0,

@@ -94,6 +94,14 @@ def check_rows_are_sent_as_they_are_computed(db):
     same(next(db.cursor().stream("SELECT * FROM range(1000000000000)")), (0,))
 
 
+def check_inserting_and_following(db):
+    db.autocommit = True
+    same(db.execute('INSERT INTO "page-views" (page, n) VALUES (%s, %s)', [HOSTILE[1], 2]).rowcount, 1)
+    changes = db.cursor().stream('SELECT page, sum(n) FROM "page-views" WHERE n > %s GROUP BY page EMIT CHANGES', [1])
+    same(next(changes), ("+", HOSTILE[1], 2))
+    changes.close()
+
+
 def check_pandas(_):
     engine = sqlalchemy.create_engine(f"postgresql+psycopg:{ADDRESS}")
     frame = pandas.read_sql("SELECT id, price, placed FROM orders WHERE city = %(city)s", engine, params={"city": "Oslo"})

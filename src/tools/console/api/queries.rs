@@ -24,8 +24,9 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(100);
 
 #[derive(Serialize, JsonSchema)]
 pub struct Query {
-    /// Also that of the topic with its result.
     name: String,
+    /// The topic with its result.
+    topic: String,
     /// Its user, as in the names of its topics.
     owner: String,
     /// Only the owner can pause and resume it.
@@ -119,7 +120,9 @@ async fn describe(
             query.status_without_lag(group.as_ref(), reports)
         }
     };
+    let result = call.topics().find(|it| it.id == definition.topic_id);
     Ok(Query {
+        topic: result.map_or_else(|| name.clone(), |it| it.name.to_string()),
         name,
         owner: prefix[SQL_PREFIX.len()..].trim_end_matches('.').to_owned(),
         is_own: prefix == call.visitor.identity.principal.sql_prefix(),

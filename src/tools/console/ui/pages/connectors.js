@@ -115,7 +115,7 @@ function queryDrawer(query) {
     h('div.toolbar', null, query.is_own ? action(label, control) : h('span.muted', null, 'Only its owner can pause or resume it.')),
     facts([
       ['State', state(query.state)],
-      ['Result', h('a', { href: link('topic', { name: query.name }) }, `${query.name} (${query.kind})`)],
+      ['Result', h('a', { href: link('topic', { name: query.topic }) }, `${query.topic} (${query.kind})`)],
       ['Workers', query.workers],
       ['Lag', integer(query.lag)],
       ['Late records', integer(query.late)],
