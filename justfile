@@ -67,6 +67,10 @@ compare-connect:
 compare-streams:
     benches/write-section.sh docs/reference/performance.md streams benches/compare-streams.sh
 
+# Look-ups by key in a continuous table, beside PostgreSQL
+look-ups:
+    benches/write-section.sh docs/reference/performance.md look-ups benches/look-ups.sh
+
 # klamm sql beside DuckDB, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-sql:
     benches/write-section.sh docs/reference/performance.md sql benches/compare-sql.sh

@@ -131,8 +131,8 @@ impl Decoder {
             row,
         )?;
         match self.reports_large_integers
-            && self.source.envelopes == Envelopes::None
             && json::has_new_large_integer(row, &self.source.value)
+            && open().is_none()
         {
             true => Err(Fault::new("it has a larger integer than the sample")),
             false => Ok(()),

@@ -88,7 +88,7 @@ fn postgresql_clients_see_a_deletion_whose_tombstone_is_gone() {
 #[ignore = "needs psql, and `cargo build -p klamm-sql`"]
 fn postgresql_clients_scan_a_table_that_doesnt_fit() {
     let server = Server::start();
-    let db = start(&server, &["--table-memory", "300"]);
+    let db = start(&server, &["--table-memory", "0.3KiB"]);
     db.process.wait_for_log("--table-memory is used up");
     assert_eq!(db.psql("SELECT n FROM stock WHERE item = 'b'"), "2");
 }
