@@ -159,6 +159,12 @@ impl Wiring<'_> {
                 .map_values(Compact)
                 .process_with_maps(name, it),
             Operator::Sessions(it) => input.map_values(Compact).process_with_maps(name, it),
+            Operator::MergingSessions(it) => {
+                let operator = it.clone();
+                gathered(input, Change::size)
+                    .flat_map_values(move |all| operator.sessions_of(all).into_iter().map(Compact))
+                    .process_with_maps(name, it)
+            }
             // With a grace, rows wait for their time anyway.
             Operator::Over(it) if it.grace.is_some() => input
                 .map_values(|it| Compact(vec![it]))

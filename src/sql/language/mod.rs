@@ -100,7 +100,9 @@ impl Select {
         sources: &Sources,
         table: impl Fn(&Source) -> Arc<dyn TableProvider>,
     ) -> Result<LogicalPlan> {
-        expand_sessions(self.plan_as_written(context, sources, table).await?)
+        expand_sessions(self.plan_as_written(context, sources, table).await?, |_| {
+            false
+        })
     }
 
     /// The same, but it can't run if it has sessions.

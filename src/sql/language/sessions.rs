@@ -40,9 +40,12 @@ pub fn session_of(expr: &Expr) -> Option<(&Expr, &Expr)> {
 }
 
 /// Computes each row's session with window functions: it starts at the last row that came after a gap.
-pub fn expand_sessions(plan: LogicalPlan) -> Result<LogicalPlan> {
+pub fn expand_sessions(
+    plan: LogicalPlan,
+    is_kept: impl Fn(&Aggregate) -> bool,
+) -> Result<LogicalPlan> {
     let expand = |node| match &node {
-        LogicalPlan::Aggregate(it) => {
+        LogicalPlan::Aggregate(it) if !is_kept(it) => {
             Ok(expand(it)?.map_or(Transformed::no(node), Transformed::yes))
         }
         _ => Ok(Transformed::no(node)),

@@ -4,7 +4,7 @@ use fastrand::Rng;
 
 use super::rig::{Input, Rig};
 
-const SEEDS: u64 = 150;
+const SEEDS: u64 = 200;
 /// Records are out of order by less.
 const GRACE: &str = "grace = '5 seconds'";
 const CONDITIONS: [&str; 6] = [
@@ -110,7 +110,7 @@ impl Random {
     fn statement(&mut self) -> ((&'static str, &'static str), String) {
         let with_grace = (self.pick(&["STREAM", "TABLE"]), GRACE);
         let [one, other] = [(); 2].map(|()| self.unchanging());
-        match self.0.u8(..17) {
+        match self.0.u8(..19) {
             0 => (("STREAM", ""), self.join(&one, "INNER", &other, "")),
             1 => {
                 let window = self.pick(&WINDOWS);
@@ -137,6 +137,10 @@ impl Random {
                 let (partition, order) = (self.pick(&["", "", "PARTITION BY k", "PARTITION BY n"]), self.pick(&["DESC", "DESC", "ASC"]));
                 let ties = if rank == "row_number" { ", k, x" } else { "" };
                 (("TABLE", ""), format!("SELECT * FROM ({counts}) s QUALIFY {rank}() OVER ({partition} ORDER BY n {order}{ties}) <= {}", self.0.u8(1..4)))
+            }
+            10 | 11 => {
+                let session = "n > 1 AS is_large, session(CASE WHEN k <> 'z' THEN t END, INTERVAL '2 seconds') AS t";
+                (("TABLE", ""), self.aggregate(&format!("{one} UNION ALL {other}"), session, "GROUP BY 1, 2"))
             }
             _ => (("TABLE", ""), self.query(3)),
         }

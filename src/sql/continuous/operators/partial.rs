@@ -63,15 +63,16 @@ impl Partial {
         self.size()
     }
 
+    /// Those of the calls that keep no values.
+    pub fn totals(&self) -> impl Iterator<Item = &Accumulator> {
+        self.deltas.iter().filter_map(|delta| match delta {
+            Delta::Total(it) => Some(it),
+            Delta::Values(_) => None,
+        })
+    }
+
     fn size(&self) -> usize {
-        let size = |delta: &Delta| {
-            if let Delta::Total(it) = delta {
-                it.size()
-            } else {
-                0
-            }
-        };
-        self.value_bytes + self.deltas.iter().map(size).sum::<usize>()
+        self.value_bytes + self.totals().map(Accumulator::size).sum::<usize>()
     }
 
     fn add_row(&mut self, calls: &[Call], row: Row, sign: i64) {

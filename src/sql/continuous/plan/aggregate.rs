@@ -6,12 +6,23 @@ use datafusion::logical_expr::{self as logical, Expr};
 
 use super::calls::plan_call;
 use super::{clock, Flow, Operator, Panes, Planner};
-use crate::continuous::operators::{Aggregate, Sessions, Window};
+use crate::continuous::operators::{Aggregate, MergingSessions, Sessions, Window};
 use crate::continuous::step::Check;
 use crate::language::{instant_and_zone, interval_micros, session_of, time_of, window_of, Kind};
 
 const CHANGES: &str =
     "an aggregate's do, unless it has a window directly on records and WITH (grace = '…')";
+
+/// These keep no values while rows are only added.
+const MERGED_CALLS: [&str; 7] = [
+    "count",
+    "sum",
+    "avg",
+    "min",
+    "max",
+    "first_value",
+    "last_value",
+];
 
 impl Planner<'_> {
     pub(super) fn aggregate(&mut self, node: &logical::Aggregate) -> Result<Flow> {
@@ -20,11 +31,7 @@ impl Planner<'_> {
             .unzip();
         let node = by_panes.as_ref().unwrap_or(node);
         let keys = Vec::from_iter(node.group_expr.iter().map(|it| it.clone().unalias()));
-        if let Some(column) = keys
-            .iter()
-            .position(|it| session_of(it).is_some())
-            .filter(|_| self.grace.is_some())
-        {
+        if let Some(column) = keys.iter().position(|it| session_of(it).is_some()) {
             return self.sessions(node, keys, column);
         }
         let window = self.find_window(&keys, node, panes)?;
@@ -47,6 +54,22 @@ impl Planner<'_> {
         Ok(flow)
     }
 
+    /// Whether an operator computes its sessions. Otherwise they need window functions, which keep every row.
+    pub(super) fn has_session_operator(&self, node: &logical::Aggregate) -> bool {
+        let adds_up = |expr: &Expr| match expr.clone().unalias_nested().data {
+            Expr::AggregateFunction(it) => {
+                !it.params.distinct && MERGED_CALLS.contains(&it.func.name())
+            }
+            _ => false,
+        };
+        let is_plain = |(time, gap)| {
+            gap_of(gap).is_ok() && clock::in_records(time, &node.input, self.sources).is_some()
+        };
+        let session = node.group_expr.iter().find_map(session_of);
+        self.grace.is_some()
+            || (session.is_some_and(is_plain) && node.aggr_expr.iter().all(adds_up))
+    }
+
     fn sessions(
         &mut self,
         node: &logical::Aggregate,
@@ -54,35 +77,30 @@ impl Planner<'_> {
         column: usize,
     ) -> Result<Flow> {
         let session = keys.remove(column);
-        let Some((time, Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(gap)), _))) =
-            session_of(&session)
-        else {
-            bail!("a session needs a constant gap");
-        };
-        let Some(gap_micros @ 0..) = interval_micros(*gap) else {
-            bail!("a session needs a positive gap without months");
-        };
+        let (time, gap) = session_of(&session).expect("the column has one");
+        let gap_micros = gap_of(gap)?;
         let time = time_of(time, node.input.schema())?;
         ensure!(
-            self.has_grace_for(&time, &node.input),
+            self.grace.is_none() || self.has_grace_for(&time, &node.input),
             "with a grace, a session must get its time directly from records"
         );
-        let rows = self.flow(&node.input, Some(&time))?;
+        let rows = self.flow(&node.input, self.grace.and(Some(&time)))?;
         let (aggregate, input) = self.group(node, rows, &keys, None, Some(time))?;
         let changes = (!aggregate.is_final).then_some(CHANGES);
-        let sessions = Sessions {
-            aggregate,
-            column,
-            gap_micros,
-            grace: self.use_grace(gap_micros).unwrap_or_default(),
+        let operator = match self.use_grace(gap_micros) {
+            Some(grace) => Operator::Sessions(Sessions {
+                aggregate,
+                column,
+                gap_micros,
+                grace,
+            }),
+            None => Operator::MergingSessions(MergingSessions {
+                calls: aggregate.calls,
+                column,
+                gap_micros,
+            }),
         };
-        Ok(self.stateful(
-            Operator::Sessions(sessions),
-            keys.len(),
-            vec![input],
-            &node.schema,
-            changes,
-        ))
+        Ok(self.stateful(operator, keys.len(), vec![input], &node.schema, changes))
     }
 
     /// The aggregate and its input, whose rows have the keys, the calls' arguments, and the time of a session's row.
@@ -108,7 +126,7 @@ impl Planner<'_> {
         let time_column = window
             .as_ref()
             .map(|it| it.column)
-            .or(time.as_ref().map(|_| columns.len()));
+            .or(time.as_ref().and(self.grace).map(|_| columns.len()));
         checks.extend(time_column.map(Check::Time));
         columns.extend(time);
         let aggregate = Aggregate {
@@ -162,5 +180,16 @@ impl Planner<'_> {
             }
         }
         Ok(None)
+    }
+}
+
+/// In microseconds.
+fn gap_of(gap: &Expr) -> Result<i64> {
+    let Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(gap)), _) = gap else {
+        bail!("a session needs a constant gap");
+    };
+    match interval_micros(*gap) {
+        Some(micros @ 0..) => Ok(micros),
+        _ => bail!("a session needs a positive gap without months"),
     }
 }

@@ -5,7 +5,7 @@ use datafusion::common::DFSchema;
 use super::Panes;
 use crate::continuous::expression::{nullable, Expression};
 use crate::continuous::operators::{
-    Aggregate, AsOfJoin, Function, Join, Over, Sessions, StreamJoin,
+    Aggregate, AsOfJoin, Function, Join, MergingSessions, Over, Sessions, StreamJoin,
 };
 use crate::continuous::step::{Check, Step, Steps};
 use crate::read::Source;
@@ -51,6 +51,7 @@ pub enum Operator {
     Latest,
     Aggregate(Aggregate, Option<Panes>),
     Sessions(Sessions),
+    MergingSessions(MergingSessions),
     Over(Over),
     Join(Join),
     StreamJoin(StreamJoin),
@@ -71,7 +72,7 @@ impl Operator {
         match self {
             Operator::Latest => "latest",
             Operator::Aggregate(..) => "aggregate",
-            Operator::Sessions(_) => "sessions",
+            Operator::Sessions(_) | Operator::MergingSessions(_) => "sessions",
             Operator::Over(_) => "over",
             Operator::Join(_) | Operator::StreamJoin(_) => "join",
             Operator::AsOfJoin(_) => "asof",

@@ -109,9 +109,7 @@ impl Planner<'_> {
         written.apply_with_subqueries(|node| {
             node.apply_expressions(|it| it.apply(check_expression))
         })?;
-        if self.grace.is_none() {
-            written = expand_sessions(written)?;
-        }
+        written = expand_sessions(written, |it| self.has_session_operator(it))?;
         let logical = self.optimize(
             written
                 .transform_up_with_subqueries(over::limit_as_rank)?
