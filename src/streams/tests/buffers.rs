@@ -20,6 +20,17 @@ fn a_key_has_one_total_for_each_commit() {
     assert_eq!(pipe.send("a", 4, 40), [4]);
 }
 
+#[test]
+fn only_a_single_value_makes_a_chunk_too_large() {
+    let append = |chunk: &mut Vec<u8>, kib: u32| chunk.extend(vec![0; kib as usize * 1024]);
+    let mut pipe = Pipe::new(|it| {
+        it.flat_map_values(|large| [12, 20, 1, large, 2, 3])
+            .in_chunks(append)
+            .map_values(|chunk| chunk.len() / 1024)
+    });
+    assert_eq!(pipe.send("a", 100, 0), [32, 1, 100, 5]);
+}
+
 /// Counts up to each value, with a pause after each number.
 struct Count;
 

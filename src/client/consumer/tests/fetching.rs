@@ -29,6 +29,17 @@ async fn one_long_poll_covers_all_partitions_of_a_broker() {
 }
 
 #[tokio::test]
+async fn a_shorter_wait_ends_a_long_poll() {
+    let broker = FakeBroker::start(1).await;
+    let mut consumer = client(&broker).await.consumer(ConsumerConfig::default());
+    consumer.set_max_wait(10 * TIMEOUT);
+    consumer.assign(TOPIC, 0, StartAt::Beginning).await.unwrap();
+    wait_until(|| broker.state().fetches.len() == 1).await;
+    consumer.set_max_wait(5 * TIMEOUT);
+    wait_until(|| consumer.caught_up_at(TOPIC, 0).is_some()).await;
+}
+
+#[tokio::test]
 async fn a_seek_does_not_wait_for_a_long_poll() {
     let broker = FakeBroker::start(2).await;
     put(&broker, 1, 5);
