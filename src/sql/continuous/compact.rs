@@ -31,7 +31,8 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Compact<T> {
 }
 
 pub fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
-    postcard::to_io(value, bytes).expect("the lengths of its lists are known");
+    *bytes = postcard::to_extend(value, std::mem::take(bytes))
+        .expect("the lengths of its lists are known");
 }
 
 /// Reads the next of the values that were appended.

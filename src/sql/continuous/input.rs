@@ -10,9 +10,9 @@ use klamm_streams::Record;
 use super::expression::Failures;
 use super::operators::Latest;
 use super::plan::Scan;
-use super::step::Steps;
+use super::step::{Output, Steps};
 use super::{check_key_size, Change};
-use crate::data::{batch_of, value_at, with_plain_type, Row, Value};
+use crate::data::{batch_of, ColumnReader, Row, Value};
 use crate::read::{Decoder, Drift, Schemas};
 
 /// About how large the results of one batch may be. With `unnest` or `hop`, a record has many.
@@ -37,18 +37,22 @@ pub struct Input {
 }
 
 /// What the scans have made of a record.
-#[derive(Default)]
 struct Scanned {
+    input: InputRecord,
+    id: [i64; 2],
+    /// For changes without an event time.
+    timestamp: i64,
+    /// Whether it is older than a scan's first record.
+    is_skipped: bool,
     changes: Vec<(usize, Change)>,
     earliest_micros: Option<i64>,
     error: Option<FormatError>,
 }
 
 impl Scanned {
-    fn add(&mut self, scan: usize, id: Row, row: Result<Row, FormatError>) {
-        if self.changes.is_empty() {
-            self.changes = Vec::with_capacity(1);
-        }
+    fn add(&mut self, scan: usize, id_suffix: Row, row: Result<Row, FormatError>) {
+        let mut id = Row::from(self.id.map(Value::Integer));
+        id.extend(id_suffix);
         match row {
             Ok(row) => self.changes.push((
                 scan,
@@ -64,6 +68,18 @@ impl Scanned {
 
     fn fail(&mut self, error: FormatError) {
         self.error.get_or_insert(error);
+    }
+
+    fn finish(self) -> Read {
+        self.error.map_or(Ok(()), Err)?;
+        let timestamp = match self.earliest_micros {
+            // A partition isn't idle while it skips old records.
+            None if self.is_skipped => 0,
+            None | Some(..0) if self.changes.is_empty() => return Ok(None),
+            Some(micros) => micros.div_euclid(1000),
+            None => self.timestamp,
+        };
+        Ok(Some(Record::new(self.input, self.changes, timestamp)))
     }
 }
 
@@ -83,27 +99,63 @@ impl Input {
     }
 
     /// Reads some of the first records.
-    pub fn read(&self, records: &[RecordView<'_>], partition: i32) -> Vec<Read> {
+    pub fn read(
+        &self,
+        records: &[RecordView<'_>],
+        partition: i32,
+    ) -> impl Iterator<Item = Read> + use<> {
         let limit = self.batch_records.load(Relaxed);
-        let mut scanned = Vec::from_iter(records.iter().take(limit).map(|_| Scanned::default()));
-        for index in 0..self.scans.len() {
-            if let Err(error) = self.scan(index, records, partition, &mut scanned) {
-                return vec![Err(FormatError::Unavailable(error.to_string()))];
-            }
-        }
-        let bytes: usize = scanned
-            .iter()
-            .flat_map(|it| &it.changes)
+        let mut scanned = Vec::from_iter(
+            records
+                .iter()
+                .take(limit)
+                .map(|it| self.begin(it, partition)),
+        );
+        let outputs =
+            (0..self.scans.len()).map(|index| self.scan(index, records, partition, &mut scanned));
+        let mut outputs = outputs.collect::<Result<Vec<_>>>().unwrap_or_else(|error| {
+            scanned.truncate(1);
+            scanned[0].error = Some(FormatError::Unavailable(error.to_string()));
+            Vec::new()
+        });
+        let changes = scanned.iter().flat_map(|it| &it.changes);
+        let bytes: usize = changes
             .map(|(_, it)| it.size())
+            .chain(outputs.iter().map(Output::bytes))
             .sum();
         let fitting = BATCH_BYTES * scanned.len() / bytes.max(1);
         self.batch_records
             .store(fitting.clamp(1, 2 * limit), Relaxed);
-        records
-            .iter()
-            .zip(scanned)
-            .map(|(record, it)| self.finish(record, it))
-            .collect()
+        scanned
+            .into_iter()
+            .enumerate()
+            .map(move |(at, mut record)| {
+                for (index, output) in outputs.iter_mut().enumerate() {
+                    while let Some(it) = output.next_up_to(at) {
+                        record.add(index, it.id_suffix, it.row.map_err(FormatError::Malformed));
+                    }
+                }
+                record.finish()
+            })
+    }
+
+    fn begin(&self, record: &RecordView<'_>, partition: i32) -> Scanned {
+        let scans = || self.scans.iter().map(|(scan, ..)| scan);
+        Scanned {
+            input: InputRecord {
+                key: record.key.map(Vec::from),
+                is_tombstone: record.value.is_none(),
+            },
+            id: [partition.into(), record.offset.0],
+            timestamp: match scans().any(|it| it.clock.is_some()) {
+                true => 0,
+                false => record.timestamp.0.max(0),
+            },
+            is_skipped: scans().any(|it| it.bounds.are_ahead_of(record)),
+            changes: Vec::new(),
+            earliest_micros: None,
+            error: None,
+        }
     }
 
     fn scan(
@@ -112,9 +164,9 @@ impl Input {
         records: &[RecordView<'_>],
         partition: i32,
         scanned: &mut [Scanned],
-    ) -> Result<()> {
+    ) -> Result<Output> {
         let (scan, decoder, steps) = &self.scans[index];
-        let id_of = |at: usize| [partition.into(), records[at].offset.0].map(Value::Integer);
+
         let mut cells = Vec::with_capacity(scanned.len() * steps.input.fields().len());
         let mut decoded = Vec::with_capacity(scanned.len());
         for (at, record) in records[..scanned.len()]
@@ -124,7 +176,7 @@ impl Input {
         {
             let outcome = match scan.source.is_latest {
                 true => latest_input(record, partition, decoder)
-                    .map(|row| scanned[at].add(index, id_of(at).into(), Ok(row))),
+                    .map(|row| scanned[at].add(index, Row::new(), Ok(row))),
                 false => decoder
                     .append(record, partition, &mut cells)
                     .map(|()| decoded.push(at)),
@@ -145,49 +197,18 @@ impl Input {
         }
         let batch = batch_of(&steps.input, &cells, decoded.len())?;
         if let Some(clock) = &scan.clock {
-            let times = with_plain_type(&clock.evaluate(&batch, &mut Failures::new())?);
+            let times = ColumnReader::new(&clock.evaluate(&batch, &mut Failures::new())?);
             for (row, at) in decoded.iter().enumerate() {
                 let earliest = &mut scanned[*at].earliest_micros;
-                *earliest = value_at(&times, row)?
+                *earliest = times
+                    .get(row)?
                     .as_integer()
                     .into_iter()
                     .chain(*earliest)
                     .min();
             }
         }
-        for produced in steps.run(batch)? {
-            let at = decoded[produced.input];
-            let mut id = Row::from(id_of(at));
-            id.extend(produced.id_suffix);
-            scanned[at].add(index, id, produced.row.map_err(FormatError::Malformed));
-        }
-        Ok(())
-    }
-
-    fn finish(
-        &self,
-        record: &RecordView<'_>,
-        Scanned {
-            changes,
-            earliest_micros,
-            error,
-        }: Scanned,
-    ) -> Read {
-        error.map_or(Ok(()), Err)?;
-        let scans = || self.scans.iter().map(|(scan, ..)| scan);
-        let timestamp = match earliest_micros {
-            // A partition isn't idle while it skips old records.
-            None if scans().any(|it| it.bounds.are_ahead_of(record)) => 0,
-            None | Some(..0) if changes.is_empty() => return Ok(None),
-            Some(micros) => micros.div_euclid(1000),
-            None if scans().any(|it| it.clock.is_some()) => 0,
-            None => record.timestamp.0.max(0),
-        };
-        let input = InputRecord {
-            key: record.key.map(Vec::from),
-            is_tombstone: record.value.is_none(),
-        };
-        Ok(Some(Record::new(input, changes, timestamp)))
+        steps.run(batch, decoded)
     }
 }
 

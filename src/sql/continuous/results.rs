@@ -102,7 +102,11 @@ impl Results {
             (Some(Value::Bytes(selected)), _) => Some(selected.to_vec()),
             (Some(_), _) => None,
             (None, Some(input)) => input.key,
-            (None, None) => Some(Value::List(id).to_json().to_string().into()),
+            (None, None) => {
+                let mut key = Vec::with_capacity(Value::size_of_all(&id));
+                Value::List(id).write_json(&mut key);
+                Some(key)
+            }
         };
         // A tombstone is read as a row of nulls, so it stays one unless the query has computed something for it.
         let row =
@@ -112,6 +116,7 @@ impl Results {
 
     fn encode(&self, schema_id: u32, row: &[Value<'_>]) -> Vec<u8> {
         let mut out = SchemaIdentifier::Id(schema_id).frame(&[]);
+        out.reserve(Value::size_of_all(row));
         write_fields(row, &self.fields, &mut out);
         out
     }

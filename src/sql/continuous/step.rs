@@ -11,7 +11,7 @@ use datafusion::common::Result;
 
 use super::expression::{Expression, Failures};
 use super::{check_key_size, Change, Failure, Outcome};
-use crate::data::{append_column, batch_of, Row, Value};
+use crate::data::{batch_of, ColumnReader, Row, Value};
 
 /// What happens to rows between a scan or an operator, and the next operator or the result.
 #[derive(Clone)]
@@ -63,10 +63,10 @@ impl Steps {
         }
     }
 
-    /// Failures may be out of order.
-    pub fn run(&self, batch: RecordBatch) -> Result<Vec<Produced>> {
+    /// `inputs` has an ascending number for each row, by which the results name it.
+    pub fn run(&self, batch: RecordBatch, inputs: Vec<usize>) -> Result<Output> {
         let mut rows = Rows {
-            inputs: (0..batch.num_rows()).collect(),
+            inputs,
             batch,
             id_suffixes: Vec::new(),
             failed: Vec::new(),
@@ -74,29 +74,19 @@ impl Steps {
         for step in &self.steps {
             rows.apply(step)?;
         }
-        let columns = rows.batch.columns();
-        let mut results = Vec::from_iter(
-            rows.inputs
-                .iter()
-                .map(|_| Ok(Row::with_capacity(columns.len()))),
-        );
-        columns
-            .iter()
-            .for_each(|it| append_column(it, &mut results));
-        let check = |row| {
-            self.checks
-                .iter()
-                .try_for_each(|it| it.apply(&row))
-                .map(|()| row)
-        };
-        let mut produced = std::mem::take(&mut rows.failed);
-        produced.extend(
-            results
-                .into_iter()
-                .enumerate()
-                .map(|(index, row)| rows.produced(index, row.and_then(check))),
-        );
-        Ok(produced)
+        rows.failed.sort_by_key(|it| it.input);
+        rows.failed.reverse();
+        Ok(Output {
+            columns: rows.batch.columns().iter().map(ColumnReader::new).collect(),
+            checks: self.checks.clone(),
+            rows,
+            next: 0,
+        })
+    }
+
+    /// `cells` has one row after the other.
+    pub fn run_cells(&self, cells: Row, rows: usize) -> Result<Output> {
+        self.run(batch_of(&self.input, &cells, rows)?, (0..rows).collect())
     }
 
     /// Returns each outcome with the index of its change. A row that fails is absent from then on, so only its arrival is reported.
@@ -111,7 +101,8 @@ impl Steps {
                 cells.append(&mut row.unwrap_or_default());
             }
         }
-        let mut produced = self.run(batch_of(&self.input, &cells, inputs.len())?)?;
+        let mut produced = Vec::with_capacity(inputs.len());
+        produced.extend(self.run_cells(cells, inputs.len())?);
         let compare = |a: &Produced, b: &Produced| {
             (inputs[a.input].0, &a.id_suffix).cmp(&(inputs[b.input].0, &b.id_suffix))
         };
@@ -139,6 +130,59 @@ impl Steps {
             outcomes.extend(Change::of(id, old, new).map(|it| (index, Ok(it))));
         }
         Ok(outcomes)
+    }
+}
+
+/// A batch's results in the order of their inputs. Each is made a row only when it is taken, and so is still in the processor's
+/// cache when it is used.
+pub struct Output {
+    /// Its failures are in reverse order.
+    rows: Rows,
+    columns: Vec<ColumnReader>,
+    checks: Vec<Check>,
+    next: usize,
+}
+
+impl Output {
+    /// An estimate of its memory.
+    pub fn bytes(&self) -> usize {
+        self.rows.batch.get_array_memory_size() + self.rows.inputs.len() * size_of::<Produced>()
+    }
+
+    /// The next result, unless it belongs to a later input.
+    #[inline]
+    pub fn next_up_to(&mut self, input: usize) -> Option<Produced> {
+        let (index, next_input) = (
+            self.next,
+            self.rows.inputs.get(self.next).filter(|it| **it <= input),
+        );
+        if let Some(failed) = self
+            .rows
+            .failed
+            .pop_if(|it| it.input <= *next_input.unwrap_or(&input))
+        {
+            return Some(failed);
+        }
+        next_input?;
+        self.next += 1;
+        Some(self.rows.produced(index, self.row_at(index)))
+    }
+
+    fn row_at(&self, index: usize) -> Result<Row, String> {
+        let mut row = Row::with_capacity(self.columns.len());
+        for column in &self.columns {
+            row.push(column.get(index).map_err(|it| it.message().into_owned())?);
+        }
+        self.checks.iter().try_for_each(|it| it.apply(&row))?;
+        Ok(row)
+    }
+}
+
+impl Iterator for Output {
+    type Item = Produced;
+
+    fn next(&mut self) -> Option<Produced> {
+        self.next_up_to(usize::MAX)
     }
 }
 
@@ -185,6 +229,9 @@ impl Rows {
                     .iter()
                     .map(|it| it.evaluate(&self.batch, &mut failures));
                 self.set_columns(columns.collect::<Result<_>>()?)?;
+                if failures.is_empty() {
+                    return Ok(());
+                }
                 all.filter(|it| !failures.contains_key(it)).collect()
             }
             Step::Unnest { column, keeps_null } => return self.unnest(*column, *keeps_null),

@@ -11,7 +11,7 @@ use datafusion::arrow::compute::{cast_with_options, CastOptions};
 use datafusion::arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int64Type, SchemaRef};
 use datafusion::common::{plan_err, Result};
 
-use super::{Row, Value, DECIMAL_DIGITS_MAX};
+use super::{Value, DECIMAL_DIGITS_MAX};
 
 /// `cells` has one row after the other.
 pub fn batch_of(schema: &SchemaRef, cells: &[Value<'_>], rows: usize) -> Result<RecordBatch> {
@@ -95,48 +95,39 @@ pub fn array_of(kind: &DataType, values: &[&Value<'_>]) -> Result<ArrayRef> {
     })
 }
 
-/// The same values in a type that [`value_at`] reads faster, if there is one.
-pub fn with_plain_type(array: &ArrayRef) -> ArrayRef {
-    let plain = underlying(array.data_type()).and_then(|it| cast(array, &it));
-    plain.unwrap_or_else(|_| array.clone())
+/// Reads many values of an array faster than [`value_at`].
+pub enum ColumnReader {
+    Integers(Int64Array),
+    Floats(Float64Array),
+    Decimals(Decimal128Array),
+    Texts(StringArray),
+    Other(ArrayRef),
 }
 
-/// Appends each of the column's values to its row. A row becomes the reason if its value can't be read.
-pub fn append_column(column: &ArrayRef, rows: &mut [Result<Row, String>]) {
-    fn append<T>(
-        values: impl IntoIterator<Item = Option<T>>,
-        convert: impl Fn(T) -> Value<'static>,
-        rows: &mut [Result<Row, String>],
-    ) {
-        for (row, value) in rows.iter_mut().zip(values) {
-            if let Ok(row) = row {
-                row.push(value.map_or(Value::Null, &convert));
-            }
+impl ColumnReader {
+    pub fn new(array: &ArrayRef) -> ColumnReader {
+        match array.data_type() {
+            DataType::Int64 => Self::Integers(array.as_primitive().clone()),
+            DataType::Float64 => Self::Floats(array.as_primitive().clone()),
+            DataType::Decimal128(..) => Self::Decimals(array.as_primitive().clone()),
+            DataType::Utf8 => Self::Texts(array.as_string().clone()),
+            kind => match underlying(kind).and_then(|it| cast(array, &it)) {
+                Ok(plain) => Self::new(&plain),
+                Err(_) => Self::Other(array.clone()),
+            },
         }
     }
-    let column = with_plain_type(column);
-    match column.data_type() {
-        DataType::Int64 => append(column.as_primitive::<Int64Type>(), Value::Integer, rows),
-        DataType::Float64 => append(column.as_primitive::<Float64Type>(), Value::float, rows),
-        DataType::Decimal128(..) => append(
-            column.as_primitive::<Decimal128Type>(),
-            Value::Decimal,
-            rows,
-        ),
-        DataType::Utf8 => append(
-            column.as_string::<i32>(),
-            |it| Value::text(it.to_owned()),
-            rows,
-        ),
-        _ => {
-            for (index, row) in rows.iter_mut().enumerate() {
-                match (&mut *row, value_at(&column, index)) {
-                    (Ok(row), Ok(value)) => row.push(value),
-                    (Ok(_), Err(error)) => *row = Err(error.message().into()),
-                    (Err(_), _) => {}
-                }
-            }
-        }
+
+    #[inline(always)]
+    pub fn get(&self, index: usize) -> Result<Value<'static>> {
+        Ok(match self {
+            Self::Integers(it) if it.is_valid(index) => Value::Integer(it.value(index)),
+            Self::Floats(it) if it.is_valid(index) => Value::float(it.value(index)),
+            Self::Decimals(it) if it.is_valid(index) => Value::Decimal(it.value(index)),
+            Self::Texts(it) if it.is_valid(index) => Value::text(it.value(index).to_owned()),
+            Self::Other(it) => value_at(it, index)?,
+            _ => Value::Null,
+        })
     }
 }
 

@@ -133,6 +133,7 @@ impl<'a> Value<'a> {
     }
 
     /// For keys, in which -0 and 0 are the same.
+    #[inline]
     pub fn normalized(self) -> Self {
         match self {
             Value::Float(Float(number)) => Value::float(number + 0.0),
@@ -142,6 +143,7 @@ impl<'a> Value<'a> {
     }
 
     /// An estimate of its memory, which is also more than its stored form takes.
+    #[inline]
     pub fn size(&self) -> usize {
         size_of::<Value>()
             + match self {
@@ -182,6 +184,19 @@ impl<'a> Value<'a> {
                 out.push(0);
             }
         }
+    }
+
+    /// Appends the text of [`Self::to_json`].
+    pub fn write_json(&self, out: &mut Vec<u8>) {
+        let Value::List(items) = self else {
+            return serde_json::to_writer(out, &self.to_json()).expect("memory can be written");
+        };
+        out.push(b'[');
+        for (index, item) in items.iter().enumerate() {
+            out.extend((index > 0).then_some(b','));
+            item.write_json(out);
+        }
+        out.push(b']');
     }
 
     /// Without regard to its column's type, so times and decimals are integers.

@@ -59,27 +59,19 @@ impl Topology {
 
     /// The same for a function that is faster with many records at once. It returns an outcome for each of them, or for as
     /// many of the first as it likes, but at least for one.
-    pub fn stream_with_batches<K: Clone + Send + 'static, V: Clone + Send + 'static>(
+    pub fn stream_with_batches<K: Clone + 'static, V: Clone + 'static, I>(
         &self,
         topic: &str,
-        decode: impl Fn(&[RecordView<'_>], i32) -> Vec<Result<Option<Record<K, V>>, FormatError>>
-            + Send
-            + Sync
-            + 'static,
-    ) -> Stream<K, V> {
+        decode: impl Fn(&[RecordView<'_>], i32) -> I + Send + Sync + 'static,
+    ) -> Stream<K, V>
+    where
+        I: Iterator<Item = Result<Option<Record<K, V>>, FormatError>> + Send + 'static,
+    {
         let outlet = Outlet::new();
         let readers = outlet.clone();
-        let prepare = move |record: Record<K, V>| {
-            let readers = readers.clone();
-            Decoded {
-                timestamp: record.timestamp.0,
-                deliver: Box::new(move |context: &mut Context<'_>| readers.emit(record, context))
-                    as _,
-            }
-        };
         let decode = Decode::InBatches(Box::new(move |batch, partition| {
-            let outcomes = decode(batch, partition).into_iter();
-            outcomes.map(|it| Ok(it?.map(&prepare))).collect()
+            let (readers, outcomes) = (readers.clone(), decode(batch, partition).take(batch.len()));
+            Box::new(outcomes.map(move |it| Ok(it?.map(|record| decoded(record, readers.clone())))))
         }));
         self.add_source(topic, None, decode, outlet)
     }
@@ -106,12 +98,7 @@ impl Topology {
         let outlet = Outlet::new();
         let readers = outlet.clone();
         let decode = Box::new(move |raw: &RecordView<'_>, partition| {
-            let readers = readers.clone();
-            Ok(decode(raw, partition)?.map(|record| Decoded {
-                timestamp: record.timestamp.0,
-                deliver: Box::new(move |context: &mut Context<'_>| readers.emit(record, context))
-                    as _,
-            }))
+            Ok(decode(raw, partition)?.map(|record| decoded(record, readers.clone())))
         });
         self.add_source(name, upstream, Decode::Each(decode), outlet)
     }
@@ -171,6 +158,16 @@ impl Topology {
             Some(mistake) => Err(Error::Invalid(mistake)),
             None => Ok(draft.plan.clone()),
         }
+    }
+}
+
+fn decoded<K: Clone + 'static, V: Clone + 'static>(
+    record: Record<K, V>,
+    readers: Outlet<K, V>,
+) -> Decoded {
+    Decoded {
+        timestamp: record.timestamp.0,
+        deliver: Box::new(move |context: &mut Context<'_>| readers.emit(record, context)),
     }
 }
 

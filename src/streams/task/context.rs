@@ -71,7 +71,18 @@ impl<'a> Context<'a> {
     }
 
     /// The headers for a result that is sent later.
+    #[inline]
     pub fn headers(&self) -> Headers {
+        match self
+            .origin
+            .map_or(self.headers.is_empty(), |(_, raw)| raw.headers.is_empty())
+        {
+            true => Headers::new(),
+            false => self.copy_headers(),
+        }
+    }
+
+    fn copy_headers(&self) -> Headers {
         let Some((_, raw)) = self.origin else {
             return self.headers.clone();
         };

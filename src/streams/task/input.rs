@@ -97,30 +97,22 @@ impl Task {
             Decode::Each(decode) => return decode(raw, partition),
             Decode::InBatches(decode) => decode,
         };
-        if ahead
-            .front()
-            .is_none_or(|(offset, _)| *offset != raw.offset)
-        {
+        let outcome = match ahead {
             // A record is decoded again if a turn has ended before it. Those after it are still here.
-            let count = if ahead.is_empty() {
-                BATCH_RECORDS_MAX
-            } else {
-                1
-            };
-            let batch = Vec::from_iter([*raw].into_iter().chain(following).take(count));
-            let decoded = batch
-                .iter()
-                .map(|it| it.offset)
-                .zip(decode(&batch, partition));
-            decoded.rev().for_each(|it| ahead.push_front(it));
-        }
-        let (_, first) = ahead
-            .pop_front()
-            .filter(|(offset, _)| *offset == raw.offset)
-            .expect("a batch's first record is decoded");
-        Ok(first?.map(|it| Decoded {
-            timestamp: it.timestamp,
-            deliver: it.deliver as _,
-        }))
+            Some((last, _)) if *last == raw.offset => decode(&[*raw], partition).next(),
+            Some((last, rest)) => {
+                *last = raw.offset;
+                rest.next()
+            }
+            None => None,
+        };
+        outcome.unwrap_or_else(|| {
+            let mut batch = vec![*raw];
+            following
+                .take(BATCH_RECORDS_MAX - 1)
+                .for_each(|it| batch.push(it));
+            let (_, outcomes) = ahead.insert((raw.offset, decode(&batch, partition)));
+            outcomes.next().expect("a batch's first record is decoded")
+        })
     }
 }

@@ -9,7 +9,7 @@ mod plan;
 mod time;
 
 use std::any::Any;
-use std::collections::VecDeque;
+
 use std::sync::Arc;
 
 use klamm_model::Offset;
@@ -40,8 +40,8 @@ pub struct Task {
     delivery: Delivery,
     /// Whether its joins meet records whose partitions were chosen by another task.
     checks_placement: bool,
-    /// For each source.
-    decoded_ahead: Vec<VecDeque<(Offset, DecodedAhead)>>,
+    /// For each source: the offset of the last decoded record, and the rest of its batch.
+    decoded_ahead: Vec<Option<(Offset, DecodedAhead)>>,
     /// Set while no task has a use for its announcements.
     pub is_resting: bool,
     pub state: State,
@@ -117,7 +117,7 @@ impl Task {
         };
         let checks_placement = plan.sources_of(stage).any(|id| plan.is_repartition(id));
         Ok(Task {
-            decoded_ahead: plan.sources.iter().map(|_| VecDeque::new()).collect(),
+            decoded_ahead: plan.sources.iter().map(|_| None).collect(),
             layout,
             stage,
             delivery,

@@ -22,17 +22,17 @@ pub enum Decode {
     InBatches(DecodeBatch),
 }
 
-type DecodeRecord = Box<dyn Fn(&RecordView<'_>, i32) -> Outcome<Deliver> + Send + Sync>;
-type DecodeBatch = Box<dyn Fn(&[RecordView<'_>], i32) -> Vec<DecodedAhead> + Send + Sync>;
+type DecodeRecord = Box<dyn Fn(&RecordView<'_>, i32) -> Outcome + Send + Sync>;
+type DecodeBatch = Box<dyn Fn(&[RecordView<'_>], i32) -> DecodedAhead + Send + Sync>;
 /// `None` skips the record.
-pub type Outcome<D = Deliver> = Result<Option<Decoded<D>>, FormatError>;
-pub type DecodedAhead = Outcome<Box<dyn FnOnce(&mut Context<'_>) -> Result + Send>>;
+pub type Outcome = Result<Option<Decoded>, FormatError>;
+pub type DecodedAhead = Box<dyn Iterator<Item = Outcome> + Send>;
 pub type Callback = Box<dyn Fn(&mut Context<'_>) -> Result + Send + Sync>;
 
 /// An input record that waits for its turn.
-pub struct Decoded<D = Deliver> {
+pub struct Decoded {
     pub timestamp: i64,
-    pub deliver: D,
+    pub deliver: Deliver,
 }
 
 type Deliver = Box<dyn FnOnce(&mut Context<'_>) -> Result>;

@@ -63,6 +63,7 @@ pub struct Call {
 
 impl Call {
     /// Takes its columns: the value, and with an order also whether the row counts, and what it is sorted by. Null doesn't count.
+    #[inline(always)]
     pub fn argument(&self, columns: &mut impl Iterator<Item = Value<'static>>) -> Value<'static> {
         let value = columns.next().unwrap_or_default();
         let Some(order) = &self.order else {
@@ -104,6 +105,7 @@ pub enum Total {
 
 impl Accumulator {
     /// A sign of -1 takes the value out. The caller then replaces a minimum or maximum.
+    #[inline]
     pub fn add(&mut self, function: &Function, value: Value<'static>, sign: i64) {
         self.0 += sign;
         match (function, &mut self.1, value) {

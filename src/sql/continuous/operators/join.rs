@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{after, emit, successor, Result, RESULT_BYTES_MAX};
 use crate::continuous::step::Steps;
 use crate::continuous::{retry_later, sortable, Change, Failure, Outcome};
-use crate::data::{batch_of, Row, Value};
+use crate::data::{Row, Value};
 
 type Scope<'a, 'task> = MapScope<'a, 'task, Join>;
 /// 0 is the left one.
@@ -158,7 +158,7 @@ impl Join {
         };
         let cells = Vec::from_iter(pairs.iter().flatten().flatten().flatten().cloned());
         let mut present = Vec::from_iter(pairs.iter_mut().filter(|it| **it != Ok(None)));
-        for produced in condition.run(batch_of(&condition.input, &cells, present.len())?)? {
+        for produced in condition.run_cells(cells, present.len())? {
             if produced.row.as_deref() != Ok(&[Value::Boolean(true)]) {
                 *present[produced.input] = produced.row.map(|_| None);
             }
