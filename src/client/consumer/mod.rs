@@ -420,7 +420,8 @@ impl Consumer {
         }
     }
 
-    /// Changes [`ConsumerConfig::max_wait`]. Running fetches that would wait longer are repeated without a wait.
+    /// Changes [`ConsumerConfig::max_wait`]. Running fetches that would wait longer are repeated without a wait. Heartbeats
+    /// are at least as far apart as this adds to the configured wait, up to a third of the session timeout.
     #[doc(hidden)]
     pub fn set_max_wait(&self, wait: Duration) {
         self.shared.max_wait.send_replace(wait);

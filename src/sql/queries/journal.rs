@@ -7,6 +7,7 @@ use anyhow::Result;
 use klamm_client::replay::Until;
 use klamm_client::{ClientError, NewTopic, ProducerRecord};
 use klamm_model::{ErrorCode, Offset, TopicId};
+use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use serde::de::DeserializeOwned;
 use serde::Serialize;
 
@@ -77,6 +78,10 @@ impl<T: Serialize + DeserializeOwned> Journal<T> {
         let Some(topic) = topic else {
             return Ok(());
         };
+        let admin = self.cluster.client.admin();
+        if admin.list_offset(&self.topic, 0, LATEST_TIMESTAMP).await? == self.end {
+            return Ok(());
+        }
         let all = snapshot(&self.cluster.client, &topic)
             .await?
             .swap_remove(0)

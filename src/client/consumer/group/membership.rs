@@ -217,6 +217,11 @@ impl Membership {
         }
     }
 
+    /// It applies after the next heartbeat.
+    pub(super) fn set_heartbeat_interval(&mut self, interval: Duration) {
+        self.config.heartbeat_interval = interval;
+    }
+
     /// Sends a heartbeat at once, since a commit was refused: its response shows whether this is still a member.
     pub(super) fn heartbeat_now(&mut self, now: Instant) {
         self.heartbeat_at = now;

@@ -259,6 +259,10 @@ pub(super) async fn count_partitions(
     topics: impl IntoIterator<Item = Arc<str>>,
 ) -> Result<PartitionCounts, ClientError> {
     let since = Instant::now();
+    let topics = Vec::from_iter(topics);
+    client
+        .prefetch_topics(&Vec::from_iter(topics.iter().map(|it| &**it)))
+        .await;
     let mut counts = PartitionCounts::new();
     for topic in topics {
         let partitions = match client.topic_since(&topic, since).await {

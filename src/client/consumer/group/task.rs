@@ -125,6 +125,8 @@ impl Member {
             PollState::Polling => self.membership.poll_started(now),
             PollState::IdleSince(at) => self.membership.poll_ended(at),
         }
+        self.membership
+            .set_heartbeat_interval(self.heartbeat_interval());
         if channel.take_heartbeat_request() {
             self.membership.heartbeat_now(now);
         }
@@ -140,6 +142,17 @@ impl Member {
                 Some(revocation_ack.request_id)
             });
         }
+    }
+
+    fn heartbeat_interval(&self) -> Duration {
+        let Committer { shared, config, .. } = &*self.requests.committer;
+        let added_wait = shared
+            .max_wait
+            .borrow()
+            .saturating_sub(shared.config.max_wait);
+        added_wait
+            .min(config.session_timeout / 3)
+            .max(config.heartbeat_interval)
     }
 
     fn session_timeout(&self) -> Duration {
