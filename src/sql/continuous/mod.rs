@@ -6,6 +6,7 @@
 mod compact;
 mod expression;
 mod input;
+mod local;
 mod operators;
 mod plan;
 mod results;
@@ -17,9 +18,10 @@ use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
 
+pub use local::LocalQuery;
 pub use operators::{Accumulator, Call, Function};
 pub use plan::{Layout, Plan};
-pub use results::{is_result, ORIGINAL_NAME, TABLE_NAMESPACE};
+pub use results::{is_result, SchemaIds, ORIGINAL_NAME, SQL_TYPE, TABLE_NAMESPACE};
 pub use topology::Destination;
 
 use crate::data::{Row, Value};

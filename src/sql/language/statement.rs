@@ -1,27 +1,28 @@
 //! [`Statement`], and its parser.
 
-use std::fmt::{self, Display};
-use std::time::Duration;
-
-use anyhow::{anyhow, bail, ensure, Context, Error, Result};
-use datafusion::arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
+use anyhow::{bail, ensure, Context, Error, Result};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
-use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 use klamm_model::TopicName;
 use serde::{Deserialize, Serialize};
 
-use super::{interval_micros, Select};
+use super::{Options, Select, Target};
+
+/// After these, `emit changes` is a topic with an alias.
+const BEFORE_NAMES: [&str; 4] = ["FROM", "JOIN", ",", "."];
 
 pub enum Statement {
     /// Also with `EXPLAIN`.
-    Select(Select),
+    Select(Select, Emit),
     Describe(Select),
     ShowTables,
     ShowQueries,
     ShowCreate(String),
     Create(Create),
     ExplainCreate(Create),
+    InsertValues(Target, Select),
+    InsertSelect(Insert),
     Pause(String),
     Resume(String),
     Alter(String, Options),
@@ -32,10 +33,23 @@ pub enum Statement {
     },
 }
 
+/// Whether a query ends with `EMIT CHANGES`.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Emit {
+    Once,
+    Changes { limit: Option<usize> },
+}
+
 pub struct Create {
     pub kind: Kind,
     pub name: String,
     pub if_not_exists: bool,
+    pub options: Options,
+    pub select: Select,
+}
+
+pub struct Insert {
+    pub target: Target,
     pub options: Options,
     pub select: Select,
 }
@@ -57,38 +71,16 @@ impl Kind {
     }
 }
 
-/// What `WITH (…)` sets.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Options {
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub consistent: Option<bool>,
-    pub dead_letters: Option<String>,
-    pub grace: Option<Duration>,
-    pub idle_timeout: Option<Duration>,
-    pub partitions: Option<i32>,
-}
-
-impl Display for Options {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let duration = |name, it: Duration| format!("{name} = '{} seconds'", it.as_secs_f64());
-        let options = [
-            self.consistent.map(|it| format!("consistent = {it}")),
-            self.dead_letters
-                .as_ref()
-                .map(|it| format!("dead_letters = '{it}'")),
-            self.grace.map(|it| duration("grace", it)),
-            self.idle_timeout.map(|it| duration("idle_timeout", it)),
-            self.partitions.map(|it| format!("partitions = {it}")),
-        ];
-        match Vec::from_iter(options.into_iter().flatten()).join(", ") {
-            none if none.is_empty() => Ok(()),
-            options => write!(f, " WITH ({options})"),
-        }
-    }
-}
-
 /// Parses statements that are separated by semicolons.
 pub fn parse(script: &str) -> Result<Vec<Statement>> {
+    parse_each(script, |it| it.statement())
+}
+
+/// The same for a language with more statements.
+pub fn parse_each<T>(
+    script: &str,
+    statement: impl Fn(&mut Input<'_>) -> Result<T>,
+) -> Result<Vec<T>> {
     let tokens = tokenize(script)?;
     let line_starts = Vec::from_iter(
         [0].into_iter()
@@ -101,10 +93,11 @@ pub fn parse(script: &str) -> Result<Vec<Statement>> {
         let parser = Parser::new(&GenericDialect).with_tokens_with_locations(tokens.into());
         let mut input = Input {
             parser,
+            tokens,
             script,
             line_starts: &line_starts,
         };
-        let statement = input.statement()?;
+        let statement = statement(&mut input)?;
         input.parser.expect_token(&Token::EOF)?;
         Ok(statement)
     };
@@ -123,60 +116,65 @@ pub fn tokenize(text: &str) -> Result<Vec<TokenWithSpan>> {
     Ok(tokens)
 }
 
-/// Takes `10s` as well as `1 minute`.
-pub fn parse_duration(text: &str) -> Result<Duration> {
-    let micros = parse_interval_month_day_nano(text)
-        .ok()
-        .and_then(interval_micros);
-    let micros = micros.and_then(|it| it.try_into().ok());
-    micros.map(Duration::from_micros).with_context(|| {
-        format!("expected a duration such as '30 seconds' or '2 days', found '{text}'")
-    })
-}
-
 /// One statement of a script.
-struct Input<'a> {
-    parser: Parser<'static>,
+pub struct Input<'a> {
+    pub parser: Parser<'static>,
+    pub tokens: &'a [TokenWithSpan],
     script: &'a str,
     line_starts: &'a [usize],
 }
 
 impl Input<'_> {
     fn statement(&mut self) -> Result<Statement> {
-        Ok(if self.skip("SHOW TABLES") || self.skip("SHOW TOPICS") {
-            Statement::ShowTables
-        } else if self.skip("SHOW QUERIES") {
-            Statement::ShowQueries
-        } else if self.skip("SHOW CREATE") {
-            Statement::ShowCreate(self.query_name()?)
-        } else if self.skip("DESCRIBE") || self.skip("DESC") {
-            self.skip("TABLE");
-            Statement::Describe(Select::parse(&format!("SELECT * FROM {}", self.rest()))?)
-        } else if self.skip("CREATE") {
-            Statement::Create(self.create()?)
-        } else if self.skip("EXPLAIN CREATE") {
-            Statement::ExplainCreate(self.create()?)
-        } else if self.skip("PAUSE") {
-            Statement::Pause(self.query_name()?)
-        } else if self.skip("RESUME") {
-            Statement::Resume(self.query_name()?)
-        } else if self.skip("ALTER") {
-            let name = self.query_name()?;
-            self.expect("SET")?;
-            Statement::Alter(name, self.options()?)
-        } else if self.skip("DROP") {
-            ensure!(
-                self.skip_noun(),
-                "expected QUERY, STREAM or TABLE after DROP"
-            );
-            Statement::Drop {
-                if_exists: self.skip("IF EXISTS"),
-                name: self.name()?,
-                deletes_topic: self.skip("DELETE TOPIC"),
+        match self.own_statement()? {
+            Some(statement) => Ok(statement),
+            None => {
+                let (text, emit) = self.query();
+                Ok(Statement::Select(Select::parse(text)?, emit))
             }
-        } else {
-            Statement::Select(Select::parse(self.rest())?)
-        })
+        }
+    }
+
+    /// `None` for anything that is left to DataFusion.
+    pub fn own_statement(&mut self) -> Result<Option<Statement>> {
+        Ok(Some(
+            if self.skip("SHOW TABLES") || self.skip("SHOW TOPICS") {
+                Statement::ShowTables
+            } else if self.skip("SHOW QUERIES") {
+                Statement::ShowQueries
+            } else if self.skip("SHOW CREATE") {
+                Statement::ShowCreate(self.query_name()?)
+            } else if self.skip("DESCRIBE") || self.skip("DESC") {
+                self.skip("TABLE");
+                Statement::Describe(Select::parse(&format!("SELECT * FROM {}", self.rest(0)))?)
+            } else if self.skip("CREATE") {
+                Statement::Create(self.create()?)
+            } else if self.skip("EXPLAIN CREATE") {
+                Statement::ExplainCreate(self.create()?)
+            } else if self.skip("INSERT INTO") {
+                self.insert()?
+            } else if self.skip("PAUSE") {
+                Statement::Pause(self.query_name()?)
+            } else if self.skip("RESUME") {
+                Statement::Resume(self.query_name()?)
+            } else if self.skip("ALTER") {
+                let name = self.query_name()?;
+                self.expect("SET")?;
+                Statement::Alter(name, self.options()?)
+            } else if self.skip("DROP") {
+                ensure!(
+                    self.skip_noun(),
+                    "expected QUERY, STREAM or TABLE after DROP"
+                );
+                Statement::Drop {
+                    if_exists: self.skip("IF EXISTS"),
+                    name: self.name()?,
+                    deletes_topic: self.skip("DELETE TOPIC"),
+                }
+            } else {
+                return Ok(None);
+            },
+        ))
     }
 
     fn create(&mut self) -> Result<Create> {
@@ -200,8 +198,50 @@ impl Input<'_> {
             name,
             if_not_exists,
             options,
-            select: Select::parse(self.rest())?,
+            select: self.stored_query()?,
         })
+    }
+
+    fn insert(&mut self) -> Result<Statement> {
+        let mut target = Target {
+            topic: self.name()?,
+            columns: Vec::new(),
+            fields: Vec::new(),
+        };
+        target.topic.parse::<TopicName>().map_err(Error::msg)?;
+        if !self.is_next("( SELECT") {
+            let columns = self
+                .parser
+                .parse_parenthesized_column_list(IsOptional::Optional, false)?;
+            target
+                .columns
+                .extend(columns.into_iter().map(|it| it.value));
+        }
+        if self.is_next("VALUES") {
+            return Ok(Statement::InsertValues(
+                target,
+                Select::parse(self.rest(0))?,
+            ));
+        }
+        let options = match self.is_next("WITH (") && self.skip("WITH") {
+            true => self.options()?,
+            false => Options::default(),
+        };
+        Ok(Statement::InsertSelect(Insert {
+            target,
+            options,
+            select: self.stored_query()?,
+        }))
+    }
+
+    /// It may end with `EMIT CHANGES`, as in ksqlDB.
+    fn stored_query(&mut self) -> Result<Select> {
+        let (text, emit) = self.query();
+        ensure!(
+            !matches!(emit, Emit::Changes { limit: Some(_) }),
+            "a continuous query can't have a LIMIT after EMIT CHANGES"
+        );
+        Select::parse(text)
     }
 
     fn options(&mut self) -> Result<Options> {
@@ -216,24 +256,42 @@ impl Input<'_> {
                 Token::Word(word) => word.value,
                 other => bail!("expected a value for {name}, found {other}"),
             };
-            match &*name {
-                "consistent" => options.consistent = Some(value.to_lowercase().parse().map_err(|_| anyhow!("consistent must be true or false"))?),
-                "dead_letters" => options.dead_letters = Some(value.parse::<TopicName>().map_err(Error::msg)?.to_string()),
-                "grace" => options.grace = Some(parse_duration(&value)?),
-                "idle_timeout" => options.idle_timeout = Some(parse_duration(&value)?),
-                "partitions" => options.partitions = Some(value.parse().map_err(|_| anyhow!("partitions must be a number"))?),
-                _ => bail!("there is no option {name}, only consistent, dead_letters, grace, idle_timeout and partitions"),
-            }
+            options.set(&name, &value)?;
             _ = self.parser.consume_token(&Token::Comma);
         }
         Ok(options)
     }
 
-    /// Consumes all tokens, and returns their text. That of a parsed query doesn't always mean the same.
-    fn rest(&mut self) -> &str {
-        let tokens = std::iter::repeat_with(|| self.parser.next_token())
-            .take_while(|it| it.token != Token::EOF);
+    /// Consumes all tokens, and returns the text before `EMIT CHANGES`.
+    pub fn query(&mut self) -> (&str, Emit) {
+        let last = self
+            .tokens
+            .iter()
+            .rev()
+            .take(5)
+            .map(|it| it.to_string().to_uppercase());
+        let (omitted, emit) = match Vec::from_iter(Vec::from_iter(last).iter().map(String::as_str))
+            [..]
+        {
+            ["CHANGES", "EMIT", before, ..] if !BEFORE_NAMES.contains(&before) => {
+                (2, Emit::Changes { limit: None })
+            }
+            [count, "LIMIT", "CHANGES", "EMIT", before] if !BEFORE_NAMES.contains(&before) => count
+                .parse()
+                .map_or((0, Emit::Once), |it| (4, Emit::Changes { limit: Some(it) })),
+            _ => (0, Emit::Once),
+        };
+        (self.rest(omitted), emit)
+    }
+
+    /// Consumes all tokens, and returns the text of all but the last few. That of a parsed query doesn't always mean the same.
+    fn rest(&mut self, omitted: usize) -> &str {
+        let tokens = std::iter::repeat_with(|| self.parser.next_token());
+        let tokens = Vec::from_iter(tokens.take_while(|it| it.token != Token::EOF));
         let span = tokens
+            .iter()
+            .rev()
+            .skip(omitted)
             .map(|it| it.span)
             .reduce(|all, next| all.union(&next));
         let index = |Location { line, column }| {
@@ -258,7 +316,7 @@ impl Input<'_> {
     }
 
     /// A topic's name, which may have dots and hyphens.
-    fn name(&mut self) -> Result<String> {
+    pub fn name(&mut self) -> Result<String> {
         let mut name = self.parser.parse_identifier()?.value;
         while matches!(self.parser.peek_token().token, Token::Period | Token::Minus) {
             name += &format!(
@@ -279,15 +337,19 @@ impl Input<'_> {
         Ok(())
     }
 
-    /// Consumes these words if they are next.
-    fn skip(&mut self, words: &str) -> bool {
+    fn is_next(&self, words: &str) -> bool {
         let is_next = |(index, word): (_, &str)| {
             self.parser
                 .peek_nth_token(index)
                 .to_string()
                 .eq_ignore_ascii_case(word)
         };
-        let are_next = words.split(' ').enumerate().all(is_next);
+        words.split(' ').enumerate().all(is_next)
+    }
+
+    /// Consumes these words if they are next.
+    pub fn skip(&mut self, words: &str) -> bool {
+        let are_next = self.is_next(words);
         if are_next {
             words.split(' ').for_each(|_| self.parser.advance_token());
         }

@@ -15,6 +15,7 @@ mod partial;
 mod sessions;
 mod stream_join;
 mod top;
+mod upsert;
 mod waiting;
 
 pub use accumulator::{Accumulator, Call, Function};
@@ -29,6 +30,7 @@ pub use over::{Over, RankLimit};
 pub use partial::Partial;
 pub use sessions::Sessions;
 pub use stream_join::StreamJoin;
+pub use upsert::Upsert;
 
 use bytes::Bytes;
 use klamm_streams::{MapProcessor, MapScope, Timestamp};

@@ -5,7 +5,7 @@ use datafusion::common::DFSchema;
 use super::Panes;
 use crate::continuous::expression::{nullable, Expression};
 use crate::continuous::operators::{
-    Aggregate, AsOfJoin, Function, Join, MergingSessions, Over, Sessions, StreamJoin,
+    Aggregate, AsOfJoin, Function, Join, MergingSessions, Over, Sessions, StreamJoin, Upsert,
 };
 use crate::continuous::step::{Check, Step, Steps};
 use crate::read::Source;
@@ -49,6 +49,7 @@ pub struct Stateful {
 #[derive(Clone)]
 pub enum Operator {
     Latest,
+    Upsert(Upsert),
     Aggregate(Aggregate, Option<Panes>),
     Sessions(Sessions),
     MergingSessions(MergingSessions),
@@ -71,6 +72,7 @@ impl Operator {
     pub fn name(&self) -> &'static str {
         match self {
             Operator::Latest => "latest",
+            Operator::Upsert(_) => "upsert",
             Operator::Aggregate(..) => "aggregate",
             Operator::Sessions(_) | Operator::MergingSessions(_) => "sessions",
             Operator::Over(_) => "over",
@@ -87,6 +89,10 @@ impl Flow {
             branches: vec![Branch { origin, steps }],
             changes,
         }
+    }
+
+    pub fn rows_change(&self) -> bool {
+        self.changes.is_some()
     }
 
     pub fn has_state(&self) -> bool {
