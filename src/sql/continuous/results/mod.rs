@@ -130,7 +130,11 @@ impl Results {
             (Key::Selected, Some(Value::Bytes(selected)), _) => Some(selected.to_vec()),
             (Key::Selected, ..) => None,
             (Key::Default, _, Some(input)) => input.key,
-            (Key::Default, _, None) => Some(Value::List(id).to_json().to_string().into()),
+            (Key::Default, _, None) => {
+                let mut key = Vec::with_capacity(Value::size_of_all(&id));
+                Value::List(id).write_json(&mut key);
+                Some(key)
+            }
         };
         // A tombstone is read as a row of nulls, so it stays one unless the query has computed something for it.
         let row = new.filter(|row| {
