@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use klamm_model::lock;
 use klamm_streams::format::{Ignored, Nullable, Raw, Text};
-use klamm_streams::{Data, Stream, Topic, Topology};
+use klamm_streams::{Data, Record, Stream, Topic, Topology};
 
 use super::compact::Compact;
 use super::input::{Input, InputRecord};
-use super::operators::{Call, Latest, Partial, RowByRow, StreamJoin};
+use super::operators::{Call, Latest, PanePartials, Partial, RowByRow, StreamJoin};
 use super::plan::{Branch, Flow, Operator, Origin, Panes, Stateful};
 use super::results::SchemaIds;
 use super::{retry_later, Change, FailedRows, Outcome, Plan};
@@ -186,7 +186,7 @@ impl<R> Wiring<'_, R> {
             Operator::MergingSessions(it) => {
                 let operator = it.clone();
                 gathered(input, Change::size)
-                    .flat_map_values(move |all| operator.sessions_of(all).into_iter().map(Compact))
+                    .map_values(move |all| Compact(operator.sessions_of(all)))
                     .process_with_maps(name, it)
             }
             // With a grace, rows wait for their time anyway.
@@ -293,24 +293,45 @@ fn partials(
     panes: Option<Panes>,
     name: &str,
 ) -> Stream<Row, Partial> {
-    let [of_rows, of_panes] = [(); 2].map(|()| calls.to_vec());
-    let partials =
-        input.combine(move |partial: &mut Partial, it| partial.add(&of_rows, it.old, it.new));
-    match panes {
-        Some(panes) => partials
-            .map(move |mut key, pane| {
-                let start = std::mem::take(&mut key[panes.column]).as_integer();
-                (key, Compact((start, pane)))
-            })
-            .split_keys(name, move |key, Compact((start, pane))| {
-                panes
-                    .windows(key, start)
-                    .zip(std::iter::repeat(Arc::new(pane)))
-            })
-            .combine(move |window: &mut Partial, pane| window.merge(&of_panes, &pane)),
-        None if keys == 0 => partials.start_with(Row::new(), Partial::default()),
-        None => partials,
+    if let Some(panes) = panes {
+        return by_panes(input, calls, panes, name);
     }
+    let calls = calls.to_vec();
+    let partials =
+        input.combine(move |partial: &mut Partial, it| partial.add(&calls, it.old, it.new));
+    match keys {
+        0 => partials.start_with(Row::new(), Partial::default()),
+        _ => partials,
+    }
+}
+
+/// A key's panes are repartitioned as one record, so that a record's effects stay together, and then added to their windows.
+fn by_panes(
+    input: &Stream<Row, Change>,
+    calls: &[Call],
+    panes: Panes,
+    name: &str,
+) -> Stream<Row, Partial> {
+    let [of_rows, of_panes] = [(); 2].map(|()| calls.to_vec());
+    input
+        .map(move |mut key, change| {
+            let start = std::mem::take(&mut key[panes.column]).as_integer();
+            (key, (start, change))
+        })
+        .with_timestamps()
+        .combine(move |all: &mut PanePartials, ((start, change), time)| {
+            all.add(&of_rows, start, change, time)
+        })
+        .map_values(|all| Compact(all.panes))
+        .split_keys(name, move |key, Compact(all)| {
+            all.into_iter().flat_map(move |(start, time, pane)| {
+                let pane = Arc::new(pane);
+                panes
+                    .windows(key.clone(), start)
+                    .map(move |window| Record::new(window, pane.clone(), time))
+            })
+        })
+        .combine(move |window: &mut Partial, pane| window.merge(&of_panes, &pane))
 }
 
 /// For an operator that visits a key's neighbouring rows once for all changes of a commit.

@@ -105,13 +105,19 @@ impl<K: Data, V: Data> Stream<K, V> {
     }
 
     /// Like [`Stream::flat_map`], for a function that never makes the same key from two different ones. The records are
-    /// repartitioned before it if they need to be, and its results stay in their task.
-    pub fn split_keys<L: Data, W: Clone + 'static, I: IntoIterator<Item = (L, W)>>(
+    /// repartitioned before it if they need to be, and its results stay in their task. Their timestamps should be those of earlier input.
+    pub fn split_keys<L: Data, W: Clone + 'static, I: IntoIterator<Item = Record<L, W>>>(
         &self,
         name: &str,
         split: impl Fn(K, V) -> I + Send + Sync + 'static,
     ) -> Stream<L, W> {
-        let mut results = self.by_key(name).flat_map(split);
+        let input = self.by_key(name);
+        let (mut results, out) = input.with_other_keys();
+        input.attach(move |Record { key, value, .. }, context| {
+            split(key, value)
+                .into_iter()
+                .try_for_each(|it| out.emit(it, context))
+        });
         if let Placement::Unknown = results.placement {
             results.placement = Placement::Together;
         }

@@ -31,10 +31,16 @@ pub struct Session {
 
 impl MapProcessor for MergingSessions {
     type Key = Row;
-    type Input = Compact<Session>;
+    type Input = Compact<Vec<Session>>;
     type Output = Outcome;
 
-    fn process(&self, Compact(mut session): Self::Input, scope: &mut Scope<'_, '_>) -> Result {
+    fn process(&self, Compact(sessions): Self::Input, scope: &mut Scope<'_, '_>) -> Result {
+        sessions.into_iter().try_for_each(|it| self.add(it, scope))
+    }
+}
+
+impl MergingSessions {
+    fn add(&self, mut session: Session, scope: &mut Scope<'_, '_>) -> Result {
         let touched: Vec<_> = scope
             .reverse_range::<Compact<Session>>(&[], &successor(&name_of(session.end)))?
             .take_while(|it| !matches!(it, Ok((_, Compact(it))) if it.end < session.start))
@@ -60,9 +66,7 @@ impl MapProcessor for MergingSessions {
         }
         emit(scope, id, old, new)
     }
-}
 
-impl MergingSessions {
     /// The sessions of some of a key's rows, which have their times in their last column.
     pub fn sessions_of(&self, changes: Vec<Change>) -> Vec<Session> {
         let time_of = |row: &Row| row.last()?.as_integer();

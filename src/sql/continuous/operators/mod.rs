@@ -27,7 +27,7 @@ pub use latest::Latest;
 pub use merging_sessions::MergingSessions;
 pub use order::Order;
 pub use over::{Over, RankLimit};
-pub use partial::Partial;
+pub use partial::{PanePartials, Partial};
 pub use sessions::Sessions;
 pub use stream_join::StreamJoin;
 pub use upsert::Upsert;

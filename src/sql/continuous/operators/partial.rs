@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use klamm_streams::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::accumulator::Accumulator;
 use super::Call;
+use crate::continuous::Change;
 use crate::data::{Row, Value};
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -91,5 +93,37 @@ impl Partial {
                 }
             }
         }
+    }
+}
+
+/// The same for each pane of a hopping window.
+#[derive(Clone, Default)]
+pub struct PanePartials {
+    /// Each has its start, by which they are sorted, and its latest timestamp.
+    pub panes: Vec<(Option<i64>, i64, Partial)>,
+    bytes: usize,
+}
+
+impl PanePartials {
+    /// Returns its size.
+    pub fn add(
+        &mut self,
+        calls: &[Call],
+        start: Option<i64>,
+        change: Change,
+        time: Timestamp,
+    ) -> usize {
+        let found = self.panes.binary_search_by_key(&start, |it| it.0);
+        let index = found.unwrap_or_else(|index| {
+            self.panes
+                .insert(index, (start, time.0, Partial::default()));
+            self.bytes += size_of_val(&self.panes[index]);
+            index
+        });
+        let (_, latest, pane) = &mut self.panes[index];
+        *latest = time.0.max(*latest);
+        self.bytes -= pane.size();
+        self.bytes += pane.add(calls, change.old, change.new);
+        self.bytes
     }
 }
