@@ -20,8 +20,8 @@ HERE = Path(__file__).resolve().parent
 KLAMM, KLAMM_SQL = (os.path.abspath(os.environ[name]) for name in ("KLAMM", "KLAMM_SQL"))
 CATCH_UP_SECONDS_MAX = 600
 IDLE_QUERIES = 20
-# Longer than the idle timeout.
-SETTLING_SECONDS = 15
+# By then the idle timeout has passed, and the worker has saved its state.
+SETTLING_SECONDS = 35
 IDLE_SECONDS = 30
 
 database = duckdb.connect(config={"autoinstall_known_extensions": False})
