@@ -5,7 +5,7 @@ use datafusion::common::DFSchema;
 use super::Panes;
 use crate::continuous::expression::{nullable, Expression};
 use crate::continuous::operators::{
-    Aggregate, AsOfJoin, Function, Join, Over, Sessions, StreamJoin, Upsert,
+    Aggregate, AsOfJoin, Function, Join, MergingSessions, Over, Sessions, StreamJoin, Upsert,
 };
 use crate::continuous::step::{Check, Step, Steps};
 use crate::read::Source;
@@ -52,6 +52,7 @@ pub enum Operator {
     Upsert(Upsert),
     Aggregate(Aggregate, Option<Panes>),
     Sessions(Sessions),
+    MergingSessions(MergingSessions),
     Over(Over),
     Join(Join),
     StreamJoin(StreamJoin),
@@ -73,7 +74,7 @@ impl Operator {
             Operator::Latest => "latest",
             Operator::Upsert(_) => "upsert",
             Operator::Aggregate(..) => "aggregate",
-            Operator::Sessions(_) => "sessions",
+            Operator::Sessions(_) | Operator::MergingSessions(_) => "sessions",
             Operator::Over(_) => "over",
             Operator::Join(_) | Operator::StreamJoin(_) => "join",
             Operator::AsOfJoin(_) => "asof",
