@@ -19,8 +19,8 @@ pub enum Answer {
     Text(&'static str, String),
     /// A change was made. These are the messages for the user.
     Done(Vec<String>),
-    /// This many records were written.
-    Written(usize),
+    /// This many records were written, with these messages.
+    Written(usize, Vec<String>),
 }
 
 #[derive(Clone)]
@@ -36,6 +36,8 @@ pub struct Rows {
     pub batches: BoxStream<'static, Result<RecordBatch>>,
     /// Whether they continue to arrive, and so must be shown at once.
     pub are_endless: bool,
+    /// What the user must know before the first one.
+    pub notices: Vec<String>,
     /// Counts malformed records, if those are skipped.
     pub skipped: Option<Arc<AtomicU64>>,
 }
@@ -58,6 +60,7 @@ impl Rows {
             columns: columns.into(),
             batches: batches.boxed(),
             are_endless: false,
+            notices: Vec::new(),
             skipped: None,
         }
     }

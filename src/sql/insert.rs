@@ -6,9 +6,11 @@ use datafusion::arrow::datatypes::{Field, Fields};
 use futures_util::TryStreamExt;
 use indicatif::ProgressBar;
 use klamm_client::{ProducerConfig, ProducerRecord};
+use klamm_model::Operation;
 use klamm_serdes::Encoder;
 
 use crate::answer::Answer;
+use crate::data::{self, cast, Struct, TimeKind, Type};
 use crate::language::{resolve, Select, Target};
 use crate::output::{json_object, text};
 use crate::read::{Metadata, Source};
@@ -18,21 +20,21 @@ use crate::session::Session;
 /// A key and a value.
 type Record = [Option<Vec<u8>>; 2];
 
-/// Returns their number. Nothing is written unless all rows can be encoded.
-pub async fn write_values(session: &Session, target: &Target, values: &Select) -> Result<usize> {
-    let whole = Select::parse(&format!("SELECT * FROM \"{}\"", target.topic))?;
-    let source = session
-        .look_up(&whole)
-        .await?
-        .sources
-        .into_values()
-        .next()
-        .context("it has a topic")?;
+/// Nothing is written unless all rows can be encoded.
+pub async fn write_values(session: &Session, target: &Target, values: &Select) -> Result<Answer> {
+    let (source, values) = (
+        source_of(session, target).await?,
+        &values.with_exact_values()?,
+    );
     ensure!(
         source.written_by.is_none(),
         "{} is the result of a continuous query: insert into its input",
         source.topic
     );
+    session
+        .cluster
+        .require(Operation::Write, &source.topic)
+        .await?;
     let names = column_names(target, &source)?;
     let mut registry = session.cluster.schemas.registry.clone();
     let mut encoders = [None, None];
@@ -61,7 +63,7 @@ pub async fn write_values(session: &Session, target: &Target, values: &Select) -
     };
     let mut records = Vec::new();
     while let Some(batch) = rows.batches.try_next().await? {
-        let columns = Columns::new(&names, &batch)?;
+        let columns = Columns::new(&names, &batch, &source.value)?;
         for row in 0..batch.num_rows() {
             records.push(columns.encode(row, &encoders).with_context(|| {
                 format!("row {} doesn't fit the topic's schema", records.len() + 1)
@@ -71,7 +73,35 @@ pub async fn write_values(session: &Session, target: &Target, values: &Select) -
     send(session, &source.topic, &records)
         .await
         .context("not all rows were written")?;
-    Ok(records.len())
+    let is_new = |name: &&String| {
+        !source.value.fields.is_empty()
+            && source.value.find(name, 0).is_none()
+            && Metadata::named(name).is_none()
+    };
+    let notices = names
+        .iter()
+        .filter(is_new)
+        .map(|it| format!("{it} is a new column of {}", source.topic));
+    Ok(Answer::Written(records.len(), notices.collect()))
+}
+
+/// For each of the statement's columns, the topic's if it has that.
+pub async fn known_columns(session: &Session, target: &Target) -> Result<Vec<Option<data::Field>>> {
+    let source = source_of(session, target).await?;
+    let known = |name: &String| Some(source.value.fields[source.value.find(name, 0)?].clone());
+    Ok(column_names(target, &source)?.iter().map(known).collect())
+}
+
+async fn source_of(session: &Session, target: &Target) -> Result<Source> {
+    let whole = Select::parse(&format!("SELECT * FROM \"{}\"", target.topic))?;
+    let source = session
+        .look_up(&whole)
+        .await?
+        .sources
+        .into_values()
+        .next()
+        .context("it has a topic")?;
+    Ok(source)
 }
 
 /// Spelled as the topic has them.
@@ -107,7 +137,7 @@ struct Columns {
 }
 
 impl Columns {
-    fn new(names: &[String], batch: &RecordBatch) -> Result<Columns> {
+    fn new(names: &[String], batch: &RecordBatch, known: &Struct) -> Result<Columns> {
         ensure!(
             names.len() == batch.num_columns(),
             "there are {} values for the columns {}",
@@ -125,6 +155,9 @@ impl Columns {
                 Some(Metadata::Value) => columns.whole = Some(values),
                 Some(_) => bail!("{name} can't be set here: use klamm produce"),
                 None => {
+                    let column = known.find(name, 0).map(|it| &known.fields[it]);
+                    let values = converted(&values, column)
+                        .with_context(|| format!("can't write {name}"))?;
                     fields.push(Field::new(name, values.data_type().clone(), true));
                     columns.values.push(values);
                 }
@@ -151,6 +184,46 @@ impl Columns {
             None => Some(json_object(&self.fields, &self.values, row)?),
         };
         Ok([encode(key, for_keys)?, encode(value, for_values)?])
+    }
+}
+
+/// In JSON, one value of another type would turn the whole column into text.
+fn converted(values: &ArrayRef, column: Option<&data::Field>) -> Result<ArrayRef> {
+    let own = Type::from_arrow(values.data_type()).context("a column can't have this type")?;
+    let kind = match column.map(|it| &it.kind) {
+        Some(Type::Bytes) if values.logical_null_count() < values.len() => {
+            bail!("it is binary: write such records with klamm produce")
+        }
+        Some(kind)
+            if values.data_type().is_null()
+                || (own == Type::Text && !kind.to_arrow().is_nested()) =>
+        {
+            kind
+        }
+        Some(kind @ Type::Timestamp) if own == Type::Date => kind,
+        Some(kind) if !is_similar(&own, kind) => bail!("it is {kind} in the topic, not {own}"),
+        _ => &own,
+    };
+    let values = cast(values, &kind.to_arrow())?;
+    match column.and_then(|it| it.time_kind) {
+        // As text it gets no Z.
+        Some(TimeKind::Local) => Ok(cast(&values, &Type::Text.to_arrow())?),
+        _ => Ok(values),
+    }
+}
+
+fn is_similar(value: &Type, column: &Type) -> bool {
+    match (value, column) {
+        (_, Type::Text | Type::Unknown) => true,
+        (Type::List(value), Type::List(column)) | (Type::Map(value), Type::Map(column)) => {
+            is_similar(value, column)
+        }
+        (Type::Struct(value), Type::Struct(column)) => value.fields.iter().all(|it| {
+            column
+                .find(&it.name, 0)
+                .is_none_or(|at| is_similar(&it.kind, &column.fields[at].kind))
+        }),
+        _ => value == column || [value, column].iter().all(|it| it.to_arrow().is_numeric()),
     }
 }
 

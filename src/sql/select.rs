@@ -1,5 +1,6 @@
 //! [`Query`]: runs a `SELECT` once, within its memory.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Result;
@@ -54,6 +55,10 @@ impl<'a> Query<'a> {
         Ok(self.plan(SessionConfig::new(), None).await?)
     }
 
+    pub fn local_times(&self) -> Result<BTreeSet<String>> {
+        Ok(self.select.local_times(&self.inputs.sources)?)
+    }
+
     /// Those of its answer, without running it.
     pub async fn columns(&self) -> Result<Columns> {
         if self.select.is_explain() {
@@ -66,7 +71,7 @@ impl<'a> Query<'a> {
             .execute_and_check(plan, state.config_options(), |_, _| ())?;
         Ok(Columns {
             schema: plan.schema().inner().clone(),
-            local_times: self.select.local_times(&self.inputs.sources)?,
+            local_times: self.local_times()?,
         })
     }
 
@@ -92,10 +97,15 @@ impl<'a> Query<'a> {
         }
         let columns = Columns {
             schema: rest.schema(),
-            local_times: self.select.local_times(&self.inputs.sources)?,
+            local_times: self.local_times()?,
         };
         Ok(Answer::Rows(Rows {
             skipped: scans.skipped.clone(),
+            notices: self
+                .session
+                .failures
+                .warnings(&self.session.cluster, &self.inputs.sources)
+                .await,
             ..Rows::new(columns, stream::iter(first.map(Ok)).chain(rest).err_into())
         }))
     }

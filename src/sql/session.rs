@@ -12,7 +12,7 @@ use crate::answer::{Answer, Rows};
 use crate::continuous::Plan;
 use crate::data::{Type, Value};
 use crate::language::{Create, Emit, Select, Statement};
-use crate::queries::Catalog;
+use crate::queries::{Catalog, Failures};
 use crate::read::{Metadata, Source};
 use crate::select::{Query, PLAN_COLUMN};
 use crate::tables::{Cluster, Inputs, Slice, TableCache};
@@ -42,12 +42,12 @@ fn parse_sample(text: &str) -> Result<i64> {
     }
 }
 
-/// Clones share their memory.
 #[derive(Clone)]
 pub struct Session {
     pub cluster: Cluster,
     pub settings: Settings,
     pub runtime: Arc<RuntimeEnv>,
+    pub failures: Failures,
     /// Only a server has one.
     pub cache: Option<Arc<TableCache>>,
 }
@@ -62,8 +62,18 @@ impl Session {
             cluster,
             settings,
             runtime,
+            failures: Failures::default(),
             cache: None,
         })
+    }
+
+    /// Another user's, which shares its memory.
+    pub fn for_user(&self, cluster: Cluster) -> Session {
+        Session {
+            cluster,
+            failures: Failures::default(),
+            ..self.clone()
+        }
     }
 
     /// `progress` counts the offsets that a query reads.
@@ -75,7 +85,7 @@ impl Session {
                 Answer::Rows(follow::start(self, select, *limit).await?)
             }
             Statement::InsertValues(target, values) => {
-                Answer::Written(insert::write_values(self, target, values).await?)
+                insert::write_values(self, target, values).await?
             }
             Statement::InsertSelect(it) => Answer::Done(
                 catalog

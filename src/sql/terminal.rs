@@ -54,13 +54,17 @@ impl Terminal {
             Answer::Text(column, text) => {
                 self.print(Rows::of_text(column, text)?, progress).await?
             }
-            Answer::Written(count) => inform(&format!("wrote {}", counted(count as u64, "record"))),
+            Answer::Written(count, messages) => {
+                inform(&format!("wrote {}", counted(count as u64, "record")));
+                messages.iter().for_each(|it| inform(it));
+            }
             Answer::Done(messages) => messages.iter().for_each(|it| inform(it)),
         }
         Ok(())
     }
 
     async fn print(&self, mut rows: Rows, progress: &ProgressBar) -> Result<()> {
+        progress.suspend(|| rows.notices.iter().for_each(|it| warn(it)));
         let mut printer = if rows.are_endless {
             progress.finish_and_clear();
             Printer::start_endless(self.format, &rows.columns.schema)?

@@ -12,6 +12,21 @@ fn values_become_records_in_the_topics_format() {
     server.run("INSERT INTO plain (_key, n, city) VALUES ('a', 1, 'Os''lo'), ('b', 2, NULL); INSERT INTO plain (_key, _value) VALUES ('b', NULL)");
     assert_eq!(server.rows("SELECT * FROM latest(plain)"), ["1,Os'lo"]);
 
+    server.run("INSERT INTO plain (n, t) VALUES ('30', now()); INSERT INTO plain (n, t) VALUES (100, '2000-01-02 10:00')");
+    assert_eq!(
+        server.rows("SELECT max(n), min(t) FROM plain"),
+        ["100,2000-01-02T10:00:00Z"]
+    );
+    server
+        .sql(&["INSERT INTO plain (n) VALUES (true)"])
+        .assert_refused(&["BIGINT"]);
+
+    server
+        .sql(&["INSERT INTO plain (code) VALUES ('007'), (1)"])
+        .assert_refused(&["both text and numbers"]);
+    let exact = "INSERT INTO plain (x) VALUES (-123456789012345678.91), (1); SELECT min(_value ->> 'x') FROM plain";
+    assert!(server.run(exact).contains("-123456789012345678.91"));
+
     server.create("typed", 1);
     let schema = r#"{"type": "record", "name": "R", "fields": [{"name": "n", "type": "int"}]}"#;
     server.send_encoded("typed", "r.avsc", schema, &json!({"n": 1}));

@@ -55,6 +55,10 @@ fn a_fraction_is_malformed_where_earlier_results_depend_on_integers() {
             &["offset 1", "BIGINT", "can't adapt"],
         );
     }
+    assert_mentions(
+        &server.sql(&["SELECT * FROM halves"]).stderr(),
+        &["halves has failed"],
+    );
 }
 
 #[test]

@@ -10,7 +10,7 @@ use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::common::Result;
 
 use super::expression::{Expression, Failures};
-use super::results::Part;
+use super::results::Results;
 use super::{check_key_size, Change, Failure, Outcome};
 use crate::data::{batch_of, ColumnReader, Row, Value};
 
@@ -44,8 +44,8 @@ pub enum Check {
     Key(Range<usize>),
     /// This column has a time.
     Time(usize),
-    /// It can be written as this.
-    Fits(Part),
+    /// It can be written as one of these.
+    Fits(Box<Results>),
 }
 
 /// One result of the row with the index `input`.
@@ -203,7 +203,7 @@ impl Check {
                 Err("the time is null, so a grace can't apply".into())
             }
             Check::Time(_) => Ok(()),
-            Check::Fits(part) => part.check(row),
+            Check::Fits(results) => results.check(row),
         }
     }
 }

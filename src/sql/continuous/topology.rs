@@ -49,7 +49,7 @@ impl Plan {
         let mut records = self
             .changes(&topology, schemas, destination)
             .map(move |input, change| results.record(ids, input, change));
-        if let Some((name, value)) = self.results.header(ids) {
+        for (name, value) in self.results.headers(ids) {
             records = records.with_header(name, &value);
         }
         let topic = Topic::new(destination.topic, Nullable(Raw), Nullable(Raw));

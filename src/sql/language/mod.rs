@@ -14,6 +14,7 @@ mod statement;
 mod table_function;
 mod text_functions;
 mod time;
+mod values;
 mod wildcards;
 mod windows;
 
@@ -39,6 +40,7 @@ pub use spelling::resolve;
 pub use statement::{is_complete, parse, parse_each, Create, Emit, Input, Insert, Kind, Statement};
 pub use text_functions::{function as text_function, texts};
 pub use time::{arguments_of, fill, instant_and_zone, last_instant_of, text_of};
+pub use values::cells_of;
 pub use windows::{interval_micros, pane_of, time_of, window_of, MICROS_PER_DAY};
 
 use crate::data::Type;

@@ -311,6 +311,22 @@ impl VisitorMut for Uses {
     type Break = anyhow::Error;
 
     fn pre_visit_query(&mut self, query: &mut ast::Query) -> ControlFlow<Self::Break> {
+        if let Some(fetch) = query.fetch.take_if(|it| !it.percent && !it.with_ties) {
+            let clause = query
+                .limit_clause
+                .get_or_insert(ast::LimitClause::LimitOffset {
+                    limit: None,
+                    offset: None,
+                    limit_by: Vec::new(),
+                });
+            match clause {
+                ast::LimitClause::LimitOffset {
+                    limit: limit @ None,
+                    ..
+                } => *limit = fetch.quantity.or_else(|| Some(time::fill("1", &[]))),
+                _ => return ControlFlow::Break(anyhow!("it has both LIMIT and FETCH")),
+            }
+        }
         let subqueries = query.with.iter().flat_map(|it| &it.cte_tables);
         let is_recursive = query.with.as_ref().is_some_and(|it| it.recursive);
         self.scopes.push((

@@ -192,6 +192,7 @@ impl Input<'_> {
             true => self.options()?,
             false => Options::default(),
         };
+        ensure!(!self.is_next("("), "CREATE makes a continuous query, and needs AS SELECT. For a table that you write yourself, use `klamm topic create {name}`");
         self.expect("AS")?;
         Ok(Create {
             kind,

@@ -1,7 +1,6 @@
 //! [`Backend`]: carries out the commands of one client.
 
 use anyhow::{bail, ensure, Result};
-use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::sqlparser::ast::{self, Expr};
 use indicatif::ProgressBar;
 use tokio::sync::OwnedSemaphorePermit;
@@ -14,6 +13,7 @@ use super::types::PgType;
 use super::variables::{Variables, READ_ONLY};
 use super::{catalog, dialect};
 use crate::answer::{Answer, Columns, Rows};
+use crate::insert::known_columns;
 use crate::language::{Emit, Kind, Select, Statement};
 use crate::select::Query;
 use crate::session::Session;
@@ -54,23 +54,34 @@ impl Backend {
         if let Command::Query(query) | Command::Insert(_, query) = command {
             let mut syntax = (*query.syntax).clone();
             inference.add_syntax(&mut syntax);
-            if !inference.is_complete() {
-                // Some queries can only be planned with their values. Any other error shows when the query runs.
-                if let Ok(plan) = self.outline(query, syntax).await {
-                    inference.add_plan(&plan);
+            match command {
+                _ if inference.is_complete() => {}
+                Command::Insert(target, _) => {
+                    inference.add_columns(&mut syntax, &known_columns(&self.session, target).await?)
                 }
+                // Some queries can only be planned with their values. Any other error shows when the query runs.
+                _ => _ = self.infer_from_plan(&mut inference, query, syntax).await,
             }
         }
         Ok(inference.finish())
     }
 
-    async fn outline(&self, query: &QueryText, syntax: ast::Statement) -> Result<LogicalPlan> {
+    async fn infer_from_plan(
+        &self,
+        inference: &mut Inference,
+        query: &QueryText,
+        syntax: ast::Statement,
+    ) -> Result<()> {
         match self.translate(query, syntax)? {
             Translated::OfTopics(select) => {
-                Ok(Query::new(&self.session, &select).await?.outline().await?.1)
+                let query = Query::new(&self.session, &select).await?;
+                inference.add_plan(&query.outline().await?.1, &query.local_times()?);
             }
-            Translated::OfCatalog(query) => query.outline().await,
+            Translated::OfCatalog(query) => {
+                inference.add_plan(&query.outline().await?, &Default::default())
+            }
         }
+        Ok(())
     }
 
     /// `None` if the command has no rows.
@@ -114,9 +125,14 @@ impl Backend {
             _ => return Ok(None),
         };
         match answer {
-            Answer::Rows(rows) => Ok(Some(rows)),
+            Answer::Rows(mut rows) => {
+                if rows.are_endless && self.variables.get("application_name")?.1 == "psql" {
+                    rows.notices.push("psql shows rows only when a query ends: use EMIT CHANGES LIMIT 10, or klamm sql".into());
+                }
+                Ok(Some(rows))
+            }
             Answer::Text(column, text) => Rows::of_text(column, text).map(Some),
-            Answer::Done(_) | Answer::Written(_) => Ok(None),
+            Answer::Done(_) | Answer::Written(..) => Ok(None),
         }
     }
 
@@ -191,7 +207,7 @@ impl Backend {
             ))
         );
         let (tag, notices) = match self.run(statement).await? {
-            Answer::Written(count) => (format!("{tag} 0 {count}"), Vec::new()),
+            Answer::Written(count, messages) => (format!("{tag} 0 {count}"), messages),
             Answer::Done(messages) => (tag.into(), messages),
             Answer::Rows(_) | Answer::Text(..) => unreachable!("a change has no rows"),
         };

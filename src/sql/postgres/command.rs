@@ -4,6 +4,8 @@ use anyhow::{bail, ensure, Result};
 use datafusion::sql::sqlparser::ast;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
+use super::catalog::simplified;
+use super::dialect::SCHEMA;
 use super::errors::Code;
 use super::limits::check_complexity;
 use super::variables::{DEFAULT_READ_ONLY, READ_ONLY};
@@ -61,7 +63,11 @@ pub fn parse(script: &str) -> Result<Vec<Command>> {
 fn command(input: &mut Input<'_>) -> Result<Command> {
     check_complexity(input.tokens)?;
     if let Some(statement) = input.own_statement()? {
-        if let Statement::InsertValues(target, values) = statement {
+        if let Statement::InsertValues(mut target, values) = statement {
+            if matches!(input.tokens, [_insert, _into, schema, dot, ..] if dot.token == Token::Period && schema.to_string().trim_matches('"') == SCHEMA)
+            {
+                target.topic.drain(..=SCHEMA.len());
+            }
             return Ok(Command::Insert(
                 target,
                 QueryText::new(&values.text, Emit::Once)?,
@@ -105,7 +111,7 @@ fn command(input: &mut Input<'_>) -> Result<Command> {
         bail!(Code::NotSupported.with("COPY and DECLARE aren't supported. Use psql --csv, a fetch size in JDBC, or stream() in psycopg"))
     } else {
         let (text, emit) = input.query();
-        Command::Query(QueryText::new(text, emit)?)
+        Command::Query(QueryText::new(simplified(text), emit)?)
     })
 }
 

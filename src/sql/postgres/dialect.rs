@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
-use anyhow::Result;
+use anyhow::{bail, Result};
 use datafusion::sql::sqlparser::ast::{
-    self, visit_expressions_mut, visit_relations_mut, BinaryOperator, Expr, Ident, ObjectName,
-    OrderByKind, SelectItem, SetExpr, Value, VisitMut,
+    self, visit_expressions_mut, visit_relations_mut, BinaryOperator, ExactNumberInfo, Expr, Ident,
+    ObjectName, OrderByKind, SelectItem, SetExpr, Value, VisitMut,
 };
 
-use super::parameters::{array, split_array};
+use super::parameters::{array, literal, split_array};
 use super::types::Scalar;
 use super::variables::{Variables, SERVER_VERSION};
 use crate::language::{arguments_of, fill, text_of};
@@ -36,6 +36,33 @@ pub fn translate(syntax: &mut ast::Statement, variables: &Variables) -> Result<(
             Expr::CompoundIdentifier(path) if path.len() == 3 && path[0].value == SCHEMA => {
                 Some(Expr::CompoundIdentifier(path[1..].into()))
             }
+            Expr::BinaryOp {
+                op: BinaryOperator::BitwiseXor,
+                ..
+            } => bail!("instead of ^, use power(a, b)"),
+            Expr::Cast {
+                expr,
+                data_type: ast::DataType::Bytea,
+                ..
+            } if !matches!(&**expr, Expr::Value(it) if matches!(it.value, Value::HexStringLiteral(_))) => {
+                text_of(expr)
+                    .map(|it| literal(Scalar::Bytea, &it))
+                    .transpose()?
+            }
+            // Without a scale, DataFusion would keep ten digits.
+            Expr::Cast {
+                expr,
+                data_type: ast::DataType::Numeric(ExactNumberInfo::None),
+                ..
+            } => match &**expr {
+                Expr::Cast {
+                    data_type: ast::DataType::Decimal(_),
+                    ..
+                } => Some((**expr).clone()),
+                other => text_of(other)
+                    .map(|it| literal(Scalar::Numeric, &it))
+                    .transpose()?,
+            },
             // Some functions need a plain literal.
             Expr::Cast {
                 expr,

@@ -11,7 +11,7 @@ use klamm_command::output::escape;
 use klamm_model::ErrorCode;
 
 use crate::error::explain;
-use crate::tables::UnknownTopic;
+use crate::tables::{Denied, UnknownTopic};
 
 /// libpq takes a much longer message for another protocol.
 const MESSAGE_CHARS_MAX: usize = 5000;
@@ -105,6 +105,9 @@ impl Code {
         }
         if cause.is::<ParserError>() || cause.is::<TokenizerError>() {
             return Some(Code::Syntax);
+        }
+        if cause.is::<Denied>() {
+            return Some(Code::NotAuthorized);
         }
         if cause.is::<UnknownTopic>() {
             return Some(Code::UnknownTable);

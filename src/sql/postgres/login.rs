@@ -22,7 +22,6 @@ use super::variables::Variables;
 use super::wire::{self, Reader, Writer};
 use super::Server;
 use crate::read::Schemas;
-use crate::session::Session;
 use crate::tables::Cluster;
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(20);
@@ -132,10 +131,7 @@ impl Server {
             Code::TooManyConnections.with("too many clients are connected (see --max-connections)")
         })?;
         Ok(Some(Backend::new(
-            Session {
-                cluster,
-                ..self.session.clone()
-            },
+            self.session.for_user(cluster),
             variables,
             place,
         )))

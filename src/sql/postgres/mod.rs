@@ -39,6 +39,7 @@ use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::time::{interval, sleep};
 
+use connection::Connection;
 use interrupts::CancelKeys;
 
 use crate::session::Session;
@@ -50,6 +51,8 @@ const UPKEEP_INTERVAL: Duration = Duration::from_secs(10);
 const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// Further connections wait until one of these has logged in or failed.
 const LOGINS_MAX: usize = 256;
+/// For planning deep expressions. Only the part in use takes memory.
+const STACK_BYTES: usize = 64 << 20;
 
 #[derive(clap::Args)]
 #[command(next_help_heading = "PostgreSQL's clients")]
@@ -152,7 +155,7 @@ impl Server {
                 let admitted = server.admit(socket).await;
                 drop(login);
                 match admitted {
-                    Ok(Some(connection)) => connection.serve().await,
+                    Ok(Some(connection)) => serve_on_own_thread(connection),
                     Ok(None) => {}
                     Err(error) => log::info!("refused {peer}: {:?}", error.to_string()),
                 }
@@ -169,6 +172,17 @@ impl Server {
                 log::warn!("the previous certificate stays in use: {error}");
             }
         }
+    }
+}
+
+/// Planning never yields, so on the runtime's threads it would hold up other clients and the continuous queries.
+fn serve_on_own_thread(connection: Connection) {
+    let (runtime, thread) = (
+        tokio::runtime::Handle::current(),
+        std::thread::Builder::new().stack_size(STACK_BYTES),
+    );
+    if let Err(error) = thread.spawn(move || runtime.block_on(connection.serve())) {
+        log::warn!("can't start a thread for a client: {error}");
     }
 }
 

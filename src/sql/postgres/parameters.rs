@@ -14,8 +14,8 @@ use super::dialect::{rewrite_expressions, string};
 use super::errors::Code;
 use super::rows::Formats;
 use super::types::{PgType, Scalar};
-use crate::data::DECIMAL_DIGITS_MAX;
-use crate::language::fill;
+use crate::data::{Field, TimeKind, DECIMAL_DIGITS_MAX};
+use crate::language::{cells_of, fill};
 
 /// With these OIDs, a client leaves a type to the server.
 const UNSPECIFIED: [u32; 2] = [0, 705];
@@ -71,24 +71,54 @@ impl Inference {
         self.types.iter().all(Option::is_some)
     }
 
-    pub fn add_plan(&mut self, plan: &LogicalPlan) {
+    /// For `VALUES` that are inserted into these columns.
+    pub fn add_columns(&mut self, values: &mut ast::Statement, columns: &[Option<Field>]) {
+        for (column, cell) in cells_of(values) {
+            if let (Some(index), Some(Some(field))) = (index_of(cell), columns.get(column)) {
+                self.types[index].get_or_insert(PgType::of(
+                    &field.kind.to_arrow(),
+                    field.time_kind == Some(TimeKind::Local),
+                ));
+            }
+        }
+    }
+
+    pub fn add_plan(&mut self, plan: &LogicalPlan, local_times: &BTreeSet<String>) {
         _ = plan.apply_with_subqueries(|node| {
-            let mut add = |expr: &logical::Expr| {
-                if let logical::Expr::Placeholder(it) = expr {
-                    let kind = it
-                        .field
-                        .as_ref()
-                        .map(|it| PgType::of(it.data_type(), false));
-                    let kind = kind
-                        .or(matches!(node, LogicalPlan::Limit(_)).then_some(Scalar::Int8.into()));
-                    if let Some(index) = index_of_name(&it.id) {
-                        self.types[index] = self.types[index].or(kind);
-                    }
-                }
-                Ok(TreeNodeRecursion::Continue)
-            };
-            node.apply_expressions(|it| it.apply(&mut add))
+            let fallback = matches!(node, LogicalPlan::Limit(_)).then_some(Scalar::Int8.into());
+            node.apply_expressions(|whole| {
+                self.add_placeholder(whole, false, fallback);
+                whole.apply(|parent| {
+                    let is_local = !local_times.is_empty()
+                        && parent
+                            .column_refs()
+                            .iter()
+                            .any(|it| local_times.contains(&it.name));
+                    parent.apply_children(|child| {
+                        self.add_placeholder(child, is_local, fallback);
+                        Ok(TreeNodeRecursion::Continue)
+                    })
+                })
+            })
         });
+    }
+
+    fn add_placeholder(
+        &mut self,
+        expr: &logical::Expr,
+        is_local: bool,
+        fallback: Option<PgType>,
+    ) -> Option<()> {
+        let logical::Expr::Placeholder(it) = expr else {
+            return None;
+        };
+        let kind = it
+            .field
+            .as_ref()
+            .map(|it| PgType::of(it.data_type(), is_local))
+            .or(fallback)?;
+        self.types[index_of_name(&it.id)?].get_or_insert(kind);
+        Some(())
     }
 
     /// Those that are still unknown are text.
@@ -192,7 +222,7 @@ pub fn null(kind: PgType) -> Expr {
 }
 
 /// Even an integer gets a cast, or it would stand for a column in `ORDER BY`.
-fn literal(kind: Scalar, text: &str) -> Result<Expr> {
+pub fn literal(kind: Scalar, text: &str) -> Result<Expr> {
     // The JDBC driver adds its offset to dates and times of day, and PostgreSQL ignores it.
     let without_offset = |from| {
         text.char_indices()
@@ -201,7 +231,14 @@ fn literal(kind: Scalar, text: &str) -> Result<Expr> {
             .map_or(text, |(at, _)| text[..at].trim())
     };
     let value = match kind {
+        Scalar::Date | Scalar::Timestamp | Scalar::Timestamptz if text.contains("BC") => {
+            bail!("years before 1 aren't supported")
+        }
         Scalar::Bytea => {
+            ensure!(
+                text.starts_with("\\x") || !text.contains('\\'),
+                "bytes with escapes must be hexadecimal, as in \\x00ff"
+            );
             let bytes = text
                 .strip_prefix("\\x")
                 .map_or(Ok(text.into()), hex::decode)?;
@@ -267,11 +304,12 @@ fn spell_out_clock(interval: &str) -> String {
         if !word.contains(':') {
             return format!("{word} ");
         }
+        let lacks_hours = word.contains('.') && word.matches(':').count() == 1;
         let sign = if word.starts_with('-') { "-" } else { "" };
         let parts = word
             .trim_start_matches(['+', '-'])
             .splitn(3, ':')
-            .zip(["hours", "minutes", "seconds"]);
+            .zip(&["hours", "minutes", "seconds"][lacks_hours.into()..]);
         parts
             .map(|(number, unit)| format!("{sign}{number} {unit} "))
             .collect()

@@ -137,6 +137,9 @@ impl Cursor {
         let Some(rows) = &mut self.rows else {
             return Ok(());
         };
+        rows.notices
+            .drain(..)
+            .try_for_each(|it| writer.add_notice(&it))?;
         if rows.are_endless {
             writer.flush().await?;
         }

@@ -129,10 +129,14 @@ impl Catalog {
         );
         match self
             .writers_of(query.topic_id)
-            .find(|it| it.select == query.select)
+            .find(|it| it.select == query.select && columns_of(it) == columns_of(query))
         {
             Some(same) => bail!("the query {} writes these rows already", same.name),
             None => Ok(()),
         }
     }
+}
+
+fn columns_of(query: &Definition) -> &[String] {
+    query.options.target.as_ref().map_or(&[], |it| &it.columns)
 }

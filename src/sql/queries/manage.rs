@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{anyhow, bail, ensure, Context, Result};
+use anyhow::{bail, ensure, Context, Result};
 use klamm_model::Operation;
 use klamm_serdes::{NewSchema, SerdesError};
 use tokio::time::{sleep, Instant};
@@ -110,9 +110,9 @@ impl Catalog {
         let plan = Plan::new(kind, select, sources, options).await?;
         self.check_dead_letters(options, name, sources).await?;
         for source in sources.values() {
-            self.require(Operation::Read, &source.topic).await?;
+            self.cluster.require(Operation::Read, &source.topic).await?;
         }
-        self.require(Operation::Write, name).await?;
+        self.cluster.require(Operation::Write, name).await?;
         Ok(plan)
     }
 
@@ -171,7 +171,7 @@ impl Catalog {
             {
                 bail!("first drop the query that inserts into the topic, without DELETE TOPIC: DROP QUERY {}", insert.name);
             }
-            self.require(Operation::Delete, &query.name).await?;
+            self.cluster.require(Operation::Delete, &query.name).await?;
         }
         let query = self.set_state(name, State::Dropping).await?;
         self.await_stop(&query).await?;
@@ -196,6 +196,11 @@ impl Catalog {
         Ok([format!("dropped query {name}")]
             .into_iter()
             .chain(warnings)
+            .chain(
+                self.writers_of(query.topic_id)
+                    .filter(|it| it.name != query.name)
+                    .map(|it| format!("the query {} still writes to {}", it.name, it.topic())),
+            )
             .collect())
     }
 
@@ -263,13 +268,6 @@ impl Catalog {
             topic != result && sources.values().all(|it| it.topic != *topic),
             "dead letters need a topic of their own"
         );
-        self.require(Operation::Write, topic).await
-    }
-
-    async fn require(&self, operation: Operation, topic: &str) -> Result<()> {
-        self.cluster
-            .find_denial(operation, topic)
-            .await?
-            .map_or(Ok(()), |it| Err(anyhow!(it)))
+        self.cluster.require(Operation::Write, topic).await
     }
 }

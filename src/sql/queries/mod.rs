@@ -3,6 +3,7 @@
 mod catalog;
 mod chain;
 mod definition;
+mod failures;
 mod insert;
 mod journal;
 mod manage;
@@ -14,4 +15,5 @@ mod worker;
 pub use catalog::Catalog;
 #[cfg(test)]
 pub use definition::Definition;
+pub use failures::Failures;
 pub use worker::{serve, WorkerArgs};

@@ -36,6 +36,10 @@ const FULLY_SAMPLED_PARTITIONS: i64 = 16;
 #[error("there is no topic {0}; SHOW TABLES lists them")]
 pub struct UnknownTopic(String);
 
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Denied(String);
+
 /// The connections of one user.
 #[derive(Clone)]
 pub struct Cluster {
@@ -122,6 +126,12 @@ impl Cluster {
         let mut topics = self.client.admin().list_topics().await?;
         topics.retain(|it| !it.is_internal && !it.name.starts_with(SQL_PREFIX));
         Ok(topics)
+    }
+
+    pub async fn require(&self, operation: Operation, topic: &str) -> Result<()> {
+        self.find_denial(operation, topic)
+            .await?
+            .map_or(Ok(()), |it| bail!(Denied(it)))
     }
 
     pub async fn find_denial(&self, operation: Operation, topic: &str) -> Result<Option<String>> {

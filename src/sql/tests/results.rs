@@ -38,6 +38,11 @@ async fn what_a_result_cannot_hold_is_refused() {
             "to_timestamp_seconds(n * 300000000000) AS t FROM t",
             "after 9999",
         ),
+        (
+            "format = protobuf, key = t",
+            "to_timestamp_micros(n) AS t FROM t",
+            "microseconds",
+        ),
         ("key = 'id'", "n FROM t", "no column id"),
         ("", "* FROM (SELECT n, _offset FROM t)", "another name"),
     ] {
@@ -79,4 +84,19 @@ async fn a_chosen_key_can_pass_from_one_row_to_another() {
         assert_eq!(written.rows, rig.once(select).await.unwrap(), "seed {seed}");
         assert!(written.keys.contains(&Some(r#"{"seat":0}"#.into())));
     }
+}
+
+#[tokio::test]
+async fn a_streams_key_keeps_local_times_and_refuses_tombstones() {
+    let rig = Rig::of(&[r#"a {"t": "2026-01-31T12:00:00Z"}"#, "a"]);
+    let create = "CREATE STREAM out WITH (format = json, key = local) AS SELECT t AT TIME ZONE 'Europe/Oslo' AS local FROM t";
+    assert_fails(rig.continuously(create).await, "tombstone");
+    let written = rig
+        .continuously(&format!("{create} WHERE t IS NOT NULL"))
+        .await
+        .unwrap();
+    assert_eq!(
+        written.keys,
+        [Some(r#"{"local":"2026-01-31T13:00:00"}"#.into())]
+    );
 }

@@ -41,6 +41,7 @@ def check_values_come_back_as_they_were_sent(db):
     ]
     for mark, binary in [("%t", True), ("%b", False)]:
         same(list(db.execute("SELECT " + ",".join([mark] * len(values)), values, binary=binary).fetchone()), values)
+    same(db.execute(r"SELECT '\x00ff'::bytea, %s::numeric", [Decimal("1E-15")]).fetchone(), (b"\0\xff", Decimal("1E-15")))
     texts = ["a b", "", "NULL", None, '{"\\,']
     same(db.execute("SELECT %t::text[], %b", [texts, texts]).fetchone(), (texts, texts))
 
@@ -60,6 +61,8 @@ def check_parameters_get_the_types_of_their_columns(db):
 def check_nested_values_and_local_times(db):
     query = "SELECT buyer, tags, placed AT TIME ZONE 'Europe/Oslo' FROM public.orders WHERE id = 9"
     same(db.execute(query).fetchone(), ({"name": "Ann"}, ["a"], datetime(2026, 1, 31, 13)))
+    query = "SELECT id FROM (SELECT id, placed AT TIME ZONE 'Europe/Oslo' AS t FROM orders) WHERE t = %s FETCH FIRST ROW ONLY"
+    same(db.execute(query, ["2026-01-31 13:00:00+05"]).fetchall(), [(9,)])
 
 
 def check_errors_have_codes_and_leave_the_connection_usable(db):
@@ -74,6 +77,8 @@ def check_errors_have_codes_and_leave_the_connection_usable(db):
         ("25006", "BEGIN READ ONLY; CREATE STREAM s AS SELECT id FROM orders"),
         ("54000", "SELECT 1" + "+1" * 20_000),
         ("54000", "SELECT 1, 1" + " UNION SELECT 1, 1" * 1000),
+        ("54000", "SELECT 1" + "+{a:1,b:o.end}" * 1000),
+        ("54000", "WITH a0 AS (SELECT 1)" + "".join(f", a{n + 1} AS (FROM a{n} UNION SELECT * FROM a{n})" for n in range(9)) + " SELECT 1"),
         ("57014", f"SET LOCAL statement_timeout = 50; {ENDLESS}"),
     ]:
         fails(sqlstate, db.execute, query)
@@ -113,7 +118,8 @@ def check_pandas(_):
 def check_asyncpg(_):
     async def query():
         async with asyncpg.create_pool(f"postgresql:{ADDRESS}", min_size=1) as pool:
-            return await pool.fetch("SELECT sum(id), min(placed) FROM orders WHERE placed >= $1 AND id > $2 LIMIT $3", NOON, 0, 1)
+            await pool.execute('INSERT INTO public."page-views" (n) VALUES ($1)', 3)
+            return await pool.fetch("SELECT sum(id), min(placed) FROM orders WHERE placed >= $1 AND id = ANY($2) LIMIT $3", NOON, [9, 10], 1)
 
     same([dict(it) for it in asyncio.run(query())], [{"sum": 19, "min": NOON}])
 

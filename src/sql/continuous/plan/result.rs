@@ -9,7 +9,7 @@ use crate::continuous::operators::Upsert;
 use crate::continuous::results::{Key, Results, Selected};
 use crate::continuous::step::{Check, Step};
 use crate::data::Field;
-use crate::language::{Encoding, Kind, Options, Select};
+use crate::language::{Kind, Options, Select};
 use crate::read::Metadata;
 
 impl Planner<'_> {
@@ -42,9 +42,7 @@ impl Planner<'_> {
         if let Key::Fields(key, _) = &results.key {
             flow = self.with_key(flow, key, &selected.fields)?;
         }
-        if results.value.encoding != Encoding::Avro {
-            flow = flow.checked(&[Check::Fits(results.value.clone())]);
-        }
+        let flow = flow.checked(&[Check::Fits(results.clone().into())]);
         Ok(Plan {
             logical,
             results,

@@ -61,48 +61,65 @@ fn nullable_schema(field: &str, kind: &Type, local_times: &BTreeSet<String>) -> 
     format!(r#"{{"type":["null","{name}"]{details}}}"#)
 }
 
-pub fn write_object(values: &[Value<'_>], fields: &[Field], out: &mut Vec<u8>) {
-    write_all(
-        *b"{}",
-        values
-            .iter()
-            .zip(fields)
-            .map(|(value, it)| (Some(&*it.name), value, &it.kind)),
-        out,
-    );
+pub struct Writer<'a> {
+    pub local_times: &'a BTreeSet<String>,
+    pub out: &'a mut Vec<u8>,
 }
 
-fn write_all<'a>(
-    [open, close]: [u8; 2],
-    members: impl Iterator<Item = (Option<&'a str>, &'a Value<'a>, &'a Type)>,
-    out: &mut Vec<u8>,
-) {
-    out.push(open);
-    for (index, (name, value, kind)) in members.enumerate() {
-        out.extend((index > 0).then_some(b','));
-        if let Some(name) = name {
-            write(&Value::text(name), &Type::Text, out);
-            out.push(b':');
-        }
-        write(value, kind, out);
+impl Writer<'_> {
+    pub fn object(&mut self, values: &[Value<'_>], fields: &[Field]) {
+        self.each(
+            *b"{}",
+            values.iter().zip(fields),
+            |this, (value, Field { name, kind, .. })| {
+                this.name(&Value::text(name));
+                this.value(name, value, kind);
+            },
+        );
     }
-    out.push(close);
+
+    fn each<T>(
+        &mut self,
+        [open, close]: [u8; 2],
+        items: impl Iterator<Item = T>,
+        write: impl Fn(&mut Self, T),
+    ) {
+        self.out.push(open);
+        for (index, item) in items.enumerate() {
+            self.out.extend((index > 0).then_some(b','));
+            write(self, item);
+        }
+        self.out.push(close);
+    }
+
+    fn name(&mut self, name: &Value<'_>) {
+        write_scalar(name, &Type::Text, self.out);
+        self.out.push(b':');
+    }
+
+    fn value(&mut self, field: &str, value: &Value<'_>, kind: &Type) {
+        match (value, kind) {
+            (Value::List(values), Type::Struct(it)) => self.object(values, &it.fields),
+            (Value::List(items), Type::List(kind)) => {
+                self.each(*b"[]", items.iter(), |this, it| this.value(field, it, kind))
+            }
+            (Value::List(pairs), Type::Map(kind)) => {
+                self.each(*b"{}", pairs.iter().map(Value::items), |this, pair| {
+                    this.name(&pair[0]);
+                    this.value(field, &pair[1], kind);
+                })
+            }
+            (&Value::Integer(time), Type::Timestamp) if self.local_times.contains(field) => {
+                _ = write!(self.out, "\"{}\"", civil_time(time, kind))
+            }
+            _ => write_scalar(value, kind, self.out),
+        }
+    }
 }
 
-fn write(value: &Value<'_>, kind: &Type, out: &mut Vec<u8>) {
+fn write_scalar(value: &Value<'_>, kind: &Type, out: &mut Vec<u8>) {
     // Writing to memory can't fail.
     _ = match (value, kind) {
-        (Value::List(values), Type::Struct(it)) => return write_object(values, &it.fields, out),
-        (Value::List(items), Type::List(kind)) => {
-            return write_all(*b"[]", items.iter().map(|it| (None, it, &**kind)), out)
-        }
-        (Value::List(pairs), Type::Map(kind)) => {
-            let members = pairs
-                .iter()
-                .map(Value::items)
-                .map(|it| (it[0].as_text(), &it[1], &**kind));
-            return write_all(*b"{}", members, out);
-        }
         (&Value::Integer(time), Type::Date) => write!(out, "\"{}\"", civil_time(time, kind).date()),
         (&Value::Integer(time), Type::Time) => write!(out, "\"{}\"", civil_time(time, kind).time()),
         (&Value::Integer(time), Type::Timestamp) => write!(out, "\"{}Z\"", civil_time(time, kind)),

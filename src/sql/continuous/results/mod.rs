@@ -25,8 +25,6 @@ use crate::language::{Encoding, Kind, Options, MICROS_PER_DAY};
 /// Tells queries that the topic is read as its latest values.
 pub const TABLE_NAMESPACE: &str = "klamm.sql.table.";
 const STREAM_NAMESPACE: &str = "klamm.sql.stream.";
-/// Names the schema of JSON, so that the value itself stays plain.
-const SCHEMA_HEADER: &str = "__value_schema_id";
 
 #[derive(Clone)]
 pub struct Results {
@@ -51,6 +49,7 @@ pub struct Part {
     pub encoding: Encoding,
     pub fields: Vec<Field>,
     pub schema: String,
+    local_times: BTreeSet<String>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -97,18 +96,50 @@ impl Results {
         })
     }
 
-    /// A key in JSON has none.
     pub fn key_schema(&self) -> Option<NewSchema> {
         match &self.key {
-            Key::Fields(_, part) if part.encoding != Encoding::Json => Some(part.new_schema()),
+            Key::Fields(_, part) => Some(part.new_schema()),
             _ => None,
         }
     }
 
-    /// The header that each record needs.
-    pub(super) fn header(&self, ids: SchemaIds) -> Option<(&'static str, Vec<u8>)> {
-        (self.value.encoding == Encoding::Json)
-            .then(|| (SCHEMA_HEADER, SchemaIdentifier::Id(ids.value).frame(&[])))
+    /// JSON names its schemas in headers, so that it stays plain.
+    pub(super) fn headers(
+        &self,
+        ids: SchemaIds,
+    ) -> impl Iterator<Item = (&'static str, Vec<u8>)> + '_ {
+        let all = [
+            ("__key_schema_id", ids.key),
+            ("__value_schema_id", Some(ids.value)),
+        ];
+        let needed = all
+            .into_iter()
+            .filter(|_| self.value.encoding == Encoding::Json);
+        needed.filter_map(|(name, id)| Some((name, SchemaIdentifier::Id(id?).frame(&[]))))
+    }
+
+    /// Fails for a row that can't be written.
+    pub(super) fn check(&self, row: &Row) -> Result<(), String> {
+        if matches!((self.kind, &self.key), (Kind::Stream, Key::Fields(..)))
+            && row.iter().all(Value::is_null)
+        {
+            return Err("a tombstone or an empty row has no columns for its key: filter it out, or create a table from latest(…)".into());
+        }
+        if let (Key::Fields(indexes, key), Encoding::Protobuf) = (&self.key, self.value.encoding) {
+            let has_micros = |(index, field): (&usize, &Field)| {
+                matches!(field.kind, Type::Time | Type::Timestamp)
+                    && row[*index].as_integer().is_some_and(|it| it % 1000 != 0)
+            };
+            if indexes.iter().zip(&key.fields).any(has_micros) {
+                return Err(
+                    "its key has microseconds, which sinks cut off in Protobuf: use Avro".into(),
+                );
+            }
+        }
+        match self.value.encoding {
+            Encoding::Avro => Ok(()),
+            Encoding::Json | Encoding::Protobuf => self.value.check(row),
+        }
     }
 
     /// The key and the value of a change's record. `input` is the record that it comes from, unless it has passed state.
@@ -160,6 +191,7 @@ impl Part {
             encoding,
             fields,
             schema,
+            local_times: local_times.clone(),
         })
     }
 
@@ -175,8 +207,7 @@ impl Part {
         }
     }
 
-    /// Fails for a row that the encoding can't hold. Avro holds all.
-    pub(super) fn check(&self, row: &Row) -> Result<(), String> {
+    fn check(&self, row: &Row) -> Result<(), String> {
         let mut fields = row.iter().zip(&self.fields);
         fields.try_for_each(|(value, field)| {
             self.check_value(value, &field.kind)
@@ -214,7 +245,11 @@ impl Part {
         }
         match self.encoding {
             Encoding::Avro => avro::write_fields(row, &self.fields, &mut out),
-            Encoding::Json => json::write_object(row, &self.fields, &mut out),
+            Encoding::Json => json::Writer {
+                local_times: &self.local_times,
+                out: &mut out,
+            }
+            .object(row, &self.fields),
             Encoding::Protobuf => protobuf::write_first_message(row, &self.fields, &mut out),
         }
         out

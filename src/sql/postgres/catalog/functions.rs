@@ -34,6 +34,9 @@ pub fn translate(syntax: &mut ast::Statement) -> Result<()> {
                 data_type: ast::DataType::Regclass,
                 ..
             } => cast(expr, "regclass"),
+            Expr::Cast {
+                expr, data_type, ..
+            } if data_type.to_string() == "oid[]" => Some((**expr).clone()),
             Expr::Subquery(query) => aggregated(query),
             Expr::Collate { expr, .. } => Some((**expr).clone()),
             Expr::BinaryOp {

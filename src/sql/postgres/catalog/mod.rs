@@ -77,6 +77,15 @@ pub struct CatalogQuery {
     settings: RecordBatch,
 }
 
+/// asyncpg follows the types in a type recursively. Here only arrays contain another.
+pub fn simplified(query: &str) -> &str {
+    match query.starts_with("WITH RECURSIVE typeinfo_tree(") {
+        true => "SELECT oid, 'pg_catalog' AS ns, typname AS name, 'b'::bytea AS kind, NULL AS basetype, typelem AS elemtype, \
+                 ','::bytea AS elemdelim, NULL AS range_subtype, NULL AS attrtypoids FROM pg_type WHERE oid = ANY($1::oid[])",
+        false => query,
+    }
+}
+
 pub fn is_read_by(syntax: &ast::Statement) -> bool {
     let found = visit_relations(syntax, |table| {
         let name = name_of(table);
