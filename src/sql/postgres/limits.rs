@@ -95,7 +95,16 @@ impl Complexity {
             (_, keyword @ (SELECT | VALUES | JOIN)) => {
                 (self.tables, level.is_in_from) = (self.tables + 1, keyword == JOIN)
             }
-            (_, keyword @ (FROM | BY)) => level.is_in_from = keyword == FROM,
+            (_, FROM) => {
+                // A query can also begin with it.
+                self.tables += usize::from(
+                    *previous == Token::LParen
+                        || [UNION, INTERSECT, EXCEPT, MINUS, ALL, DISTINCT]
+                            .contains(&keyword_of(previous)),
+                );
+                level.is_in_from = true;
+            }
+            (_, BY) => level.is_in_from = false,
             // Its operand is planned twice.
             (_, BETWEEN) if *previous == Token::RParen => level.inner *= 2,
             (

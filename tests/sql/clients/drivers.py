@@ -4,6 +4,7 @@ import asyncio
 import sys
 import traceback
 from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import closing
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 
@@ -78,7 +79,7 @@ def check_errors_have_codes_and_leave_the_connection_usable(db):
         ("54000", "SELECT 1" + "+1" * 20_000),
         ("54000", "SELECT 1, 1" + " UNION SELECT 1, 1" * 1000),
         ("54000", "SELECT 1" + "+{a:1,b:o.end}" * 1000),
-        ("54000", "WITH a0 AS (SELECT 1)" + "".join(f", a{n + 1} AS (FROM a{n} UNION SELECT * FROM a{n})" for n in range(9)) + " SELECT 1"),
+        ("54000", "WITH a0 AS (SELECT 1)" + "".join(f", a{n + 1} AS (SELECT * FROM a{n} UNION SELECT * FROM a{n})" for n in range(9)) + " SELECT 1"),
         ("57014", f"SET LOCAL statement_timeout = 50; {ENDLESS}"),
     ]:
         fails(sqlstate, db.execute, query)
@@ -103,8 +104,8 @@ def check_inserting_and_following(db):
     db.autocommit = True
     same(db.execute('INSERT INTO "page-views" (page, n) VALUES (%s, %s)', [HOSTILE[1], 2]).rowcount, 1)
     changes = db.cursor().stream('SELECT page, sum(n) FROM "page-views" WHERE n > %s GROUP BY page EMIT CHANGES', [1])
-    same(next(changes), ("+", HOSTILE[1], 2))
-    changes.close()
+    with closing(changes):
+        same(next(changes), ("+", HOSTILE[1], 2))
 
 
 def check_pandas(_):

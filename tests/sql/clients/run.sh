@@ -19,8 +19,8 @@ install_jars() {
 if [ "$1" = python ]; then
     directory=$(python3 -VV | cached sql-clients - $here/requirements.txt)
     fill_once "$directory" install_packages
-    exec "$directory/bin/python" $here/drivers.py "$2"
+    exec timeout 600 "$directory/bin/python" $here/drivers.py "$2"
 fi
 directory=$(cached jdbc $here/pom.xml $here/Jdbc.java)
 fill_once "$directory" install_jars
-exec java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.timezone=Asia/Kolkata -cp "$directory:$directory/*" Jdbc "$2"
+exec timeout 600 java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.timezone=Asia/Kolkata -cp "$directory:$directory/*" Jdbc "$2"
