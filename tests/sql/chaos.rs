@@ -28,6 +28,8 @@ const QUERIES: &str = "
     FROM t AS a (n BIGINT) JOIN t AS b (n BIGINT) ON a.n / 2 = b.n GROUP BY block;
     CREATE TABLE totals WITH (key = n, format = json) AS SELECT a.n, sum(b.n) OVER (ORDER BY a.n) AS s
     FROM t AS a (n BIGINT) ASOF JOIN (SELECT n FROM t WHERE n % 7 = 0) b MATCH_CONDITION (a.n >= b.n);
+    CREATE TABLE peaks AS SELECT min(n) AS n, sum(n) AS s FROM t AS t (n BIGINT) GROUP BY hop(n, '10 milliseconds', '5 milliseconds')
+    QUALIFY row_number() OVER (PARTITION BY min(n) / 25 ORDER BY sum(n) DESC) <= 2;
     CREATE STREAM slim WITH (format = protobuf) AS SELECT n FROM t AS t (n BIGINT) WHERE n % 25 < 20;
     CREATE STREAM bursts WITH (grace = '0s') AS SELECT min(n) AS n, count(*) AS c FROM slim GROUP BY session(n, '2 milliseconds')";
 const BLOCK: i64 = 25;
@@ -154,6 +156,12 @@ impl Run {
     fn catch_up(&mut self) {
         let blocks = self.sent.load(Ordering::Relaxed) / BLOCK + 1;
         let end = blocks * BLOCK;
+        self.await_result(
+            &format!("SELECT n, s FROM peaks WHERE n < {end} AND n % {BLOCK} >= 15 AND s = 10 * n + 45 ORDER BY n"),
+            (0..end)
+                .filter(|n| [15, 20].contains(&(n % BLOCK)))
+                .map(|n| format!("{n},{}", 10 * n + 45)).collect(),
+        );
         self.await_result(
             &format!("SELECT n, half FROM pairs WHERE n < {end} ORDER BY n"),
             (0..end).map(|n| format!("{n},{}", n / 2)).collect(),

@@ -74,7 +74,7 @@ fn a_script_is_split_at_semicolons_outside_of_text() {
     );
     assert!(is_complete("SELECT 1; -- done") && !is_complete("SELECT ';"));
     assert_fails(parse("SELECT * FROM page-views"), "double quotes");
-    assert_fails(parse("INSERT INTO t VALUES (1)"), "the statements are");
+    assert_fails(parse("DELETE FROM t"), "the statements are");
 }
 
 #[test]

@@ -2,10 +2,9 @@
 
 import asyncio
 import sys
-import traceback
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 
 import asyncpg
@@ -14,7 +13,7 @@ import psycopg
 import sqlalchemy
 
 ADDRESS = f"//ana@127.0.0.1:{sys.argv[1]}/klamm"
-NOON = datetime(2026, 1, 31, 12, tzinfo=timezone.utc)
+NOON = datetime(2026, 1, 31, 12, tzinfo=UTC)
 ENDLESS = "SELECT count(*) FROM range(1000000000000) WHERE value > random()"
 HOSTILE = ["' OR true --", "\\' OR true --", "''", "$1", "x'); DROP QUERY q; --"]
 
@@ -125,12 +124,6 @@ def check_asyncpg(_):
     same([dict(it) for it in asyncio.run(query())], [{"sum": 19, "min": NOON}])
 
 
-failed = []
-for name, check in [it for it in globals().items() if it[0].startswith("check_")]:
-    try:
-        with psycopg.connect(f"postgresql:{ADDRESS}") as connection:
-            check(connection)
-    except Exception:
-        traceback.print_exc(2, chain=False)
-        failed.append(name)
-same(failed, [])
+for check in [it for name, it in globals().items() if name.startswith("check_")]:
+    with psycopg.connect(f"postgresql:{ADDRESS}") as connection:
+        check(connection)
