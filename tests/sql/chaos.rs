@@ -28,8 +28,9 @@ const QUERIES: &str = "
     FROM t AS a (n BIGINT) JOIN t AS b (n BIGINT) ON a.n / 2 = b.n GROUP BY block;
     CREATE TABLE totals WITH (key = n, format = json) AS SELECT a.n, sum(b.n) OVER (ORDER BY a.n) AS s
     FROM t AS a (n BIGINT) ASOF JOIN (SELECT n FROM t WHERE n % 7 = 0) b MATCH_CONDITION (a.n >= b.n);
-    CREATE TABLE peaks AS SELECT min(n) AS n, sum(n) AS s FROM t AS t (n BIGINT) GROUP BY hop(n, '10 milliseconds', '5 milliseconds')
-    QUALIFY row_number() OVER (PARTITION BY min(n) / 25 ORDER BY sum(n) DESC) <= 2;
+    CREATE TABLE peaks AS SELECT n, s
+    FROM (SELECT hop(n, '10 milliseconds', '5 milliseconds') AS w, min(n) AS n, sum(n) AS s FROM t AS t (n BIGINT) GROUP BY w)
+    QUALIFY row_number() OVER (PARTITION BY n / 25 ORDER BY s DESC) <= 2;
     CREATE STREAM slim WITH (format = protobuf) AS SELECT n FROM t AS t (n BIGINT) WHERE n % 25 < 20;
     CREATE STREAM bursts WITH (grace = '0s') AS SELECT min(n) AS n, count(*) AS c FROM slim GROUP BY session(n, '2 milliseconds')";
 const BLOCK: i64 = 25;

@@ -4,6 +4,7 @@ mod debezium;
 mod decimals;
 mod declared;
 mod exact;
+mod grouped_lists;
 mod lateral;
 mod options;
 mod select;
@@ -148,7 +149,7 @@ impl Select {
             .with_allow_statements(false);
         queries_only.verify_plan(&plan)?;
         plan.apply_with_subqueries(|node| exact::check_join(node, self.uses.has_wildcard))?;
-        Ok(plan)
+        grouped_lists::expand(plan)
     }
 }
 

@@ -336,3 +336,23 @@ async fn a_wildcard_does_not_drop_a_plain_value() {
     let written = rig.continuously("CREATE STREAM out AS SELECT * FROM t");
     assert_fails(written.await, "another name");
 }
+
+#[tokio::test]
+async fn one_select_can_rank_the_groups_of_hopping_windows() {
+    let rig = Rig::of(&[r#"a {"n": 11}"#, r#"b {"n": 16}"#, r#"b {"n": 17}"#]);
+    let select = "SELECT hop(n, '10 milliseconds', '5 milliseconds') AS w, _key AS k, count(*) AS c FROM t GROUP BY w, k";
+    let top = "QUALIFY row_number() OVER (PARTITION BY w ORDER BY c DESC) = 1";
+    let expected = rig
+        .once(&format!("SELECT w, k, c FROM ({select}) {top}"))
+        .await
+        .unwrap();
+    assert_eq!(expected.len(), 3);
+    assert_eq!(
+        rig.once(&format!("{select} {top}")).await.unwrap(),
+        expected
+    );
+    let written = rig
+        .continuously(&format!("CREATE TABLE out AS {select} {top}"))
+        .await;
+    assert_eq!(written.unwrap().rows, expected);
+}
