@@ -44,11 +44,7 @@ prepare() {
     ! reason=$(java_lacks || lacks javac) || fail "$reason"
     [ -e "$jars/.complete" ] || say "downloading Kafka $kafka_version with Maven"
     fill_once "$jars" copy_jars
-    if [ -z "${KLAMM:-}" ]; then
-        say 'building Klamm'
-        cargo build --release --quiet --bin klamm
-        KLAMM=$target/release/klamm
-    fi
+    build_klamm
     require_free_ports
     work=$(mktemp -d)
     export KLAMM KLAMM_CLUSTER_DIR=$work/cluster
@@ -58,13 +54,18 @@ prepare() {
     say "three nodes run. To look at their transactions: $KLAMM txn list --bootstrap ${KLAMM_BOOTSTRAP%%,*}"
 }
 
-# Builds KLAMM and KLAMM_SQL, unless they are given.
-build_sql_binaries() {
+# Builds KLAMM, unless it is given.
+build_klamm() {
     if [ -z "${KLAMM:-}" ]; then
         say 'building Klamm'
         cargo build --release --quiet --bin klamm
         KLAMM=$target/release/klamm
     fi
+}
+
+# Builds KLAMM and KLAMM_SQL, unless they are given.
+build_sql_binaries() {
+    build_klamm
     if [ -z "${KLAMM_SQL:-}" ]; then
         say 'building klamm-sql, which takes long the first time'
         cargo build --release --package klamm-sql

@@ -6,11 +6,7 @@
 
 # prepare_example NAME: builds it, and starts a temporary broker.
 prepare_example() {
-    if [ -z "${KLAMM:-}" ]; then
-        say 'building Klamm'
-        cargo build --release --quiet --bin klamm
-        KLAMM=$target/release/klamm
-    fi
+    build_klamm
     if [ -z "${KLAMM_EXAMPLES:-}" ]; then
         say 'building the example'
         cargo build --quiet --package klamm-streams --example "$1"
