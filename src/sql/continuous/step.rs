@@ -1,6 +1,7 @@
 //! [`Steps`]: operators without state, which work on Arrow's batches.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions, UInt32Array,
@@ -45,7 +46,7 @@ pub enum Check {
     /// This column has a time.
     Time(usize),
     /// It can be written as one of these.
-    Fits(Box<Results>),
+    Fits(Arc<Results>),
 }
 
 /// One result of the row with the index `input`.

@@ -141,16 +141,25 @@ impl Select {
             time::install(context)?;
             time::rewrite(&mut statement, sources)?;
         }
-        let statement = datafusion::sql::parser::Statement::Statement(statement.into());
-        let plan = context.state().statement_to_plan(statement).await?;
-        let queries_only = SQLOptions::new()
-            .with_allow_ddl(false)
-            .with_allow_dml(false)
-            .with_allow_statements(false);
-        queries_only.verify_plan(&plan)?;
+        let plan = plan_query(context, statement).await?;
         plan.apply_with_subqueries(|node| exact::check_join(node, self.uses.has_wildcard))?;
         grouped_lists::expand(plan)
     }
+}
+
+/// Refuses any statement that does more than read.
+pub async fn plan_query(
+    context: &SessionContext,
+    statement: ast::Statement,
+) -> Result<LogicalPlan> {
+    let statement = datafusion::sql::parser::Statement::Statement(statement.into());
+    let plan = context.state().statement_to_plan(statement).await?;
+    let queries_only = SQLOptions::new()
+        .with_allow_ddl(false)
+        .with_allow_dml(false)
+        .with_allow_statements(false);
+    queries_only.verify_plan(&plan)?;
+    Ok(plan)
 }
 
 /// Gives `TIMESTAMP` the unit of topics' columns. In nanoseconds it would end in 2262.

@@ -24,6 +24,7 @@ use crate::read::{Envelopes, Formats, Metadata, Source};
 /// By the names that a query has for them.
 pub type Sources = BTreeMap<String, Source>;
 
+#[derive(Clone)]
 pub struct Select {
     pub text: String,
     pub(super) statement: Box<ast::Statement>,
@@ -31,7 +32,7 @@ pub struct Select {
     pub dialect: Dialect,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Uses {
     pub tables: BTreeMap<String, Table>,
     /// For each query around the one that is being visited, the names after its `WITH`, and how many of them are defined so far.
@@ -44,6 +45,7 @@ pub struct Uses {
 }
 
 /// What `FROM` says about a table.
+#[derive(Clone)]
 pub struct Table {
     pub topic: Ident,
     pub formats: Formats,

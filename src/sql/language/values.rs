@@ -1,5 +1,6 @@
 //! The rows of `INSERT … VALUES`, whose literals must be written as they are.
 
+use std::collections::HashMap;
 use std::ops::ControlFlow;
 
 use anyhow::{ensure, Result};
@@ -25,9 +26,8 @@ pub fn cells_of(values: &mut ast::Statement) -> impl Iterator<Item = (usize, &mu
 impl Select {
     /// DataFusion would make 0.1 a double, and `'007'` a number if another row has one.
     pub fn with_exact_values(&self) -> Result<Select> {
-        let (mut statement, mut are_texts) =
-            ((*self.statement).clone(), std::collections::HashMap::new());
-        for (column, cell) in cells_of(&mut statement) {
+        let (mut exact, mut are_texts) = (self.clone(), HashMap::new());
+        for (column, cell) in cells_of(&mut exact.statement) {
             let is_text = text_of(cell).is_some();
             if is_text || is_number(cell) {
                 ensure!(
@@ -43,8 +43,6 @@ impl Select {
                 });
             }
         }
-        let mut exact = Select::parse(&self.text)?;
-        *exact.statement = statement;
         Ok(exact)
     }
 }

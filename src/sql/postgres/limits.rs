@@ -23,7 +23,7 @@ struct Complexity {
     level: Level,
     outer: Vec<Level>,
     tables: usize,
-    /// The tables in each query after `WITH`, which is planned anew for each use.
+    /// The tables in each query after `WITH`, which is planned again for each use.
     named: HashMap<String, usize>,
 }
 

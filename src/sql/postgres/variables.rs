@@ -23,7 +23,7 @@ enum Rule {
     Anything,
 }
 
-/// The client is told about these without asking.
+/// The server reports this many of the first settings at login, and whenever they change.
 const REPORTED: usize = 10;
 /// Each name, with its default.
 static ALL: [(&str, &str, Rule); 24] = [
@@ -110,7 +110,7 @@ impl Variables {
                 variables.set(name, Some(value), false)?;
             }
         }
-        // The JDBC driver always sends its machine's zone. It is told that the zone is UTC.
+        // The JDBC driver always sends its machine's zone. The server ignores it, and reports UTC.
         for (name, value) in startup
             .iter()
             .filter(|(name, _)| find(name).is_ok() && *name != "TimeZone")

@@ -2,7 +2,8 @@
 
 use anyhow::{anyhow, ensure, Context, Result};
 use klamm_client::{ProducerConfig, ProducerRecord};
-use klamm_model::{ErrorCode, Operation, Resource};
+use klamm_model::{ErrorCode, Offset, Operation, Resource};
+use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
 use super::definition::Definition;
 use super::journal::Journal;
@@ -56,6 +57,13 @@ impl Catalog {
         // A topic that seems to be missing proves nothing.
         self.definitions.exists()
             && current.is_none_or(|it| it.as_ref().is_ok_and(|it| it.topic_id != query.topic_id))
+    }
+
+    /// Whether anything was ever written to this result.
+    pub(super) async fn has_results(&self, topic: &str) -> Result<bool> {
+        let admin = self.cluster.client.admin();
+        let ends = admin.list_offsets(topic, LATEST_TIMESTAMP).await?;
+        Ok(ends.iter().any(|(_, end)| *end > Offset::ZERO))
     }
 
     fn resolve(&self, name: &str) -> Option<&str> {

@@ -1,8 +1,6 @@
 //! `INSERT INTO stream SELECT …`: a further query that writes to another's result.
 
 use anyhow::{bail, ensure, Context, Result};
-use klamm_model::Offset;
-use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use uuid::Uuid;
 
 use super::definition::{Definition, State};
@@ -83,13 +81,7 @@ impl Catalog {
 
     /// From now on, records in the topic don't prove that its first query has started.
     async fn share_result(&mut self, stream: &str) -> Result<()> {
-        let ends = self
-            .cluster
-            .client
-            .admin()
-            .list_offsets(stream, LATEST_TIMESTAMP)
-            .await?;
-        if ends.iter().all(|(_, end)| *end == Offset::ZERO) {
+        if !self.has_results(stream).await? {
             self.set_started(stream, false).await?;
         }
         Ok(())

@@ -9,8 +9,7 @@ use anyhow::Result;
 use futures_util::future::{join_all, select_all};
 use futures_util::FutureExt;
 use klamm_client::{ClientError, Producer, ProducerConfig, ProducerRecord, TransactionError};
-use klamm_model::{lock, Offset, Timestamp};
-use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
+use klamm_model::{lock, Timestamp};
 use klamm_streams::{Config, Counters, Error, Instance};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout, Instant};
@@ -221,11 +220,7 @@ impl Runner {
         let (admin, group) = (self.catalog.cluster.client.admin(), &self.application);
         let has_results = match self.query.has_started {
             Some(known) => known,
-            None => admin
-                .list_offsets(&self.query.name, LATEST_TIMESTAMP)
-                .await?
-                .iter()
-                .any(|(_, end)| *end > Offset::ZERO),
+            None => self.catalog.has_results(&self.query.name).await?,
         };
         if has_results
             && admin.group_offsets_so_far(group).await?.is_empty()

@@ -12,8 +12,7 @@ use anyhow::{anyhow, Result};
 use datafusion::arrow::array::{AsArray, RecordBatch};
 use datafusion::arrow::datatypes::Int64Type;
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::prelude::{DataFrame, SQLOptions, SessionConfig, SessionContext};
-use datafusion::sql::parser::Statement;
+use datafusion::prelude::{DataFrame, SessionConfig, SessionContext};
 use datafusion::sql::sqlparser::ast::{
     self, visit_relations, Ident, ObjectName, TableFactor, VisitMut, VisitorMut,
 };
@@ -28,6 +27,7 @@ use super::types::{modifier, PgType};
 use super::variables::Variables;
 use crate::answer::{table_of, Rows};
 use crate::data::{Row, TimeKind, Type, Value};
+use crate::language::plan_query;
 use crate::read::{Metadata, Source};
 use crate::session::Session;
 use crate::tables::snapshot;
@@ -160,16 +160,8 @@ impl CatalogQuery {
 }
 
 async fn plan(context: &SessionContext, syntax: &ast::Statement) -> Result<DataFrame> {
-    let state = context.state();
-    let plan = state
-        .statement_to_plan(Statement::Statement(syntax.clone().into()))
-        .await?;
-    SQLOptions::new()
-        .with_allow_ddl(false)
-        .with_allow_dml(false)
-        .with_allow_statements(false)
-        .verify_plan(&plan)?;
-    Ok(DataFrame::new(state, plan))
+    let plan = plan_query(context, syntax.clone()).await?;
+    Ok(DataFrame::new(context.state(), plan))
 }
 
 /// Adds everything but the columns.
