@@ -1,6 +1,6 @@
 //! When windows close. The field `n` is a record's time.
 //!
-//! Windows last an hour, so the wall clock closes none of them, however slow the machine is.
+//! Windows last an hour, so the wall clock closes none of them by accident, however slow the machine is.
 
 use klamm::model::Timestamp;
 use serde_json::json;
@@ -82,4 +82,16 @@ fn the_join_of_the_manual_finds_unpaid_orders() {
     );
     let _worker = server.worker("state");
     server.await_rows("SELECT id FROM unpaid ORDER BY id", &["2", "3"]);
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_resting_worker_wakes_up_to_close_a_window() {
+    let server = Server::start();
+    server.fill("t", &numbers([60 * MINUTE - 12_000]));
+    server.run(&format!(
+        "CREATE STREAM closed WITH (grace = '0s', idle_timeout = '1 second') AS {COUNTS}"
+    ));
+    let _worker = server.worker("state");
+    server.await_rows("SELECT c FROM closed", &["1"]);
 }

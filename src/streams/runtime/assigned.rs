@@ -15,6 +15,8 @@ use crate::{Counters, Result};
 
 /// How often event time follows its bounds, and timers of the wall clock are checked.
 pub const TICK_INTERVAL: Duration = Duration::from_millis(100);
+/// After this long without input a worker may rest, and then waits as long at a time.
+pub const REST_INTERVAL: Duration = Duration::from_secs(2);
 
 /// After a crash or an aborted transaction, about this much of a busy changelog is read again.
 const SAVE_INTERVAL: Duration = Duration::from_secs(30);

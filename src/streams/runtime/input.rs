@@ -9,6 +9,7 @@ use klamm_model::{Offset, Timestamp};
 use klamm_record::RecordView;
 use tokio::time::Instant;
 
+use super::assigned::REST_INTERVAL;
 use super::cursor::Cursor;
 use crate::config::millis;
 use crate::task::{Input, Outbox, SourceId, Task, QUIET_STEP_MAX_MS};
@@ -152,17 +153,23 @@ impl InputQueue {
                 self.confirmed = Some(time.0);
             }
             task.follow_upstream(self.source, upstream.is_ordered(), self.confirmed);
-        } else if let Some(quiet_ms) = self.take_quiet_ms() {
+        } else if let Some(quiet_ms) = self.take_quiet_ms(task) {
             let age_ms = self.quiet_until.map_or(0, |at| millis(at.elapsed()));
             task.stayed_quiet(self.source, quiet_ms, now - age_ms);
         }
     }
 
     /// How much longer the broker has confirmed that nothing arrives.
-    fn take_quiet_ms(&mut self) -> Option<i64> {
+    fn take_quiet_ms(&mut self, task: &Task) -> Option<i64> {
+        // During a rest, two long fetches can end between two ticks.
+        let rest_ms = if task.is_resting {
+            2 * millis(REST_INTERVAL)
+        } else {
+            0
+        };
         let confirmed = self.caught_up_at.filter(|_| self.batches.is_empty());
         let before = std::mem::replace(&mut self.quiet_until, confirmed);
-        Some(millis(confirmed? - before?).min(QUIET_STEP_MAX_MS)).filter(|it| *it > 0)
+        Some(millis(confirmed? - before?).min(QUIET_STEP_MAX_MS + rest_ms)).filter(|it| *it > 0)
     }
 
     /// Whether it has advanced since the last commit.

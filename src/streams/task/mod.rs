@@ -33,10 +33,12 @@ use time::{Announcement, Bounds, InputTime, Progress};
 
 /// How often a task announces its progress. It is also how long the others have to notice that they are no longer idle.
 const ANNOUNCEMENT_INTERVAL_MS: i64 = 1000;
+/// A rest ends this long before a timer, so that announcements reach it in time.
+const TIMER_LEAD_MS: i64 = 5000;
 
 pub struct Task {
     pub layout: Arc<Layout>,
-    stage: Stage,
+    pub stage: Stage,
     delivery: Delivery,
     /// Whether its joins meet records whose partitions were chosen by another task.
     checks_placement: bool,
@@ -228,21 +230,31 @@ impl Task {
         }
     }
 
-    /// Whether it has a timer, or an input that has yet to become idle.
-    pub fn waits_for_time(&mut self) -> Result<bool> {
-        let Layout { plan, config, .. } = &*self.layout;
+    /// For how long its partition of the source has had no records.
+    pub fn quiet_ms(&self, source: SourceId) -> i64 {
+        self.state.inputs[source].progress().quiet_ms
+    }
+
+    /// Whether it has a timer that may be due soon, or an input that has yet to become idle.
+    ///
+    /// Earlier stages have been quiet for at most `upstream_quiet_ms`. They don't announce that while they rest.
+    pub fn waits_for_time(&mut self, upstream_quiet_ms: i64) -> Result<bool> {
+        let Layout { plan, config, .. } = &*self.layout.clone();
         for id in plan.stores_of(self.stage) {
-            for section in [Section::ByEventTime, Section::ByWallTime] {
-                if self.state.stores[id]
-                    .first_due(section, i64::MAX)?
-                    .is_some()
-                {
+            let progress = self.progress(&plan.stores[id].lineage)?;
+            let store = &mut self.state.stores[id];
+            let soon = (store.header.observed.max(progress.latest) + TIMER_LEAD_MS)
+                .saturating_add(progress.quiet_ms.max(upstream_quiet_ms));
+            for (section, until) in [
+                (Section::ByEventTime, soon),
+                (Section::ByWallTime, i64::MAX),
+            ] {
+                if store.first_due(section, until)?.is_some() {
                     return Ok(true);
                 }
             }
         }
-        let is_active =
-            |id: SourceId| self.state.inputs[id].progress().quiet_ms < config.idle_timeout_ms;
+        let is_active = |id| self.quiet_ms(id) < config.idle_timeout_ms;
         Ok(config.uses_event_time && plan.sources_of(self.stage).any(is_active))
     }
 

@@ -1,17 +1,16 @@
-//! A worker rests while nothing but a new record can give it work. Its fetches then wait longer, it seldom ticks, and its tasks
+//! A worker rests while nothing but a new record can give it work soon. Its fetches then wait longer, it seldom ticks, and its tasks
 //! announce no progress.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::rebalance::FETCH_WAIT;
 use super::Worker;
-use crate::runtime::assigned::TICK_INTERVAL;
+use crate::runtime::assigned::{Running, REST_INTERVAL, TICK_INTERVAL};
 use crate::Result;
 
-/// After this long without input it may rest, and then waits as long at a time.
-const REST_INTERVAL: Duration = Duration::from_secs(2);
 /// After a rest, a task with several inputs needs their current ends. Those arrive without ending a poll.
 const WAKING_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -52,10 +51,23 @@ impl Worker {
         Ok(())
     }
 
+    /// For how long the quietest topic has had no records in any partition.
+    fn longest_quiet_ms(&mut self) -> i64 {
+        let mut topics = BTreeMap::new();
+        for Running { task, .. } in self.running() {
+            for source in task.layout.plan.sources_of(task.stage) {
+                let shortest = topics.entry(source).or_insert(i64::MAX);
+                *shortest = task.quiet_ms(source).min(*shortest);
+            }
+        }
+        topics.into_values().max().unwrap_or(0)
+    }
+
     fn can_rest(&mut self) -> Result<bool> {
         if self.rest.active_at.elapsed() < REST_INTERVAL || self.dirty_since.is_some() {
             return Ok(false);
         }
+        let quiet_ms = self.longest_quiet_ms();
         for assigned in self.tasks.values_mut() {
             let has_input = assigned
                 .queues
@@ -64,7 +76,7 @@ impl Worker {
             if has_input
                 || assigned
                     .running()
-                    .map_or(Ok(true), |it| it.task.waits_for_time())?
+                    .map_or(Ok(true), |it| it.task.waits_for_time(quiet_ms))?
             {
                 return Ok(false);
             }
