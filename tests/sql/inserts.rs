@@ -89,3 +89,19 @@ fn several_queries_write_one_stream_and_tables_read_it_in_each_format() {
         &["Oslo,1.0,", "Bonn,1.5,true", "Oslo,2.0,"],
     );
 }
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn an_insert_writes_times_as_the_schema_of_its_stream_declares() {
+    let server = Server::start();
+    server.fill("t", &[r#"{"seen":"2026-07-01T02:00:00Z"}"#]);
+    server.run(
+        "CREATE STREAM times WITH (format = json) AS SELECT seen FROM t;
+         INSERT INTO times SELECT seen AT TIME ZONE 'UTC' AS seen FROM t",
+    );
+    let _worker = server.worker("state");
+    server.await_rows(
+        "SELECT _value ->> 'seen' FROM times",
+        &["2026-07-01T02:00:00Z"; 2],
+    );
+}

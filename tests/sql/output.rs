@@ -50,7 +50,7 @@ fn control_characters_are_escaped_in_values_names_and_errors() {
 #[ignore = "needs `cargo build -p klamm-sql`"]
 fn csv_has_no_formulas() {
     let server = Server::start();
-    let texts = ["=1+1", "+A1", "-A1", "@SUM(A1)", "a,\"b\"\nc"];
+    let texts = ["=1+1", "+A1", "-A1", "-", "@SUM(A1)", "a,\"b\"\nc"];
     server.fill(
         "t",
         &texts.map(|it| json!({"=name": it, "n": -1}).to_string()),
@@ -59,7 +59,7 @@ fn csv_has_no_formulas() {
         server
             .csv(&[r#"SELECT "=name", n FROM t ORDER BY _offset"#])
             .stdout(),
-        "'=name,n\n'=1+1,-1\n'+A1,-1\n'-A1,-1\n'@SUM(A1),-1\n\"a,\"\"b\"\"\nc\",-1\n"
+        "'=name,n\n'=1+1,-1\n'+A1,-1\n'-A1,-1\n'-,-1\n'@SUM(A1),-1\n\"a,\"\"b\"\"\nc\",-1\n"
     );
 }
 

@@ -96,20 +96,27 @@ assert_eq!(found.objects().len(), 1, "{name}: {}", found.stderr());
     server.await_rows(in_tokyo, &["17"]);
 
     database.sql("CREATE TABLE copies AS SELECT *, 0.0 AS highest FROM t LIMIT 0");
-    apply(
-        &server,
-        &json!({
-            "name": "sink", "connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "topics": "copies",
-            "connection.url": format!("jdbc:postgresql://127.0.0.1:{}/postgres", database.port()),
-            "connection.user": PostgreSql::USER, "connection.password": PostgreSql::PASSWORD, "value.converter": "AvroConverter",
-        }),
-    );
+    database.sql("CREATE TABLE decimals (exact numeric)");
+    server.run("CREATE STREAM decimals WITH (format = json) AS SELECT exact FROM copies");
+    for (topic, converter) in [
+        ("copies", "AvroConverter"),
+        ("decimals", "JsonSchemaConverter"),
+    ] {
+        apply(
+            &server,
+            &json!({
+                "name": topic, "connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "topics": topic,
+                "connection.url": format!("jdbc:postgresql://127.0.0.1:{}/postgres", database.port()),
+                "connection.user": PostgreSql::USER, "connection.password": PostgreSql::PASSWORD, "value.converter": converter,
+            }),
+        );
+    }
     retry(|| {
         match &*database.sql(&format!(
-            "SELECT count(*) FROM copies JOIN t USING ({COLUMNS})"
+            "SELECT count(*) FROM copies JOIN t USING ({COLUMNS}) WHERE exact IN (TABLE decimals)"
         )) {
             "10" => Ok(()),
-            _ => Err(database.sql("TABLE copies")),
+            _ => Err(database.sql("TABLE copies; TABLE decimals")),
         }
     });
 }

@@ -7,6 +7,7 @@ mod exact;
 mod grouped_lists;
 mod lateral;
 mod options;
+mod percentile;
 mod select;
 mod sessions;
 mod sliding;
@@ -27,6 +28,7 @@ use datafusion::common::{Result, TableReference};
 use datafusion::datasource::TableProvider;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{FunctionRegistry, SessionStateBuilder};
+use datafusion::functions_aggregate::percentile_cont::percentile_cont_udaf;
 use datafusion::logical_expr::planner::TypePlanner;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
@@ -35,6 +37,7 @@ use serde::{Deserialize, Serialize};
 
 pub use exact::checked_operator;
 pub use options::{parse_duration, Encoding, Options, Target};
+pub use percentile::interpolate;
 pub use select::{Select, Sources};
 pub use sessions::{expand_sessions, session_of, MISPLACED_SESSION};
 pub use spelling::resolve;
@@ -85,6 +88,7 @@ pub fn context(mut config: SessionConfig, runtime: Arc<RuntimeEnv>) -> SessionCo
         .chain([sessions::function()])
         .chain(text_functions::all())
         .for_each(|it| context.register_udf(it));
+    context.register_udaf(percentile::ExactPercentile(percentile_cont_udaf()).into());
     context
 }
 

@@ -1,5 +1,6 @@
 //! [`Options`]: what `WITH (…)` sets for a continuous query.
 
+use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
@@ -45,6 +46,9 @@ pub struct Target {
     pub columns: Vec<String>,
     /// Those that the stream had when the query was created.
     pub fields: Vec<Field>,
+    /// The names of those that its schema declares as local times.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub local_times: BTreeSet<String>,
 }
 
 impl Options {

@@ -208,6 +208,7 @@ impl Input<'_> {
             topic: self.name()?,
             columns: Vec::new(),
             fields: Vec::new(),
+            local_times: Default::default(),
         };
         target.topic.parse::<TopicName>().map_err(Error::msg)?;
         if !self.is_next("( SELECT") {

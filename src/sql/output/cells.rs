@@ -87,9 +87,17 @@ pub fn csv(array: &ArrayRef, row: usize) -> Result<String> {
     })
 }
 
+/// The sign of a change is no formula.
+pub fn csv_or_sign(array: &ArrayRef, row: usize) -> Result<String> {
+    match text(array, row)? {
+        Some(sign) if sign == "+" || sign == "-" => Ok(sign),
+        _ => csv(array, row),
+    }
+}
+
 pub fn csv_text(text: &str) -> String {
-    let is_formula = !["+", "-"].contains(&text)
-        && (text.trim_start().starts_with(FORMULA_STARTS) || text.starts_with(['\t', '\r']));
+    let is_formula =
+        text.trim_start().starts_with(FORMULA_STARTS) || text.starts_with(['\t', '\r']);
     let guard = if is_formula { "'" } else { "" };
     // Some spreadsheets also split at semicolons and tabs.
     match text.is_empty() || text.contains([',', ';', '\t', '"', '\r', '\n']) {

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 
 use anyhow::{bail, Context, Result};
-use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use klamm_command::output::{escape, Stdout, Table};
 use parquet::arrow::ArrowWriter;
@@ -40,21 +40,27 @@ enum Sink {
     /// A table whose rows are printed at once, with the widths that its columns have needed so far.
     Lines(Stdout, Vec<usize>),
     Json(Stdout),
-    Csv(Stdout),
+    Csv(Stdout, CsvCell),
     Parquet(Box<ArrowWriter<BufWriter<File>>>),
+}
+
+type CsvCell = fn(&ArrayRef, usize) -> Result<String>;
+
+impl Sink {
+    fn csv(mut out: Stdout, schema: &Schema, cell: CsvCell) -> Result<Sink> {
+        let names = schema.fields().iter().map(|it| cells::csv_text(it.name()));
+        out.data(Vec::from_iter(names).join(",").as_bytes())?;
+        Ok(Sink::Csv(out, cell))
+    }
 }
 
 impl Printer {
     pub fn start(format: Format, schema: &Schema) -> Result<Printer> {
-        let (schema, mut out) = (with_distinct_names(schema), Stdout::open()?);
+        let (schema, out) = (with_distinct_names(schema), Stdout::open()?);
         let sink = match format {
             Format::Table => Sink::Table(out, Vec::new()),
             Format::Json => Sink::Json(out),
-            Format::Csv => {
-                let names = schema.fields().iter().map(|it| cells::csv_text(it.name()));
-                out.data(Vec::from_iter(names).join(",").as_bytes())?;
-                Sink::Csv(out)
-            }
+            Format::Csv => Sink::csv(out, &schema, cells::csv)?,
             Format::Parquet => {
                 let file = out
                     .into_binary()
@@ -70,14 +76,14 @@ impl Printer {
 
     /// For rows that continue to arrive.
     pub fn start_endless(format: Format, schema: &Schema) -> Result<Printer> {
-        match format {
-            Format::Table => Ok(Printer {
-                schema: with_distinct_names(schema),
-                sink: Sink::Lines(Stdout::open()?, Vec::new()),
-            }),
-            Format::Json | Format::Csv => Printer::start(format, schema),
+        let (schema, out) = (with_distinct_names(schema), Stdout::open()?);
+        let sink = match format {
+            Format::Table => Sink::Lines(out, Vec::new()),
+            Format::Json => Sink::Json(out),
+            Format::Csv => Sink::csv(out, &schema, cells::csv_or_sign)?,
             Format::Parquet => bail!("a Parquet file needs an end, so it can't hold EMIT CHANGES"),
-        }
+        };
+        Ok(Printer { schema, sink })
     }
 
     pub fn print(&mut self, batch: &RecordBatch) -> Result<()> {
@@ -109,9 +115,9 @@ impl Printer {
                 }
                 out.flush()?;
             }
-            Sink::Csv(out) => {
+            Sink::Csv(out, cell) => {
                 for row in rows {
-                    let cells = columns.iter().map(|it| cells::csv(it, row));
+                    let cells = columns.iter().map(|it| cell(it, row));
                     out.data(cells.collect::<Result<Vec<_>>>()?.join(",").as_bytes())?;
                 }
                 out.flush()?;
@@ -129,7 +135,9 @@ impl Printer {
     pub fn finish(self) -> Result<()> {
         match self.sink {
             Sink::Table(mut out, page) => print_page(&self.schema, &page, &mut out),
-            Sink::Lines(mut out, _) | Sink::Json(mut out) | Sink::Csv(mut out) => Ok(out.flush()?),
+            Sink::Lines(mut out, _) | Sink::Json(mut out) | Sink::Csv(mut out, _) => {
+                Ok(out.flush()?)
+            }
             Sink::Parquet(writer) => Ok(writer.into_inner()?.flush()?),
         }
     }

@@ -25,12 +25,14 @@ impl Catalog {
             options.format.is_none() && options.key.is_none() && options.partitions.is_none(),
             "the stream decides on the format, the key and the partitions"
         );
+        let value = stream.plan().await?.results.value;
         let options = Options {
             format: stream.options.format,
             key: stream.options.key.clone(),
             target: Some(Target {
                 topic: stream.name.clone(),
-                fields: stream.plan().await?.results.value.fields,
+                fields: value.fields,
+                local_times: value.local_times,
                 ..target.clone()
             }),
             ..options.clone()

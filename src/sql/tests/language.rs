@@ -231,3 +231,26 @@ async fn text_is_hashed_and_read_as_json() {
     );
     assert_fails(rig.once("SELECT o ->> 'n' FROM t").await, "Struct");
 }
+
+#[tokio::test]
+async fn percentiles_are_interpolated_exactly() {
+    let rig = Rig::of(&[r#"a {"n": 0}"#, r#"a {"n": 1024000000}"#]);
+    let select = "SELECT percentile_cont(0.0009765625) WITHIN GROUP (ORDER BY n) AS low,
+                  percentile_cont(0.9) WITHIN GROUP (ORDER BY n::DECIMAL(20, 2) DESC) AS high FROM t";
+    let expected = [r#"{"low":1000000.0,"high":102400000.00}"#];
+    assert_eq!(rig.once(select).await.unwrap(), expected);
+    let table = rig
+        .continuously(&format!("CREATE TABLE out AS {select}"))
+        .await;
+    assert_eq!(table.unwrap().rows, expected);
+    let moving = "SELECT quantile_cont(n, 0.25) OVER (ORDER BY n ROWS 1 PRECEDING) AS p FROM t";
+    assert_eq!(
+        rig.once(moving).await.unwrap(),
+        [r#"{"p":0.0}"#, r#"{"p":256000000.0}"#]
+    );
+    let distinct = "SELECT quantile_cont(DISTINCT n, 0.25) AS p, quantile_cont(n, 0.25) FILTER (WHERE n < 0) AS none FROM t";
+    assert_eq!(
+        rig.once(distinct).await.unwrap(),
+        [r#"{"p":256000000.0,"none":null}"#]
+    );
+}

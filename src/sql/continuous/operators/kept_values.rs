@@ -1,7 +1,6 @@
 //! [`KeptValues`]: a group's values for one call. Each has an entry with how often it occurs, sorted so that a minimum or maximum
 //! comes first.
 
-use datafusion::arrow::datatypes::i256;
 use klamm_streams::MapScope;
 use serde::de::IgnoredAny;
 
@@ -9,11 +8,9 @@ use super::accumulator::{Accumulator, Total};
 use super::order::invert;
 use super::{Call, Function, Operator, Result};
 use crate::continuous::NAME_BYTES;
-use crate::data::{Float, Value};
-use crate::language::Dialect;
+use crate::data::Value;
+use crate::language::{interpolate, Dialect};
 
-/// DataFusion interpolates a percentile in these steps.
-const INTERPOLATION_STEPS: i64 = 1_000_000;
 /// No record could hold a larger result.
 const COLLECTED_BYTES_MAX: usize = 16 << 20;
 
@@ -164,23 +161,5 @@ impl KeptValues<'_> {
             invert(&mut name[self.start().len()..]);
         }
         name
-    }
-}
-
-fn interpolate(lower: Value<'static>, upper: Value<'static>, fraction: f64) -> Value<'static> {
-    let steps = (fraction * INTERPOLATION_STEPS as f64) as i64;
-    match (&lower, &upper) {
-        _ if lower == upper => lower,
-        (Value::Float(Float(lower)), Value::Float(Float(upper))) => {
-            Value::float(lower + (upper - lower) * (steps as f64 / INTERPOLATION_STEPS as f64))
-        }
-        (Value::Decimal(lower), Value::Decimal(upper)) => {
-            let [lower, upper] = [*lower, *upper].map(i256::from_i128);
-            Value::Decimal(
-                (lower + (upper - lower) * i256::from(steps) / i256::from(INTERPOLATION_STEPS))
-                    .as_i128(),
-            )
-        }
-        _ => unreachable!("the plan has cast them to decimals or doubles"),
     }
 }

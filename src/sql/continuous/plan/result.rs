@@ -31,12 +31,11 @@ impl Planner<'_> {
             Vec::new()
         };
         selected.key.take_if(|_| !key_topics.is_empty());
-        let results = Results::new(
-            self.kind,
-            &selected,
-            options,
-            &select.local_times(self.sources)?,
-        )?;
+        let local_times = match &options.target {
+            Some(stream) => stream.local_times.clone(),
+            None => select.local_times(self.sources)?,
+        };
+        let results = Results::new(self.kind, &selected, options, &local_times)?;
         selected.values.extend(selected.key);
         let mut flow = flow.then(self.projection(&selected.values, schema)?);
         if let Key::Fields(key, _) = &results.key {

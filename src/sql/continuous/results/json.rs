@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io::Write;
 
 use datafusion::arrow::datatypes::{Decimal128Type, DecimalType};
+use klamm_connect::logical::DECIMAL;
 use serde_json::{json, Value as Json};
 
 use super::civil_time;
@@ -42,7 +43,7 @@ fn nullable_schema(field: &str, kind: &Type, local_times: &BTreeSet<String>) -> 
         Type::Bigint => ("integer", String::new()),
         Type::Double => ("number", String::new()),
         Type::Text | Type::Unknown | Type::Bytes => ("string", String::new()),
-        Type::Decimal(..) => ("number", exact()),
+        Type::Decimal(_, scale) => ("number", exact() + &connect_decimal(*scale)),
         Type::Date => ("string", r#","format":"date""#.into()),
         Type::Timestamp if !local_times.contains(field) => {
             ("string", r#","format":"date-time""#.into())
@@ -59,6 +60,13 @@ fn nullable_schema(field: &str, kind: &Type, local_times: &BTreeSet<String>) -> 
         ),
     };
     format!(r#"{{"type":["null","{name}"]{details}}}"#)
+}
+
+/// Without these keywords, a sink would read the number as a double.
+fn connect_decimal(scale: i8) -> String {
+    format!(
+        r#","title":"{DECIMAL}","connect.type":"bytes","connect.parameters":{{"scale":"{scale}"}}"#
+    )
 }
 
 pub struct Writer<'a> {

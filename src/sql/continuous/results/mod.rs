@@ -49,7 +49,7 @@ pub struct Part {
     pub encoding: Encoding,
     pub fields: Vec<Field>,
     pub schema: String,
-    local_times: BTreeSet<String>,
+    pub local_times: BTreeSet<String>,
 }
 
 #[derive(Clone, Copy, Default)]
