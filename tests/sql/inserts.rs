@@ -94,10 +94,10 @@ fn several_queries_write_one_stream_and_tables_read_it_in_each_format() {
 #[ignore = "needs `cargo build -p klamm-sql`"]
 fn an_insert_writes_times_as_the_schema_of_its_stream_declares() {
     let server = Server::start();
-    server.fill("t", &[r#"{"seen":"2026-07-01T02:00:00Z"}"#]);
+    server.fill("t", &[r#"{"instant":"2026-07-01T02:00:00Z"}"#]);
     server.run(
-        "CREATE STREAM times WITH (format = json) AS SELECT seen FROM t;
-         INSERT INTO times SELECT seen AT TIME ZONE 'UTC' AS seen FROM t",
+        "CREATE STREAM times WITH (format = json) AS SELECT instant AS seen FROM t;
+         INSERT INTO times SELECT instant AT TIME ZONE 'UTC' AS seen FROM t",
     );
     let _worker = server.worker("state");
     server.await_rows(
